@@ -30,13 +30,15 @@ export interface Attack {
   readonly sasl?: boolean
   /** Clients speak TLS. */
   readonly tls?: boolean
+  /** Done to an earlier broker over the same folder, which is then killed. */
+  readonly beforeKill?: (port: number) => Promise<void>
   readonly run: (port: number) => Promise<Outcome>
 }
 
-const PRODUCE = { request: PRODUCE_REQUEST, response: PRODUCE_RESPONSE }
-const FETCH = { request: FETCH_REQUEST, response: FETCH_RESPONSE }
+export const PRODUCE = { request: PRODUCE_REQUEST, response: PRODUCE_RESPONSE }
+export const FETCH = { request: FETCH_REQUEST, response: FETCH_RESPONSE }
 const QUOTAS = { request: ALTER_CLIENT_QUOTAS_REQUEST, response: ALTER_CLIENT_QUOTAS_RESPONSE }
-const METADATA = { request: METADATA_REQUEST, response: METADATA_RESPONSE }
+export const METADATA = { request: METADATA_REQUEST, response: METADATA_RESPONSE }
 const CREATE = { request: CREATE_TOPICS_REQUEST, response: CREATE_TOPICS_RESPONSE }
 const DESCRIBE = { request: DESCRIBE_CONFIGS_REQUEST, response: DESCRIBE_CONFIGS_RESPONSE }
 const LIST_OFFSETS = { request: LIST_OFFSETS_REQUEST, response: LIST_OFFSETS_RESPONSE }
@@ -82,9 +84,13 @@ export function produceTo(
 export function fetchOf(
   topic: string,
   partitions: readonly number[],
-  options: { readonly maxWaitMs?: number; readonly sessionEpoch?: number } = {},
+  options: {
+    readonly maxWaitMs?: number
+    readonly sessionEpoch?: number
+    readonly fetchOffset?: bigint
+  } = {},
 ): FetchRequest {
-  const { maxWaitMs = 0, sessionEpoch = -1 } = options
+  const { maxWaitMs = 0, sessionEpoch = -1, fetchOffset = 0n } = options
   return {
     ...{ clusterId: null, replicaId: -1, replicaState: { replicaId: -1, replicaEpoch: -1n } },
     ...{ maxWaitMs, minBytes: 1_000_000, maxBytes: 50_000_000, isolationLevel: 0 },
@@ -93,7 +99,7 @@ export function fetchOf(
       {
         ...{ topic, topicId: ZERO_UUID },
         partitions: partitions.map((partition) => ({
-          ...{ partition, currentLeaderEpoch: -1, fetchOffset: 0n, lastFetchedEpoch: -1 },
+          ...{ partition, currentLeaderEpoch: -1, fetchOffset, lastFetchedEpoch: -1 },
           ...{ logStartOffset: -1n, partitionMaxBytes: 1_000_000, replicaDirectoryId: ZERO_UUID },
           highWatermark: 0x7fffffffffffffffn,
         })),
@@ -117,6 +123,28 @@ export async function createTopics(
     timeoutMs: 60_000,
     validateOnly: false,
   })
+  client.close()
+}
+
+/** Appends a record of `bytes` to each partition. A Kafka refuses it for a while after the topic's creation. */
+export async function fill(
+  port: number,
+  name: string,
+  partitions: number,
+  bytes: number,
+): Promise<void> {
+  const client = await AttackClient.connect(port)
+  const records = batch(bytes)
+  let left = range(partitions)
+  for (let attempt = 0; left.length > 0; attempt++) {
+    if (attempt > 0) await sleep(500)
+    const partitionData = left.map((index) => ({ index, records }))
+    const topicData = [{ name, topicId: ZERO_UUID, partitionData }]
+    const answer = await client.call(PRODUCE, 9, { ...produceTo([]), topicData })
+    const answers = answer?.responses[0]?.partitionResponses
+    if (answers === undefined || attempt === 200) throw new Error(`${name} takes no records`)
+    left = answers.filter(({ errorCode }) => errorCode !== 0).map(({ index }) => index)
+  }
   client.close()
 }
 
@@ -368,8 +396,7 @@ export const ATTACKS: readonly Attack[] = [
         await client.call(PRODUCE, 9, produceTo([{ name: 'compacted', records }]))
       }
       client.close()
-      // The cleaner looks for work every 15 s.
-      await sleep(25_000)
+      await sleep(2 * COMPACTION_MS)
       return 'done'
     },
   },

@@ -3,8 +3,6 @@ import { connect, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import { readResponse, writeRequest } from '../../src/protocol/frame.ts'
 import type { Message } from '../../src/protocol/message.ts'
-import { API_VERSIONS_REQUEST } from '../../src/protocol/messages/api-versions-request.ts'
-import { API_VERSIONS_RESPONSE } from '../../src/protocol/messages/api-versions-response.ts'
 import { SASL_AUTHENTICATE_REQUEST } from '../../src/protocol/messages/sasl-authenticate-request.ts'
 import { SASL_AUTHENTICATE_RESPONSE } from '../../src/protocol/messages/sasl-authenticate-response.ts'
 import { SASL_HANDSHAKE_REQUEST } from '../../src/protocol/messages/sasl-handshake-request.ts'
@@ -86,19 +84,6 @@ export class AttackClient {
     const all = Buffer.concat(this.#chunks)
     this.#chunks = [all]
     return all
-  }
-
-  /** The light request that honest clients send meanwhile. */
-  async ping(): Promise<boolean> {
-    const answer = await this.call(
-      { request: API_VERSIONS_REQUEST, response: API_VERSIONS_RESPONSE },
-      3,
-      {
-        ...{ clientSoftwareName: 'attack', clientSoftwareVersion: '1' },
-        ...{ clusterId: null, nodeId: -1 },
-      },
-    )
-    return answer?.errorCode === 0
   }
 
   async login(password: string): Promise<boolean> {

@@ -1,9 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { FETCH_REQUEST } from '../../src/protocol/messages/fetch-request.ts'
 import { METADATA_REQUEST } from '../../src/protocol/messages/metadata-request.ts'
-import { PRODUCE_REQUEST } from '../../src/protocol/messages/produce-request.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
-import { type Attack, batch, connectAll, createTopics, fetchOf, range } from './attacks.ts'
+import { type Attack, connectAll, createTopics, FETCH, fetchOf, fill, range } from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
 
 const PARTITIONS = 10_000
@@ -15,14 +14,7 @@ export const ATTACKS_ON_A_WIDE_TOPIC: readonly Attack[] = [
     run: async (port) => {
       await createTopics(port, ['wide'], PARTITIONS)
       const client = await AttackClient.connect(port)
-      const records = batch(1000)
-      const partitionData = range(PARTITIONS).map((index) => ({ index, records }))
-      const produced = frameOf(PRODUCE_REQUEST, 9, {
-        ...{ transactionalId: null, acks: -1, timeoutMs: 30_000 },
-        topicData: [{ name: 'wide', topicId: ZERO_UUID, partitionData }],
-      })
-      client.socket.write(produced)
-      await client.receive()
+      await fill(port, 'wide', PARTITIONS, 1000)
       const fetch = frameOf(FETCH_REQUEST, 12, fetchOf('wide', range(PARTITIONS)))
       const startedAt = performance.now()
       for (let i = 0; i < 10; i++) {
@@ -44,6 +36,24 @@ export const ATTACKS_ON_A_WIDE_TOPIC: readonly Attack[] = [
       await sleep(20_000)
       for (const client of clients) client.close()
       return 'done'
+    },
+  },
+  {
+    name: '500 consumers that open 10,000 logs by their fetches after a kill',
+    beforeKill: async (port) => {
+      await createTopics(port, ['wide'], PARTITIONS)
+      await fill(port, 'wide', PARTITIONS, 100)
+    },
+    run: async (port) => {
+      const startedAt = performance.now()
+      const answers = (await connectAll(port, 500)).map(async (client, i) => {
+        const own = range(20).map((partition) => 20 * i + partition)
+        const answer = await client.call(FETCH, 12, fetchOf('wide', own))
+        client.close()
+        return answer?.responses[0]?.partitions.filter(({ errorCode }) => errorCode === 0) ?? []
+      })
+      const { length } = (await Promise.all(answers)).flat()
+      return `${length} partitions read after ${(performance.now() - startedAt).toFixed(0)} ms`
     },
   },
   {

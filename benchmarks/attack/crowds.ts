@@ -1,0 +1,118 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { DESCRIBE_CONFIGS_REQUEST } from '../../src/protocol/messages/describe-configs-request.ts'
+import { FETCH_REQUEST } from '../../src/protocol/messages/fetch-request.ts'
+import { PRODUCE_REQUEST } from '../../src/protocol/messages/produce-request.ts'
+import { ZERO_UUID } from '../../src/protocol/reader.ts'
+import {
+  type Attack,
+  batch,
+  connectAll,
+  createTopics,
+  fetchOf,
+  fill,
+  produceTo,
+  range,
+} from './attacks.ts'
+import { type AttackClient, frameOf } from './client.ts'
+
+/** Consumers of one partition whose fetches wait. */
+async function waiting(port: number, count: number): Promise<AttackClient[]> {
+  await createTopics(port, ['awaited'])
+  const clients: AttackClient[] = []
+  while (clients.length < count) clients.push(...(await connectAll(port, 40)))
+  const fetch = frameOf(FETCH_REQUEST, 12, fetchOf('awaited', [0], { maxWaitMs: 60_000 }))
+  for (const { socket } of clients) socket.write(fetch)
+  await sleep(2000)
+  return clients
+}
+
+/** Clients that send a request, and read nothing for `ms`. */
+async function neverRead(port: number, count: number, frame: Buffer, ms: number): Promise<string> {
+  const clients = await connectAll(port, count)
+  for (const { socket } of clients) socket.pause().write(frame)
+  await sleep(ms)
+  for (const client of clients) client.close()
+  return `${ms / 1000} s`
+}
+
+/** Attacks by the number of connections that do the same at the same moment. */
+export const ATTACKS_BY_CROWDS: readonly Attack[] = [
+  {
+    name: '4000 waiting consumers that each send 120 KB more',
+    run: async (port) => {
+      const clients = await waiting(port, 4000)
+      const next = produceTo([{ name: 'awaited', records: batch(120_000) }])
+      const frame = frameOf(PRODUCE_REQUEST, 9, next)
+      for (const { socket } of clients) socket.write(frame)
+      await sleep(3000)
+      const open = clients.filter(({ isClosed }) => !isClosed).length
+      for (const client of clients) client.close()
+      return `${open} stay connected`
+    },
+  },
+  {
+    name: '5000 waiting consumers that are reset together',
+    run: async (port) => {
+      for (const { socket } of await waiting(port, 5000)) socket.resetAndDestroy()
+      await sleep(1000)
+      return 'done'
+    },
+  },
+  {
+    name: '200 clients that ask for the settings of 2000 topics and never read',
+    run: async (port) => {
+      const names = range(2000).map((i) => `topic-${i}`)
+      await createTopics(port, names)
+      const resources = names.map((resourceName) => ({
+        ...{ resourceType: 2, resourceName, configurationKeys: null },
+      }))
+      const query = { resources, includeSynonyms: true, includeDocumentation: true }
+      return neverRead(port, 200, frameOf(DESCRIBE_CONFIGS_REQUEST, 4, query), 15_000)
+    },
+  },
+  {
+    name: '300 consumers that fetch 10 MB of 2000 partitions and never read',
+    run: async (port) => {
+      await createTopics(port, ['wide'], 2000)
+      await fill(port, 'wide', 2000, 5000)
+      return neverRead(port, 300, frameOf(FETCH_REQUEST, 12, fetchOf('wide', range(2000))), 10_000)
+    },
+  },
+  {
+    name: '300 producers to 24,000 unknown partitions each',
+    run: async (port) => {
+      const partitionData = range(24_000).map((index) => ({ index, records: null }))
+      const topicData = [{ name: 'none', topicId: ZERO_UUID, partitionData }]
+      const frame = frameOf(PRODUCE_REQUEST, 9, { ...produceTo([]), topicData })
+      return neverRead(port, 300, frame, 8000)
+    },
+  },
+  {
+    name: '200 producers of 16 KB batches to 500 topics with 10 partitions, as fast as they can',
+    run: async (port) => {
+      const names = range(500).map((i) => `topic-${i}`)
+      await createTopics(port, names, 10)
+      for (const name of names) await fill(port, name, 10, 10)
+      const records = batch(16_000)
+      const partitionData = range(10).map((index) => ({ index, records }))
+      const frames = names.map((name) => {
+        const topicData = [{ name, topicId: ZERO_UUID, partitionData }]
+        return frameOf(PRODUCE_REQUEST, 9, { ...produceTo([]), topicData })
+      })
+      const clients = await connectAll(port, 200)
+      const startedAt = performance.now()
+      let sent = 0
+      await Promise.all(
+        clients.map(async (client) => {
+          while (sent < 20_000) {
+            client.socket.write(frames[sent++ % frames.length] ?? '')
+            if ((await client.receive()) === undefined) throw new Error('a producer was closed')
+          }
+          client.close()
+        }),
+      )
+      const bytesPerMs = (sent * 10 * records.length) / (performance.now() - startedAt)
+      return `${(bytesPerMs / 1000).toFixed(0)} MB/s`
+    },
+  },
+]

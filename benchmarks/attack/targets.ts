@@ -1,0 +1,82 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { makeCertificate } from '../../test/support/server/certificate.ts'
+import { type Installation, RunningBroker } from '../serve/brokers.ts'
+import type { Attack } from './attacks.ts'
+
+const METER = new URL('meter.js', import.meta.url).href
+
+/** The longest turn of the event loop. */
+export interface LoopReport {
+  /** CPU time of the loop's thread: other processes and the disk do not add to it. */
+  readonly turnMs: number
+  readonly delayMs: number
+}
+
+/** A broker to attack. */
+export interface Target {
+  readonly port: number
+  readonly pid: number
+  /** Since the last call; undefined for a Kafka. */
+  readonly report: () => Promise<LoopReport | undefined>
+  readonly kill: () => Promise<void>
+}
+
+/** Starts a broker that keeps its files in `work`. */
+export type Start = (attack: Attack, work: string) => Promise<Target>
+
+/** `kafkats serve` as a user starts it. @param build a folder after `npm run build` */
+export function kafkats(build: string): Start {
+  return async ({ sasl, tls }, work) => {
+    const flags = ['--listen', '127.0.0.1:0', '--broker-config', 'log.cleaner.backoff.ms=500']
+    if (sasl === true) {
+      writeFileSync(join(work, 'users'), 'alice:secret\n', { mode: 0o600 })
+      flags.push('--sasl-users', join(work, 'users'), '--allow-cleartext-passwords')
+    }
+    if (tls === true) {
+      // With an RSA key, whose signatures take longest.
+      const { certFile, keyFile } = makeCertificate(work, 'rsa')
+      flags.push('--tls-cert', certFile, '--tls-key', keyFile)
+    }
+    const command = [join(build, 'bin/run.js'), 'serve', join(work, 'root'), ...flags]
+    const child = spawn(process.execPath, ['--import', METER, ...command])
+    const ended = once(child, 'exit')
+    let said = ''
+    child.stderr.on('data', (chunk: Buffer) => (said = `${said}${String(chunk)}`.slice(-2000)))
+    const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]()
+    const nextLine = async (): Promise<string> => {
+      const line = await lines.next()
+      if (line.done === true) throw new Error(`serve has ended:\n${said}`)
+      return line.value
+    }
+    return {
+      port: Number((await nextLine()).split(':').at(-1)),
+      pid: child.pid ?? 0,
+      report: async () => {
+        child.kill('SIGUSR2')
+        return JSON.parse(await nextLine()) as LoopReport
+      },
+      kill: async () => {
+        child.kill('SIGKILL')
+        await ended
+      },
+    }
+  }
+}
+
+export function kafka(installation: Installation): Start {
+  return async (_, work) => {
+    const dir = join(work, 'root')
+    if (!existsSync(dir)) installation.prepare(dir)
+    const broker = await RunningBroker.start(installation, dir)
+    return {
+      port: broker.port,
+      pid: broker.pid ?? 0,
+      report: () => Promise.resolve(undefined),
+      kill: () => broker.end('SIGKILL'),
+    }
+  }
+}
