@@ -7,7 +7,7 @@ import { DEFAULT_LISTEN, FREE_PORT, serveFlags } from '../cli/flags/serve.ts'
 import { LogLines } from '../cli/log-lines.ts'
 import { runServed } from '../cli/serve/run.ts'
 import { type ServeFlags, settingsOf } from '../cli/serve/settings.ts'
-import { keepYoungSpaceSmall } from '../cli/serve/young-space.ts'
+import { keepHeapSmall } from '../cli/serve/heap.ts'
 import { startServed } from '../cli/serve/start.ts'
 import { partitionsIn, requireDataRoot } from '../operations/locate/data-root.ts'
 import { adoptionText } from '../render/adoption.ts'
@@ -88,7 +88,7 @@ verifier instead of the password.`
     // The file of an earlier run would announce this one.
     if (readyFile !== undefined) rmSync(readyFile, { force: true })
     if (flags.adopt !== undefined) await this.#adopt(dir, flags.adopt, flags)
-    keepYoungSpaceSmall()
+    keepHeapSmall()
     let fail = (): void => undefined
     const failed = new Promise<void>((done) => (fail = done))
     const onFatal = (): void => {

@@ -2,20 +2,20 @@ import { execFileSync } from 'node:child_process'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { expect, it } from 'vitest'
 
-const MODULE = fileURLToPath(new URL('../../src/cli/serve/young-space.ts', import.meta.url))
+const MODULE = fileURLToPath(new URL('../../src/cli/serve/heap.ts', import.meta.url))
 
 it('the space for new objects stays small, also after a thread has started', () => {
   const program = `
     import { once } from 'node:events'
     import { getHeapSpaceStatistics } from 'node:v8'
     import { Worker } from 'node:worker_threads'
-    const { keepYoungSpaceSmall } = await import(${JSON.stringify(pathToFileURL(MODULE).href)})
+    const { keepHeapSmall } = await import(${JSON.stringify(pathToFileURL(MODULE).href)})
     const kept = []
     const largest = () => {
       for (let i = 0; i < 1_000_000; i++) kept[i % 100_000] = { i, list: [i] }
       return getHeapSpaceStatistics().find((each) => each.space_name === 'new_space').space_size
     }
-    keepYoungSpaceSmall()
+    keepHeapSmall()
     const sizes = [largest()]
     const worker = new Worker('setTimeout(() => {}, 100)', { eval: true })
     await once(worker, 'online')
