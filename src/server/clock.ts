@@ -1,3 +1,5 @@
+import { TURNS } from './network/turns.ts'
+
 /** The time that coordinators go by: a parameter, so that tests need not wait. */
 export interface Clock {
   /** Milliseconds since 1970. */
@@ -7,14 +9,23 @@ export interface Clock {
 }
 
 const MAX_DELAY_MS = 0x7fffffff
+/** Thousands may be due at the same moment. */
+const TIMERS = TURNS.lane('timers')
 
 /** The machine's time. It keeps no process alive. */
 export const SYSTEM_CLOCK: Clock = {
   now: () => Date.now(),
   after: (delayMs, run) => {
-    const timer = setTimeout(run, Math.min(delayMs, MAX_DELAY_MS))
+    let isWanted = true
+    const due = (): void => {
+      if (isWanted) run()
+    }
+    const timer = setTimeout(() => TIMERS.run(due), Math.min(delayMs, MAX_DELAY_MS))
     timer.unref()
-    return () => clearTimeout(timer)
+    return () => {
+      isWanted = false
+      clearTimeout(timer)
+    }
   },
 }
 

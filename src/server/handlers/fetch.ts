@@ -64,7 +64,7 @@ export function fetchHandler(services: BrokerServices): ApiHandler {
     request: FETCH_REQUEST,
     response: FETCH_RESPONSE,
     maxElements: MAX_PARTITION_ELEMENTS,
-    inPlaces: true,
+    answeredElements: ({ sessionId }) => services.fetchSessions.sizeOf(sessionId),
     handle: (request, context) => handleFetch(services, request, context),
   })
 }
@@ -185,6 +185,7 @@ function answerOrWait(
     replicas.fetches.tryCompleteElseWatch(operation, Math.min(request.maxWaitMs, MAX_WAIT_MS), {
       signal: connection.signal,
       hurry: connection.leaving,
+      lane: connection.lane,
     })
   })
 }

@@ -38,7 +38,6 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
     request: METADATA_REQUEST,
     response: METADATA_RESPONSE,
     maxElements: MAX_PARTITION_ELEMENTS,
-    inPlaces: true,
     answeredElements: ({ topics: wanted }) => {
       const { image } = metadata
       const found = wanted?.map(({ name, topicId }) =>

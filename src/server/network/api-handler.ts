@@ -5,9 +5,9 @@ import type { ProtocolReader } from '../../protocol/reader.ts'
 import type { Records } from '../../protocol/writer.ts'
 import type { Answer } from './connection.ts'
 import { FileRecords } from './file-records.ts'
-import { Places } from './places.ts'
 import type { RequestContext } from './request-context.ts'
-import { inLaterTurn, inSlices, MANY_ELEMENTS } from './slices.ts'
+import { inLaterTurn, inOwnTurn, inSlices } from './slices.ts'
+import { requestLane } from './turns.ts'
 import type { ResponsePart } from './whole-response.ts'
 
 /** A handler returns these for no response (acks 0), and to close the connection without one. */
@@ -34,8 +34,6 @@ export interface ApiSpec<Request, Response> {
   readonly maxElements?: number
   /** What the answer has many of, if the request does not show it. */
   readonly answeredElements?: (request: Request) => number
-  /** Requests with many elements are handled a few at a time: each takes hundreds of bytes for an element until it is answered. */
-  readonly inPlaces?: boolean
   /** Answers a request, synchronously if possible. */
   readonly handle: (
     request: Request,
@@ -64,11 +62,8 @@ export interface ApiHandler {
   ) => Answer | Promise<Answer>
 }
 
-/** A request of so many bytes has many elements. */
-const LONG_BYTES = 65_536
-
-/** Of all requests with {@link ApiSpec.inPlaces}. */
-const places = new Places(4)
+/** About what a request takes to name an element. */
+const ELEMENT_BYTES = 32
 
 /** Puts the codecs around a handler. */
 export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): ApiHandler {
@@ -90,29 +85,22 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
       ? frame.then((whole) => answerOf(whole, thenClose))
       : answerOf(frame, thenClose)
   }
-  const inPlace = async (
-    context: RequestContext,
-    read: () => Request,
-  ): Promise<Reply<Response>> => {
-    const { connection } = context
-    connection.occupy(await places.take())
-    if (connection.isClosed) return CLOSE_CONNECTION
-    return inLaterTurn(connection, () => handle(read(), context))
-  }
   const begin = (
     reader: ProtocolReader,
     context: RequestContext,
   ): Reply<Response> | Promise<Reply<Response>> => {
-    const { apiVersion, connection, requestBytes } = context
-    const read = (): Request => request.read(reader, apiVersion)
-    // What a long request is read into takes several times its bytes.
-    if (spec.inPlaces === true && requestBytes > LONG_BYTES) return inPlace(context, read)
-    const body = read()
-    const elements = maxElements - reader.elementsLeft + (spec.answeredElements?.(body) ?? 0)
-    if (elements <= MANY_ELEMENTS) return handle(body, context)
-    return spec.inPlaces === true
-      ? inPlace(context, () => body)
-      : inLaterTurn(connection, () => handle(body, context))
+    const { apiVersion, connection } = context
+    const body = request.read(reader, apiVersion)
+    const elements = maxElements - reader.elementsLeft
+    const answered = elements > FEW_ELEMENTS ? 0 : (spec.answeredElements?.(body) ?? 0)
+    if (answered <= FEW_ELEMENTS)
+      return inOwnTurn(connection, elements, () => handle(body, context))
+    // It looks small and is not, so it waits among those that name all they ask for.
+    const lane = (connection.lane = requestLane(api.key, answered * ELEMENT_BYTES))
+    if (lane.mayBegin()) return handle(body, context)
+    return new Promise<void>((goOn) => lane.enter(goOn)).then(() =>
+      connection.isClosed ? CLOSE_CONNECTION : handle(body, context),
+    )
   }
   return {
     api,
@@ -122,9 +110,13 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     read: (reader, apiVersion) => request.read(reader, apiVersion),
     handle: (reader, context, correlationId) => {
       const reply = begin(reader, context)
-      return reply instanceof Promise
-        ? reply.then((settled) => answer(settled, context, correlationId))
-        : answer(reply, context, correlationId)
+      if (!(reply instanceof Promise)) return answer(reply, context, correlationId)
+      // One event may end the waiting of thousands.
+      return reply.then((settled) =>
+        context.connection.lane.mayGoOn()
+          ? answer(settled, context, correlationId)
+          : inLaterTurn(context.connection, () => answer(settled, context, correlationId)),
+      )
     },
   }
 }

@@ -3,8 +3,10 @@ import { KafkatsError } from '../../errors.ts'
 import type { Clock } from '../clock.ts'
 import { FrameAssembler } from './frame-assembler.ts'
 import type { Admission, RequestBudget } from './request-budget.ts'
-import { lengthOf, Pace, transferParts, writeBytes } from './response.ts'
-import { weightOf, type Turns } from './turns.ts'
+import type { ResponseBudget, UnsentResponse } from './response-budget.ts'
+import { lengthOf, memoryOf, Pace, transferParts, writeBytes } from './response.ts'
+import { readSocket } from './socket-reader.ts'
+import { type Lane, requestLane, TURNS } from './turns.ts'
 import type { ResponsePart } from './whole-response.ts'
 
 /** The outcome of a request: a response, none (acks 0), or the end of the connection. */
@@ -37,21 +39,31 @@ export interface ConnectionOptions {
   /** The budget until {@link Connection.authenticated}; a frame without room in it ends the connection. */
   readonly unauthenticatedBudget?: RequestBudget | undefined
   readonly limits: ConnectionLimits
-  /** Shares the event loop with other connections. */
-  readonly turns: Turns
+  readonly responses: ResponseBudget
+  /** How much may be read that the budget has not admitted: the start of a frame, or the next requests. */
+  readonly readAheadBytes: () => number
   readonly handler: RequestHandler
   /** Called with each failure that ended the connection, for the log. */
   readonly onFailure?: ((error: unknown, connection: Connection) => void) | undefined
 }
 
-/** While a request is in progress, reading stops at this many bytes, so that the next request is there at once. */
-const READ_AHEAD_BYTES = 65_536
-/** While others wait for memory, a frame must arrive at this rate, after a grace of `stalledMs`. */
+/** Of what is read ahead. */
+const MAX_CHUNKS = 16
+/** Of an admitted frame, with one call of the system. */
+const READ_BYTES = 262_144
+/** About the time of such a call. */
+const READ_MS = 0.1
+/** While others wait for memory, a frame has this time to begin, */
+const GRACE_MS = 10_000
+/** and must then arrive at this rate. */
 const SLOWEST_BYTES_PER_MS = 8
 /** How long a client may take to close its side and to read the last answer. */
 const END_MS = 1000
 /** Why signals are aborted: one for all, because an error of its own with its stack takes most of the time in which a client is let go. */
 const GONE = new DOMException('the client has gone', 'AbortError')
+
+const READING = TURNS.lane('reading')
+const CLOSING = TURNS.lane('closing')
 
 /**
  * One client. Requests are handled one at a time, the next only after the response of the one before was sent, so
@@ -63,8 +75,8 @@ const GONE = new DOMException('the client has gone', 'AbortError')
 export class Connection {
   readonly id: number
   readonly socket: Socket
-  /** A long request waits here for its next turn. */
-  readonly turns: Turns
+  /** Of the request in progress: a long one waits here for its next turn. */
+  lane: Lane = READING
   readonly #assembler: FrameAssembler
   readonly #options: ConnectionOptions
   #budget: RequestBudget
@@ -72,12 +84,14 @@ export class Connection {
   #isTaking = false
   /** The next request waits for a turn. */
   #isWaiting = false
+  /** The rest of the frame is read in a later turn. */
+  #isResting = false
   /** The next request has waited, and is handled now. */
   #isDue = false
   /** Ends the time for which no request is taken; undefined if they are. */
   #cancelMute: (() => void) | undefined
   #isCorked = false
-  #isSending = false
+  #unsent: UnsentResponse | undefined
   #ended = false
   #closed = false
   /** Set by {@link closeWhenAnswered}: the request in progress is answered, and no other is taken. */
@@ -89,26 +103,31 @@ export class Connection {
   #admittedAt = 0
   /** The frame of the request in progress. */
   #held: Admission | undefined
-  #leavePlace: (() => void) | undefined
   #lastProgress = performance.now()
   #sentBefore = 0
   readonly #pace = new Pace()
   readonly #aborted = new AbortController()
   readonly #left = new AbortController()
 
-  constructor(socket: Socket, options: ConnectionOptions) {
+  /** @param accepted nothing was read from it; {@link socket} takes its place */
+  constructor(accepted: Socket, options: ConnectionOptions) {
     this.id = options.id
-    this.socket = socket
-    this.turns = options.turns
     this.#options = options
     this.#budget = options.unauthenticatedBudget ?? options.budget
     this.#assembler = new FrameAssembler(options.limits.maxFrameBytes)
+    const socket = readSocket(accepted, {
+      room: () => this.#room(),
+      onChunk: (chunk) => this.#received(chunk),
+      onFilled: (bytes) => this.#received(bytes),
+    })
+    this.socket = socket
     socket.setNoDelay(true)
-    socket.on('data', (chunk: Buffer) => this.#received(chunk))
     socket.on('end', () => {
-      this.#ended = true
-      this.#left.abort(GONE)
-      this.#next()
+      CLOSING.run(() => {
+        this.#ended = true
+        this.#left.abort(GONE)
+        this.#next()
+      })
     })
     socket.on('error', () => this.close())
     socket.on('close', () => this.#onClose())
@@ -122,7 +141,7 @@ export class Connection {
     return this.#closed
   }
 
-  /** Aborted when the connection is closed, so that its pending work can stop. */
+  /** Aborted soon after the connection is closed, so that its pending work can stop. */
   get signal(): AbortSignal {
     return this.#aborted.signal
   }
@@ -160,16 +179,8 @@ export class Connection {
    * @param keptBytes memory that the request still needs until it is answered
    */
   releaseFrame(keptBytes = 0): void {
-    this.#leavePlace?.()
-    this.#leavePlace = undefined
     this.#held?.release()
-    this.#held = keptBytes > 0 ? this.#budget.hold(keptBytes) : undefined
-  }
-
-  /** The request in progress has a place among a few; it is given back with the frame. */
-  occupy(leave: () => void): void {
-    if (this.#closed) leave()
-    else this.#leavePlace = leave
+    this.#held = keptBytes > 0 && !this.#closed ? this.#budget.hold(keptBytes) : undefined
   }
 
   /** After the request in progress no other is taken for so long. */
@@ -198,9 +209,9 @@ export class Connection {
       this.#lastProgress = now
     }
     // It is not the client's fault that the broker does not read.
-    if (this.#isWaiting || this.#incoming?.state === 'waiting') this.#lastProgress = now
+    if (this.#isWaiting || this.#isHeldBack) this.#lastProgress = now
     const still = now - this.#lastProgress
-    const isSending = this.#isSending
+    const isSending = this.#unsent !== undefined
     const isReceiving = !this.#busy && !this.#isMuted && this.#assembler.bytes > 0
     if ((isSending || isReceiving) && still > stalledMs) this.close()
     else if (!this.#busy && !isSending && still > idleMs) this.close()
@@ -210,22 +221,53 @@ export class Connection {
   #isTooSlow(now: number): boolean {
     const frame = this.#incoming
     if (frame?.state !== 'admitted' || this.#budget.waitingCount === 0) return false
-    const allowedMs = this.#options.limits.stalledMs + frame.bytes / SLOWEST_BYTES_PER_MS
-    return now - this.#admittedAt > allowedMs
+    if (this.#isWaiting || this.#isResting) return false
+    return now - this.#admittedAt > GRACE_MS + this.#assembler.bytes / SLOWEST_BYTES_PER_MS
   }
 
-  #received(chunk: Buffer): void {
-    if (this.#isEnding) return
+  /** The rest of the frame waits for memory, or for a turn. */
+  get #isHeldBack(): boolean {
+    return this.#isResting || this.#incoming?.state === 'waiting'
+  }
+
+  /** A short rest of a frame is read together with what follows it. */
+  #room(): Buffer | number {
+    const ahead = this.#options.readAheadBytes()
+    const frame = this.#incoming
+    if (frame?.state !== 'admitted' || frame.bytes - this.#assembler.bytes < ahead) return ahead
+    return this.#assembler.room().subarray(0, READ_BYTES)
+  }
+
+  /** @param read a chunk, or how many bytes were read into the frame */
+  #received(read: Buffer | number): void {
+    if (this.#isEnding || this.#closed) return
     this.#lastProgress = performance.now()
-    this.#assembler.push(chunk)
+    if (typeof read === 'number') this.#assembler.filled(read)
+    else {
+      this.#assembler.push(read)
+      if (this.#incoming?.state === 'admitted') this.#assembler.room()
+    }
     if (!this.#busy) this.#next()
     this.#readOrPause()
   }
 
+  /** Thousands of sockets may have the rests of their frames at the same moment. */
+  #readInTurn(): void {
+    if (this.#isResting || READING.mayGoOn()) return
+    this.#isResting = true
+    READING.wait(() => {
+      TURNS.spend(READ_MS)
+      this.#isResting = false
+      this.#readOrPause()
+    })
+  }
+
   #readOrPause(): void {
+    const { bytes, chunkCount } = this.#assembler
     const isOccupied = this.#busy || this.#isWaiting || this.#isMuted
-    const isFull = isOccupied && this.#assembler.bytes >= READ_AHEAD_BYTES
-    const shouldPause = isFull || this.#incoming?.state === 'waiting'
+    const aheadBytes = bytes - (this.#incoming?.bytes ?? 0)
+    const isFull = aheadBytes >= this.#options.readAheadBytes() || chunkCount >= MAX_CHUNKS
+    const shouldPause = (isOccupied && isFull) || this.#isHeldBack
     if (this.#closed || this.#isEnding || shouldPause === this.socket.isPaused()) return
     if (shouldPause) {
       this.socket.pause()
@@ -288,13 +330,13 @@ export class Connection {
 
   /** Whether the next request may be handled in this turn of the event loop; if not, it is handled in a later one. */
   #mayRun(bytes: number): boolean {
-    const weight = weightOf(bytes)
-    if (this.#isDue || this.turns.mayRun(weight)) {
+    this.lane = requestLane(this.#assembler.apiKey, bytes)
+    if (this.#isDue || this.lane.mayBegin()) {
       this.#isDue = false
       return true
     }
     this.#isWaiting = true
-    this.turns.wait(weight, () => {
+    this.lane.enter(() => {
       this.#isWaiting = false
       this.#isDue = true
       this.#next()
@@ -312,6 +354,7 @@ export class Connection {
       return
     }
     this.#admitIncoming()
+    if (this.#incoming?.state === 'admitted') this.#readInTurn()
     this.#readOrPause()
   }
 
@@ -321,6 +364,7 @@ export class Connection {
     if (bytes === undefined || this.#incoming !== undefined) return
     const frame = this.#budget.admit(bytes, () => {
       this.#admittedAt = performance.now()
+      this.#readInTurn()
       this.#readOrPause()
     })
     if (frame.state === 'refused') throw new RequestRefusedError(bytes)
@@ -357,7 +401,7 @@ export class Connection {
       return
     }
     const finish = (): void => {
-      this.#isSending = false
+      this.#dropUnsent()
       answer.release?.()
       this.#done(answer.thenClose === true)
     }
@@ -366,7 +410,13 @@ export class Connection {
       finish()
       return
     }
-    this.#isSending = true
+    this.#unsent = {
+      bytes: memoryOf(answer.parts),
+      lane: this.lane,
+      unreadSince: () => this.#pace.startedAt,
+      close: () => this.close(),
+    }
+    this.#options.responses.add(this.#unsent)
     sent.then(finish, (error: unknown) => {
       answer.release?.()
       // The length was sent, so no other response can follow.
@@ -387,7 +437,9 @@ export class Connection {
     // A large answer goes in pieces, as a file does: of one write nobody sees whether the client takes it.
     const isShort = lengthOf(parts) <= this.#pace.pieceBytes
     if (isShort && parts.every((part) => part instanceof Uint8Array)) {
-      return writeBytes(socket, parts, signal)
+      const written = writeBytes(socket, parts, signal)
+      if (written !== undefined) this.#pace.begin()
+      return written
     }
     this.#uncork()
     const onProgress = (): void => {
@@ -418,6 +470,11 @@ export class Connection {
     this.#incoming = undefined
   }
 
+  #dropUnsent(): void {
+    if (this.#unsent !== undefined) this.#options.responses.remove(this.#unsent)
+    this.#unsent = undefined
+  }
+
   #onClose(): void {
     if (this.#closed) return
     this.#closed = true
@@ -425,7 +482,8 @@ export class Connection {
     this.releaseFrame()
     this.#dropIncoming()
     this.#assembler.drop()
-    this.#aborted.abort(GONE)
+    this.#dropUnsent()
+    CLOSING.run(() => this.#aborted.abort(GONE))
   }
 }
 

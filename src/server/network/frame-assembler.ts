@@ -2,8 +2,8 @@ import { strict as assert } from 'node:assert'
 import { KafkatsError } from '../../errors.ts'
 
 const SIZE_BYTES = 4
-/** Up to this size a frame is joined when it is complete. */
-const JOINED_BYTES = 1 << 20
+/** Enough for what producers send by default. */
+const FIRST_ROOM_BYTES = 1_100_000
 
 /** The broker does not accept a frame of this size: it closes the connection without an answer. */
 export class InvalidFrameSizeError extends KafkatsError {
@@ -19,9 +19,8 @@ export class InvalidFrameSizeError extends KafkatsError {
 }
 
 /**
- * Puts frames together from the chunks of a socket: an int32 size, then that many bytes. Nothing is allocated for a
- * size that was only promised: chunks are kept as they come and joined when the frame is complete. Joining a large one
- * would take long, so it gets its memory when half of it is here; for each byte that comes from then on two are copied.
+ * Puts frames together from the chunks of a socket: an int32 size, then that many bytes. Chunks are kept as they come, until
+ * the frame is complete or gets its {@link room}.
  *
  * Kafka: common/network/NetworkReceive.java
  */
@@ -32,8 +31,8 @@ export class FrameAssembler {
   /** The read position in the first chunk. */
   #start = 0
   #bytes = 0
-  /** The large frame that is being joined: its size and `joined` bytes are no longer in the chunks. */
-  #large: { readonly frame: Buffer; joined: number } | undefined
+  /** The frame that has its room: its size and the `filled` bytes are no longer in the chunks. */
+  #joined: { readonly size: number; frame: Buffer; filled: number } | undefined
 
   constructor(maxFrameBytes: number) {
     this.maxFrameBytes = maxFrameBytes
@@ -44,28 +43,57 @@ export class FrameAssembler {
     return this.#bytes
   }
 
+  /** Each takes memory beside its bytes. */
+  get chunkCount(): number {
+    return this.#chunks.length
+  }
+
   /** Size of the frame that has begun to arrive; undefined while even its size is incomplete. */
   get frameBytes(): number | undefined {
-    return this.#bytes < SIZE_BYTES ? undefined : this.#size()
+    if (this.#bytes < SIZE_BYTES) return undefined
+    return this.#joined?.size ?? (this.#uint16(0) << 16) | this.#uint16(2)
+  }
+
+  /** Of the frame that {@link isComplete}. */
+  get apiKey(): number {
+    const frame = this.#joined?.frame
+    return frame === undefined ? this.#uint16(SIZE_BYTES) : ((frame[0] ?? 0) << 8) | (frame[1] ?? 0)
   }
 
   push(chunk: Buffer): void {
     this.#chunks.push(chunk)
     this.#bytes += chunk.length
-    if (this.#bytes > JOINED_BYTES / 2) this.#joinSome(2 * chunk.length)
   }
 
-  /** Joins up to `length` bytes of a large frame. */
-  #joinSome(length: number): void {
-    if (this.#large === undefined) {
-      const size = this.#size()
-      const isLarge = size > JOINED_BYTES && size <= this.maxFrameBytes
-      if (!isLarge || this.#bytes < size / 2 || this.#bytes >= SIZE_BYTES + size) return
+  /**
+   * The memory for the next bytes of a frame whose size is known and valid; empty if it is complete. They may be written there
+   * ({@link filled}), or be pushed. A size that was only announced gets {@link FIRST_ROOM_BYTES} at most.
+   */
+  room(): Buffer {
+    if (this.#joined === undefined) {
+      const size = this.frameBytes ?? 0
       this.#copy(Buffer.allocUnsafe(SIZE_BYTES))
-      this.#large = { frame: Buffer.allocUnsafe(size), joined: 0 }
+      this.#joined = {
+        size,
+        frame: Buffer.allocUnsafe(Math.min(size, FIRST_ROOM_BYTES)),
+        filled: 0,
+      }
     }
-    const { frame, joined } = this.#large
-    this.#large.joined += this.#copy(frame.subarray(joined, joined + length))
+    const joined = this.#joined
+    const { size, frame } = joined
+    if (frame.length < size && this.#bytes - SIZE_BYTES >= frame.length) {
+      joined.frame = Buffer.allocUnsafe(size)
+      frame.copy(joined.frame, 0, 0, joined.filled)
+    }
+    if (this.#chunks.length > 0) joined.filled += this.#copy(joined.frame.subarray(joined.filled))
+    return joined.frame.subarray(joined.filled)
+  }
+
+  /** So many bytes were written to the start of the last {@link room}. */
+  filled(bytes: number): void {
+    assert(this.#joined !== undefined && this.#chunks.length === 0, 'the frame has no room')
+    this.#joined.filled += bytes
+    this.#bytes += bytes
   }
 
   /**
@@ -87,12 +115,12 @@ export class FrameAssembler {
   take(): Buffer {
     const size = this.isComplete ? this.frameBytes : undefined
     assert(size !== undefined, 'the frame is incomplete')
-    const large = this.#large
-    if (large !== undefined) {
-      this.#large = undefined
+    const joined = this.#joined
+    if (joined !== undefined) {
+      this.room()
+      this.#joined = undefined
       this.#bytes -= SIZE_BYTES + size
-      this.#copy(large.frame.subarray(large.joined))
-      return large.frame
+      return joined.frame
     }
     this.#take(SIZE_BYTES)
     return this.#take(size)
@@ -104,23 +132,22 @@ export class FrameAssembler {
     this.#chunks = []
     this.#start = 0
     this.#bytes = 0
-    this.#large = undefined
+    this.#joined = undefined
     return bytes
   }
 
-  #size(): number {
-    if (this.#large !== undefined) return this.#large.frame.length
-    const first = this.#chunks[0]
-    if (first !== undefined && first.length - this.#start >= SIZE_BYTES) {
-      return first.readInt32BE(this.#start)
+  #uint16(at: number): number {
+    return (this.#byte(at) << 8) | this.#byte(at + 1)
+  }
+
+  /** Of the chunks; 0 beyond them. */
+  #byte(at: number): number {
+    let position = this.#start + at
+    for (const chunk of this.#chunks) {
+      if (position < chunk.length) return chunk[position] ?? 0
+      position -= chunk.length
     }
-    const head = Buffer.alloc(SIZE_BYTES)
-    let at = 0
-    for (const [i, chunk] of this.#chunks.entries()) {
-      at += chunk.copy(head, at, i === 0 ? this.#start : 0)
-      if (at === SIZE_BYTES) break
-    }
-    return head.readInt32BE(0)
+    return 0
   }
 
   /** The next `length` bytes, which were received: a view if they lie in one chunk. */

@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net'
 import { createServer, DEFAULT_CIPHERS, type TLSSocket, type TlsOptions } from 'node:tls'
+import { TURNS } from './turns.ts'
 
 /** How long a client may take for its first message, and then for the rest of the handshake. */
 const HANDSHAKE_MS = 10_000
@@ -16,12 +17,11 @@ const HANDSHAKE_RECORD = 22
 const MESSAGE_HEADER_BYTES = 4
 
 /**
- * Begins the TLS handshakes of a server, one in each turn of the event loop: to sign with the key of a certificate takes
+ * Begins the TLS handshakes of a server, one after the other: to sign with the key of a certificate takes
  * milliseconds, and a crowd of clients would hold up all others.
  */
 export class Handshakes {
   readonly #begin: (socket: Socket) => void
-  readonly #ready: Socket[] = []
 
   /** @param accept receives each client with a TLS session */
   constructor(options: TlsOptions, accept: (socket: TLSSocket) => void) {
@@ -50,18 +50,14 @@ export class Handshakes {
       stopTimer()
       socket.off('readable', look)
       socket.unshift(received)
-      if (this.#ready.push(socket) === 1) setImmediate(() => this.#next())
+      TURNS.lane('handshakes').enter(() => {
+        if (!socket.destroyed) this.#begin(socket)
+      })
     }
     socket.on('error', () => undefined)
     socket.once('close', stopTimer)
     socket.once('end', () => socket.destroy())
     socket.on('readable', look)
-  }
-
-  #next(): void {
-    const socket = this.#ready.shift()
-    if (this.#ready.length > 0) setImmediate(() => this.#next())
-    if (socket?.destroyed === false) this.#begin(socket)
   }
 }
 

@@ -4,7 +4,9 @@ import type { TlsOptions } from 'node:tls'
 import { Connection, type ConnectionLimits, type RequestHandler } from './connection.ts'
 import { Handshakes } from './handshakes.ts'
 import type { RequestBudget } from './request-budget.ts'
-import { Turns } from './turns.ts'
+import { ResponseBudget } from './response-budget.ts'
+import { CHUNK_BYTES } from './socket-reader.ts'
+import { TURNS } from './turns.ts'
 
 /** An address that clients connect to. */
 export interface Endpoint {
@@ -37,6 +39,12 @@ export interface ListenerOptions {
 const SWEEP_MS = 1000
 /** Connections that wait to be accepted, as far as the system allows it. It resets those for which there is no room. */
 const BACKLOG = 4096
+/** Of all responses that wait for their readers. */
+const RESPONSE_BYTES = 64 * 1024 * 1024
+/** What all connections read before the budget has admitted it, */
+const READ_AHEAD_BYTES = 4 * 1024 * 1024
+/** unless each would get less than this. */
+const MIN_READ_AHEAD_BYTES = 2048
 
 /**
  * A bound address and its connections.
@@ -51,7 +59,7 @@ export class Listener {
   /** Sockets without a TLS session yet, by {@link peerOf}. */
   readonly #handshaking = new Map<string, Socket>()
   readonly #sweeper: NodeJS.Timeout
-  readonly #turns = new Turns()
+  readonly #responses = new ResponseBudget(RESPONSE_BYTES)
   #nextId = 1
   #address: Endpoint | undefined
 
@@ -65,10 +73,15 @@ export class Listener {
         this.#handshaking.delete(peerOf(socket))
         accept(socket)
       })
-    this.#server = createServer({ allowHalfOpen: true, keepAlive: true }, (socket) => {
-      if (handshakes === undefined) accept(socket)
-      else if (this.#admitsHandshake(socket)) handshakes.add(socket)
-    })
+    const pauseOnConnect = handshakes === undefined
+    this.#server = createServer(
+      { allowHalfOpen: true, keepAlive: true, pauseOnConnect },
+      (socket) => {
+        TURNS.accepted()
+        if (handshakes === undefined) accept(socket)
+        else if (this.#admitsHandshake(socket)) handshakes.add(socket)
+      },
+    )
     this.#sweeper = setInterval(() => this.#sweep(), SWEEP_MS)
     this.#sweeper.unref()
   }
@@ -150,13 +163,16 @@ export class Listener {
       budget,
       unauthenticatedBudget,
       limits,
-      turns: this.#turns,
+      responses: this.#responses,
+      readAheadBytes: this.#readAheadBytes,
       handler,
       onFailure,
     })
+    // Asked once, the new socket knows its address for ever.
+    if (connection.socket.remoteAddress === undefined) connection.close()
     this.#connections.add(connection)
     this.#perAddress.set(address, fromThere + 1)
-    socket.once('close', () => {
+    connection.socket.once('close', () => {
       this.#connections.delete(connection)
       const left = (this.#perAddress.get(address) ?? 1) - 1
       if (left === 0) this.#perAddress.delete(address)
@@ -164,9 +180,15 @@ export class Listener {
     })
   }
 
+  readonly #readAheadBytes = (): number => {
+    const share = Math.floor(READ_AHEAD_BYTES / (this.#connections.size + 1))
+    return Math.min(CHUNK_BYTES, Math.max(MIN_READ_AHEAD_BYTES, share))
+  }
+
   #sweep(): void {
     const now = performance.now()
     for (const connection of this.#connections) connection.sweep(now)
+    this.#responses.sweep(now)
   }
 }
 

@@ -25,6 +25,12 @@ class Frame implements Admission {
   }
 }
 
+/** Frames above a size leave a part of the memory to smaller ones, however many they are. */
+const LEFT_FREE = [
+  { aboveBytes: 2 * 1024 * 1024, part: 1 / 4 },
+  { aboveBytes: 65_536, part: 1 / 8 },
+] as const
+
 /**
  * How many bytes of requests the broker holds at once, over all connections. A frame that does not arrive in one piece is
  * admitted as a whole, so every admitted frame can be completed; if there is no room, its connection waits without being
@@ -44,6 +50,8 @@ export class RequestBudget {
   #reserve: Frame | undefined
   /** In the order of arrival. */
   readonly #waiting = new Set<Frame>()
+  /** None of those is smaller. */
+  #leastWaitingBytes = Infinity
 
   /**
    * @param limitBytes of which `reserveBytes`, at most half, are the reserve; a frame that is larger than the reserve exceeds
@@ -75,6 +83,7 @@ export class RequestBudget {
     if (this.#waiting.size < this.#maxWaiting) {
       frame.state = 'waiting'
       this.#waiting.add(frame)
+      this.#leastWaitingBytes = Math.min(this.#leastWaitingBytes, bytes)
     }
     return frame
   }
@@ -86,8 +95,13 @@ export class RequestBudget {
     return frame
   }
 
+  #fits(bytes: number): boolean {
+    const part = LEFT_FREE.find(({ aboveBytes }) => bytes > aboveBytes)?.part ?? 0
+    return this.#sharedBytes - this.#inShared - bytes >= Math.max(bytes, part * this.#sharedBytes)
+  }
+
   #take(frame: Frame): boolean {
-    if (frame.bytes <= (this.#sharedBytes - this.#inShared) / 2) {
+    if (this.#fits(frame.bytes)) {
       this.#admitted(frame)
       return true
     }
@@ -112,10 +126,15 @@ export class RequestBudget {
     this.#bytes -= frame.bytes
     if (this.#reserve === frame) this.#reserve = undefined
     else this.#inShared -= frame.bytes
+    let leastBytes = Infinity
     for (const waiting of this.#waiting) {
-      if (!this.#take(waiting)) continue
-      this.#waiting.delete(waiting)
-      waiting.onAdmitted()
+      // Thousands may wait, and every request ends here.
+      if (this.#reserve !== undefined && !this.#fits(this.#leastWaitingBytes)) return
+      if (this.#take(waiting)) {
+        this.#waiting.delete(waiting)
+        waiting.onAdmitted()
+      } else leastBytes = Math.min(leastBytes, waiting.bytes)
     }
+    this.#leastWaitingBytes = leastBytes
   }
 }

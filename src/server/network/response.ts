@@ -1,12 +1,33 @@
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
-import { transfer } from '../../storage/index.ts'
-import { type ResponsePart, writeWhole } from './whole-response.ts'
+import { descriptorShares, type OpenFile, transfer } from '../../storage/index.ts'
+import { TURNS } from './turns.ts'
+import { fill, LARGEST_BYTES, type ResponsePart, writeWhole } from './whole-response.ts'
 
 const FIRST_PIECE_BYTES = 256 * 1024
 const LAST_PIECE_BYTES = 4 * 1024 * 1024
 /** A reader that takes a piece within this time gets a larger one next. */
 const QUICK_MS = 250
+/** Each range of a file takes a call of the system. */
+const PIECE_PARTS = 128
+/** Shorter ranges are copied. */
+const SENDFILE_RANGE_BYTES = 65_536
+/** All responses share them when the buffers of `whole-response.ts` are taken. */
+const COPIED_BYTES = 8 * 1024 * 1024
+const SMALLEST_COPY_BYTES = 4096
+/** Of one response: each may have to be opened first. */
+const MAX_HELD_FILES = 500
+/** About the memory that a part takes beside its bytes. */
+const PART_BYTES = 100
+
+const SENDING = TURNS.lane('sending')
+/** Responses that are being sent in pieces. */
+let senders = 0
+/** sendfile needs a descriptor of its own for the socket and for each file. These are half of the process's reserve. */
+let freeDescriptors = 64
+/** With the number of responses that hold each. */
+const heldFiles = new Map<OpenFile, number>()
+let maxHeldFiles: number | undefined
 
 /**
  * Writes a response's bytes.
@@ -27,22 +48,23 @@ export function writeBytes(
 /** How much a reader gets at a time: little at first, and more while it is quick. */
 export class Pace {
   #pieceBytes = FIRST_PIECE_BYTES
-  #startedAt = 0
+  /** Since when a piece waits for the reader, as `performance.now()`; undefined if none does. */
+  startedAt: number | undefined
 
   get pieceBytes(): number {
     return this.#pieceBytes
   }
 
   begin(): void {
-    this.#startedAt = performance.now()
+    this.startedAt = performance.now()
   }
 
-  /** A piece was taken, and the next one begins. Less than a whole piece does not show that the reader takes more. */
+  /** A piece was taken. Less than a whole piece does not show that the reader takes more. */
   next(bytes: number): void {
     const now = performance.now()
-    const next = nextPieceBytes(this.#pieceBytes, now - this.#startedAt)
+    const next = nextPieceBytes(this.#pieceBytes, now - (this.startedAt ?? now))
     this.#pieceBytes = bytes < this.#pieceBytes ? Math.min(this.#pieceBytes, next) : next
-    this.#startedAt = now
+    this.startedAt = undefined
   }
 }
 
@@ -62,25 +84,99 @@ export async function transferParts(
   const { signal, pace, onProgress } = options
   const bytes = lengthOf(parts)
   pace.begin()
-  const whole = bytes > pace.pieceBytes ? undefined : writeWhole(socket, parts, bytes)
+  const isShort = bytes <= pace.pieceBytes && parts.length <= PIECE_PARTS
+  const whole = isShort ? writeWhole(socket, parts, bytes) : undefined
   if (whole !== undefined) {
     await whole
     pace.next(bytes)
     return
   }
-  // Retention, compaction and deletion may close files meanwhile; the promised bytes are sent all the same.
-  const releases = parts.flatMap((part) =>
-    part instanceof Uint8Array ? [] : [part.file.hold?.() ?? nothing],
-  )
+  const releases: (() => void)[] = []
+  senders++
   try {
-    for (const piece of piecesOf(parts, () => pace.pieceBytes)) {
-      await transfer({ to: socket, parts: piece, signal })
+    // Retention, compaction and deletion may close files meanwhile; the promised bytes are sent all the same.
+    for (const file of filesOf(parts).slice(0, MAX_HELD_FILES)) releases.push(holdIfRoom(file))
+    const rest = new Rest(parts)
+    for (let left = bytes; left > 0;) {
+      if (left < bytes && !SENDING.mayGoOn()) await new Promise<void>((goOn) => SENDING.wait(goOn))
+      signal.throwIfAborted()
+      pace.begin()
+      const sent = await sendPiece(socket, rest, pace.pieceBytes, signal)
+      rest.skip(sent)
+      left -= sent
       onProgress()
-      pace.next(lengthOf(piece))
+      pace.next(sent)
     }
   } finally {
+    senders--
     for (const release of releases) release()
   }
+}
+
+/** Sends up to `maxBytes` in the cheapest way that descriptors and memory allow. @returns how many the socket has taken */
+async function sendPiece(
+  socket: Socket,
+  rest: Rest,
+  maxBytes: number,
+  signal: AbortSignal,
+): Promise<number> {
+  let parts = rest.peek(maxBytes)
+  const files = filesOf(parts)
+  const areLong = files.length > 0 && lengthOf(parts) >= files.length * SENDFILE_RANGE_BYTES
+  if (areLong && files.length < freeDescriptors) {
+    const releases: ((() => void) | undefined)[] = []
+    freeDescriptors -= files.length + 1
+    try {
+      for (const file of files) releases.push(file.hold?.())
+      return (await transfer({ to: socket, parts, signal })).bytesSent
+    } finally {
+      freeDescriptors += files.length + 1
+      for (const release of releases) release?.()
+    }
+  }
+  if (maxBytes > LARGEST_BYTES) parts = rest.peek(LARGEST_BYTES)
+  let written: Promise<unknown> | undefined = writeWhole(socket, parts, lengthOf(parts))
+  if (written === undefined) {
+    const share = Math.max(SMALLEST_COPY_BYTES, Math.floor(COPIED_BYTES / senders))
+    parts = rest.peek(Math.min(FIRST_PIECE_BYTES, share))
+    const copy = Buffer.allocUnsafe(lengthOf(parts))
+    fill(copy, 0, parts)
+    written = writeBytes(socket, [copy], signal)
+  }
+  await written
+  return lengthOf(parts)
+}
+
+function filesOf(parts: readonly ResponsePart[]): OpenFile[] {
+  const files: OpenFile[] = []
+  for (const part of parts) if (!(part instanceof Uint8Array)) files.push(part.file)
+  return files
+}
+
+/**
+ * Responses hold a quarter of the logs' descriptors at most. If another file is closed before it is sent, the connection ends, and
+ * the client fetches again.
+ */
+function holdIfRoom(file: OpenFile): () => void {
+  maxHeldFiles ??= descriptorShares().logs / 4
+  const count = heldFiles.get(file) ?? 0
+  if (count === 0 && heldFiles.size >= maxHeldFiles) return () => undefined
+  const release = file.hold?.()
+  heldFiles.set(file, count + 1)
+  return () => {
+    const left = (heldFiles.get(file) ?? 1) - 1
+    if (left === 0) heldFiles.delete(file)
+    else heldFiles.set(file, left)
+    release?.()
+  }
+}
+
+/** What the parts take until they are sent, in bytes. */
+export function memoryOf(parts: readonly ResponsePart[]): number {
+  return parts.reduce(
+    (sum, part) => sum + PART_BYTES + (part instanceof Uint8Array ? part.length : 0),
+    0,
+  )
 }
 
 export function lengthOf(parts: readonly ResponsePart[]): number {
@@ -94,32 +190,43 @@ export function nextPieceBytes(pieceBytes: number, elapsedMs: number): number {
     : Math.max(FIRST_PIECE_BYTES, pieceBytes / 2)
 }
 
-function nothing(): void {
-  // The file has no hold.
-}
+/** What is left to send of a response. */
+class Rest {
+  readonly #parts: readonly ResponsePart[]
+  #index = 0
+  /** In that part. */
+  #at = 0
 
-/** The same bytes in groups of at most `limit()` bytes; it is asked before each group. */
-function* piecesOf(
-  parts: readonly ResponsePart[],
-  limit: () => number,
-): Generator<ResponsePart[], void, void> {
-  let piece: ResponsePart[] = []
-  let room = limit()
-  for (const part of parts) {
-    for (let at = 0; at < part.length;) {
+  constructor(parts: readonly ResponsePart[]) {
+    this.#parts = parts
+  }
+
+  /** The next bytes, in at most {@link PIECE_PARTS} parts. */
+  peek(maxBytes: number): ResponsePart[] {
+    const piece: ResponsePart[] = []
+    let room = maxBytes
+    let at = this.#at
+    for (const part of this.#parts.slice(this.#index, this.#index + PIECE_PARTS)) {
       const length = Math.min(room, part.length - at)
       piece.push(
         part instanceof Uint8Array
           ? part.subarray(at, at + length)
           : { file: part.file, position: part.position + at, length },
       )
-      at += length
+      at = 0
       room -= length
-      if (room > 0) continue
-      yield piece
-      piece = []
-      room = limit()
+      if (room === 0) break
+    }
+    return piece
+  }
+
+  skip(bytes: number): void {
+    this.#at += bytes
+    for (;;) {
+      const part = this.#parts[this.#index]
+      if (part === undefined || this.#at < part.length) return
+      this.#at -= part.length
+      this.#index++
     }
   }
-  if (piece.length > 0) yield piece
 }

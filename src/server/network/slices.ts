@@ -1,28 +1,30 @@
 import type { Steps } from '../../storage/index.ts'
-import type { Turns } from './turns.ts'
+import { type Lane, TURN_MS } from './turns.ts'
 
-/** How long one request may use the event loop before other requests get a turn. */
-const SLICE_MS = 10
+/** Whose work it is: mostly a connection. */
+export interface InLane {
+  readonly lane: Pick<Lane, 'wait'>
+}
 
 /** What concerns more elements than this is done in turns of its own. */
 export const MANY_ELEMENTS = 1000
 
 /** Does `work` at once, or in a later turn of the event loop if there are many elements. */
 export function inOwnTurn<Result>(
-  connection: { readonly turns: Pick<Turns, 'wait'> },
+  owner: InLane,
   elements: number,
   work: () => Result | Promise<Result>,
 ): Result | Promise<Result> {
-  return elements > MANY_ELEMENTS ? inLaterTurn(connection, work) : work()
+  return elements > MANY_ELEMENTS ? inLaterTurn(owner, work) : work()
 }
 
-/** Does `work` in a later turn of the event loop. */
+/** Does `work` when others have had their turn. */
 export function inLaterTurn<Result>(
-  { turns }: { readonly turns: Pick<Turns, 'wait'> },
+  { lane }: InLane,
   work: () => Result | Promise<Result>,
 ): Promise<Result> {
   return new Promise((resolve, reject) => {
-    turns.wait('heavy', () => {
+    lane.wait(() => {
       try {
         resolve(work())
       } catch (error) {
@@ -41,7 +43,7 @@ export function inLaterTurn<Result>(
  * @returns the result, as a promise only if there are {@link MANY_ELEMENTS}, or it took more than one slice
  */
 export function mapInSlices<Item, Result, Whole>(
-  connection: { readonly turns: Pick<Turns, 'wait'> },
+  owner: InLane,
   items: readonly Item[],
   work: (item: Item, index: number) => Result,
   finish: (results: Result[]) => Whole,
@@ -50,7 +52,7 @@ export function mapInSlices<Item, Result, Whole>(
   const results: Result[] = []
   /** Works until the slice is over. @returns whether all items are done */
   const slice = (): boolean => {
-    const end = now() + SLICE_MS
+    const end = now() + TURN_MS
     for (let i = results.length; i < items.length; i++) {
       results.push(work(items[i] as Item, i))
       if (now() >= end) return i === items.length - 1
@@ -58,17 +60,17 @@ export function mapInSlices<Item, Result, Whole>(
     return true
   }
   if (items.length <= MANY_ELEMENTS && slice()) return finish(results)
-  const { turns } = connection
+  const { lane } = owner
   return new Promise((resolve, reject) => {
     const resume = (): void => {
       try {
-        if (!slice()) turns.wait('heavy', resume)
-        else resolve(inLaterTurn(connection, () => finish(results)) as Promise<Awaited<Whole>>)
+        if (!slice()) lane.wait(resume)
+        else resolve(inLaterTurn(owner, () => finish(results)) as Promise<Awaited<Whole>>)
       } catch (error) {
         reject(error instanceof Error ? error : new Error(String(error)))
       }
     }
-    turns.wait('heavy', resume)
+    lane.wait(resume)
   })
 }
 
@@ -77,13 +79,13 @@ export function mapInSlices<Item, Result, Whole>(
  * @returns the result, as a promise only if it took more than one slice
  */
 export function inSlices<Result>(
-  { turns }: { readonly turns: Pick<Turns, 'wait'> },
+  { lane }: InLane,
   steps: Steps<Result | Promise<Result>>,
   now: () => number = () => performance.now(),
 ): Result | Promise<Result> {
   /** Ends early with a step that has to be waited for. */
   const slice = (): IteratorResult<void | Promise<void>, Result | Promise<Result>> => {
-    const end = now() + SLICE_MS
+    const end = now() + TURN_MS
     let step = steps.next()
     while (step.done !== true && step.value === undefined && now() < end) step = steps.next()
     return step
@@ -92,8 +94,8 @@ export function inSlices<Result>(
   if (first.done === true) return first.value
   return new Promise((resolve, reject) => {
     const goOn = (before: void | Promise<void>): void => {
-      if (before === undefined) turns.wait('heavy', resume)
-      else void before.then(() => turns.wait('heavy', resume))
+      if (before === undefined) lane.wait(resume)
+      else void before.then(() => lane.wait(resume))
     }
     const resume = (): void => {
       try {
@@ -115,14 +117,14 @@ export function mapPartitionsInSlices<
   Result,
   Whole,
 >(
-  connection: { readonly turns: Pick<Turns, 'wait'> },
+  owner: InLane,
   topics: readonly Topic[],
   work: (partition: Topic['partitions'][number], topic: Topic) => Result,
   finish: (results: readonly (readonly Result[])[]) => Whole,
 ): Whole | Promise<Awaited<Whole>> {
   const all = topics.flatMap((topic) => topic.partitions.map((partition) => ({ topic, partition })))
   return mapInSlices(
-    connection,
+    owner,
     all,
     ({ topic, partition }) => work(partition, topic),
     (results) => {

@@ -1,94 +1,229 @@
-/** How long requests are handled before sockets and timers get a turn of the event loop. */
-const TURN_MS = 10
-/** Requests that took less leave the rest of the turn to those that wait. */
-const SHORT_MS = 2
-/** A frame up to this size is light: less than a batch that a producer has filled. */
-const LIGHT_BYTES = 8192
+import { nextTick } from 'node:process'
+import { setImmediate } from 'node:timers'
 
-/** A light request does not wait for heavy ones. */
-export type Weight = 'light' | 'heavy'
+/** How long work goes on before sockets and timers get a turn of the event loop. */
+export const TURN_MS = 2
+/** A lane begins nothing while so many wait to go on: each keeps its memory until it is done. */
+const MAX_BEGUN = 4
 
-export function weightOf(frameBytes: number): Weight {
-  return frameBytes <= LIGHT_BYTES ? 'light' : 'heavy'
+/** It must not throw. */
+type Work = () => void
+
+/** What {@link Turns} needs of the event loop. */
+export interface EventLoop {
+  /** In ms. */
+  readonly now: () => number
+  /** Calls back when the loop has looked at its sockets. */
+  readonly nextTurn: (work: Work) => void
+  /** Calls back in the same turn, when all promises that are settled have had their effects. */
+  readonly afterPromises: (work: Work) => void
 }
 
 /**
- * Shares the event loop between connections. Many requests may be complete in the same turn; after {@link TURN_MS} the
- * rest waits for later turns, light requests before heavy ones. If there are many of both, each have half of the turn.
+ * Shares the event loop between kinds of work, each in a {@link Lane}. Work is done at once while the turn has time. After
+ * {@link TURN_MS} it waits, and lanes get equal times: so a crowd delays its own kind, and nobody else.
  */
 export class Turns {
-  readonly #now: () => number
-  readonly #nextTurn: (work: () => void) => void
-  /** When the first request of this turn began; undefined before it. */
-  #startMs: number | undefined
-  readonly #light: (() => void)[] = []
-  readonly #heavy: (() => void)[] = []
+  readonly #loop: EventLoop
+  readonly #lanes = new Map<string | number, Lane>()
+  /** Lanes that have work to do. */
+  readonly #ready = new Set<Lane>()
+  /** Of this turn; undefined before its first work. */
+  #endMs: number | undefined
+  /** {@link Lane.usedMs} of the last lane that was chosen. */
+  #levelMs = 0
+  /** See {@link spend}. */
+  #spentMs = 0
   #isScheduled = false
-  /** The requests of the last turn were long: what waited then goes now, in any case. */
-  #isPostponed = false
+  #isAccepting = false
 
-  /** @param options.nextTurn calls back when the event loop has looked at its sockets */
-  constructor(
-    options: {
-      readonly now?: () => number
-      readonly nextTurn?: (work: () => void) => void
-    } = {},
-  ) {
-    this.#now = options.now ?? (() => performance.now())
-    this.#nextTurn = options.nextTurn ?? ((work) => void setImmediate(work))
+  constructor(loop: EventLoop) {
+    this.#loop = loop
   }
 
-  /** Whether a request may be handled now; otherwise it has to {@link wait}. */
-  mayRun(weight: Weight): boolean {
+  /** A lane stays for ever, so there must be few kinds. */
+  lane(kind: string | number): Lane {
+    let lane = this.#lanes.get(kind)
+    if (lane === undefined) this.#lanes.set(kind, (lane = new Lane(this)))
+    return lane
+  }
+
+  /** Whether this turn has time left. The first call begins it. */
+  hasTime(): boolean {
     const now = this.#now()
-    if (this.#startMs === undefined) {
-      this.#startMs = now
-      this.#schedule()
-    }
-    const hasTime = now - this.#startMs < TURN_MS
-    return hasTime && this.#queue(weight).length === 0
+    this.#endMs ??= now + TURN_MS
+    this.#schedule()
+    return now < this.#endMs
   }
 
-  /** Runs `work` in a later turn, in the order of the calls with its weight. */
-  wait(weight: Weight, work: () => void): void {
-    this.#queue(weight).push(work)
+  /** Counts time that the current work will cause later, outside of any lane. */
+  spend(ms: number): void {
+    this.#spentMs += ms
+  }
+
+  /** Node accepts one connection each time that it looks at its sockets: waiting work lets it look again while the turn has time. */
+  accepted(): void {
+    this.#isAccepting = this.hasTime()
+  }
+
+  /** For lanes: one may have work to do. It has saved no time while it had none. */
+  wake(lane: Lane): void {
+    lane.usedMs = Math.max(lane.usedMs, this.#levelMs)
+    this.#ready.add(lane)
     this.#schedule()
   }
 
-  #queue(weight: Weight): (() => void)[] {
-    return weight === 'heavy' ? this.#heavy : this.#light
-  }
-
-  get #isWaiting(): boolean {
-    return this.#light.length + this.#heavy.length > 0
+  #now(): number {
+    return this.#loop.now() + this.#spentMs
   }
 
   #schedule(): void {
     if (this.#isScheduled) return
     this.#isScheduled = true
-    this.#nextTurn(() => this.#begin())
+    this.#loop.nextTurn(this.#begin)
   }
 
-  #begin(): void {
-    this.#isScheduled = false
-    const startMs = this.#now()
-    const usedMs = startMs - (this.#startMs ?? startMs)
-    this.#startMs = undefined
-    this.#isPostponed = usedMs >= SHORT_MS && this.#isWaiting && !this.#isPostponed
-    if (this.#isPostponed) {
-      this.#schedule()
+  readonly #begin = (): void => {
+    if (this.#isAccepting) {
+      this.#isAccepting = false
+      this.#loop.nextTurn(this.#begin)
       return
     }
-    const runFor = (ms: number, queue: (() => void)[]): void => {
-      while (queue.length > 0 && this.#now() - startMs < ms) queue.shift()?.()
-    }
-    runFor(TURN_MS / 2, this.#light)
-    // In any case: a light request can take the whole turn.
-    this.#heavy.shift()?.()
-    runFor(TURN_MS, this.#heavy)
-    runFor(TURN_MS, this.#light)
-    // The sockets that are looked at next have a turn of their own.
-    this.#startMs = undefined
-    if (this.#isWaiting) this.#schedule()
+    this.#endMs = undefined
+    this.#runNext()
   }
+
+  #runNext(): void {
+    const lane = this.#ready.size > 0 && this.hasTime() ? this.#leastServed() : undefined
+    if (lane === undefined) {
+      // The sockets that are looked at next have a turn of their own.
+      this.#endMs = undefined
+      this.#isScheduled = false
+      if (this.#ready.size > 0) this.#schedule()
+      return
+    }
+    const startMs = this.#now()
+    this.#levelMs = lane.usedMs
+    this.#loop.afterPromises(() => {
+      lane.usedMs += this.#now() - startMs
+      this.#runNext()
+    })
+    lane.runNext()
+  }
+
+  #leastServed(): Lane | undefined {
+    let least: Lane | undefined
+    for (const lane of this.#ready) {
+      if (!lane.isReady) this.#ready.delete(lane)
+      else if (least === undefined || lane.usedMs < least.usedMs) least = lane
+    }
+    return least
+  }
+}
+
+/** Work of one kind, in the order of its arrival. Only a few are under way at a time; who waits for anything but a turn does not count. */
+export class Lane {
+  /** For {@link Turns}: the time that it has had. */
+  usedMs = 0
+  readonly #turns: Turns
+  readonly #new = new Queue()
+  readonly #begun = new Queue()
+  #lastWasNew = false
+  #stops = 0
+
+  constructor(turns: Turns) {
+    this.#turns = turns
+  }
+
+  /** Whether new work may be done now; otherwise it has to {@link enter}. */
+  mayBegin(): boolean {
+    return this.#new.size === 0 && this.#isOpen && this.#turns.hasTime()
+  }
+
+  /** Begins new work when it is its turn. */
+  enter(work: Work): void {
+    this.#new.push(work)
+    this.#turns.wake(this)
+  }
+
+  /** Goes on with work that has begun when it is its turn. */
+  wait(work: Work): void {
+    this.#begun.push(work)
+    this.#turns.wake(this)
+  }
+
+  /** Whether work that has begun may go on now; otherwise it has to {@link wait}. */
+  mayGoOn(): boolean {
+    return this.#begun.size === 0 && this.#turns.hasTime()
+  }
+
+  /** Goes on at once if it may, else as {@link wait}. */
+  run(work: Work): void {
+    if (this.mayGoOn()) work()
+    else this.wait(work)
+  }
+
+  /** Nothing new begins until the returned function is called, once. */
+  stop(): () => void {
+    this.#stops++
+    return () => {
+      this.#stops--
+      this.#turns.wake(this)
+    }
+  }
+
+  /** For {@link Turns}: there is work for {@link runNext}. */
+  get isReady(): boolean {
+    return this.#begun.size > 0 || (this.#new.size > 0 && this.#isOpen)
+  }
+
+  /** For {@link Turns}. New work and begun work alternate. */
+  runNext(): void {
+    const isNewsTurn = !this.#lastWasNew || this.#begun.size === 0
+    this.#lastWasNew = isNewsTurn && this.#new.size > 0 && this.#isOpen
+    const work = (this.#lastWasNew ? this.#new : this.#begun).shift()
+    work?.()
+  }
+
+  get #isOpen(): boolean {
+    return this.#stops === 0 && this.#begun.size < MAX_BEGUN
+  }
+}
+
+/** `Array.shift` moves all elements of a long array. */
+class Queue {
+  #back: Work[] = []
+  /** The next one last. */
+  #front: Work[] = []
+
+  get size(): number {
+    return this.#back.length + this.#front.length
+  }
+
+  push(work: Work): void {
+    this.#back.push(work)
+  }
+
+  shift(): Work | undefined {
+    if (this.#front.length === 0) [this.#front, this.#back] = [this.#back.reverse(), this.#front]
+    return this.#front.pop()
+  }
+}
+
+/** Those of this thread's event loop, which all listeners and brokers share. */
+export const TURNS = new Turns({
+  now: () => performance.now(),
+  nextTurn: (work) => void setImmediate(work),
+  // Node runs a tick that a promise has asked for when no promise is left.
+  afterPromises: (work) => void Promise.resolve(work).then(nextTick),
+})
+
+/** All that are not Kafka's share a lane. */
+const API_KEYS = 128
+
+/** The lane of the requests of one api that have about the same size: below 256 bytes, 2 KiB, 16 KiB, 128 KiB, or more. */
+export function requestLane(apiKey: number, bytes: number): Lane {
+  let size = 0
+  while (size < 4 && bytes >= 256 * 8 ** size) size++
+  return TURNS.lane(size * API_KEYS + Math.min(apiKey, API_KEYS - 1))
 }

@@ -6,7 +6,7 @@ export type ResponsePart = Uint8Array | LogSlice
 
 const BUFFER_BYTES = 1024 * 1024 + 64 * 1024
 /** With what a client asks for by default, 1 MiB of a partition, and the response around it. */
-const LARGEST_BYTES = BUFFER_BYTES - PAGE_BYTES
+export const LARGEST_BYTES = BUFFER_BYTES - PAGE_BYTES
 /** More responses than this at a time are sent in pieces. */
 const MAX_BUFFERS = 8
 
@@ -60,7 +60,8 @@ function startOf(parts: readonly ResponsePart[]): number {
   return 0
 }
 
-function fill(buffer: Buffer, start: number, parts: readonly ResponsePart[]): void {
+/** Copies the parts to `buffer`, from `start` on. @throws TransferFailedError if a file is too short */
+export function fill(buffer: Buffer, start: number, parts: readonly ResponsePart[]): void {
   let at = start
   for (const part of parts) {
     if (part instanceof Uint8Array) {

@@ -1,7 +1,6 @@
 import type { ErrorName } from '../../error-codes.ts'
 import type { Isolation } from '../../storage/index.ts'
-import { inOwnTurn, mapInSlices } from '../network/slices.ts'
-import type { Turns } from '../network/turns.ts'
+import { type InLane, inOwnTurn, mapInSlices } from '../network/slices.ts'
 import type { FetchTarget } from './fetch-session.ts'
 import { partitionKey, type Partition } from './partition.ts'
 import type { DelayedOperation } from './purgatory.ts'
@@ -39,7 +38,7 @@ export function readFetch<Whole>(
     connection,
   }: {
     readonly replicas: ReplicaManager
-    readonly connection: { readonly turns: Pick<Turns, 'wait'> }
+    readonly connection: InLane
   },
   parts: readonly FetchPart[],
   limits: FetchLimits,
@@ -129,9 +128,10 @@ export function fetchable(
     : replicas.readable(topic, partition)
 }
 
-/** The bytes of a result that are sent: none if the limits cut its first batch. */
+/** The bytes of a result that are sent: none if the limits cut its first batch, or its segment was deleted since. */
 export function recordsBytes({ data }: ReadResult): number {
-  return data?.slice === undefined || data.firstEntryIncomplete ? 0 : data.slice.length
+  if (data?.slice === undefined || data.firstEntryIncomplete) return 0
+  return data.slice.file.isClosed === true ? 0 : data.slice.length
 }
 
 /**
@@ -143,7 +143,7 @@ export function recordsBytes({ data }: ReadResult): number {
 export class DelayedFetch implements DelayedOperation {
   readonly keys: readonly string[]
   readonly #replicas: ReplicaManager
-  readonly #connection: { readonly turns: Pick<Turns, 'wait'> }
+  readonly #connection: InLane
   readonly #parts: readonly FetchPart[]
   readonly #limits: FetchLimits
   readonly #complete: (results: readonly ReadResult[] | Promise<readonly ReadResult[]>) => void
@@ -157,7 +157,7 @@ export class DelayedFetch implements DelayedOperation {
   constructor(options: {
     readonly replicas: ReplicaManager
     /** Many partitions are read in turns of their own. */
-    readonly connection: { readonly turns: Pick<Turns, 'wait'> }
+    readonly connection: InLane
     readonly parts: readonly FetchPart[]
     /** What there was a moment ago, by part. */
     readonly found: readonly ReadResult[]

@@ -136,6 +136,11 @@ export class FetchSessionCache {
     return this.#partitionCount
   }
 
+  /** Partitions of a session; 0 if there is none. */
+  sizeOf(sessionId: number): number {
+    return this.#sessions.get(sessionId)?.partitions.size ?? 0
+  }
+
   open(request: FetchSessionRequest): FetchContext | FetchSessionError {
     const { sessionId, sessionEpoch } = request
     if (sessionEpoch === INITIAL_EPOCH || sessionEpoch === FINAL_EPOCH) {

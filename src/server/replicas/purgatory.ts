@@ -1,3 +1,5 @@
+import { type Lane, TURNS } from '../network/turns.ts'
+
 /** A request that waits for an event, or for its time to pass. */
 export interface DelayedOperation {
   /** What it waits for, such as `orders-0`. */
@@ -13,12 +15,12 @@ export interface DelayedOperation {
   fail(error: unknown): void
 }
 
-/** Thousands may wait for the same event: after so many, which takes some milliseconds with their answers, others get a turn. */
-const CHECKS_A_TURN = 20
-
 interface Waiting {
   readonly operation: DelayedOperation
   readonly timer: NodeJS.Timeout
+  readonly lane: Pick<Lane, 'run'>
+  /** The keys of events that it was not tried for yet. */
+  events: Set<string> | undefined
   /** Stops listening to the signals. */
   readonly forget: () => void
 }
@@ -34,6 +36,12 @@ export class Purgatory {
   readonly #waiting = new Set<Waiting>()
   #checks: Set<string> | undefined
   #keyCount = 0
+  readonly #lane: Pick<Lane, 'run'>
+
+  /** @param lane thousands may wait for the same event, or until the same moment */
+  constructor(lane: Pick<Lane, 'run'> = TURNS.lane('purgatory')) {
+    this.#lane = lane
+  }
 
   /** Of all operations together, which is what their memory depends on. */
   get keyCount(): number {
@@ -48,6 +56,7 @@ export class Purgatory {
    * Completes the operation now if it can be, else keeps it until an event completes it or `delayMs` have passed.
    * @param options.signal its abort drops the operation
    * @param options.hurry its abort ends the delay
+   * @param options.lane in which it is tried and expires
    */
   tryCompleteElseWatch(
     operation: DelayedOperation,
@@ -55,17 +64,17 @@ export class Purgatory {
     options: {
       readonly signal?: AbortSignal | undefined
       readonly hurry?: AbortSignal | undefined
+      readonly lane?: Pick<Lane, 'run'>
     } = {},
   ): void {
-    const { signal, hurry } = options
+    const { signal, hurry, lane = this.#lane } = options
     if (signal?.aborted === true || attempt(operation, () => operation.tryComplete())) return
     const drop = (): void => this.#remove(waiting)
-    const expire = (): void => {
-      this.#remove(waiting)
-      attempt(operation, () => operation.expire())
-    }
+    const expire = (): void => lane.run(() => this.#expire(waiting))
     const waiting: Waiting = {
       operation,
+      lane,
+      events: undefined,
       timer: setTimeout(expire, hurry?.aborted === true ? 0 : delayMs),
       forget: () => {
         signal?.removeEventListener('abort', drop)
@@ -95,30 +104,36 @@ export class Purgatory {
 
   /** Expires all operations at once; for a stop. */
   expireAll(): void {
-    for (const waiting of [...this.#waiting]) {
-      this.#remove(waiting)
-      attempt(waiting.operation, () => waiting.operation.expire())
-    }
+    for (const waiting of [...this.#waiting]) this.#expire(waiting)
+  }
+
+  #expire(waiting: Waiting): void {
+    this.#try(waiting)
+    if (!this.#waiting.has(waiting)) return
+    this.#remove(waiting)
+    attempt(waiting.operation, () => waiting.operation.expire())
   }
 
   #runChecks(): void {
-    const keys = [...(this.#checks ?? [])]
+    const due: Waiting[] = []
+    for (const key of this.#checks ?? []) {
+      for (const waiting of this.#byKey.get(key) ?? []) {
+        if (waiting.events === undefined) due.push(waiting)
+        waiting.events = (waiting.events ?? new Set<string>()).add(key)
+      }
+    }
     this.#checks = undefined
-    this.#try(
-      keys.flatMap((key) =>
-        Array.from(this.#byKey.get(key) ?? [], (waiting) => ({ key, waiting })),
-      ),
-    )
+    for (const waiting of due) waiting.lane.run(() => this.#try(waiting))
   }
 
-  #try(due: readonly { readonly key: string; readonly waiting: Waiting }[]): void {
-    for (const { key, waiting } of due.slice(0, CHECKS_A_TURN)) {
-      const { operation } = waiting
-      // The completion of an earlier one may have completed this one, too.
-      if (!this.#waiting.has(waiting)) continue
+  #try(waiting: Waiting): void {
+    const { operation, events = [] } = waiting
+    waiting.events = undefined
+    for (const key of events) {
+      // The completion of another may have completed this one, too.
+      if (!this.#waiting.has(waiting)) return
       if (attempt(operation, () => operation.tryComplete(key))) this.#remove(waiting)
     }
-    if (due.length > CHECKS_A_TURN) setImmediate(() => this.#try(due.slice(CHECKS_A_TURN)))
   }
 
   #remove(waiting: Waiting): void {

@@ -1,8 +1,7 @@
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { BrokerLogs, Steps } from '../../storage/index.ts'
+import { TURN_MS, TURNS } from '../network/turns.ts'
 
-/** How long logs are opened, compacted or closed before sockets and timers get a turn of the event loop. */
-const TURN_MS = 10
+const BACKGROUND = TURNS.lane('background')
 
 /** Opens the logs that nobody has asked for yet. Resolves when all are open, or are being closed. */
 export async function openRest(logs: Pick<BrokerLogs, 'openNext' | 'waitingCount'>): Promise<void> {
@@ -14,22 +13,13 @@ export function closeEach(logs: Pick<BrokerLogs, 'closeNext'>): Promise<void> {
   return inTurns(() => logs.closeNext())
 }
 
-/** Begins when it is the turn of who asked last. */
-let lastTurn = Promise.resolve()
-
-/** Resolves in a turn of the event loop that nobody else gets from here: several kinds of work do not add up. */
-function ownTurn(): Promise<void> {
-  lastTurn = lastTurn.then(() => nextTurn())
-  return lastTurn
-}
-
 /**
  * Lets sockets and timers, and other work that is done so, have a turn between steps.
  * @param step returns whether there is more to do, or what to wait for before the next step
  */
 export async function inTurns(step: () => boolean | Promise<void>): Promise<void> {
   for (;;) {
-    await ownTurn()
+    await new Promise<void>((goOn) => BACKGROUND.wait(goOn))
     const end = performance.now() + TURN_MS
     while (performance.now() < end) {
       const more = step()

@@ -37,22 +37,33 @@ describe('a large frame', () => {
   const chunkBytes = 65_536
 
   it('is what was sent, however the bytes arrive and whatever follows', () => {
-    const sizes = fc.array(fc.constantFrom(1, 60_000, 1_048_576, 1_048_577, 3_000_000), {
+    const sizes = fc.array(fc.constantFrom(1, 60_000, 1_100_000, 1_100_001, 3_000_000), {
       minLength: 1,
       maxLength: 4,
     })
     const cuts = fc.array(fc.integer({ min: 1000, max: 2_000_000 }), { minLength: 1 })
+    const ways = fc.array(fc.constantFrom('chunk', 'chunk after room', 'into room'), {
+      minLength: 1,
+    })
     fc.assert(
-      fc.property(sizes, cuts, (lengths, lengthsOfChunks) => {
+      fc.property(sizes, cuts, ways, (lengths, lengthsOfChunks, how) => {
         const payloads = lengths.map((length, i) => Buffer.alloc(length, `${i}, then other bytes`))
         const bytes = Buffer.concat(payloads.map(frame))
         const assembler = new FrameAssembler(3_000_000)
         const taken: Buffer[] = []
         for (let at = 0, i = 0; at < bytes.length; i++) {
-          const length = lengthsOfChunks[i % lengthsOfChunks.length] ?? 1
-          assembler.push(bytes.subarray(at, at + length))
-          at += length
-          while (assembler.isComplete) taken.push(assembler.take())
+          let chunk = bytes.subarray(at, at + (lengthsOfChunks[i % lengthsOfChunks.length] ?? 1))
+          const way = assembler.frameBytes === undefined ? 'chunk' : how[i % how.length]
+          if (way === 'chunk after room') assembler.room()
+          if (way === 'into room') {
+            chunk = chunk.subarray(0, chunk.copy(assembler.room()))
+            assembler.filled(chunk.length)
+          } else assembler.push(chunk)
+          at += chunk.length
+          while (assembler.isComplete) {
+            expect(assembler.apiKey >> 8).toBe(payloads[taken.length]?.[0])
+            taken.push(assembler.take())
+          }
         }
         expect(taken.map(({ length }) => length)).toEqual(lengths)
         expect(taken.every((each, i) => each.equals(payloads[i] ?? each))).toBe(true)
@@ -62,7 +73,13 @@ describe('a large frame', () => {
     )
   })
 
-  it('is joined while it arrives, a few bytes for each that comes', () => {
+  it('gets little memory for a size that was only announced', () => {
+    const assembler = new FrameAssembler(20_000_000)
+    assembler.push(Buffer.from('01312d00', 'hex'))
+    expect(assembler.room().buffer.byteLength).toBe(1_100_000)
+  })
+
+  it('is joined while it arrives: only its first room is copied at once', () => {
     const bytes = frame(Buffer.alloc(20_000_000))
     const assembler = new FrameAssembler(20_000_000)
     const copy = vi.spyOn(Buffer.prototype, 'copy')
@@ -74,10 +91,11 @@ describe('a large frame', () => {
     let most = 0
     for (let at = 0; at < bytes.length; at += chunkBytes) {
       assembler.push(bytes.subarray(at, at + chunkBytes))
+      assembler.room()
       most = Math.max(most, copiedBytes())
     }
     expect(assembler.take()).toHaveLength(20_000_000)
-    expect(Math.max(most, copiedBytes())).toBeLessThanOrEqual(3 * chunkBytes)
+    expect(Math.max(most, copiedBytes())).toBeLessThanOrEqual(1_100_000 + chunkBytes)
     copy.mockRestore()
   })
 })

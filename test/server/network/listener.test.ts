@@ -8,6 +8,7 @@ import { afterEach, expect, it, vi } from 'vitest'
 import type { RequestHandler } from '../../../src/server/network/connection.ts'
 import { Listener, type ListenerOptions } from '../../../src/server/network/listener.ts'
 import { RequestBudget } from '../../../src/server/network/request-budget.ts'
+import { DescriptorPool } from '../../../src/storage/files/descriptor-pool.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
@@ -371,13 +372,56 @@ it('a connection that waits for memory is not swept; one that is too slow is, if
   const second = new Client(listener)
   second.socket.write(frame)
   await expect.poll(() => budget.waitingCount).toBe(1)
-  sweep(59_000)
-  expect(listener.connections.size).toBe(2)
-  // 60 s, and 900,000 bytes at 8 KB/s.
-  const [slow] = listener.connections
-  slow?.sweep(performance.now() + 173_000)
+  sweep(5000)
+  expect([...listener.connections].map(({ isClosed }) => isClosed)).toEqual([false, false])
+  // 10 s, and 70,000 bytes at 8 KB/s.
+  const [slow, waiting] = listener.connections
+  waiting?.sweep(performance.now() + 173_000)
+  slow?.sweep(performance.now() + 19_000)
   expect(await first.receive()).toBeUndefined()
   expect(await second.text()).toBe('done')
+})
+
+it('a crowd is read ahead less than a few clients, and not at all after that', async () => {
+  const listener = await listen(() => new Promise(() => undefined))
+  const clients = Array.from({ length: 255 }, () => new Client(listener))
+  await expect.poll(() => listener.connections.size).toBe(255)
+  for (const client of clients) client.send('wait')
+  const all = [...listener.connections]
+  await expect.poll(() => all.every(({ isBusy }) => isBusy)).toBe(true)
+  const next = framed(Buffer.alloc(200_000))
+  for (const { socket } of clients) socket.write(next)
+  await expect.poll(() => all.every(({ socket }) => socket.isPaused())).toBe(true)
+  await turn()
+  expect(Math.max(...all.map(({ socket }) => socket.bytesRead))).toBeLessThan(2 * 16_384)
+})
+
+it('sends the ranges of more files than may be open, also beside readers that have all buffers', async () => {
+  const path = join(temporaryFolder(), 'data')
+  const bytes = Buffer.from(Uint32Array.from({ length: MIB / 4 }, (_, i) => i).buffer)
+  writeFileSync(path, bytes)
+  const pool = new DescriptorPool(diskFileSystem, 10)
+  const ranges = Array.from({ length: 2000 }, (_, position) => ({
+    ...{ file: pool.open(path, 'read'), position },
+    length: position % 400 > 397 ? 500_000 : 3000,
+  }))
+  opened.push(() => ranges.forEach(({ file }) => file.close()))
+  const expected = framed(
+    Buffer.concat(
+      ranges.map(({ position, length }) => bytes.subarray(position, position + length)),
+    ),
+  )
+  const large = framed(Buffer.alloc(6 * MIB))
+  const listener = await listen((frame) => ({
+    parts: String(frame) === 'ranges' ? [expected.subarray(0, 4), ...ranges] : [large],
+  }))
+  for (let i = 0; i < 9; i++) new Client(listener).socket.pause().write(framed('large'))
+  const client = new Client(listener)
+  let mostOpen = 0
+  client.socket.on('data', () => (mostOpen = Math.max(mostOpen, pool.openCount)))
+  client.send('ranges')
+  expect((await client.receive())?.equals(expected.subarray(4))).toBe(true)
+  expect(mostOpen).toBeLessThan(600)
 })
 
 it('clients that have not authenticated share separate memory, and do not wait for it', async () => {

@@ -63,3 +63,14 @@ it('refuses what would be one frame too many to wait', () => {
   const states = [10, 10, 10].map((bytes) => budget.admit(bytes, () => undefined).state)
   expect(states).toEqual(['admitted', 'waiting', 'refused'])
 })
+
+it.each([
+  [4_000_000, 1_000_000],
+  [70_000, 65_536],
+])('no number of frames of %d bytes and more keeps those of %d out', (least, small) => {
+  const budget = new RequestBudget(256e6, { reserveBytes: 100e6 })
+  for (let bytes = 1024 * least; bytes >= least; bytes /= 2) {
+    while (budget.admit(bytes, () => undefined).state === 'admitted');
+  }
+  for (let i = 0; i < 15; i++) expect(budget.admit(small, () => undefined).state).toBe('admitted')
+})

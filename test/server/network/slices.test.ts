@@ -6,8 +6,8 @@ class Loop {
   readonly #waiting: (() => void)[] = []
   #ms = 0
   readonly now = (): number => this.#ms
-  readonly turns = {
-    wait: (_: string, work: () => void): void => void this.#waiting.push(work),
+  readonly lane = {
+    wait: (work: () => void): void => void this.#waiting.push(work),
   }
 
   pass(ms: number): void {
@@ -25,7 +25,7 @@ class Loop {
 it('short work is done at once', () => {
   const loop = new Loop()
   const work = (item: number): number => {
-    loop.pass(1)
+    loop.pass(0.2)
     return item * 2
   }
   expect(mapInSlices(loop, [1, 2, 3], work, (results) => results, loop.now)).toEqual([2, 4, 6])
@@ -33,11 +33,11 @@ it('short work is done at once', () => {
   expect(loop.turn()).toBe(false)
 })
 
-it('steps wait for a turn after each 10 ms, and a failure is theirs', async () => {
+it('steps wait for a turn after each 2 ms, and a failure is theirs', async () => {
   const loop = new Loop()
   function* steps(count: number): Generator<void, number, void> {
     for (let i = 0; i < count; i++) {
-      loop.pass(4)
+      loop.pass(0.8)
       yield
     }
     if (count === 7) throw new Error('seven')
@@ -64,11 +64,11 @@ it('partitions keep their topics', () => {
   expect(results).toEqual([['a0', 'a1'], [], ['c5']])
 })
 
-it('long work waits for a turn after each 10 ms, and keeps its order', async () => {
+it('long work waits for a turn after each 2 ms, and keeps its order', async () => {
   const loop = new Loop()
   let done = 0
   const work = (item: number): number => {
-    loop.pass(4)
+    loop.pass(0.8)
     done++
     return item
   }

@@ -1,34 +1,37 @@
+import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { Turns, type Weight } from '../../../src/server/network/turns.ts'
+import { requestLane, TURN_MS, Turns, TURNS } from '../../../src/server/network/turns.ts'
 
-const [LIGHT, HEAVY] = ['light', 'heavy'] as const
-
-/** Requests that take 4 ms each by a clock of their own, and an event loop that is turned by hand. */
+/** A clock that only work moves, and an event loop that is turned by hand. */
 class Loop {
   readonly done: string[] = []
-  #ms = 0
-  #next: (() => void)[] = []
+  ms = 0
+  readonly #next: (() => void)[] = []
+  readonly #afterPromises: (() => void)[] = []
   readonly turns = new Turns({
-    now: () => this.#ms,
+    now: () => this.ms,
     nextTurn: (work) => this.#next.push(work),
+    afterPromises: (work) => this.#afterPromises.push(work),
   })
 
-  arrive(name: string, weight: Weight): void {
+  /** A request in the lane of its name's first letter. */
+  arrive(name: string, { steps = 1, ms = 1 } = {}): void {
+    const lane = this.turns.lane(name.charAt(0))
     const work = (): void => {
-      this.#ms += 4
+      this.ms += ms
       this.done.push(name)
+      if (--steps > 0) lane.wait(work)
     }
-    if (this.turns.mayRun(weight)) work()
-    else this.turns.wait(weight, work)
+    if (lane.mayBegin()) work()
+    else lane.enter(work)
   }
 
   /** What is done in the next turn. */
   turn(): string[] {
-    this.done.length = 0
-    const works = this.#next
-    this.#next = []
-    for (const work of works) work()
-    return [...this.done]
+    const before = this.done.length
+    for (const work of this.#next.splice(0)) work()
+    while (this.#afterPromises.length > 0) this.#afterPromises.shift()?.()
+    return this.done.slice(before)
   }
 
   get isIdle(): boolean {
@@ -36,33 +39,99 @@ class Loop {
   }
 }
 
-it('a crowd of heavy requests is handled over several turns, in order', () => {
+it('a crowd is handled over several turns, in order', () => {
   const loop = new Loop()
-  for (let i = 0; i < 8; i++) loop.arrive(`heavy ${i}`, HEAVY)
-  expect(loop.done).toEqual(['heavy 0', 'heavy 1', 'heavy 2'])
-  expect(loop.turn()).toEqual([])
-  expect(loop.turn()).toEqual(['heavy 3', 'heavy 4', 'heavy 5'])
-  expect(loop.turn()).toEqual(['heavy 6', 'heavy 7'])
-  expect(loop.turn()).toEqual([])
+  for (let i = 0; i < 5; i++) loop.arrive(`a${i}`)
+  expect(loop.done).toEqual(['a0', 'a1'])
+  expect([loop.turn(), loop.turn()]).toEqual([['a2', 'a3'], ['a4']])
   expect(loop.isIdle).toBe(true)
 })
 
-it('a light request does not wait for the heavy ones', () => {
+it('a request of another kind does not wait for the crowd', () => {
   const loop = new Loop()
-  for (let i = 0; i < 8; i++) loop.arrive(`heavy ${i}`, HEAVY)
-  loop.turn()
-  loop.done.length = 0
-  loop.arrive('light', LIGHT)
-  expect(loop.done).toEqual(['light'])
+  for (let i = 0; i < 100; i++) loop.arrive(`a${i}`)
+  loop.arrive('b0')
+  expect(loop.turn()).toEqual(['a2', 'b0'])
+  loop.arrive('b1')
+  expect(loop.done.at(-1)).toBe('b1')
 })
 
-it('many of both have half of each turn', () => {
+it('lanes get equal times, and save none while they have no work', () => {
   const loop = new Loop()
-  for (let i = 0; i < 7; i++) loop.arrive(`light ${i}`, LIGHT)
-  for (let i = 0; i < 3; i++) loop.arrive(`heavy ${i}`, HEAVY)
-  expect(loop.done).toEqual(['light 0', 'light 1', 'light 2'])
-  expect(loop.turn()).toEqual([])
-  expect(loop.turn()).toEqual(['light 3', 'light 4', 'heavy 0'])
-  expect(loop.turn()).toEqual(['light 5', 'light 6', 'heavy 1'])
-  expect(loop.turn()).toEqual(['heavy 2'])
+  for (let i = 0; i < 100; i++) loop.arrive('a', { ms: 4 })
+  for (let i = 0; i < 50; i++) loop.turn()
+  for (let i = 0; i < 100; i++) loop.arrive('b')
+  loop.done.length = 0
+  while (loop.done.length < 20) loop.turn()
+  expect(loop.done.join('')).toMatch(/^b{4,5}abbbbabbbbabbbb/)
+})
+
+it('all work is done, a few of a kind at a time, in turns that end with the first step beyond their time', () => {
+  const request = fc.record({
+    lane: fc.constantFrom('a', 'b', 'c'),
+    steps: fc.integer({ min: 1, max: 20 }),
+    ms: fc.nat(3),
+  })
+  fc.assert(
+    fc.property(fc.array(request, { maxLength: 60, size: 'max' }), (requests) => {
+      const loop = new Loop()
+      for (const [i, { lane, ...cost }] of requests.entries()) loop.arrive(`${lane}${i}`, cost)
+      let longestMs = loop.ms
+      while (!loop.isIdle) {
+        const before = loop.ms
+        loop.turn()
+        longestMs = Math.max(longestMs, loop.ms - before)
+      }
+      expect(longestMs).toBeLessThan(TURN_MS + 3)
+      expect(loop.done).toHaveLength(requests.reduce((sum, { steps }) => sum + steps, 0))
+      const underWay = new Set<string>()
+      let most = 0
+      for (const [i, name] of loop.done.entries()) {
+        if (name.startsWith('a')) most = Math.max(most, underWay.add(name).size)
+        if (loop.done.lastIndexOf(name) === i) underWay.delete(name)
+      }
+      expect(most).toBeLessThanOrEqual(4)
+    }),
+  )
+})
+
+it('a stopped lane finishes what it has begun, and does not keep the loop busy', () => {
+  const loop = new Loop()
+  loop.arrive('a0', { steps: 2 })
+  const goOn = loop.turns.lane('a').stop()
+  loop.arrive('a1')
+  expect([loop.turn(), loop.isIdle]).toEqual([['a0'], true])
+  goOn()
+  expect(loop.turn()).toEqual(['a1'])
+})
+
+it('connections are accepted for the time of a turn before waiting work goes on', () => {
+  const loop = new Loop()
+  loop.arrive('a', { steps: 100 })
+  loop.turn()
+  const steps = Array.from({ length: 5 }, () => {
+    loop.turns.accepted()
+    loop.ms += TURN_MS / 4
+    return loop.turn().length
+  })
+  expect(steps).toEqual([0, 0, 0, 0, 2])
+})
+
+it('what follows from a promise belongs to the work that settled it', async () => {
+  const lane = TURNS.lane('test')
+  const done: string[] = []
+  const work = async (name: string): Promise<void> => {
+    await new Promise<void>((goOn) => lane.wait(goOn))
+    for (let i = 0; i < 3; i++) done.push(await Promise.resolve(name))
+  }
+  await Promise.all([work('a'), work('b')])
+  expect(done.join('')).toBe('aaabbb')
+})
+
+it('clients cannot make more than some hundred lanes', () => {
+  const lanes = new Set<unknown>()
+  for (let key = 0; key < 2000; key++) {
+    for (let bytes = 1; bytes < 2 ** 31; bytes *= 2) lanes.add(requestLane(key, bytes))
+  }
+  expect(lanes.size).toBe(5 * 128)
 })

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
-import { Turns } from '../../../src/server/network/turns.ts'
+import { TURNS } from '../../../src/server/network/turns.ts'
 import {
   DelayedFetch,
   readFetch,
@@ -44,19 +44,19 @@ async function servedParts(count: number): Promise<{
 
 it('an append reads the one partition that it changed, and others only when there is enough and they have records', async () => {
   const { replicas, parts, partitionOf } = await servedParts(PARTITIONS)
-  let results: readonly ReadResult[] | undefined
+  let results: Promise<readonly ReadResult[]> | undefined
   const limits = { minBytes: 2000, maxBytes: 1_000_000, isolation: 'read_uncommitted' } as const
-  const connection = { turns: new Turns() }
+  const connection = { lane: TURNS.lane('test') }
   const found = await readFetch({ replicas, connection }, parts, limits, ({ results: all }) => all)
   const operation = new DelayedFetch({
     ...{ replicas, connection, parts, found },
     limits,
     complete: (found) => {
-      if (!(found instanceof Promise)) results = found
+      results = Promise.resolve(found)
     },
     fail: (error) => expect.fail(String(error)),
   })
-  replicas.fetches.tryCompleteElseWatch(operation, 60_000)
+  replicas.fetches.tryCompleteElseWatch(operation, 60_000, { lane: { run: (work) => work() } })
   const reads = vi.spyOn(replicas, 'read')
   for (let i = 0; i < 10; i++) {
     replicas.append(partitionOf(7), batch(50))
@@ -67,16 +67,17 @@ it('an append reads the one partition that it changed, and others only when ther
   // The sum of what two partitions have is enough.
   replicas.append(partitionOf(3), batch(1500))
   await Promise.resolve()
+  const answer = await results
   expect(reads).toHaveBeenCalledTimes(11 + 2)
-  expect(results?.filter(({ data }) => (data?.slice?.length ?? 0) > 0)).toHaveLength(2)
+  expect(answer?.filter(({ data }) => (data?.slice?.length ?? 0) > 0)).toHaveLength(2)
 })
 
 it('many partitions are read in turns, and what is appended between them is found', async () => {
   const { replicas, parts, partitionOf } = await servedParts(1001)
   const limits = { minBytes: 1, maxBytes: 1_000_000, isolation: 'read_uncommitted' } as const
   const waiting: (() => void)[] = []
-  const turns = { wait: (_: unknown, work: () => void): void => void waiting.push(work) }
-  const connection = { turns }
+  const lane = { wait: (work: () => void): void => void waiting.push(work) }
+  const connection = { lane }
   const read = readFetch({ replicas, connection }, parts, limits, (all) => all)
   // All are read in these turns, and the last one, in which the answer is made, is still to come.
   const reads = vi.spyOn(replicas, 'read')

@@ -11,6 +11,8 @@ afterEach(() => {
 /** What runs after the caller has returned, and what is due in so many milliseconds. */
 const pass = (ms: number): Promise<unknown> => vi.advanceTimersByTimeAsync(ms)
 
+const AT_ONCE = { run: (work: () => void): void => work() }
+
 /** Completes as soon as `ready` is set, and notes what happens. */
 class Probe implements DelayedOperation {
   readonly keys: readonly string[]
@@ -38,7 +40,7 @@ class Probe implements DelayedOperation {
 }
 
 it('completes at once what can be', () => {
-  const purgatory = new Purgatory()
+  const purgatory = new Purgatory(AT_ONCE)
   const probe = new Probe('a')
   probe.ready = true
   purgatory.tryCompleteElseWatch(probe, 10_000)
@@ -46,21 +48,26 @@ it('completes at once what can be', () => {
   expect(purgatory.size).toBe(0)
 })
 
-it('gives others a turn when dozens wait for the same event', async () => {
-  const purgatory = new Purgatory()
-  const probes = Array.from({ length: 50 }, () => new Probe('a'))
+it('each waits for one turn, however many events come meanwhile, and none is forgotten when its time is over', async () => {
+  const turns: (() => void)[] = []
+  const purgatory = new Purgatory({ run: (work) => turns.push(work) })
+  const probes = Array.from({ length: 50 }, () => new Probe('a', 'b'))
   for (const probe of probes) purgatory.tryCompleteElseWatch(probe, 10_000)
   for (const probe of probes) probe.ready = true
-  purgatory.check('a')
-  await Promise.resolve()
-  expect(purgatory.size).toBe(30)
-  await pass(10)
+  for (const key of ['a', 'b', 'a']) {
+    purgatory.check(key)
+    await pass(0)
+  }
+  expect([purgatory.size, turns.length]).toEqual([50, 50])
+  await pass(10_000)
+  expect([purgatory.size, turns.length]).toEqual([50, 100])
+  for (const work of turns.reverse()) work()
   expect(purgatory.size).toBe(0)
   expect(probes.flatMap(({ events }) => events)).toEqual(probes.map(() => 'completed'))
 })
 
 it('completes after the event, not inside it, and once', async () => {
-  const purgatory = new Purgatory()
+  const purgatory = new Purgatory(AT_ONCE)
   const probe = new Probe('a', 'b')
   const other = new Probe('c')
   purgatory.tryCompleteElseWatch(probe, 10_000)
@@ -82,7 +89,7 @@ it('completes after the event, not inside it, and once', async () => {
 })
 
 it('expires what nothing completes', async () => {
-  const purgatory = new Purgatory()
+  const purgatory = new Purgatory(AT_ONCE)
   const probe = new Probe('a')
   purgatory.tryCompleteElseWatch(probe, 5)
   await pass(5)
@@ -94,7 +101,7 @@ it('expires what nothing completes', async () => {
 })
 
 it('drops operations whose client has gone', async () => {
-  const purgatory = new Purgatory()
+  const purgatory = new Purgatory(AT_ONCE)
   const probe = new Probe('a')
   const aborted = new AbortController()
   purgatory.tryCompleteElseWatch(probe, 5, { signal: aborted.signal })
@@ -105,7 +112,7 @@ it('drops operations whose client has gone', async () => {
 })
 
 it('a failure ends the operation alone', async () => {
-  const purgatory = new Purgatory()
+  const purgatory = new Purgatory(AT_ONCE)
   const probe = new Probe('a')
   const sound = new Probe('a')
   purgatory.tryCompleteElseWatch(probe, 10_000)

@@ -1,0 +1,55 @@
+import { expect, it } from 'vitest'
+import { ResponseBudget, type UnsentResponse } from '../../../src/server/network/response-budget.ts'
+
+const MB = 1_000_000
+
+/** A budget of 10 MB. */
+class Responses {
+  readonly budget = new ResponseBudget(10 * MB)
+  readonly closed: number[] = []
+  stops = 0
+
+  add(megabytes: number, unreadSince?: number): UnsentResponse {
+    const stop = (): (() => void) => {
+      this.stops++
+      return () => this.stops--
+    }
+    const close = (): void => void this.closed.push(megabytes)
+    const response = {
+      bytes: megabytes * MB,
+      lane: { stop },
+      unreadSince: () => unreadSince,
+      close,
+    }
+    this.budget.add(response)
+    return response
+  }
+}
+
+it('a response above the limit stops its lane until there is room; a small one never does', () => {
+  const all = new Responses()
+  const first = all.add(5)
+  all.add(4)
+  expect(all.stops).toBe(0)
+  all.add(2)
+  all.add(0.001)
+  expect(all.stops).toBe(1)
+  all.budget.remove(first)
+  expect(all.stops).toBe(0)
+})
+
+it('closes the largest that are not read, and none that is read or waits for the broker', () => {
+  const all = new Responses()
+  for (const megabytes of [0.5, 3, 4]) all.add(megabytes, 0)
+  all.add(2, 4500)
+  all.add(2.1)
+  all.budget.sweep(5000)
+  expect([all.closed, all.stops]).toEqual([[4, 3], 0])
+})
+
+it('a slow client alone keeps a response of any size', () => {
+  const all = new Responses()
+  all.add(200, 0)
+  all.budget.sweep(50_000)
+  expect([all.closed, all.stops]).toEqual([[], 0])
+})
