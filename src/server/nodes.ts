@@ -39,10 +39,14 @@ export function endpointsOf(
   return nodes.all(advertised).filter(({ nodeId, isFenced }) => !isFenced && leaders.has(nodeId))
 }
 
+const NOBODY: readonly number[] = []
+
 /** The only broker: it leads every partition, or nobody does if its log does not work. */
 export class OnlyNode implements Nodes {
   readonly #replicas: ReplicaManager
   readonly #image: () => MetadataImage
+  /** The replicas of every partition. */
+  #own: readonly number[] | undefined
 
   constructor(replicas: ReplicaManager, image: () => MetadataImage) {
     this.#replicas = replicas
@@ -68,15 +72,16 @@ export class OnlyNode implements Nodes {
     { leaderEpoch }: PartitionImage,
   ): MetadataResponsePartition {
     const { nodeId } = this.#image()
+    const own = (this.#own ??= [nodeId])
     const isOffline = !this.#replicas.isAvailable(topic, partitionIndex)
     return {
       errorCode: isOffline ? ERROR_CODES.LEADER_NOT_AVAILABLE : ERROR_CODES.NONE,
       partitionIndex,
       leaderId: isOffline ? -1 : nodeId,
       leaderEpoch,
-      replicaNodes: [nodeId],
-      isrNodes: isOffline ? [] : [nodeId],
-      offlineReplicas: isOffline ? [nodeId] : [],
+      replicaNodes: own,
+      isrNodes: isOffline ? NOBODY : own,
+      offlineReplicas: isOffline ? own : NOBODY,
     }
   }
 }

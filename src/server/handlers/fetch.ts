@@ -163,10 +163,12 @@ function answerOrWait(
     follower === undefined ? read : withFollower(follower, parts, read)
   const answerInTurn = (found: readonly ReadResult[]): FetchResponse | Promise<FetchResponse> =>
     inOwnTurn(connection, parts.length, () => answer(found))
-  if (isComplete || request.maxWaitMs <= 0) return answerInTurn(results)
+  // What waits must not keep the request alive.
+  const { maxWaitMs } = request
+  if (isComplete || maxWaitMs <= 0) return answerInTurn(results)
   const room = MAX_WAITING_PARTITIONS - replicas.fetches.keyCount
   if (follower === undefined && parts.length > room / 2) {
-    connection.mute(Math.min(request.maxWaitMs, POLL_MS), STEADY_CLOCK)
+    connection.mute(Math.min(maxWaitMs, POLL_MS), STEADY_CLOCK)
     return answerInTurn(results)
   }
   // A waiting fetch no longer needs its frame.
@@ -182,7 +184,7 @@ function answerOrWait(
         done(found instanceof Promise ? found.then(answerInTurn) : answerInTurn(found)),
       fail,
     })
-    replicas.fetches.tryCompleteElseWatch(operation, Math.min(request.maxWaitMs, MAX_WAIT_MS), {
+    replicas.fetches.tryCompleteElseWatch(operation, Math.min(maxWaitMs, MAX_WAIT_MS), {
       signal: connection.signal,
       hurry: connection.leaving,
       lane: connection.lane,

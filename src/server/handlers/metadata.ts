@@ -7,13 +7,14 @@ import {
 import {
   METADATA_RESPONSE,
   type MetadataResponse,
+  type MetadataResponsePartition,
   type MetadataResponseTopic,
 } from '../../protocol/messages/metadata-response.ts'
 import { ZERO_UUID } from '../../protocol/reader.ts'
 import { isValidTopicName } from '../../storage/index.ts'
 import { errorNameOf } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler, MAX_PARTITION_ELEMENTS } from '../network/api-handler.ts'
-import { inSlices, mapInSlices } from '../network/slices.ts'
+import { inSlices, MANY_ELEMENTS } from '../network/slices.ts'
 import { authorizedOperations, clusterOperations, type Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from './broker-services.ts'
 import { MAX_PARTITIONS } from './create-topics.ts'
@@ -76,10 +77,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
         }
       }
       if (isAll) {
-        const all = [...metadata.image.topics.values()].filter(({ name }) =>
-          rights.may('describe', 'topic', name),
-        )
-        return mapInSlices(connection, all, (topic) => known(services, topic, apiVersion), finish)
+        return inSlices(connection, all(rights, apiVersion, finish))
       }
       const wanted = once(request.topics ?? [])
       const { controllers } = topics
@@ -99,6 +97,20 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
       return inSlices(connection, answered())
     },
   })
+
+  function* all(
+    rights: Rights,
+    apiVersion: number,
+    finish: (answers: readonly MetadataResponseTopic[]) => MetadataResponse,
+  ): Generator<void, MetadataResponse, void> {
+    const answers: MetadataResponseTopic[] = []
+    for (const topic of [...metadata.image.topics.values()]) {
+      if (rights.may('describe', 'topic', topic.name))
+        answers.push(yield* known(services, topic, apiVersion))
+      yield
+    }
+    return finish(answers)
+  }
 
   /** A topic that is named more than once is answered once. */
   function once(wanted: readonly MetadataRequestTopic[]): readonly MetadataRequestTopic[] {
@@ -132,7 +144,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
       const topic = image.topicsById.get(wanted.topicId)
       if (topic === undefined) return refused('UNKNOWN_TOPIC_ID', null, wanted.topicId, apiVersion)
       return rights.may('describe', 'topic', topic.name)
-        ? known(services, topic, apiVersion)
+        ? yield* known(services, topic, apiVersion)
         : refused('TOPIC_AUTHORIZATION_FAILED', null, wanted.topicId, apiVersion)
     }
     const name = wanted.name ?? ''
@@ -142,7 +154,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
       return { ...answer, isInternal: false }
     }
     const topic = image.topics.get(name)
-    if (topic !== undefined) return known(services, topic, apiVersion)
+    if (topic !== undefined) return yield* known(services, topic, apiVersion)
     if (mayCreate && !rights.may('create', 'cluster') && !rights.may('create', 'topic', name)) {
       return refused('TOPIC_AUTHORIZATION_FAILED', name, ZERO_UUID, apiVersion)
     }
@@ -170,22 +182,25 @@ function missingOf(answers: readonly MetadataResponseTopic[]): readonly string[]
   )
 }
 
-function known(
+function* known(
   services: BrokerServices,
   topic: TopicImage,
   apiVersion: number,
-): MetadataResponseTopic {
+): Generator<void, MetadataResponseTopic, void> {
+  const partitions: MetadataResponsePartition[] = []
+  for (const partition of topic.partitions) {
+    const row = services.nodes.partitionRow(topic.name, partitions.length, partition)
+    const isUnknownError =
+      apiVersion < LISTENER_VERSION && row.errorCode === ERROR_CODES.LISTENER_NOT_FOUND
+    partitions.push(isUnknownError ? { ...row, errorCode: ERROR_CODES.LEADER_NOT_AVAILABLE } : row)
+    if (partitions.length % MANY_ELEMENTS === 0) yield
+  }
   return {
     errorCode: ERROR_CODES.NONE,
     name: topic.name,
     ...(apiVersion >= TOPIC_ID_VERSION && { topicId: topic.topicId }),
     isInternal: isInternalTopic(topic.name),
-    partitions: topic.partitions.map((partition, index) => {
-      const row = services.nodes.partitionRow(topic.name, index, partition)
-      return apiVersion < LISTENER_VERSION && row.errorCode === ERROR_CODES.LISTENER_NOT_FOUND
-        ? { ...row, errorCode: ERROR_CODES.LEADER_NOT_AVAILABLE }
-        : row
-    }),
+    partitions,
   }
 }
 

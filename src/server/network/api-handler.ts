@@ -97,7 +97,6 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
       return inOwnTurn(connection, elements, () => handle(body, context))
     // It looks small and is not, so it waits among those that name all they ask for.
     const lane = (connection.lane = requestLane(api.key, answered * ELEMENT_BYTES))
-    if (lane.mayBegin()) return handle(body, context)
     return new Promise<void>((goOn) => lane.enter(goOn)).then(() =>
       connection.isClosed ? CLOSE_CONNECTION : handle(body, context),
     )

@@ -105,6 +105,8 @@ export class Connection {
   #held: Admission | undefined
   #lastProgress = performance.now()
   #sentBefore = 0
+  /** Of its requests so far; an unknown one ends the connection. */
+  readonly #apiKeys: number[] = []
   readonly #pace = new Pace()
   readonly #aborted = new AbortController()
   readonly #left = new AbortController()
@@ -330,9 +332,12 @@ export class Connection {
 
   /** Whether the next request may be handled in this turn of the event loop; if not, it is handled in a later one. */
   #mayRun(bytes: number): boolean {
-    this.lane = requestLane(this.#assembler.apiKey, bytes)
+    const { apiKey } = this.#assembler
+    const isFirst = !this.#apiKeys.includes(apiKey)
+    this.lane = requestLane(apiKey, bytes, isFirst)
     if (this.#isDue || this.lane.mayBegin()) {
       this.#isDue = false
+      if (isFirst) this.#apiKeys.push(apiKey)
       return true
     }
     this.#isWaiting = true

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
 import { createServer, DEFAULT_CIPHERS, type TLSSocket, type TlsOptions } from 'node:tls'
-import { TURNS } from './turns.ts'
+import { TURN_MS, TURNS } from './turns.ts'
 
 /** How long a client may take for its first message, and then for the rest of the handshake. */
 const HANDSHAKE_MS = 10_000
@@ -17,7 +17,7 @@ const HANDSHAKE_RECORD = 22
 const MESSAGE_HEADER_BYTES = 4
 
 /**
- * Begins the TLS handshakes of a server, one after the other: to sign with the key of a certificate takes
+ * Begins the TLS handshakes of a server, one in each turn of the event loop: to sign with the key of a certificate takes
  * milliseconds, and a crowd of clients would hold up all others.
  */
 export class Handshakes {
@@ -51,7 +51,10 @@ export class Handshakes {
       socket.off('readable', look)
       socket.unshift(received)
       TURNS.lane('handshakes').enter(() => {
-        if (!socket.destroyed) this.#begin(socket)
+        if (socket.destroyed) return
+        this.#begin(socket)
+        // The rest of the handshake follows when the client answers.
+        TURNS.spend(TURN_MS)
       })
     }
     socket.on('error', () => undefined)

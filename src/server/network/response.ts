@@ -16,7 +16,7 @@ const SENDFILE_RANGE_BYTES = 65_536
 const COPIED_BYTES = 8 * 1024 * 1024
 const SMALLEST_COPY_BYTES = 4096
 /** Of one response: each may have to be opened first. */
-const MAX_HELD_FILES = 500
+const MAX_HELD_FILES = 200
 /** About the memory that a part takes beside its bytes. */
 const PART_BYTES = 100
 

@@ -1,4 +1,5 @@
 import { Socket, type SocketConstructorOpts } from 'node:net'
+import { TURNS } from './turns.ts'
 
 /** The most that is read before it is known what it belongs to. */
 export const CHUNK_BYTES = 65_536
@@ -45,9 +46,18 @@ export function readSocket(accepted: Socket, receiver: Receiver): Socket {
     },
   }
   inner._handle = null
-  const socket = new Socket({ handle, onread, allowHalfOpen: true } as SocketConstructorOpts)
+  const socket = new ClientSocket({ handle, onread, allowHalfOpen: true } as SocketConstructorOpts)
   // The server counts its connections by the sockets that it made.
   return socket.once('close', () => accepted.destroy()).resume()
+}
+
+/** Thousands may be reset at the same moment. Node reads no more after a failure, so closing can wait for its turn. */
+class ClientSocket extends Socket {
+  override destroy(error?: NodeJS.ErrnoException): this {
+    if (error?.syscall !== 'read') return super.destroy(error)
+    TURNS.lane('closing').run(() => super.destroy(error))
+    return this
+  }
 }
 
 function copyOf(bytes: number): Buffer {

@@ -2,7 +2,7 @@ import type { ErrorName } from '../../error-codes.ts'
 import type { Isolation } from '../../storage/index.ts'
 import { type InLane, inOwnTurn, mapInSlices } from '../network/slices.ts'
 import type { FetchTarget } from './fetch-session.ts'
-import { partitionKey, type Partition } from './partition.ts'
+import type { Partition } from './partition.ts'
 import type { DelayedOperation } from './purgatory.ts'
 import { failedRead, type ReadResult, type ReplicaManager } from './manager.ts'
 
@@ -128,10 +128,9 @@ export function fetchable(
     : replicas.readable(topic, partition)
 }
 
-/** The bytes of a result that are sent: none if the limits cut its first batch, or its segment was deleted since. */
+/** The bytes of a result that are sent: none if the limits cut its first batch. */
 export function recordsBytes({ data }: ReadResult): number {
-  if (data?.slice === undefined || data.firstEntryIncomplete) return 0
-  return data.slice.file.isClosed === true ? 0 : data.slice.length
+  return data?.slice === undefined || data.firstEntryIncomplete ? 0 : data.slice.length
 }
 
 /**
@@ -148,8 +147,10 @@ export class DelayedFetch implements DelayedOperation {
   readonly #limits: FetchLimits
   readonly #complete: (results: readonly ReadResult[] | Promise<readonly ReadResult[]>) => void
   readonly #fail: (error: unknown) => void
-  /** By key, with the bytes that each had when it was last read. */
-  readonly #byKey = new Map<string, { readonly place: number; bytes: number }>()
+  /** In the parts, by key. */
+  readonly #places = new Map<string, number>()
+  /** What each part had when it was last read. */
+  readonly #partBytes: number[]
   #bytes = 0
   /** What there is of parts that had no records and no event since they were read: they need not be read again. */
   readonly #unchanged: (ReadResult | undefined)[]
@@ -174,34 +175,29 @@ export class DelayedFetch implements DelayedOperation {
     this.#unchanged = options.found.map((result) =>
       result.data?.slice === undefined ? result : undefined,
     )
-    for (const [place, { partition }] of options.parts.entries()) {
-      if (!('log' in partition)) continue
-      const known = { place, bytes: 0 }
-      this.#count(known, options.found[place])
-      this.#byKey.set(partitionKey(partition.topic, partition.partition), known)
-    }
-    this.keys = [...this.#byKey.keys()]
+    this.#partBytes = options.found.map(recordsBytes)
+    for (const bytes of this.#partBytes) this.#bytes += bytes
+    options.parts.forEach(({ partition }, place) => {
+      if ('log' in partition) this.#places.set(partition.key, place)
+    })
+    this.keys = [...this.#places.keys()]
   }
 
   /** After an event of one partition only that partition is read, and all others only if there is enough then. */
   tryComplete(key?: string): boolean {
-    const known = key === undefined ? undefined : this.#byKey.get(key)
-    const part = known && this.#parts[known.place]
-    if (known === undefined || part === undefined) return false
-    this.#unchanged[known.place] = undefined
+    const place = key === undefined ? undefined : this.#places.get(key)
+    const part = place === undefined ? undefined : this.#parts[place]
+    if (place === undefined || part === undefined) return false
+    this.#unchanged[place] = undefined
     const reader = new FetchReader(this.#replicas, this.#limits)
     const result = reader.read(this.#current(part))
-    this.#count(known, result)
+    const bytes = recordsBytes(result)
+    this.#bytes += bytes - (this.#partBytes[place] ?? 0)
+    this.#partBytes[place] = bytes
     if (!reader.isComplete && this.#bytes < this.#limits.minBytes) return false
     if (this.#parts.length === 1) this.#complete([result])
     else this.expire()
     return true
-  }
-
-  #count(known: { bytes: number }, result: ReadResult | undefined): void {
-    const bytes = result === undefined ? 0 : recordsBytes(result)
-    this.#bytes += bytes - known.bytes
-    known.bytes = bytes
   }
 
   expire(): void {

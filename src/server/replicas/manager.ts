@@ -25,7 +25,7 @@ import {
 import { errorNameOf } from './api-error.ts'
 import type { MetadataImage } from '../../cluster/metadata/image.ts'
 import type { Followers } from './followers.ts'
-import { partitionKey, type Partition } from './partition.ts'
+import { keyIn, partitionKey, type Partition } from './partition.ts'
 import { Traffic } from '../metrics/traffic.ts'
 import { Purgatory } from './purgatory.ts'
 
@@ -156,9 +156,11 @@ export class ReplicaManager {
 
   /** Whether {@link partition} returns one. A log that still waits to be opened is taken for sound: thousands may be asked about at once. */
   isAvailable(topic: string, partition: number): boolean {
-    const key = partitionKey(topic, partition)
-    const isWaiting = this.#logs.logs.has(key) && !this.#logs.opened.has(key)
-    return isWaiting || typeof this.partition(topic, partition) !== 'string'
+    if (this.#logs.waitingCount > 0) {
+      const key = partitionKey(topic, partition)
+      if (this.#logs.logs.has(key) && !this.#logs.opened.has(key)) return true
+    }
+    return typeof this.partition(topic, partition) !== 'string'
   }
 
   /** {@link partition}, or one that this broker follows. */
@@ -167,7 +169,7 @@ export class ReplicaManager {
     const known = image.topics.get(topic)
     const state = known?.partitions[partition]
     if (known === undefined || state === undefined) return 'UNKNOWN_TOPIC_OR_PARTITION'
-    const key = partitionKey(topic, partition)
+    const key = keyIn(known, partition)
     const managed = this.#logs.logs.get(key)
     if (managed === undefined) {
       return this.#logs.offline.has(key) ? 'KAFKA_STORAGE_ERROR' : 'NOT_LEADER_OR_FOLLOWER'
@@ -184,6 +186,7 @@ export class ReplicaManager {
       return cached
     }
     const served: Partition = {
+      key,
       topic,
       partition,
       topicId: known.topicId,
@@ -373,8 +376,8 @@ export class ReplicaManager {
   }
 
   /** The partition has new data, a marker or a new log start: fetches that wait for it are checked. */
-  changed({ topic, partition }: Partition): void {
-    this.fetches.check(partitionKey(topic, partition))
+  changed({ key }: Partition): void {
+    this.fetches.check(key)
   }
 
   /** Unpacks large batches beside the event loop. */

@@ -1,8 +1,11 @@
+import type { TopicImage } from '../../cluster/metadata/image.ts'
 import type { Log } from '../../storage/index.ts'
 import type { Followers } from './followers.ts'
 
 /** A partition that this broker leads, or follows for consumers that may read from any replica. */
 export interface Partition {
+  /** Its {@link partitionKey}. */
+  readonly key: string
   readonly topic: string
   readonly partition: number
   readonly topicId: string
@@ -19,6 +22,15 @@ export interface Partition {
 /** `topic-partition`: the folder's name, and what delayed operations wait on. */
 export function partitionKey(topic: string, partition: number): string {
   return `${topic}-${partition}`
+}
+
+const keys = new WeakMap<TopicImage, string[]>()
+
+/** {@link partitionKey} of a partition that exists. A map finds a string several times faster if it has seen it before. */
+export function keyIn(topic: TopicImage, partition: number): string {
+  let known = keys.get(topic)
+  if (known === undefined) keys.set(topic, (known = new Array<string>(topic.partitions.length)))
+  return (known[partition] ??= partitionKey(topic.name, partition))
 }
 
 /** Topics that only the broker itself writes to. */

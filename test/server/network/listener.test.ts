@@ -421,7 +421,7 @@ it('sends the ranges of more files than may be open, also beside readers that ha
   client.socket.on('data', () => (mostOpen = Math.max(mostOpen, pool.openCount)))
   client.send('ranges')
   expect((await client.receive())?.equals(expected.subarray(4))).toBe(true)
-  expect(mostOpen).toBeLessThan(600)
+  expect(mostOpen).toBeLessThan(300)
 })
 
 it('clients that have not authenticated share separate memory, and do not wait for it', async () => {
