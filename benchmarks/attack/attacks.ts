@@ -1,4 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { gzipSync } from 'node:zlib'
+import { crc32c } from '../../src/bytes/checksum.ts'
 import { ALTER_CLIENT_QUOTAS_REQUEST } from '../../src/protocol/messages/alter-client-quotas-request.ts'
 import { ALTER_CLIENT_QUOTAS_RESPONSE } from '../../src/protocol/messages/alter-client-quotas-response.ts'
 import { CREATE_TOPICS_REQUEST } from '../../src/protocol/messages/create-topics-request.ts'
@@ -19,6 +21,12 @@ import {
 import { PRODUCE_RESPONSE } from '../../src/protocol/messages/produce-response.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
+import {
+  ATTRIBUTES_POSITION,
+  CRC_POSITION,
+  LOG_OVERHEAD_BYTES,
+  SIZE_POSITION,
+} from '../../src/records/layout.ts'
 import { AttackClient, frameOf } from './client.ts'
 
 /** What an attack found, in a few words. */
@@ -53,7 +61,7 @@ export const range = (count: number): number[] => Array.from({ length: count }, 
 
 export function batch(
   bytes: number,
-  compression: 'none' | 'zstd' = 'none',
+  compression: 'none' | 'gzip' | 'zstd' = 'none',
   key: Buffer | null = null,
 ): Buffer {
   const builder = new BatchBuilder({ compressionType: compression })
@@ -288,6 +296,25 @@ export const ATTACKS: readonly Attack[] = [
         answer?.responses.map(({ partitionResponses: [first] }) => first?.errorCode),
       )
       return `${records.length} bytes each; error codes ${[...codes].join(', ')}`
+    },
+  },
+  {
+    name: 'Produce of batches with 3000 and 50,000 empty gzip members',
+    run: async (port) => {
+      await createTopics(port, ['members'])
+      await fill(port, 'members', 1, 1)
+      const client = await AttackClient.connect(port)
+      const empty = gzipSync('')
+      const codes = new Set<number | undefined>()
+      for (const count of [3000, 3000, 50_000]) {
+        const records = Buffer.concat([batch(1, 'gzip'), Buffer.alloc(count * empty.length, empty)])
+        records.writeInt32BE(records.length - LOG_OVERHEAD_BYTES, SIZE_POSITION)
+        records.writeUInt32BE(crc32c(records.subarray(ATTRIBUTES_POSITION)), CRC_POSITION)
+        const answer = await client.call(PRODUCE, 9, produceTo([{ name: 'members', records }]))
+        codes.add(answer?.responses[0]?.partitionResponses[0]?.errorCode)
+      }
+      client.close()
+      return `error codes ${[...codes].join(', ')}`
     },
   },
   {

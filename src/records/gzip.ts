@@ -33,6 +33,10 @@ const MAX_EXPANSION = 1032
 /** What node:zlib sets aside at a time: enough for most batches in one piece. Its default of 16 KiB makes many. */
 const CHUNK_BYTES = 64 * 1024
 
+/** Even an empty member takes a stream of zlib, and its time: beyond the first few, each needs so much room below the limit. */
+const MEMBER_BYTES = 2048
+const FEW_MEMBERS = 100
+
 export const GZIP_LEVELS = { min: 1, max: 9, default: -1 } as const
 
 export function writeGzip(bytes: Buffer, level: number): Buffer {
@@ -47,11 +51,10 @@ export function writeGzip(bytes: Buffer, level: number): Buffer {
 export function readGzip(bytes: Buffer, output: DecompressedOutput): void {
   let at = endOfHeader(bytes, 0)
   if (at === undefined) throw output.broken('gzip', 'the stream does not start with a gzip header')
-  for (
-    let chunkBytes = firstChunkBytes(bytes, output);
-    at !== undefined;
-    chunkBytes = CHUNK_BYTES
-  ) {
+  const mostMembers = Math.max(FEW_MEMBERS, output.room / MEMBER_BYTES)
+  for (let member = 0; at !== undefined; member++) {
+    if (member >= mostMembers) throw output.tooLarge()
+    const chunkBytes = member === 0 ? firstChunkBytes(bytes, output) : MEMBER_BYTES
     at = endOfHeader(bytes, readMember(bytes, at, output, chunkBytes))
   }
 }

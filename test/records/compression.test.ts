@@ -357,3 +357,12 @@ describe('zstd', () => {
     }
   })
 })
+
+it('empty gzip members count against the limit, because each takes time', () => {
+  const empty = compress('gzip', Buffer.alloc(0))
+  const members = Buffer.alloc(600 * empty.length, empty)
+  expect(() => decompress('gzip', members, { maxBytes: 1_048_576 })).toThrow(
+    DecompressedTooLargeError,
+  )
+  expect(decompress('gzip', members)).toHaveLength(0)
+})
