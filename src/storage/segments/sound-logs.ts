@@ -107,7 +107,7 @@ const NOTHING_KNOWN: SoundHeaders = { headerAt: () => undefined }
 class KeptHeaders {
   readonly #pieces: Buffer[] = []
   /** Bytes used of the last piece. */
-  #used = HEADER_PIECE_BYTES
+  #used = 0
   /** Where the next batch begins. */
   #end = 0
   lastPosition: number | undefined
@@ -116,10 +116,11 @@ class KeptHeaders {
   add(bytes: Buffer, position: number): number {
     const length = keptBytesOf(bytes, 0)
     if (length === undefined || length > bytes.length || position !== this.#end) return 0
-    if (this.#used + length > HEADER_PIECE_BYTES) {
-      const last = this.#pieces.at(-1)
+    const last = this.#pieces.at(-1)
+    if (this.#used + length > (last?.length ?? 0)) {
       if (last !== undefined) this.#pieces[this.#pieces.length - 1] = last.subarray(0, this.#used)
-      this.#pieces.push(Buffer.allocUnsafeSlow(HEADER_PIECE_BYTES))
+      // Each is larger than the last: a root may have thousands of logs with a few batches.
+      this.#pieces.push(Buffer.allocUnsafe(Math.min(HEADER_PIECE_BYTES, 2 * (this.#used + length))))
       this.#used = 0
     }
     const piece = this.#pieces.at(-1)

@@ -105,3 +105,15 @@ function batchBytes(baseOffset: bigint, size: number): Buffer {
   bytes[16] = 2
   return bytes
 }
+
+it('a thousand logs with one batch take little memory', () => {
+  const bytes = readFileSync(join(copyFixture('crash/ledger-0'), FIRST))
+  const soundLogs = new SoundLogs()
+  const memory = new Set<ArrayBufferLike>()
+  for (let i = 0; i < 1000; i++) {
+    soundLogs.walk(`${i}.log`, bytes.length).keep(bytes, 0)
+    const header = soundLogs.walk(`${i}.log`, bytes.length).known.headerAt(0)
+    memory.add(header?.buffer ?? expect.fail('not kept'))
+  }
+  expect([...memory].reduce((sum, { byteLength }) => sum + byteLength, 0)).toBeLessThan(500_000)
+})
