@@ -8,19 +8,26 @@ import type { PreparationParams, PreparedAppend } from './prepared.ts'
 
 /** A batch that takes longer is not one that a producer made to be read. */
 const MAX_MS = 15_000
+/** Producers fill a batch to a MB at most, which seldom unpacks to more. */
+const ORDINARY_BYTES = 8 * 1024 * 1024
 
 interface Job {
+  readonly kind: 'ordinary' | 'huge'
   readonly order: PreparationOrder
   readonly done: (result: SentAppend | Uint8Array | undefined) => void
   readonly failed: (error: unknown) => void
 }
 
 /**
- * Prepares appends, and compresses and decompresses large batches, in a thread of its own, in the order of the calls. It starts with the first call and does not keep the
+ * Prepares appends, and compresses and decompresses large batches, in a thread of its own. Ordinary batches and huge ones get equal
+ * times, each in the order of the calls. It starts with the first call and does not keep the
  * process alive. Who waits for an answer before the next call can have no more than one batch in the queue.
  */
 export class PreparationThread implements BatchCodecs {
-  readonly #waiting: Job[] = []
+  readonly #waiting: Record<Job['kind'], Job[]> = { ordinary: [], huge: [] }
+  /** How much longer the thread has worked on huge batches than on others, while both waited. */
+  #hugeLeadMs = 0
+  #startedAt = 0
   readonly #maxMs: number
   #worker: Worker | undefined
   #current: Job | undefined
@@ -37,7 +44,20 @@ export class PreparationThread implements BatchCodecs {
    * @returns undefined if `bytes` hold no complete batch
    */
   async prepare(bytes: Buffer, params: PreparationParams): Promise<PreparedAppend | undefined> {
-    const prepared = await this.#do<SentAppend | undefined>({ work: 'prepare', bytes, params })
+    const { maxDecompressedBytes: limit = Infinity } = params
+    const attempt = (
+      kind: Job['kind'],
+      maxDecompressedBytes?: number,
+    ): Promise<SentAppend | undefined> =>
+      this.#do({ work: 'prepare', bytes, params: { ...params, maxDecompressedBytes } }, kind)
+    const prepared = await attempt('ordinary', Math.min(limit, ORDINARY_BYTES)).catch(
+      (error: unknown) => {
+        const isHuge =
+          error instanceof KafkatsError && error.code === 'KAFKATS_DECOMPRESSED_TOO_LARGE'
+        if (!isHuge || limit <= ORDINARY_BYTES) throw error
+        return attempt('huge', params.maxDecompressedBytes)
+      },
+    )
     return prepared && { ...prepared, bytes: asBuffer(prepared.bytes) }
   }
 
@@ -54,16 +74,17 @@ export class PreparationThread implements BatchCodecs {
 
   #do<Result extends SentAppend | Uint8Array | undefined>(
     order: PreparationOrder,
+    kind: Job['kind'] = 'huge',
   ): Promise<Result> {
     return new Promise((resolve, failed) => {
-      this.#waiting.push({ order, done: (result) => resolve(result as Result), failed })
+      this.#waiting[kind].push({ kind, order, done: (result) => resolve(result as Result), failed })
       this.#next()
     })
   }
 
   /** Ends the thread; what waits is refused. */
   close(): void {
-    const waiting = this.#waiting.splice(0)
+    const waiting = Object.values(this.#waiting).flatMap((jobs) => jobs.splice(0))
     const error = new CompressionFailedError('the broker stops')
     this.#stop(error)
     for (const { failed } of waiting) failed(error)
@@ -71,9 +92,12 @@ export class PreparationThread implements BatchCodecs {
 
   #next(): void {
     if (this.#current !== undefined) return
-    const job = this.#waiting.shift()
+    const { ordinary, huge } = this.#waiting
+    if (ordinary.length === 0 || huge.length === 0) this.#hugeLeadMs = 0
+    const job = (ordinary.length > 0 && this.#hugeLeadMs >= 0 ? ordinary : huge).shift()
     if (job === undefined) return
     this.#current = job
+    this.#startedAt = performance.now()
     this.#worker ??= this.#start()
     const { order } = job
     // Of a request's memory that waits, no copy is made before its turn.
@@ -112,6 +136,7 @@ export class PreparationThread implements BatchCodecs {
     clearTimeout(this.#timer)
     const job = this.#current
     this.#current = undefined
+    this.#hugeLeadMs += (performance.now() - this.#startedAt) * (job?.kind === 'huge' ? 1 : -1)
     return job
   }
 

@@ -46,8 +46,12 @@ function answerTo(order: PreparationOrder): PreparationAnswer {
       // Copies, as above, because the memory of a codec is not to be given away.
       case 'compress':
         return { result: new Uint8Array(compress(order.type, bytes)) }
-      case 'decompress':
-        return { result: new Uint8Array(decompress(order.type, bytes, { place: order.place })) }
+      case 'decompress': {
+        const result = decompress(order.type, bytes, { place: order.place })
+        // These two can make 100 MB of a few KB, and leave it in memory of its own.
+        const isOwn = ['gzip', 'zstd'].includes(order.type) && result.length > Buffer.poolSize
+        return { result: isOwn ? result : new Uint8Array(result) }
+      }
     }
   } catch (error) {
     if (!(error instanceof KafkatsError)) throw error

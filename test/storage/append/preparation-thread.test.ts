@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { afterAll, expect, it } from 'vitest'
+import { afterAll, expect, it, vi } from 'vitest'
 import { KafkatsError } from '../../../src/errors.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import type { CompressionType } from '../../../src/records/compression.ts'
@@ -87,5 +87,18 @@ it('a batch that takes too long is given up, and the next one gets a new thread'
   hasty.close()
   const { firstOffset } = await log.appendPrepared(batch('gzip', ['a']), {}, thread)
   expect(firstOffset).toBe(0n)
+  log.close()
+})
+
+it('an ordinary batch does not wait for a queue of huge ones', async () => {
+  const log = openLog()
+  const huge = batch('zstd', ['x'.repeat(9_000_000)])
+  // Without time neither kind is ahead.
+  const clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now())
+  const queue = Array.from({ length: 5 }, () => log.appendPrepared(huge, {}, thread))
+  const { firstOffset } = await log.appendPrepared(batch('zstd', ['a']), {}, thread)
+  clock.mockRestore()
+  await Promise.all(queue)
+  expect([firstOffset, log.logEndOffset]).toEqual([0n, 6n])
   log.close()
 })
