@@ -1,6 +1,7 @@
 import { StorageIoError } from '../../errors.ts'
 import {
   replaceFileAside,
+  syncAside,
   type FileSystem,
   type OpenDisk,
   type OpenFile,
@@ -99,6 +100,13 @@ export class DescriptorPool extends ForwardingFileSystem {
     if (!this.leavesSync(dir)) this.#withDescriptor(() => super.syncDirectory(dir))
   }
 
+  override syncDirectoryAside(dir: string): Promise<void> | undefined {
+    return super.syncDirectoryAside(dir)?.catch((error: unknown) => {
+      if (!USED_UP.has(osErrorCode(error)) || this.#giveUp() === 0) throw error
+      return super.syncDirectoryAside(dir)
+    })
+  }
+
   /** {@link replaceFileAside} */
   replaceAside(path: string, bytes: Uint8Array, isWanted: () => boolean): Promise<boolean> {
     return replaceFileAside(this.below, path, bytes, isWanted)
@@ -136,15 +144,12 @@ export class DescriptorPool extends ForwardingFileSystem {
     return this.#unsynced !== undefined
   }
 
-  /**
-   * Begins to sync a file in the background, one at a time: they share a disk.
-   * @returns false if another has its turn
-   */
-  syncAhead(file: PooledFile): boolean {
-    if (this.#isSyncingAhead) return false
+  /** Begins to sync a file in the background, unless another has its turn: they share a disk. */
+  syncAhead(file: PooledFile): void {
+    if (this.#isSyncingAhead) return
     this.#isSyncingAhead = true
-    void file.syncAhead().then(() => (this.#isSyncingAhead = false))
-    return true
+    const ended = (): void => void (this.#isSyncingAhead = false)
+    file.syncAhead().then(ended, ended)
   }
 
   /** Its name goes at once; what a large file has on the disk is freed in the background, where nobody waits for it. */
@@ -229,6 +234,11 @@ class PooledFile implements OpenFile {
   #holds = 0
   #isClosed = false
   #unsyncedBytes = 0
+  /** Counts changes, */
+  #changes = 1
+  /** and those that another thread has synced, which a new descriptor would not know. */
+  #syncedChanges = 0
+  #lastSyncAhead: Promise<void> | undefined
   /** Of giving up the descriptor, or of a sync in the background. The next call on the disk may know nothing of it. */
   #failure: unknown
 
@@ -270,6 +280,11 @@ class PooledFile implements OpenFile {
     return this.#file ?? this.#reopen()
   }
 
+  #change(): OpenFile {
+    this.#changes++
+    return this.#use()
+  }
+
   #reopen(): OpenFile {
     const { path } = this
     if (this.#failure !== undefined) throw this.#failure as Error
@@ -298,28 +313,39 @@ class PooledFile implements OpenFile {
   }
 
   write(bytes: Uint8Array, position: number): void {
-    this.#use().write(bytes, position)
+    this.#change().write(bytes, position)
     this.#written(bytes.length)
   }
 
   writev(buffers: readonly Uint8Array[], position: number): void {
-    this.#use().writev(buffers, position)
+    this.#change().writev(buffers, position)
     for (const { length } of buffers) this.#written(length)
   }
 
   #written(bytes: number): void {
     this.#unsyncedBytes += bytes
-    if (this.#unsyncedBytes >= SYNCED_AHEAD_BYTES && this.#pool.syncAhead(this)) {
-      this.#unsyncedBytes = 0
-    }
+    if (this.#unsyncedBytes < SYNCED_AHEAD_BYTES || this.#file?.syncAhead === undefined) return
+    this.#pool.syncAhead(this)
   }
 
-  /** Never rejects: the next {@link sync} throws what failed. */
+  /** What it rejects with, every later sync throws, too. */
   async syncAhead(): Promise<void> {
+    const changes = this.#changes
+    if (changes !== this.#syncedChanges) {
+      this.#unsyncedBytes = 0
+      // Of two syncs at the same time only one learns of a failure.
+      const both = Promise.all([this.#lastSyncAhead, this.#syncHeld()])
+      await (this.#lastSyncAhead = both.then(() => undefined))
+    }
+    if (this.#failure !== undefined) throw this.#failure as Error
+    this.#syncedChanges = changes
+  }
+
+  async #syncHeld(): Promise<void> {
     try {
       const release = this.hold()
       try {
-        await this.#file?.syncAhead?.()
+        await syncAside(this.#use())
       } finally {
         release()
       }
@@ -329,12 +355,13 @@ class PooledFile implements OpenFile {
   }
 
   truncate(length: number): void {
-    this.#use().truncate(length)
+    this.#change().truncate(length)
   }
 
   sync(): void {
     if (this.#failure !== undefined) throw this.#failure as Error
     this.#unsyncedBytes = 0
+    if (this.#changes === this.#syncedChanges) return
     if (!this.#pool.leavesSync(this.path)) this.#use().sync()
   }
 

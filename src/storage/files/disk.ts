@@ -321,11 +321,12 @@ export const diskFileSystem: FileSystem = {
   async syncDirectoryAside(dir) {
     if (process.platform === 'win32') return
     try {
-      const folder = await fs.promises.open(dir, O_RDONLY)
+      // At once: the folder may be renamed before a thread has time for it.
+      const fd = fs.openSync(dir, O_RDONLY)
       try {
-        await folder.sync()
+        await fsync(fd)
       } finally {
-        await folder.close()
+        fs.closeSync(fd)
       }
     } catch (error) {
       throw storageIoError('sync folder', dir, error)

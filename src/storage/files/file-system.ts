@@ -143,17 +143,27 @@ export async function replaceFileAside(
   const file = fileSystem.open(temporary, 'create-new')
   try {
     file.write(bytes, 0)
-    if (file.syncAhead === undefined) file.sync()
-    else await file.syncAhead()
+    await syncAside(file)
   } finally {
     file.close()
   }
   if (!isWanted()) return false
   fileSystem.rename(temporary, path)
-  const synced = fileSystem.syncDirectoryAside?.(dirname(path))
-  if (synced === undefined) fileSystem.syncDirectory(dirname(path))
-  await synced
+  await syncFolderAside(fileSystem, dirname(path))
   return true
+}
+
+/** Syncs a file, in another thread if it can. */
+export async function syncAside(file: OpenFile): Promise<void> {
+  if (file.syncAhead === undefined) file.sync()
+  else await file.syncAhead()
+}
+
+/** Syncs a folder, in another thread if the file system can. */
+export async function syncFolderAside(fileSystem: FileSystem, dir: string): Promise<void> {
+  const synced = fileSystem.syncDirectoryAside?.(dir)
+  if (synced === undefined) fileSystem.syncDirectory(dir)
+  await synced
 }
 
 /** Gives a file or folder the time of its last change again. Only its owner may: for others the time stays new. */

@@ -1,0 +1,40 @@
+/** Node has four threads for files, and logins need one of them. */
+const JOBS_AT_ONCE = 3
+
+/**
+ * The jobs of a data root that wait for the disk in other threads. Few run at once, which bounds their descriptors, and topics take
+ * turns: thousands of partitions of one do not keep another waiting.
+ */
+export class DiskQueue {
+  /** What starts the jobs that wait, by topic. The first topic is next. */
+  readonly #waiting = new Map<string, (() => void)[]>()
+  #runningCount = 0
+
+  /** Does `job` when it is its turn. It must not wait for another job. */
+  async run(topic: string, job: () => Promise<void>): Promise<void> {
+    if (this.#runningCount < JOBS_AT_ONCE) this.#runningCount++
+    else {
+      const starts = this.#waiting.get(topic) ?? []
+      this.#waiting.set(topic, starts)
+      await new Promise<void>((start) => starts.push(start))
+    }
+    try {
+      await job()
+    } finally {
+      // Jobs that find nothing to wait for must not add up in one turn of the event loop.
+      setImmediate(() => this.#startNext())
+    }
+  }
+
+  #startNext(): void {
+    const [next] = this.#waiting
+    if (next === undefined) {
+      this.#runningCount--
+      return
+    }
+    const [topic, starts] = next
+    starts.shift()?.()
+    this.#waiting.delete(topic)
+    if (starts.length > 0) this.#waiting.set(topic, starts)
+  }
+}

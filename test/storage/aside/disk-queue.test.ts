@@ -1,0 +1,20 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { expect, it } from 'vitest'
+import { DiskQueue } from '../../../src/storage/aside/disk-queue.ts'
+
+it('runs three jobs at once, lets topics take turns, and continues after failures', async () => {
+  const queue = new DiskQueue()
+  let order = ''
+  let running = 0
+  let most = 0
+  const run = (topic: string): Promise<void> =>
+    queue.run(topic, async () => {
+      order += topic
+      most = Math.max(most, ++running)
+      await nextTurn()
+      running--
+      throw new Error('EIO')
+    })
+  await Promise.allSettled([...'aaaaaaabb'].map(run))
+  expect([order, most]).toEqual(['aaaababaa', 3])
+})
