@@ -198,6 +198,7 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
 
     const logOptions = {
       areReplicas: true,
+      syncsAside: true,
       configOf: (topic: string) => topicProperties(config, metadata.image.topicConfigs.get(topic)),
       dedupeBufferBytes: config.number('log.cleaner.dedupe.buffer.size'),
     }

@@ -47,9 +47,9 @@ export class BackgroundWork {
     every('replica.high.watermark.checkpoint.interval.ms', 'high watermarks', () =>
       logs.checkpointHighWatermarks(),
     )
-    every('log.flush.scheduler.interval.ms', 'flush', () => logs.flushDirty())
+    every('log.flush.scheduler.interval.ms', 'flush', () => inSteps(logs.flushDirtyInSteps()))
     every('producer.id.expiration.check.interval.ms', 'producer expiry', () =>
-      logs.removeExpiredProducers(),
+      inSteps(logs.removeExpiredProducersInSteps()),
     )
     if (config.boolean('log.cleaner.enable')) {
       every('log.cleaner.backoff.ms', 'compaction', () => inSteps(logs.cleanDirty(options.codecs)))

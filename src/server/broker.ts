@@ -314,6 +314,7 @@ export class Broker {
     config.useDynamic(() => (metadata?.image ?? found)?.brokerConfigs ?? noConfigs)
     const logOptions: LogManagerOptions = {
       readOnly,
+      syncsAside: true,
       toEnd: options.toEnd,
       configOf: (topic) =>
         topicProperties(config, (metadata?.image ?? found)?.topicConfigs.get(topic)),
@@ -499,6 +500,8 @@ export class Broker {
     const { metadata } = this.services
     try {
       metadata.close()
+      // A sync that fails in another thread must be known before the stop counts as clean.
+      for (const { log } of this.#logs.opened.values()) while (log.pending) await log.pending
       await closeEach(this.#logs)
     } finally {
       this.#logs.close({ brokerEpoch: metadata.brokerEpoch })

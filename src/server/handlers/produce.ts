@@ -111,7 +111,7 @@ export function produceHandler(services: BrokerServices): ApiHandler {
     },
   })
 
-  /** @returns what is left to do for a batch that takes long */
+  /** @returns what is left to do for a batch that takes long, or waits for the disk */
   function append(part: Part): SlowAppend | undefined {
     const { partition, data } = part
     if (part.result !== undefined || partition === undefined) return undefined
@@ -120,6 +120,11 @@ export function produceHandler(services: BrokerServices): ApiHandler {
       data.records === null
         ? refused('INVALID_RECORD')
         : replicas.appendFromClient(partition, data.records, { requireVerified })
+    if (result instanceof Promise) {
+      const appended = result.then((late) => void (part.result = late))
+      appended.catch(() => undefined) // thrown when it is waited for, some turns later
+      return appended
+    }
     if (typeof result !== 'function') part.result = result
     else {
       return async (isInTime) => {
@@ -165,8 +170,8 @@ function partsOf({ topicData }: ProduceRequest, apiVersion: number): readonly Pa
   return parts
 }
 
-/** Appends a batch that takes long; without time it is refused instead. */
-type SlowAppend = (isInTime: boolean) => Promise<void>
+/** Appends a batch that takes long; without time it is refused instead. Or an append that is under way, whatever the time. */
+type SlowAppend = ((isInTime: boolean) => Promise<void>) | Promise<void>
 
 /**
  * One after the other, so that a client never has more than one batch in the queue of all. The first has time in any case: the
@@ -174,7 +179,9 @@ type SlowAppend = (isInTime: boolean) => Promise<void>
  */
 async function inTime(slow: readonly SlowAppend[], timeoutMs: number): Promise<void> {
   const end = performance.now() + Math.min(MAX_UNPACKING_MS, Math.max(0, timeoutMs))
-  for (const [i, work] of slow.entries()) await work(i === 0 || performance.now() < end)
+  const unpacked = slow.filter((work) => typeof work === 'function')
+  for (const [i, work] of unpacked.entries()) await work(i === 0 || performance.now() < end)
+  for (const work of slow) if (work instanceof Promise) await work
 }
 
 /**

@@ -205,19 +205,21 @@ export class ReplicaManager {
     // A coordinator always wants its records on all in-sync replicas, as a producer with acks=all.
     const isCoordinator = options.origin === 'coordinator'
     if (isCoordinator && partition.followers?.areEnough === false) return NOT_ENOUGH
-    return this.#attempt(partition, () => this.#write(partition, records, options))
+    return this.#attempt(partition, () =>
+      partition.log.appendAsLeader(records, logAppendOf(partition, options)),
+    )
   }
 
   /**
    * {@link append} for a client. If the batch takes long to check nothing is appended yet, and the returned function does it
-   * with the help of another thread.
+   * with the help of another thread. A promise stands for an append that has its place in the partition's order, and waits for the disk.
    * @param records as `checkProducedRecords` accepts them
    */
   appendFromClient(
     partition: Partition,
     records: Buffer,
     options: AppendOptions,
-  ): AppendResult | (() => Promise<AppendResult>) {
+  ): AppendResult | Promise<AppendResult> | (() => Promise<AppendResult>) {
     const isPacked = isCompressed(records)
     const { compressionType, maxMessageBytes } = partition.log.config
     const isCopied = !isPacked && (compressionType === 'producer' || compressionType === 'none')
@@ -228,11 +230,8 @@ export class ReplicaManager {
       records.readInt32BE(RECORDS_COUNT_POSITION) <= QUICK_RECORDS &&
       (isCopied || records.length <= QUICK_BYTES)
     ) {
-      if (!isPacked) return this.append(partition, records, options)
       try {
-        const write = (): AppendInfo =>
-          this.#write(partition, records, options, QUICK_DECOMPRESSED_BYTES)
-        return this.#attempt(partition, write, isTooLarge)
+        return this.#appendQuickly(partition, records, options, isPacked)
       } catch (error) {
         if (!isTooLarge(error)) throw error
       }
@@ -240,78 +239,97 @@ export class ReplicaManager {
     return () => this.#appendSlowly(partition, records, options)
   }
 
-  async #appendSlowly(
+  /** @throws DecompressedTooLargeError if it is not quick after all */
+  #appendQuickly(
+    partition: Partition,
+    records: Buffer,
+    options: AppendOptions,
+    isPacked: boolean,
+  ): AppendResult | Promise<AppendResult> {
+    const refused = this.#refusalOfAll(partition)
+    if (refused !== undefined) return refused
+    try {
+      const info = partition.log.appendPatiently(
+        records,
+        logAppendOf(partition, options, isPacked ? QUICK_DECOMPRESSED_BYTES : undefined),
+        () => this.#ensureLed(partition),
+      )
+      return info instanceof Promise
+        ? this.#whenAppended(partition, info)
+        : this.#accepted(partition, info)
+    } catch (error) {
+      if (isPacked && isTooLarge(error)) throw error
+      return this.#refused(partition, error)
+    }
+  }
+
+  #appendSlowly(
     partition: Partition,
     records: Buffer,
     options: AppendOptions,
   ): Promise<AppendResult> {
-    const { log, leaderEpoch } = partition
+    const appending = partition.log.appendPrepared(
+      records,
+      logAppendOf(partition, options),
+      this.#preparation,
+      () => this.#ensureLed(partition),
+    )
+    return this.#whenAppended(partition, appending)
+  }
+
+  async #whenAppended(partition: Partition, appending: Promise<AppendInfo>): Promise<AppendResult> {
     let outcome: () => AppendInfo
     try {
-      const info = await log.appendPrepared(
-        records,
-        { leaderEpoch, ...options },
-        this.#preparation,
-        () => {
-          if (!this.#isLed(partition)) throw new NoLongerLed()
-        },
-      )
+      const info = await appending
       outcome = () => info
     } catch (error) {
       outcome = () => {
         throw error
       }
     }
+    // Its topic was deleted meanwhile, which is no failure of the disk.
+    const key = partitionKey(partition.topic, partition.partition)
+    if (this.#logs.opened.get(key)?.log !== partition.log) return NOT_LEADER
     return this.#attempt(partition, outcome)
   }
 
-  #write(
-    { log, leaderEpoch }: Partition,
-    records: Buffer,
-    { origin = 'client', requireVerified, transactionVersion }: AppendOptions,
-    maxDecompressedBytes?: number,
-  ): AppendInfo {
-    return log.appendAsLeader(records, {
-      leaderEpoch,
-      origin,
-      requireVerified,
-      transactionVersion,
-      maxDecompressedBytes,
-    })
+  #attempt(partition: Partition, write: () => AppendInfo): AppendResult {
+    try {
+      return this.#refusalOfAll(partition) ?? this.#accepted(partition, write())
+    } catch (error) {
+      return this.#refused(partition, error)
+    }
   }
 
-  /** @param isPassedOn errors that are thrown instead of being the answer */
-  #attempt(
-    partition: Partition,
-    write: () => AppendInfo,
-    isPassedOn: (error: unknown) => boolean = () => false,
-  ): AppendResult {
+  /** Undefined if the partition takes records. */
+  #refusalOfAll(partition: Partition): AppendResult | undefined {
     const { log, writeFailure } = partition
     if (!this.#isLed(partition)) return NOT_LEADER
-    if (writeFailure !== undefined) return refusal(writeFailure, log.logStartOffset)
-    try {
-      const info = write()
-      this.#ensureInPlace(log)
-      partition.followers?.appended()
-      this.changed(partition)
-      this.#appended(partition)
-      if (!info.isDuplicate && info.batchCount > 0) {
-        const messages = Number(info.lastOffset - info.firstOffset) + 1
-        this.traffic.appended(partition.topic, messages, info.validBytes)
-      }
-      return {
-        errorCode: 0,
-        baseOffset: info.firstOffset,
-        endOffset: info.lastOffset + 1n,
-        logAppendTimeMs: info.logAppendTime,
-        logStartOffset: info.logStartOffset,
-      }
-    } catch (error) {
-      if (isPassedOn(error)) throw error
-      if (error instanceof NoLongerLed) return NOT_LEADER
-      if (errorNameOf(error) === 'KAFKA_STORAGE_ERROR') this.#failed(partition, error)
-      return refusal(error, log.logStartOffset)
+    return writeFailure === undefined ? undefined : refusal(writeFailure, log.logStartOffset)
+  }
+
+  #accepted(partition: Partition, info: AppendInfo): AppendResult {
+    this.#ensureInPlace(partition.log)
+    partition.followers?.appended()
+    this.changed(partition)
+    this.#appended(partition)
+    if (!info.isDuplicate && info.batchCount > 0) {
+      const messages = Number(info.lastOffset - info.firstOffset) + 1
+      this.traffic.appended(partition.topic, messages, info.validBytes)
     }
+    return {
+      errorCode: 0,
+      baseOffset: info.firstOffset,
+      endOffset: info.lastOffset + 1n,
+      logAppendTimeMs: info.logAppendTime,
+      logStartOffset: info.logStartOffset,
+    }
+  }
+
+  #refused(partition: Partition, error: unknown): AppendResult {
+    if (error instanceof NoLongerLed) return NOT_LEADER
+    if (errorNameOf(error) === 'KAFKA_STORAGE_ERROR') this.#failed(partition, error)
+    return refusal(error, partition.log.logStartOffset)
   }
 
   /**
@@ -331,6 +349,10 @@ export class ReplicaManager {
     return (
       followers !== undefined && this.followers.get(partitionKey(topic, partition)) === followers
     )
+  }
+
+  #ensureLed(partition: Partition): void {
+    if (!this.#isLed(partition)) throw new NoLongerLed()
   }
 
   #appended({ topic, partition }: Partition): void {
@@ -438,6 +460,14 @@ export class ReplicaManager {
       return failedRead(errorNameOf(error))
     }
   }
+}
+
+function logAppendOf(
+  { leaderEpoch }: Partition,
+  { origin = 'client', requireVerified, transactionVersion }: AppendOptions,
+  maxDecompressedBytes?: number,
+): Omit<LogAppend, 'bytes'> {
+  return { leaderEpoch, origin, requireVerified, transactionVersion, maxDecompressedBytes }
 }
 
 function isCompressed(records: Buffer): boolean {

@@ -50,3 +50,17 @@ export function planPrepared(
     requireVerified,
   }
 }
+
+/** The plan of a client's v2 batch that has waited, for where the log ends now. */
+export function movePlan(plan: AppendPlan, logEndOffset: bigint): AppendPlan {
+  const { bytes, firstOffset, lastOffset } = plan
+  const distance = logEndOffset - firstOffset
+  bytes.writeBigInt64BE(logEndOffset, OFFSET_POSITION)
+  return {
+    ...plan,
+    batches: [batchAt(bytes)],
+    firstOffset: logEndOffset,
+    lastOffset: lastOffset + distance,
+    rollOffset: logEndOffset,
+  }
+}

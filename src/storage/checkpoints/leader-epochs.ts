@@ -29,7 +29,7 @@ const UNDEFINED: EpochEndOffset = { epoch: -1, endOffset: -1n }
 
 /**
  * Which leader epoch wrote which offsets. Every change is handed to `write` at once, so the file never misses an entry.
- * Kafka writes after a truncation in the background; here the file does not even lag.
+ * Kafka writes after a truncation in the background; here the file lags only if the caller asks for that.
  *
  * Invariants: epochs and start offsets strictly rise; both are at least 0.
  *
@@ -39,6 +39,7 @@ export class LeaderEpochs {
   #entries: EpochEntry[] = []
   /** The entries are known to be in the file, in just this form. */
   #isWritten = false
+  #isFileBehind = false
   readonly #write: (entries: readonly EpochEntry[]) => void
 
   /**
@@ -108,6 +109,39 @@ export class LeaderEpochs {
     this.#isWritten = false // it may fail
     this.#write(this.#entries)
     this.#isWritten = true
+    this.#isFileBehind = false
+  }
+
+  /** Writing the file was put off, or begun aside and not finished. */
+  get isFileBehind(): boolean {
+    return this.#isFileBehind
+  }
+
+  /** Writes the file if it {@link isFileBehind}. */
+  catchUp(): void {
+    if (!this.#isFileBehind) return
+    this.#entries = [...this.#entries] // in the place of what is being written aside
+    this.#save()
+  }
+
+  /**
+   * Writes the file while other threads wait for the disk. A change meanwhile takes its place.
+   * @param replace as `replaceFileAside`
+   * @param next is written with the others, and assigned once it is durable
+   */
+  async saveAside(
+    replace: (bytes: Buffer, isWanted: () => boolean) => Promise<boolean>,
+    next?: EpochEntry & { readonly isWanted: () => boolean },
+  ): Promise<void> {
+    const before = this.#entries
+    const after = next === undefined ? before : new LeaderEpochs([...before, next]).#entries
+    const isWanted = (): boolean => this.#entries === before && next?.isWanted() !== false
+    this.#isWritten = false
+    this.#isFileBehind = true
+    if (!(await replace(encodeCheckpoint(after.map(fieldsOf)), isWanted)) || !isWanted()) return
+    this.#entries = after
+    this.#isWritten = true
+    this.#isFileBehind = false
   }
 
   #assign(epoch: number, startOffset: bigint): boolean {
@@ -161,14 +195,16 @@ export class LeaderEpochs {
   /**
    * Removes entries that ended at or below `startOffset`, and makes the epoch of that offset start there. Kafka writes
    * the file even if that changes nothing, as on each opening, but on another thread.
+   * @param writesLater the caller sees to the file; an opening removes the same entries
    */
-  truncateFromStart(startOffset: bigint): void {
+  truncateFromStart(startOffset: bigint, writesLater = false): void {
     const index = this.#entries.findLastIndex((entry) => entry.startOffset <= startOffset)
     const first = this.#entries[index]
     if (first === undefined) return
     if (index === 0 && first.startOffset === startOffset && this.#isWritten) return
     this.#entries = [{ epoch: first.epoch, startOffset }, ...this.#entries.slice(index + 1)]
-    this.#save()
+    if (writesLater) this.#isFileBehind = true
+    else this.#save()
   }
 
   /** Forgets all. */

@@ -2,6 +2,7 @@ import type { Batch } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import type { LogRecord } from '../../records/record.ts'
+import type { Backlog } from '../aside/backlog.ts'
 import {
   filterBatch,
   RECORDS_A_STEP,
@@ -60,14 +61,18 @@ export class Cleaner {
   readonly #producerState: ProducerState
   readonly #logStartOffset: bigint
   readonly #params: CleanParams
+  readonly #backlog: Backlog | undefined
   readonly #map: OffsetMap
 
+  /** @param backlog of the log, if the steps can wait for it */
   constructor(
     local: LocalLog,
     producerState: ProducerState,
     logStartOffset: bigint,
     params: CleanParams,
+    backlog?: Backlog,
   ) {
+    this.#backlog = backlog
     this.#local = local
     this.#producerState = producerState
     this.#logStartOffset = logStartOffset
@@ -87,6 +92,8 @@ export class Cleaner {
       cleanBefore === undefined
         ? 0
         : cleanBefore.modifiedMs - Number(context.config.deleteRetentionMs)
+    // The snapshot of a roll is durable before records go from which it could be made again.
+    if (this.#backlog !== undefined) yield this.#backlog.done
     yield* this.#buildOffsetMap()
     const endOffset = this.#map.latestOffset + 1n
     const before = [...segments.range(0n, endOffset)]
@@ -211,15 +218,20 @@ export class Cleaner {
       }
       cleaned.onBecomeInactiveSegment()
       yield* this.#sync(cleaned.file)
-      cleaned.flush()
+      if (this.#backlog === undefined) cleaned.flush()
+      else for (const file of cleaned.filesToFlush()) yield* this.#sync(file)
       yield
       setSegmentModified(context, cleaned, last.modifiedMs)
       isWhole = true
     } finally {
       if (!isWhole) cleaned.deleteFiles()
     }
-    const gone = replaceSegments(context, segments, [cleaned], group)
+    const gone = replaceSegments(context, segments, [cleaned], group, this.#backlog === undefined)
     for (const { baseOffset } of gone) this.#producerState.removeSnapshotOf(baseOffset)
+    if (this.#backlog !== undefined) {
+      this.#backlog.segmentAdded(cleaned.baseOffset)
+      yield this.#backlog.done
+    }
     return cleaned.size
   }
 

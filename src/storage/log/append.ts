@@ -2,6 +2,7 @@ import { KafkatsError, RecordListTooLargeError } from '../../errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { nothingAppended, type AppendInfo } from '../append/info.ts'
 import type { AppendPlan } from '../append/plan.ts'
+import type { Backlog } from '../aside/backlog.ts'
 import { flush, roll, shouldRoll } from './roll.ts'
 import type { LogState } from './state.ts'
 import { PendingProducers } from '../producers/pending-producers.ts'
@@ -22,11 +23,74 @@ interface AcceptedAppend {
  * Carries out an append that was planned; without a plan there was no complete batch, and nothing happens.
  *
  * Kafka: storage/internals/log/UnifiedLog.java, append
+ * @param leavesFlush the caller sees to the flush that `flush.messages` asks for
  */
-export function append(state: LogState, plan: AppendPlan | undefined): AppendInfo {
-  const gathering = new GatheredAppends(state)
+export function append(
+  state: LogState,
+  plan: AppendPlan | undefined,
+  leavesFlush = false,
+): AppendInfo {
+  const gathering = new GatheredAppends(state, leavesFlush)
   const info = gathering.add(plan)
   gathering.write()
+  return info
+}
+
+/** Whether {@link append} would wait for the disk before it writes, or pass an append that does. */
+export function hasToWait(state: LogState, plan: AppendPlan): boolean {
+  return (
+    state.waitingAppends.end !== undefined ||
+    changesEpochs(state, plan.batches) ||
+    rolls(state, plan)
+  )
+}
+
+function rolls({ local }: LogState, { bytes, maxTimestamp, lastOffset }: AppendPlan): boolean {
+  return shouldRoll(local, { appendBytes: bytes.length, maxTimestamp, lastOffset })
+}
+
+/** {@link append}, with a promise if a flush is due. A duplicate waits, too: its original may not be durable yet. */
+export function appendAndFlush(
+  state: LogState,
+  backlog: Backlog,
+  plan: AppendPlan | undefined,
+): AppendInfo | Promise<AppendInfo> {
+  const info = append(state, plan, true)
+  return state.isFlushDue ? afterFlush(backlog, info) : info
+}
+
+async function afterFlush(backlog: Backlog, info: AppendInfo): Promise<AppendInfo> {
+  await backlog.flush()
+  return info
+}
+
+/**
+ * {@link appendAndFlush} after those that wait already, and after other threads have synced what it needs.
+ * @param planNow plans it at the log's end; no plan is kept while the disk is waited for
+ */
+export async function appendInLine(
+  state: LogState,
+  backlog: Backlog,
+  leaderEpoch: number,
+  planNow: () => AppendPlan | undefined,
+): Promise<AppendInfo> {
+  const attempt = (mayRoll: boolean): { info: AppendInfo | Promise<AppendInfo> } | undefined => {
+    state.ensureWritable()
+    const plan = planNow()
+    // One that no segment can hold is refused without a roll.
+    const fits = plan !== undefined && plan.bytes.length <= state.config.segmentBytes
+    if (!mayRoll && fits && rolls(state, plan)) return undefined
+    // In an object, so that the line does not wait for the flush: those behind share it.
+    return { info: appendAndFlush(state, backlog, plan) }
+  }
+  const { info } = await state.waitingAppends.join(async () => {
+    if (leaderEpoch > (state.leaderEpochs.latestEpoch ?? -1)) await backlog.beginEpoch(leaderEpoch)
+    for (let isPrepared = false; ; isPrepared = true) {
+      const appended = attempt(isPrepared)
+      if (appended !== undefined) return appended
+      await backlog.prepareRoll()
+    }
+  })
   return info
 }
 
@@ -82,6 +146,7 @@ export function appendAll<T>(
  */
 class GatheredAppends {
   readonly #state: LogState
+  readonly #leavesFlush: boolean
   #waiting: AcceptedAppend[] = []
   #bytes = 0
   #batchCount = 0
@@ -90,7 +155,8 @@ class GatheredAppends {
   /** Called when all that waited are in the log. */
   onWritten: (() => void) | undefined
 
-  constructor(state: LogState) {
+  constructor(state: LogState, leavesFlush = false) {
+    this.#leavesFlush = leavesFlush
     this.#state = state
   }
 
@@ -203,8 +269,10 @@ class GatheredAppends {
         }
       }
       producerState.updateMapEndOffset(end)
+      const isFlushDue = end - local.recoveryPoint >= state.config.flushMessages
+      if (isFlushDue && this.#leavesFlush) state.flushDueAt = end
       state.advanceHighWatermark()
-      if (end - local.recoveryPoint >= state.config.flushMessages) flush(state)
+      if (isFlushDue && !this.#leavesFlush) flush(state)
     } catch (error) {
       state.fail()
       throw error

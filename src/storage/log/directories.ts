@@ -31,7 +31,7 @@ export type BrokerLogs = Pick<
   | 'delete'
   | 'deleteOldSegments'
   | 'directories'
-  | 'flushDirty'
+  | 'flushDirtyInSteps'
   | 'logs'
   | 'makeSpace'
   | 'offline'
@@ -39,7 +39,7 @@ export type BrokerLogs = Pick<
   | 'openNext'
   | 'partitions'
   | 'removeDeleted'
-  | 'removeExpiredProducers'
+  | 'removeExpiredProducersInSteps'
   | 'root'
   | 'setOffline'
   | 'setStray'
@@ -229,8 +229,8 @@ export class LogDirectories implements BrokerLogs {
     this.#forEach((logs) => logs.removeDeleted(options))
   }
 
-  flushDirty(): void {
-    this.#forEach((logs) => logs.flushDirty())
+  flushDirtyInSteps(): Steps<void> {
+    return forAllInSteps(this.#online, ({ logs }) => logs.flushDirtyInSteps())
   }
 
   *deleteOldSegments(): Steps<number> {
@@ -249,8 +249,8 @@ export class LogDirectories implements BrokerLogs {
     return cleaned
   }
 
-  removeExpiredProducers(): void {
-    this.#forEach((logs) => logs.removeExpiredProducers())
+  removeExpiredProducersInSteps(): Steps<void> {
+    return forAllInSteps(this.#online, ({ logs }) => logs.removeExpiredProducersInSteps())
   }
 
   async checkpoint(): Promise<void> {

@@ -8,7 +8,7 @@ import {
   StorageIoError,
 } from '../../errors.ts'
 import type { PreparationThread } from '../append/preparation-thread.ts'
-import { planPrepared } from '../append/prepared.ts'
+import { movePlan, planPrepared } from '../append/prepared.ts'
 import type { Batch } from '../../records/batch.ts'
 import { batchesIn } from '../../records/batches.ts'
 import type { AppendInfo } from '../append/info.ts'
@@ -28,10 +28,17 @@ import {
 } from '../segments/fetch.ts'
 import { parsePartitionFolder } from '../files/names.ts'
 import type { EpochEndOffset, LeaderEpochs } from '../checkpoints/leader-epochs.ts'
-import { append, appendAll, type AppendOutcome } from './append.ts'
+import {
+  append,
+  appendAll,
+  appendAndFlush,
+  appendInLine,
+  hasToWait,
+  type AppendOutcome,
+} from './append.ts'
 import type { LogConfig } from '../config/log-config.ts'
 import { inOneGo, type Steps } from '../segments/in-one-go.ts'
-import type { BatchCodecs } from '../segments/unpacking.ts'
+import { resultOf, type BatchCodecs } from '../segments/unpacking.ts'
 import { iterateBatches } from './iteration.ts'
 import type { LoadFinding } from '../opening/loader.ts'
 import { openLog, type OpenedLog } from '../opening/opener.ts'
@@ -43,7 +50,7 @@ import type {
   ReadOptions,
 } from '../opening/options.ts'
 import { flush, roll } from './roll.ts'
-import { deleteOldSegments, incrementLogStartOffset } from './start.ts'
+import { deleteOldSegments, incrementLogStartOffset, prepareDeletion } from './start.ts'
 import { LogState } from './state.ts'
 import { truncateFullyAndStartAt, truncateTo } from './truncation.ts'
 import type { ProducerState } from '../producers/state.ts'
@@ -178,6 +185,41 @@ export class Log {
   }
 
   /**
+   * {@link appendAsLeader} for one v2 batch of a client. With `LogOptions.aside` it returns a promise where that would wait for the
+   * disk: for a new leader epoch, a roll, or `flush.messages`. Such appends keep their order.
+   * @param beforeAppend called if the append had to wait; what it throws is thrown, and nothing is appended
+   */
+  appendPatiently(
+    bytes: Buffer,
+    options: Omit<LogAppend, 'bytes'>,
+    beforeAppend?: () => void,
+  ): AppendInfo | Promise<AppendInfo> {
+    this.#state.ensureWritable()
+    const plan = this.#planAsLeader(bytes, options, this.logEndOffset)
+    // Thousands may wait, so one that has grown is unpacked again and not kept.
+    const source = plan !== undefined && plan.bytes.length > bytes.length ? bytes : undefined
+    return this.#carryOut(plan, options, beforeAppend, source)
+  }
+
+  #carryOut(
+    plan: AppendPlan | undefined,
+    options: Omit<LogAppend, 'bytes'>,
+    beforeAppend?: () => void,
+    source?: Buffer,
+  ): AppendInfo | Promise<AppendInfo> {
+    const state = this.#state
+    const { backlog } = state
+    if (backlog === undefined || plan === undefined) return append(state, plan)
+    if (!hasToWait(state, plan)) return appendAndFlush(state, backlog, plan)
+    const kept = source ?? plan
+    return appendInLine(state, backlog, this.#epochOf(options), () => {
+      beforeAppend?.()
+      const end = this.logEndOffset
+      return 'batches' in kept ? movePlan(kept, end) : this.#planAsLeader(kept, options, end)
+    })
+  }
+
+  /**
    * Refuses to use a log whose folder was removed, moved or replaced since it was opened: what is appended then is
    * nowhere. Whoever promises others to keep their records calls it before the promise.
    * @throws StorageIoError and leaves the log unusable
@@ -215,7 +257,7 @@ export class Log {
   }
 
   /**
-   * {@link appendAsLeader} for one v2 batch that takes long to unpack: `thread` does that, and the log is free meanwhile. What
+   * {@link appendPatiently} for a batch that takes long to unpack: `thread` does that, and the log is free meanwhile. What
    * is appended in between comes first.
    * @param beforeAppend called when the batch is unpacked; what it throws is thrown, and nothing is appended
    */
@@ -236,7 +278,7 @@ export class Log {
       leaderEpoch: this.#epochOf(options),
       logEndOffset: this.logEndOffset,
     })
-    return append(this.#state, plan)
+    return this.#carryOut(plan, options, beforeAppend)
   }
 
   /**
@@ -328,6 +370,18 @@ export class Log {
    */
   flush(options: { readonly includeEmptyActive?: boolean } = {}): void {
     flush(this.#state, options.includeEmptyActive === true)
+  }
+
+  /** {@link flush}, in other threads with `LogOptions.aside`. */
+  *flushInSteps(): Steps<void> {
+    const { backlog, isAsClosed } = this.#state
+    if (backlog === undefined || isAsClosed) this.flush()
+    else yield* resultOf(backlog.flush())
+  }
+
+  /** Resolves when what waits for other threads now has ended, and never rejects; undefined if nothing does. */
+  get pending(): Promise<void> | undefined {
+    return this.#state.waitingAppends.end ?? this.#state.backlog?.done
   }
 
   /**
@@ -470,6 +524,12 @@ export class Log {
     return deleteOldSegments(this.#state, this, most)
   }
 
+  /** {@link deleteOldSegments}; with `LogOptions.aside` other threads wait for the disk. */
+  *deleteOldSegmentsInSteps(most: number): Steps<number> {
+    yield* prepareDeletion(this.#state, this)
+    return this.deleteOldSegments({ most })
+  }
+
   /** One pass of the log cleaner; see {@link Cleaner}. */
   clean(params: Omit<CleanParams, 'now' | 'highWatermark'>): CleanResult {
     const result = inOneGo(this.cleanInSteps(params))
@@ -488,12 +548,11 @@ export class Log {
     const { producerState, logStartOffset, highWatermark } = this
     const { context, local } = this.#state
     const now = context.now()
+    const backlog = params.codecs === undefined ? undefined : this.#state.backlog
     this.#state.ensureWritable()
-    const steps = new Cleaner(local, producerState, logStartOffset, {
-      ...params,
-      highWatermark,
-      now,
-    }).run()
+    if (backlog === undefined) this.#state.writing(() => this.#state.backlog?.settle())
+    const all = { ...params, highWatermark, now }
+    const steps = new Cleaner(local, producerState, logStartOffset, all, backlog).run()
     this.#state.beginCleaning(steps)
     try {
       return yield* steps

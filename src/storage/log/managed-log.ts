@@ -49,6 +49,8 @@ export interface LogManagerOptions {
    * `Log.updateHighWatermark` only.
    */
   readonly areReplicas?: boolean | undefined
+  /** For a broker: other threads wait for the disk wherever the caller need not, and steps may have to be waited for. */
+  readonly syncsAside?: boolean | undefined
   readonly fs?: FileSystem | undefined
   readonly now?: (() => bigint) | undefined
   readonly lockProbe?: LockProbe | undefined
@@ -66,7 +68,7 @@ export interface LogManagerOptions {
   readonly ahead?: FileSystem | undefined
   /**
    * Called for a log that is opened after the others, if it cannot be opened, or only be read. The others' failures are in
-   * `LogManager.offline`, and in `ManagedLog.writeFailure`.
+   * `LogManager.offline`, and in `ManagedLog.writeFailure`. Also called when a sync in another thread has failed.
    */
   readonly onLateFailure?: ((name: string, failure: unknown) => void) | undefined
   /** `log.cleaner.dedupe.buffer.size` of one pass, in bytes. */

@@ -1,5 +1,6 @@
 import { join, resolve } from 'node:path'
-import { InvalidArgumentError, KafkatsError, LogClosedError } from '../../errors.ts'
+import { InvalidArgumentError, KafkatsError } from '../../errors.ts'
+import { DiskQueue } from '../aside/disk-queue.ts'
 import { Closing } from './closing.ts'
 import { Compaction } from './compaction.ts'
 import { CLEAN_SHUTDOWN_NAME } from '../locks/data-root.ts'
@@ -16,9 +17,7 @@ import { descriptorShares } from '../files/open-file-limit.ts'
 import { tryRemoveTree } from '../files/remove-tree.ts'
 import { parseLogConfig, type ConfigProperties } from '../config/log-config.ts'
 import { DeletedFolders, putAside, type RemovalOptions } from './deleted-folders.ts'
-import { FlushTimes } from './flush-times.ts'
-import { forAll, forAllInSteps } from './for-all.ts'
-import type { Log } from './log.ts'
+import { forAll } from './for-all.ts'
 import { LogsOnDemand } from './logs-on-demand.ts'
 import type {
   IdentifiedPartition,
@@ -40,6 +39,7 @@ import { Checkpoints } from './checkpoints.ts'
 import { markClosed, markOpen } from './root-checkpoints.ts'
 import { writePartitionMetadata } from '../checkpoints/partition-metadata.ts'
 import { lockDataRoot, type RootLock } from '../locks/root-lock.ts'
+import { Upkeep } from './upkeep.ts'
 import { WaitingLogs } from './waiting-logs.ts'
 import { ChangeRefused, type UntouchedFileSystem } from '../locks/untouched-file-system.ts'
 
@@ -47,8 +47,6 @@ export type { LogManagerOptions, ManagedLog, OfflineLog, TopicPartition } from '
 
 /** Up to so many logs are opened before anything is served; that takes no longer than a connection. */
 const OPENED_AT_ONCE = 100
-/** Segments that retention deletes in a step: a busy disk takes some milliseconds for each. */
-const DELETED_AT_ONCE = 5
 
 type PooledOptions = LogManagerOptions & { readonly fs: DescriptorPool }
 
@@ -77,7 +75,8 @@ export class LogManager {
   readonly #before: StateBefore
   readonly #compaction: Compaction
   readonly #checkpoints: Checkpoints
-  readonly #flushTimes = new FlushTimes()
+  readonly #upkeep = new Upkeep(this.#logs)
+  readonly #disk = new DiskQueue()
   readonly #retries = new Retries()
   #isClosed = false
   #closing: Closing | undefined
@@ -307,7 +306,6 @@ export class LogManager {
     this.#offline.delete(name)
     if (this.#compaction.offsets.has(name)) this.#checkpoints.addName(name)
     this.#compaction.forget(name)
-    this.#flushTimes.forget(name)
     this.#retries.end(name)
   }
 
@@ -327,41 +325,19 @@ export class LogManager {
     this.#deleted.remove(this.#now(), options)
   }
 
-  /** Flushes logs whose `flush.ms` is over. Throws the first failure when all had their turn. */
+  /** {@link flushDirtyInSteps} without a pause, and so not with `syncsAside`. */
   flushDirty(): void {
-    const now = this.#now()
-    this.#forEach((log, name) => this.#flushTimes.flushIfDue(name, log, now))
+    inOneGo(this.flushDirtyInSteps())
   }
 
-  #forEach(work: (log: Log, name: string) => void): void {
-    inOneGo(this.#forEachInSteps((log, name) => void work(log, name)))
+  /** {@link Upkeep.flushDirty} */
+  flushDirtyInSteps(): Steps<void> {
+    return this.#upkeep.flushDirty(this.#now())
   }
 
-  /** One log that fails does not stop the others. A log that failed before was reported then. */
-  #forEachInSteps(work: (log: Log, name: string) => Iterable<void> | undefined): Steps<void> {
-    return forAllInSteps(this.#logs, function* ([name, { log, writeFailure }]) {
-      if (writeFailure !== undefined) return
-      try {
-        yield* work(log, name) ?? []
-      } catch (error) {
-        if (!(error instanceof LogClosedError)) throw error
-      }
-    })
-  }
-
-  /**
-   * {@link Log.deleteOldSegments} of each, in short steps. Throws the first failure when all had their turn.
-   * @returns how many
-   */
-  *deleteOldSegments(): Steps<number> {
-    let deleted = 0
-    yield* this.#forEachInSteps(function* (log) {
-      for (let some = -1; some !== 0; deleted += some) {
-        some = log.deleteOldSegments({ most: DELETED_AT_ONCE })
-        yield
-      }
-    })
-    return deleted
+  /** {@link Upkeep.deleteOldSegments} */
+  deleteOldSegments(): Steps<number> {
+    return this.#upkeep.deleteOldSegments()
   }
 
   /** {@link Compaction.cleanDirty} */
@@ -370,7 +346,11 @@ export class LogManager {
   }
 
   removeExpiredProducers(): void {
-    this.#forEach((log) => log.removeExpiredProducers())
+    inOneGo(this.removeExpiredProducersInSteps())
+  }
+
+  removeExpiredProducersInSteps(): Steps<void> {
+    return this.#upkeep.removeExpiredProducers()
   }
 
   /** Writes recovery points and log starts, as a broker does every minute. */
@@ -563,10 +543,14 @@ export class LogManager {
     options: LogOptions,
     writeFailure?: unknown,
   ): ManagedLog {
-    const { configOf, readOnly, fs, now, areReplicas } = this.#options
+    const { configOf, readOnly, fs, now, areReplicas, syncsAside, onLateFailure } = this.#options
     const name = partitionFolderName(topic, partition)
     const dir = join(this.root, name)
     const highWatermark = this.#before.highWatermarks.get(name)
+    const aside: LogOptions['aside'] = {
+      run: (job) => this.#disk.run(topic, job),
+      onFailure: (error) => onLateFailure?.(name, error),
+    }
     const log = openAsLeft(dir, {
       config: configOf(topic),
       highWatermark:
@@ -575,6 +559,7 @@ export class LogManager {
       rootIsLocked: readOnly !== true,
       fs,
       now,
+      aside: syncsAside === true ? aside : undefined,
       ...options,
     })
     try {

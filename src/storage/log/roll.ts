@@ -29,14 +29,16 @@ export function shouldRoll(
 /** Begins a new segment; see `Log.roll`. */
 export function roll(state: LogState, expectedNextOffset: bigint): void {
   state.ensureWritable()
-  const { local } = state
+  const { local, backlog } = state
   const base = local.rollBase(expectedNextOffset)
   state.writing(() => {
-    local.roll(base)
+    backlog?.settle() // the name of a segment is durable before there is one after it
+    local.roll(base, backlog !== undefined)
     state.producerState.updateMapEndOffset(base)
-    state.producerState.takeSnapshot()
+    const snapshot = state.producerState.takeSnapshot({ sync: backlog === undefined })
     state.keepHighWatermarkAtEnd()
-    local.flushUpTo(base)
+    if (backlog === undefined) local.flushUpTo(base)
+    else backlog.segmentAdded(base, snapshot)
   })
 }
 
@@ -45,5 +47,10 @@ export function flush(state: LogState, includeEmptyActive = false): void {
   state.checkWritable()
   if (state.isAsClosed) return
   // After a failed sync the next one may succeed, though the data never arrived: the log must be opened again.
-  state.writing(() => state.local.flushUpTo(state.logEndOffset, includeEmptyActive))
+  state.writing(() => {
+    const { isFlushDue } = state
+    state.backlog?.settle()
+    state.local.flushUpTo(state.logEndOffset, includeEmptyActive)
+    if (isFlushDue) state.advanceHighWatermark()
+  })
 }

@@ -8,6 +8,8 @@ import {
   type RetainedLog,
 } from '../segments/retention.ts'
 import { deleteSegments } from '../segments/files.ts'
+import type { Steps } from '../segments/in-one-go.ts'
+import { resultOf } from '../segments/unpacking.ts'
 import type { LogSegment } from '../segments/segment.ts'
 
 /** Moves the log start forward; see `Log.incrementLogStartOffset`. */
@@ -21,8 +23,9 @@ export function incrementLogStartOffset(state: LogState, offset: bigint): boolea
   }
   if (offset <= state.logStartOffset) return false
   state.logStartOffset = offset
-  state.local.raiseRecoveryPoint(offset)
-  state.leaderEpochs.truncateFromStart(offset)
+  if (state.backlog?.isSettled !== false) state.local.raiseRecoveryPoint(offset)
+  state.leaderEpochs.truncateFromStart(offset, state.backlog !== undefined)
+  state.backlog?.writeEpochs()
   state.producerState.onLogStartOffsetIncremented(offset)
   return true
 }
@@ -40,6 +43,27 @@ export function deleteOldSegments(state: LogState, log: RetainedLog, most: numbe
   return deleted
 }
 
+/** Lets other threads wait for the disk where {@link deleteOldSegments} would: for its own roll, and for an earlier one. */
+export function* prepareDeletion(state: LogState, log: RetainedLog): Steps<void> {
+  const { backlog, local } = state
+  if (backlog === undefined) return
+  const deletableCount = (): number => {
+    state.checkWritable()
+    const { length } = deletableByLogStart(log)
+    if (!state.config.delete) return length
+    const now = state.context.now()
+    return Math.max(length, deletableBySize(log).length, deletableByTime(log, now).length)
+  }
+  const count = deletableCount()
+  if (count === 0) return
+  if (count === local.segments.count && local.activeSegment.size > 0) {
+    state.ensureWritable()
+    yield* resultOf(backlog.prepareRoll())
+    if (deletableCount() === local.segments.count) roll(state, 0n)
+  }
+  yield backlog.done
+}
+
 /** @param most the rest lies below the log start afterwards, and goes with the next call */
 function deletePrefix(state: LogState, candidates: readonly LogSegment[], most: number): number {
   if (candidates.length === 0) return 0
@@ -55,6 +79,7 @@ function deletePrefix(state: LogState, candidates: readonly LogSegment[], most: 
     const lastDoomed = doomed.at(-1)
     if (lastDoomed === undefined) return
     const survivor = segments.higher(lastDoomed.baseOffset)
+    state.backlog?.settle(survivor?.baseOffset) // its name and snapshot are all that stays of the others
     if (survivor !== undefined) incrementLogStartOffset(state, survivor.baseOffset)
     const first = doomed.slice(0, most)
     deleteSegments(segments, first)

@@ -1,4 +1,6 @@
 import { InvalidArgumentError, LogClosedError, StorageIoError } from '../../errors.ts'
+import { Backlog } from '../aside/backlog.ts'
+import { Line } from '../aside/line.ts'
 import type { OffsetMetadata } from '../segments/fetch.ts'
 import type { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import { LocalLog } from '../segments/local-log.ts'
@@ -24,6 +26,12 @@ export class LogState {
   readonly context: SegmentContext
   readonly local: LocalLog
   readonly leaderEpochs: LeaderEpochs
+  /** Undefined if every call waits for the disk itself. */
+  readonly backlog: Backlog | undefined
+  /** Appends of clients that wait for the disk, or behind one that does. */
+  readonly waitingAppends = new Line()
+  /** Up to where `flush.messages` has asked for a flush in another thread. */
+  flushDueAt: bigint | undefined
   readonly #followsLogEnd: boolean
   readonly #lock: PartitionLock | undefined
   #producerState: ProducerState
@@ -35,7 +43,7 @@ export class LogState {
   /** A pass of the cleaner, between two of its steps. */
   #cleaning: Steps<unknown> | undefined
 
-  constructor(opened: OpenedLog, options: Pick<LogOptions, 'highWatermark'>) {
+  constructor(opened: OpenedLog, options: Pick<LogOptions, 'highWatermark' | 'aside'>) {
     const { logStartOffset } = opened
     this.context = opened.context
     this.local = new LocalLog(opened)
@@ -43,6 +51,7 @@ export class LogState {
     this.leaderEpochs = opened.leaderEpochs
     this.#producerState = opened.producerState
     this.#producerStateIsLoaded = opened.producerStateIsLoaded
+    this.backlog = options.aside && new Backlog(this, options.aside)
     this.#lock = opened.lock
     this.#isAsClosed = opened.isAsClosed
     this.#logStartOffset = logStartOffset
@@ -107,9 +116,18 @@ export class LogState {
     })
   }
 
+  /** Until that flush has ended, the high watermark does not pass the recovery point. */
+  get isFlushDue(): boolean {
+    return this.flushDueAt !== undefined && this.local.recoveryPoint < this.flushDueAt
+  }
+
   /** Sets the high watermark, kept within log start and log end; returns what it became. */
   updateHighWatermark(offset: bigint): bigint {
-    const { logEnd } = this.local
+    const { logEnd, recoveryPoint } = this.local
+    if (this.isFlushDue && offset > recoveryPoint && offset > this.highWatermark) {
+      if (recoveryPoint <= this.highWatermark) return this.highWatermark
+      offset = recoveryPoint
+    }
     let next: OffsetMetadata = { offset }
     if (offset < this.#logStartOffset) next = { offset: this.#logStartOffset }
     else if (offset >= logEnd.offset) next = logEnd
@@ -230,6 +248,8 @@ export class LogState {
     this.endCleaning()
     this.#status = 'failed' // until everything below has been done
     const syncs = sync && !this.#isAsClosed
+    if (syncs) this.backlog?.settle()
+    this.leaderEpochs.catchUp()
     if (flush && syncs) local.openUnflushedIndexes()
     local.close({ sync: syncs })
     this.producerState.takeSnapshot({ sync })

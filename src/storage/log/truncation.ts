@@ -1,4 +1,5 @@
 import { InvalidArgumentError } from '../../errors.ts'
+import { flush } from './roll.ts'
 import type { LogState } from './state.ts'
 
 /** Removes everything from an offset on; see `Log.truncateTo`. */
@@ -17,6 +18,7 @@ export function truncateTo(state: LogState, offset: bigint): boolean {
   }
   state.endCleaning()
   state.writing(() => {
+    settle(state)
     const doomed = local.truncateTo(offset)
     for (const { baseOffset } of doomed) state.producerState.removeSnapshotOf(baseOffset)
     leaderEpochs.truncateFromEnd(offset)
@@ -36,6 +38,7 @@ export function truncateFullyAndStartAt(
 ): void {
   state.endCleaning()
   state.writing(() => {
+    settle(state)
     state.local.truncateFullyAndStartAt(offset)
     state.leaderEpochs.clear()
     state.producerState.truncateFullyAndStartAt(offset)
@@ -43,4 +46,11 @@ export function truncateFullyAndStartAt(
     state.rebuildProducerState(offset)
     state.updateHighWatermark(state.logEndOffset)
   })
+}
+
+/** What other threads sync does not count after a truncation, so it is done here. */
+function settle(state: LogState): void {
+  state.backlog?.settle()
+  if (state.isFlushDue) flush(state)
+  state.flushDueAt = undefined
 }

@@ -1,3 +1,4 @@
+import type { AsideOptions } from '../aside/backlog.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import type { KafkaVersion } from '../config/kafka-version.ts'
 import type { ConfigProperties, LogConfig } from '../config/log-config.ts'
@@ -43,6 +44,8 @@ export interface LogOptions {
   readonly lock?: LockOptions | undefined
   /** The caller holds the lock of the data root, which keeps other writers out: the folder needs none of its own. */
   readonly rootIsLocked?: boolean | undefined
+  /** For a broker: other threads wait for the disk wherever the caller need not. */
+  readonly aside?: AsideOptions | undefined
   /** Milliseconds since 1970. */
   readonly now?: (() => bigint) | undefined
   /** From 0 up to but excluding 1. */

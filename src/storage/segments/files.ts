@@ -31,6 +31,7 @@ export function deleteSegments(segments: LogSegments, doomed: readonly LogSegmen
  * of the old or all of the new: `.cleaned` becomes `.swap` from the last segment to the first, the old files become
  * `.deleted`, `.swap` loses its suffix, the folder is flushed. One of `replaced` that is not in the log, as while it is
  * being loaded, keeps its files, as in Kafka.
+ * @param syncsFolder false leaves that to the caller
  * @returns segments whose base is no longer in the log
  *
  * Kafka: storage/internals/log/LocalLog.java, replaceSegments
@@ -40,6 +41,7 @@ export function replaceSegments(
   segments: LogSegments,
   created: readonly LogSegment[],
   replaced: readonly LogSegment[],
+  syncsFolder = true,
 ): readonly LogSegment[] {
   const byBase = (a: LogSegment, b: LogSegment): number => (a.baseOffset < b.baseOffset ? -1 : 1)
   const news = [...created].sort(byBase)
@@ -47,7 +49,9 @@ export function replaceSegments(
   // Nothing else closes what is not in the log.
   for (const segment of replaced) if (!olds.includes(segment)) segment.closeHandles()
   try {
-    return putInPlace(context, segments, news, olds)
+    const gone = putInPlace(segments, news, olds)
+    if (syncsFolder) context.fs.syncDirectory(context.dir)
+    return gone
   } catch (error) {
     // The log is unusable now, and does not know every one of these.
     for (const segment of [...news, ...replaced]) segment.closeHandles()
@@ -57,7 +61,6 @@ export function replaceSegments(
 
 /** Both lists in the order of the log. */
 function putInPlace(
-  context: SegmentContext,
   segments: LogSegments,
   news: readonly LogSegment[],
   olds: readonly LogSegment[],
@@ -77,7 +80,6 @@ function putInPlace(
     segment.deleteFiles()
   }
   for (const segment of news) segment.changeSuffix('')
-  context.fs.syncDirectory(context.dir)
   return gone
 }
 

@@ -430,9 +430,14 @@ export abstract class IndexFile {
 
   /** Makes all entries durable. */
   flush(): void {
-    if (!this.writable) return
+    this.fileToFlush()?.sync()
+  }
+
+  /** Writes all entries, and returns the file whose sync makes them durable. */
+  fileToFlush(): OpenFile | undefined {
+    if (!this.writable) return undefined
     this.#writeOut()
-    this.#writableFile().sync()
+    return this.#writableFile()
   }
 
   /** Trims a writable index, then closes the file. */

@@ -1,5 +1,6 @@
 import assert from 'node:assert'
 import { InvalidArgumentError } from '../../errors.ts'
+import type { OpenFile } from '../files/file-system.ts'
 import { locateOffset, type OffsetMetadata } from './fetch.ts'
 import { deleteSegments, removeSegmentFiles } from './files.ts'
 import { LogSegment, type SegmentContext } from './segment.ts'
@@ -16,6 +17,7 @@ export class LocalLog {
   readonly segments: LogSegments
   #logEnd: OffsetMetadata
   #recoveryPoint: bigint
+  #truncationCount = 0
 
   constructor(params: {
     readonly context: SegmentContext
@@ -50,9 +52,18 @@ export class LocalLog {
     return this.#recoveryPoint
   }
 
+  /** While it stays the same, an offset stands for the same record. */
+  get truncationCount(): number {
+    return this.#truncationCount
+  }
+
   updateLogEndOffset(offset: bigint): void {
     const active = this.activeSegment
     this.#logEnd = { offset, segmentBaseOffset: active.baseOffset, position: active.size }
+    this.lowerRecoveryPoint(offset)
+  }
+
+  lowerRecoveryPoint(offset: bigint): void {
     if (this.#recoveryPoint > offset) this.#recoveryPoint = offset
   }
 
@@ -83,17 +94,39 @@ export class LocalLog {
   /**
    * Closes the active segment and opens a new one at `base`; an empty active one that begins there is replaced. The old
    * one is flushed first: a new file after a segment that lost its end would leave a hole in the log.
+   * @param leavesIndexes to a later flush, as far as a recovery would rebuild them
    */
-  roll(base: bigint): void {
+  roll(base: bigint, leavesIndexes = false): void {
     const active = this.activeSegment
     if (active.baseOffset === base) deleteSegments(this.segments, [active])
     else {
       removeSegmentFiles(this.context, base, '')
       active.onBecomeInactiveSegment()
-      for (const segment of this.segments.range(this.#recoveryPoint)) segment.flush()
+      for (const segment of this.segments.range(this.#recoveryPoint)) {
+        if (leavesIndexes && !this.#isFlushed) segment.file.sync()
+        else segment.flush()
+      }
     }
     this.#addSegment(base)
     this.updateLogEndOffset(this.#logEnd.offset)
+  }
+
+  /** Then no recovery looks at the active segment once there is another after it. */
+  get #isFlushed(): boolean {
+    return this.#recoveryPoint >= this.#logEnd.offset
+  }
+
+  /** Returns the files that a {@link roll} with `leavesIndexes` syncs, with all written to them that it would write. */
+  prepareRoll(): readonly OpenFile[] {
+    const active = this.activeSegment
+    if (active.size === 0) return []
+    if (this.#isFlushed) {
+      // Its indexes are full from now on, so whoever appends next rolls.
+      active.onBecomeInactiveSegment()
+      return active.filesToFlush()
+    }
+    active.trimLog()
+    return this.segments.range(this.#recoveryPoint).map(({ file }) => file)
   }
 
   #addSegment(base: bigint): void {
@@ -121,6 +154,7 @@ export class LocalLog {
   }
 
   #deleteFromEnd(doomed: readonly LogSegment[]): void {
+    this.#truncationCount++
     if (doomed.length === 0) return
     deleteSegments(this.segments, [...doomed].reverse())
     this.context.fs.syncDirectory(this.context.dir)

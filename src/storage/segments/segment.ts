@@ -529,6 +529,16 @@ export class LogSegment {
     this.#indexes.flush()
   }
 
+  /** {@link flush} without the syncs, which are left to the caller. */
+  filesToFlush(): readonly OpenFile[] {
+    return [this.file, ...this.#indexes.open().flatMap((index) => index.fileToFlush() ?? [])]
+  }
+
+  /** Cuts off what was preallocated of the `.log`. */
+  trimLog(): void {
+    this.#log.trim()
+  }
+
   /** Renames the segment's files; a missing transaction index is not an error. */
   changeSuffix(suffix: FileSuffix): void {
     const { fs } = this.#context

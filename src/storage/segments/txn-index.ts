@@ -294,7 +294,12 @@ export class TransactionIndex {
 
   /** Makes all entries durable. */
   flush(): void {
-    if (this.#writable) this.#file?.sync()
+    this.fileToFlush()?.sync()
+  }
+
+  /** The file whose sync makes all entries durable. */
+  fileToFlush(): OpenFile | undefined {
+    return this.#writable ? this.#file : undefined
   }
 
   close(): void {

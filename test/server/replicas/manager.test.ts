@@ -25,7 +25,7 @@ describe('a batch of a client', () => {
       if (typeof partition === 'string') expect.fail(partition)
       const result = replicas.appendFromClient(partition, records, {})
       const isSlow = typeof result === 'function'
-      const { errorCode, baseOffset } = isSlow ? await result() : result
+      const { errorCode, baseOffset } = isSlow ? await result() : await result
       return { isSlow, errorCode, baseOffset }
     }
     const quick = { isSlow: false, errorCode: 0 }

@@ -1,0 +1,67 @@
+import { LogClosedError } from '../../errors.ts'
+import type { Steps } from '../segments/in-one-go.ts'
+import { forAllInSteps } from './for-all.ts'
+import type { Log } from './log.ts'
+import type { ManagedLog } from './managed-log.ts'
+
+/** Segments that retention deletes in a step: a busy disk takes some milliseconds for each. */
+const DELETED_AT_ONCE = 5
+
+/**
+ * What is done for all logs of a data root from time to time, in short steps. One log that fails does not stop the others: the first
+ * failure is thrown when all had their turn.
+ */
+export class Upkeep {
+  readonly #logs: ReadonlyMap<string, ManagedLog>
+  /** When each log had nothing to flush for the last time. */
+  readonly #flushedMs = new WeakMap<Log, bigint>()
+
+  constructor(logs: ReadonlyMap<string, ManagedLog>) {
+    this.#logs = logs
+  }
+
+  /** Flushes logs whose `flush.ms` is over. */
+  flushDirty(now: bigint): Steps<void> {
+    const flushedMs = this.#flushedMs
+    return this.#forEach(function* (log) {
+      const last = flushedMs.get(log) ?? now
+      flushedMs.set(log, last)
+      if (log.recoveryPoint < log.logEndOffset) {
+        if (now - last < log.config.flushMs) return
+        yield* log.flushInSteps()
+      }
+      flushedMs.set(log, now)
+    })
+  }
+
+  /** {@link Log.deleteOldSegments} of each. @returns how many */
+  *deleteOldSegments(): Steps<number> {
+    let deleted = 0
+    yield* this.#forEach(function* (log) {
+      for (;;) {
+        const some = yield* log.deleteOldSegmentsInSteps(DELETED_AT_ONCE)
+        if (some === 0) return
+        deleted += some
+        yield
+      }
+    })
+    return deleted
+  }
+
+  removeExpiredProducers(): Steps<void> {
+    return this.#forEach((log) => void log.removeExpiredProducers())
+  }
+
+  /** A log that failed before was reported then. */
+  #forEach(work: (log: Log) => Steps<void> | undefined): Steps<void> {
+    return forAllInSteps(this.#logs.values(), function* ({ log, writeFailure }) {
+      if (writeFailure !== undefined) return
+      try {
+        yield* work(log) ?? []
+      } catch (error) {
+        if (!(error instanceof LogClosedError)) throw error
+      }
+      yield
+    })
+  }
+}
