@@ -233,7 +233,8 @@ export class Roles {
       logs.forget(replica)
     }
     const known = state.directories[state.replicas.indexOf(nodeId)]
-    const managed = logs.logs.get(key) ?? logs.create({ topic, partition }, topicId, known)
+    const managed =
+      logs.logs.get(key) ?? logs.create({ topic, partition }, topicId, { directoryId: known })
     const directoryId = logs.directoryOf(managed)
     if (directoryId !== undefined && directoryId !== known) {
       this.#options.onPlaced({ topicId, partition, directoryId })

@@ -8,6 +8,7 @@ import {
   type CreatePartitionsResponse,
   type CreatePartitionsTopicResult,
 } from '../../protocol/messages/create-partitions-response.ts'
+import type { Steps } from '../../storage/index.ts'
 import { apiError, attemptedInSteps, NO_ERROR, type ApiError } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler, MAX_PARTITION_ELEMENTS } from '../network/api-handler.ts'
 import { inSlices } from '../network/slices.ts'
@@ -32,7 +33,7 @@ export function createPartitionsHandler(services: BrokerServices): ApiHandler {
       for (const topic of topics) {
         wanted.set(topic.name, wanted.has(topic.name) ? undefined : topic)
       }
-      const answered = function* (): Generator<void, CreatePartitionsResponse, void> {
+      const answered = function* (): Steps<CreatePartitionsResponse> {
         const results: CreatePartitionsTopicResult[] = []
         for (const [name, topic] of wanted) {
           const outcome =
@@ -53,7 +54,7 @@ function* add(
   { metadata, topics }: BrokerServices,
   { name, count, assignments }: CreatePartitionsTopic,
   validateOnly: boolean,
-): Generator<void, ApiError, void> {
+): Steps<ApiError> {
   const topic = metadata.image.topics.get(name)
   if (topic === undefined) return apiError('UNKNOWN_TOPIC_OR_PARTITION')
   const before = topic.partitions.length

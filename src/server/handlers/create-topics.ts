@@ -11,6 +11,7 @@ import {
 } from '../../protocol/messages/create-topics-response.ts'
 import { randomUuid } from '../../bytes/uuid.ts'
 import { METADATA_TOPIC } from '../../cluster/metadata/log.ts'
+import type { Steps } from '../../storage/index.ts'
 import { serveApi, type ApiHandler, MAX_PARTITION_ELEMENTS } from '../network/api-handler.ts'
 import { apiError, attemptedInSteps, isRefusal, type ApiError } from '../replicas/api-error.ts'
 import type { BrokerServices } from './broker-services.ts'
@@ -48,7 +49,7 @@ export function createTopicsHandler(services: BrokerServices): ApiHandler {
 function* answered(
   services: BrokerServices,
   request: CreateTopicsRequest,
-): Generator<void, CreateTopicsResponse, void> {
+): Steps<CreateTopicsResponse> {
   // All topics are checked before the first is created: names of one request do not collide with each other.
   const plans = new Map<string, Plan | ApiError>()
   const check = planner(services, request, plans)
@@ -188,7 +189,7 @@ function* created(
   name: string,
   { partitionCount, configs }: Plan,
   { validateOnly }: Pick<CreateTopicsRequest, 'validateOnly'>,
-): Generator<void, CreatableTopicResult, void> {
+): Steps<CreatableTopicResult> {
   yield* topics.finishDeletion(name)
   // Another request may have created it since it was planned.
   if (metadata.image.topics.has(name)) {
@@ -197,7 +198,7 @@ function* created(
   // With validateOnly Kafka returns an id, too.
   let topicId = randomUuid()
   if (!validateOnly) {
-    const steps = function* (): Generator<void, void, void> {
+    const steps = function* (): Steps<void> {
       topicId = (yield* topics.createInSteps(name, partitionCount, configs)).topicId
     }
     const made = yield* attemptedInSteps(steps())

@@ -19,6 +19,7 @@ import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { inSlices } from '../network/slices.ts'
 import type { BrokerServices } from './broker-services.ts'
 import type { TopicImage } from '../../cluster/metadata/image.ts'
+import { resultOf, type Steps } from '../../storage/index.ts'
 
 /** First version that may name topics by their ids. */
 const TOPIC_ID_VERSION = 6
@@ -113,7 +114,7 @@ function* answered(
   services: BrokerServices,
   found: readonly TopicImage[],
   responses: DeletableTopicResult[],
-): Generator<void, DeleteTopicsResponse, void> {
+): Steps<DeleteTopicsResponse> {
   for (const topic of found) {
     responses.push(result(topic.name, topic.topicId, yield* deleted(services, topic)))
     yield
@@ -121,15 +122,16 @@ function* answered(
   return { responses }
 }
 
-function* deleted(
-  { metadata, topics }: BrokerServices,
-  topic: TopicImage,
-): Generator<void, ApiError, void> {
+function* deleted({ metadata, topics, logs }: BrokerServices, topic: TopicImage): Steps<ApiError> {
   // Another request may have deleted it since it was found.
   if (!metadata.image.topicsById.has(topic.topicId)) {
     return apiError('UNKNOWN_TOPIC_ID', DEFAULT_MESSAGES.UNKNOWN_TOPIC_ID)
   }
-  return yield* attemptedInSteps(topics.deleteInSteps(topic))
+  const steps = function* (): Steps<void> {
+    yield* topics.deleteInSteps(topic)
+    yield* resultOf(logs.syncRoot())
+  }
+  return yield* attemptedInSteps(steps())
 }
 
 function result(name: string | null, topicId: string, error: ApiError): DeletableTopicResult {

@@ -19,6 +19,7 @@ import { authorizedOperations, clusterOperations, type Rights } from '../securit
 import type { BrokerServices } from './broker-services.ts'
 import { MAX_PARTITIONS } from './create-topics.ts'
 import type { TopicImage } from '../../cluster/metadata/image.ts'
+import type { Steps } from '../../storage/index.ts'
 import { isInternalTopic } from '../replicas/partition.ts'
 
 /** Before this version an empty list asks for all topics; since then null does. */
@@ -85,7 +86,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
         mayCreate &&
         controllers === undefined &&
         createdPartitions(services, wanted) <= MAX_PARTITIONS
-      const answered = function* (): Generator<void, MetadataResponse, void> {
+      const answered = function* (): Steps<MetadataResponse> {
         const answers: MetadataResponseTopic[] = []
         for (const topic of wanted) {
           answers.push(yield* one(services, topic, { mayCreate, createsHere, apiVersion, rights }))
@@ -137,7 +138,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
       readonly apiVersion: number
       readonly rights: Rights
     },
-  ): Generator<void, MetadataResponseTopic, void> {
+  ): Steps<MetadataResponseTopic> {
     const { mayCreate, createsHere, apiVersion, rights } = options
     const { image } = store
     if (apiVersion >= TOPIC_ID_VERSION && wanted.topicId !== ZERO_UUID) {

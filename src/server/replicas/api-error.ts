@@ -1,6 +1,7 @@
 import { KafkatsError } from '../../errors.ts'
 import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
 import { messageOf } from '../../system-errors.ts'
+import type { Steps } from '../../storage/index.ts'
 
 /** Error code and message of one part of a response. */
 export interface ApiError {
@@ -35,9 +36,7 @@ export function attempted(work: () => void): ApiError {
 }
 
 /** {@link attempted} for work in steps. */
-export function* attemptedInSteps(
-  steps: Generator<void, unknown, void>,
-): Generator<void, ApiError, void> {
+export function* attemptedInSteps(steps: Steps<unknown>): Steps<ApiError> {
   try {
     yield* steps
     return NO_ERROR

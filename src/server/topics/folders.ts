@@ -47,26 +47,17 @@ export function reconcileFolders(
   }
   for (const topic of topics.values()) {
     for (const partition of topic.partitions.keys()) {
-      orOffline(logs, { topic: topic.name, partition }, () =>
-        makeLogs(logs, topic, partition, partition + 1),
-      )
+      const wanted = { topic: topic.name, partition }
+      if (isMissing(logs, wanted)) orOffline(logs, wanted, () => logs.create(wanted, topic.topicId))
     }
   }
   return strays
 }
 
-/** Creates the folders of the partitions `from` to `to` (excluded), as far as they are missing. */
-export function makeLogs(
-  logs: BrokerLogs,
-  { name: topic, topicId }: Pick<TopicImage, 'name' | 'topicId'>,
-  from: number,
-  to: number,
-): void {
-  for (let partition = from; partition < to; partition++) {
-    const key = `${topic}-${partition}`
-    if (logs.logs.has(key) || logs.offline.has(key)) continue
-    logs.create({ topic, partition }, topicId)
-  }
+/** Whether the partition has no folder yet. */
+export function isMissing(logs: BrokerLogs, { topic, partition }: TopicPartition): boolean {
+  const key = `${topic}-${partition}`
+  return !logs.logs.has(key) && !logs.offline.has(key)
 }
 
 /** A partition that the disk refuses must not keep the others from being served. */

@@ -1,21 +1,33 @@
 import { internalTopic, type InternalTopic } from './internal-topics.ts'
 import { randomUuid } from '../../bytes/uuid.ts'
+import { StorageIoError } from '../../errors.ts'
 import {
   type ConfigProperties,
   inOneGo,
   isOutOfSpace,
+  resultOf,
   type BrokerLogs,
+  type Log,
+  type Steps,
 } from '../../storage/index.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import { makeLogs, reconcileFolders, type StrayFolder } from './folders.ts'
+import { isMissing, reconcileFolders, type StrayFolder } from './folders.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { MetricNames } from './metric-names.ts'
 import type { ConfigValues, MetadataStore, TopicImage } from '../../cluster/metadata/image.ts'
 import type { ReplicaManager } from '../replicas/manager.ts'
 import { TOPIC_CONFIGS } from '../config/topic-config-table.ts'
 
-/** Partitions whose folders are put aside in one step: the folder of all is synced after each. */
+/** Partitions whose folders are put aside in one step. */
 const DELETED_AT_ONCE = 50
+/** New partitions that may wait for the disk before the next one is made. */
+const UNSYNCED_AT_ONCE = 64
+
+/**
+ * When new partitions are durable: `at once`; or through other threads, for which the steps wait (`awaited`), or which the first
+ * record does (`later`). Only steps that are `awaited` have to be waited for.
+ */
+type Durability = 'at once' | 'awaited' | 'later'
 
 /** Controllers, which create topics some time after they were asked to. */
 export interface TopicControllers {
@@ -40,7 +52,7 @@ export class TopicManager {
   /** What is left to do for deleted topics, by name. */
   readonly #deletions = new Map<string, Generator<void, void, void>>()
   /** What is left to do for topics of the coordinators, by name. */
-  readonly #creations = new Map<InternalTopic, Generator<void, void, void>>()
+  readonly #creations = new Map<InternalTopic, Steps<void>>()
   /** Called for each deleted topic; does its work in steps. */
   onDelete: (topic: TopicImage) => Iterable<void> = () => []
 
@@ -61,7 +73,7 @@ export class TopicManager {
 
   /** The caller has checked that the name is valid and free. Returns when the folders exist. */
   create(name: string, partitionCount: number, configs: ConfigValues): TopicImage {
-    return inOneGo(this.createInSteps(name, partitionCount, configs))
+    return inOneGo(this.createInSteps(name, partitionCount, configs, 'at once'))
   }
 
   /**
@@ -72,7 +84,8 @@ export class TopicManager {
     name: string,
     partitionCount: number,
     configs: ConfigValues,
-  ): Generator<void, TopicImage, void> {
+    durability: Durability = 'awaited',
+  ): Steps<TopicImage> {
     inOneGo(this.finishDeletion(name))
     const topicId = randomUuid()
     const image = this.#metadata.apply([
@@ -82,7 +95,7 @@ export class TopicManager {
     if (topic === undefined) throw new Error(`the topic ${name} is not in the metadata`)
     this.#names.add(name)
     try {
-      yield* this.#makeLogs(topic, 0, partitionCount)
+      yield* this.#makeLogs(topic, 0, partitionCount, durability)
     } catch (error) {
       this.#takeBack(topic)
       throw error
@@ -91,11 +104,29 @@ export class TopicManager {
   }
 
   /** Ends early if the topic is deleted meanwhile. */
-  *#makeLogs(topic: TopicImage, from: number, to: number): Generator<void, void, void> {
-    for (let next = from; next < to && this.#exists(topic); next++) {
-      makeLogs(this.#logs, topic, next, next + 1)
+  *#makeLogs(topic: TopicImage, from: number, to: number, durability: Durability): Steps<void> {
+    const logs = this.#logs
+    const unsynced: Log[] = []
+    for (let partition = from; partition < to && this.#exists(topic); partition++) {
+      const wanted = { topic: topic.name, partition }
+      const prepared = durability === 'awaited' ? logs.prepareCreation(wanted) : undefined
+      if (prepared !== undefined) yield* resultOf(prepared)
+      if (this.#exists(topic) && isMissing(logs, wanted)) {
+        const { log } = logs.create(wanted, topic.topicId, { aside: durability !== 'at once' })
+        if (durability === 'awaited') unsynced.push(log)
+      }
       yield
+      if (unsynced.length === UNSYNCED_AT_ONCE) yield* this.#whenDurable(topic, unsynced.splice(0))
     }
+    yield* this.#whenDurable(topic, unsynced)
+  }
+
+  *#whenDurable(topic: TopicImage, logs: readonly Log[]): Steps<void> {
+    if (logs.length === 0 || !this.#exists(topic)) return
+    yield* resultOf(Promise.all(logs.flatMap(({ pending }) => pending ?? [])))
+    const file = logs.find(({ isOpen }) => !isOpen)?.dir
+    if (file === undefined || !this.#exists(topic)) return
+    throw new StorageIoError(`the topic id could not be written to ${file}`, { file })
   }
 
   #exists({ topicId }: TopicImage): boolean {
@@ -108,7 +139,7 @@ export class TopicManager {
   }
 
   /** Creates a topic with the broker's defaults, as auto-creation does: {@link createInSteps}. */
-  createByDefault(name: string): Generator<void, TopicImage, void> {
+  createByDefault(name: string): Steps<TopicImage> {
     return this.createInSteps(name, this.#config.number('num.partitions'), new Map())
   }
 
@@ -128,14 +159,14 @@ export class TopicManager {
         steps = this.#createInternal(name)
         this.#creations.set(name, steps)
       }
-      yield* steps
+      while (steps.next().done !== true) yield
     }
   }
 
-  *#createInternal(name: InternalTopic): Generator<void, void, void> {
+  *#createInternal(name: InternalTopic): Steps<void> {
     const { partitionCount, configs } = internalTopic(name, this.#config)
     try {
-      yield* this.createInSteps(name, partitionCount, configs)
+      yield* this.createInSteps(name, partitionCount, configs, 'later')
     } finally {
       this.#creations.delete(name)
     }
@@ -158,7 +189,7 @@ export class TopicManager {
 
   /**
    * The topic is deleted with its metadata, which is the first step; a folder that cannot be renamed is an error, and stray at the
-   * next start.
+   * next start. So is one whose new name a power loss takes: `syncRoot` of the logs makes the names durable.
    */
   *deleteInSteps(topic: TopicImage): Generator<void, void, void> {
     const change = { kind: 'delete-topic', topicId: topic.topicId } as const
@@ -194,7 +225,7 @@ export class TopicManager {
 
   *#deleteRest(topic: TopicImage): Generator<void, void, void> {
     try {
-      yield* this.#deleteLogs(topic)
+      yield* this.#deleteLogs(topic, { sync: false })
     } finally {
       yield* this.onDelete(topic)
       this.#deletions.delete(topic.name)
@@ -202,17 +233,23 @@ export class TopicManager {
   }
 
   #emptyLogs(topic: TopicImage): void {
-    inOneGo(this.#deleteLogs(topic))
+    inOneGo(this.#deleteLogs(topic, { sync: true }))
     this.#logs.removeDeleted({ all: true })
   }
 
   /** Some at a time. Throws the first failure when all had their turn. */
-  *#deleteLogs({ name: topic, partitions }: TopicImage): Generator<void, void, void> {
+  *#deleteLogs(
+    { name: topic, partitions }: TopicImage,
+    options: { sync: boolean },
+  ): Generator<void, void, void> {
     const failures: unknown[] = []
     for (let from = 0; from < partitions.length; from += DELETED_AT_ONCE) {
       const some = Array.from(partitions.keys()).slice(from, from + DELETED_AT_ONCE)
       try {
-        this.#logs.delete(some.map((partition) => ({ topic, partition })))
+        this.#logs.delete(
+          some.map((partition) => ({ topic, partition })),
+          options,
+        )
       } catch (error) {
         failures.push(error)
       }
@@ -224,14 +261,18 @@ export class TopicManager {
 
   /** @param partitionCount the new total, above the old one */
   addPartitions(topic: TopicImage, partitionCount: number): void {
-    inOneGo(this.addPartitionsInSteps(topic, partitionCount))
+    inOneGo(this.addPartitionsInSteps(topic, partitionCount, 'at once'))
   }
 
   /** {@link addPartitions} with a step for each. */
-  *addPartitionsInSteps(topic: TopicImage, partitionCount: number): Generator<void, void, void> {
+  *addPartitionsInSteps(
+    topic: TopicImage,
+    partitionCount: number,
+    durability: Durability = 'awaited',
+  ): Steps<void> {
     const { topicId } = topic
     this.#metadata.apply([{ kind: 'create-partitions', topicId, partitionCount }])
-    yield* this.#makeLogs(topic, topic.partitions.length, partitionCount)
+    yield* this.#makeLogs(topic, topic.partitions.length, partitionCount, durability)
   }
 
   /** {@link reconcileFolders} */

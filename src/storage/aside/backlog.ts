@@ -1,13 +1,15 @@
 import { join } from 'node:path'
 import type { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
+import { encodePartitionMetadata } from '../checkpoints/partition-metadata.ts'
 import {
+  replaceFile,
   replaceFileAside,
   syncAside,
   syncFolderAside,
   type OpenFile,
 } from '../files/file-system.ts'
 import { isOutOfSpace } from '../files/io-errors.ts'
-import { LEADER_EPOCH_CHECKPOINT_NAME } from '../files/names.ts'
+import { LEADER_EPOCH_CHECKPOINT_NAME, PARTITION_METADATA_NAME } from '../files/names.ts'
 import type { LocalLog } from '../segments/local-log.ts'
 import type { LogSegment } from '../segments/segment.ts'
 import { Line } from './line.ts'
@@ -21,6 +23,8 @@ export interface AsideOptions {
   readonly run: (job: () => Promise<void>) => Promise<void>
   /** Told why a job has left the log unusable. */
   readonly onFailure: (error: unknown) => void
+  /** Of a new log, for `partition.metadata`, which is durable before the first record is written. */
+  readonly newTopicId?: string | undefined
 }
 
 /** What a backlog needs of its log. */
@@ -49,10 +53,34 @@ export class Backlog {
   /** A flush that has not begun: all who ask meanwhile share it. */
   #nextFlush: Promise<void> | undefined
   #isWritingEpochsNext = false
+  /** What `partition.metadata` is to hold, until that is durable. */
+  #metadata: Buffer | undefined
 
   constructor(log: Owner, options: AsideOptions) {
     this.#log = log
     this.#options = options
+    const { newTopicId: topicId } = options
+    if (topicId === undefined) return
+    const bytes = encodePartitionMetadata(log.local.context.dir, { version: 0, topicId })
+    this.#metadata = bytes
+    this.#begin(async () => {
+      const isWanted = (): boolean => this.#metadata !== undefined
+      if (isWanted()) await this.#replace(PARTITION_METADATA_NAME, bytes, isWanted)
+      this.#metadata = undefined
+    })
+  }
+
+  /** Writes `partition.metadata` at once if it is not durable yet. The log is unusable if that fails. */
+  settleTopicId(): void {
+    if (this.#metadata === undefined) return
+    const { fs, dir } = this.#log.local.context
+    try {
+      replaceFile(fs, join(dir, PARTITION_METADATA_NAME), this.#metadata)
+    } catch (error) {
+      this.#log.fail()
+      throw error
+    }
+    this.#metadata = undefined
   }
 
   /** Resolves when the jobs that there are now have ended, and never rejects; undefined if there are none. */

@@ -6,9 +6,10 @@ import {
   parseInt64,
   quoted,
   readCheckpointBytes,
-  encodeCheckpoint,
+  checkpointOfLines,
 } from './text-checkpoint.ts'
 import { replaceFile, type FileSystem } from '../files/file-system.ts'
+import { inOneGo, type Steps } from '../segments/in-one-go.ts'
 
 /**
  * The four checkpoint files of a log root, with one offset for each partition: lines of `topic partition offset`.
@@ -52,17 +53,20 @@ export function writeOffsetCheckpoint(
   path: string,
   offsets: ReadonlyMap<string, bigint>,
 ): void {
-  replaceFile(fileSystem, path, encodeOffsetCheckpoint(offsets))
+  replaceFile(fileSystem, path, inOneGo(encodeOffsetCheckpoint(offsets)))
 }
 
+const LINES_A_STEP = 2000
+
 /** The bytes of the file. A name with a blank is left out: no cluster has such a topic, and neither we nor Kafka could read its line again. */
-export function encodeOffsetCheckpoint(offsets: ReadonlyMap<string, bigint>): Buffer {
-  const named = [...offsets].filter(([folder]) => !/\s/.test(folder))
-  const entries = named.map(([folder, offset]) => {
+export function* encodeOffsetCheckpoint(offsets: ReadonlyMap<string, bigint>): Steps<Buffer> {
+  const lines: string[] = []
+  for (const [folder, offset] of offsets) {
+    if (/\s/.test(folder)) continue
     const dash = folder.lastIndexOf('-')
     const [topic, partition] = [folder.slice(0, dash), folder.slice(dash + 1)]
     assert(topic !== '' && parseInt32(partition) !== undefined, `${folder} is not a partition`)
-    return [topic, partition, offset]
-  })
-  return encodeCheckpoint(entries)
+    if (lines.push(`${topic} ${partition} ${offset}\n`) % LINES_A_STEP === 0) yield
+  }
+  return checkpointOfLines(lines)
 }

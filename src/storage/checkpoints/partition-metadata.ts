@@ -52,13 +52,21 @@ export function readPartitionMetadata(fileSystem: FileSystem, path: string): Par
 export function writePartitionMetadata(
   fileSystem: FileSystem,
   path: string,
-  { version, topicId }: PartitionMetadata,
+  metadata: PartitionMetadata,
 ): void {
+  replaceFile(fileSystem, path, encodePartitionMetadata(path, metadata))
+}
+
+/** The bytes of the file. @throws InvalidArgumentError for what is not a topic id */
+export function encodePartitionMetadata(
+  path: string,
+  { version, topicId }: PartitionMetadata,
+): Buffer {
   if (parseUuid(topicId) === undefined || topicId === ZERO_UUID) {
     throw new InvalidArgumentError(`${JSON.stringify(topicId)} is not a topic id`, {
       file: path,
       hint: 'A topic id has 22 characters of base64url and is not zero.',
     })
   }
-  replaceFile(fileSystem, path, Buffer.from(`version: ${version}\ntopic_id: ${topicId}`))
+  return Buffer.from(`version: ${version}\ntopic_id: ${topicId}`)
 }

@@ -114,8 +114,12 @@ export function quoted(text: string): string {
 export function encodeCheckpoint(
   entries: readonly (readonly (string | number | bigint)[])[],
 ): Buffer {
-  const lines = entries.map((fields) => `${fields.join(' ')}\n`)
-  return Buffer.from(`${VERSION}\n${entries.length}\n${lines.join('')}`)
+  return checkpointOfLines(entries.map((fields) => `${fields.join(' ')}\n`))
+}
+
+/** The bytes of a checkpoint file. @param lines one for each entry, with its end */
+export function checkpointOfLines(lines: readonly string[]): Buffer {
+  return Buffer.from(`${VERSION}\n${lines.length}\n${lines.join('')}`)
 }
 
 /** Replaces a checkpoint file, durably and as a whole. */

@@ -178,6 +178,7 @@ class GatheredAppends {
     const { bytes, batches, lastOffset } = plan
     const { segmentBytes } = state.config
     if (this.#waiting.length > 0 && changesEpochs(state, batches)) this.write()
+    state.backlog?.settleTopicId()
     assignEpochs(state, batches)
     if (bytes.length > segmentBytes) {
       throw new RecordListTooLargeError(

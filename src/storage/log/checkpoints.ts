@@ -1,5 +1,7 @@
 import { join } from 'node:path'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import {
+  CLEANER_OFFSET_CHECKPOINT_NAME,
   encodeOffsetCheckpoint,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   RECOVERY_POINT_CHECKPOINT_NAME,
@@ -72,10 +74,30 @@ export class Checkpoints {
 
   /** Writes recovery points and log starts aside. @param others as for {@link write} */
   writeRecoveryAside(others: () => Iterable<string>): Promise<void> {
+    return this.#renewAside(others, () => this.#recovery())
+  }
+
+  /** Writes all of them aside, and that of the cleaner. */
+  writeAllAside(cleaned: ReadonlyMap<string, bigint>): Promise<void> {
+    return this.#renewAside(
+      () => cleaned.keys(),
+      () => [...this.#recovery(), this.#highWatermarks(), cleanerCheckpoint(cleaned)],
+    )
+  }
+
+  async writeCleanerAside(cleaned: ReadonlyMap<string, bigint>): Promise<void> {
+    await this.#writeAside(() => [cleanerCheckpoint(cleaned)])
+  }
+
+  /** Afterwards the files name no partition that is gone. */
+  #renewAside(
+    others: () => Iterable<string>,
+    checkpoints: () => readonly Checkpoint[],
+  ): Promise<void> {
     return this.#writeAside(() => {
       this.#earlierNames = new Set([...this.#earlierNames, ...this.#names])
-      this.#names = new Set([...this.#logs.keys(), ...others()])
-      return this.#recovery()
+      this.#names = new Set([...this.#logs.keys(), ...this.#waiting.keys(), ...others()])
+      return checkpoints()
     }).then((isDone) => {
       if (isDone) this.#earlierNames.clear()
     })
@@ -97,7 +119,11 @@ export class Checkpoints {
       const isWanted = (): boolean => !this.#isClosed && this.#writtenAtOnce === before
       if (!isWanted()) return false
       for (const [name, offsets] of checkpoints()) {
-        const bytes = encodeOffsetCheckpoint(offsets)
+        const steps = encodeOffsetCheckpoint(offsets)
+        let step = steps.next()
+        for (; step.done !== true; step = steps.next()) await nextTurn()
+        if (!isWanted()) return false
+        const bytes = step.value
         if (!(await this.#fs.replaceAside(join(this.#root, name), bytes, isWanted))) return false
       }
       return true
@@ -133,4 +159,8 @@ export class Checkpoints {
     const known = Array.from(this.#logs, ([key, { log }]) => [key, log.highWatermark] as const)
     return [name, new Map([...waiting, ...known])]
   }
+}
+
+function cleanerCheckpoint(offsets: ReadonlyMap<string, bigint>): Checkpoint {
+  return [CLEANER_OFFSET_CHECKPOINT_NAME, new Map(offsets)]
 }

@@ -6,7 +6,7 @@ import {
 } from '../checkpoints/offset-checkpoint.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import type { Steps } from '../segments/in-one-go.ts'
-import type { BatchCodecs } from '../segments/unpacking.ts'
+import { resultOf, type BatchCodecs } from '../segments/unpacking.ts'
 import { cleanableRange } from './cleanable.ts'
 import type { Log } from './log.ts'
 import { readRootCheckpoint } from './root-checkpoints.ts'
@@ -36,6 +36,8 @@ export class Compaction {
   readonly #dedupeBufferBytes: number | undefined
   readonly #offsets: Map<string, bigint>
   readonly #uncleanable = new Set<string>()
+  /** Takes the place of {@link writeOffsets} in steps that can be waited for. */
+  writeAside: ((offsets: ReadonlyMap<string, bigint>) => Promise<void>) | undefined
 
   constructor(
     fs: FileSystem,
@@ -120,7 +122,8 @@ export class Compaction {
     if (result === undefined) return false
     this.#offsets.set(name, result.endOffset)
     yield
-    this.writeOffsets()
+    if (codecs === undefined || this.writeAside === undefined) this.writeOffsets()
+    else yield* resultOf(this.writeAside(this.#offsets))
     return true
   }
 

@@ -10,6 +10,7 @@ import type { RemovalOptions } from './deleted-folders.ts'
 import { forAll, forAllInSteps } from './for-all.ts'
 import { JoinedMap } from './joined-map.ts'
 import type {
+  Creation,
   IdentifiedPartition,
   LogDirectory,
   LogManagerOptions,
@@ -38,12 +39,14 @@ export type BrokerLogs = Pick<
   | 'opened'
   | 'openNext'
   | 'partitions'
+  | 'prepareCreation'
   | 'removeDeleted'
   | 'removeExpiredProducersInSteps'
   | 'root'
   | 'setOffline'
   | 'setStray'
   | 'setTopicId'
+  | 'syncRoot'
   | 'updateConfig'
   | 'waitingCount'
   | 'wasClosedCleanly'
@@ -176,21 +179,32 @@ export class LogDirectories implements BrokerLogs {
     return true
   }
 
-  /** @param directoryId of the root to use; one that is unknown or has failed stands for the root with the fewest partitions */
-  create(partition: TopicPartition, topicId: string, directoryId?: string): ManagedLog {
-    const online = this.#online
-    const fewest = [...online].sort((a, b) => a.logs.logs.size - b.logs.logs.size)[0]
-    const chosen = online.find(({ id }) => id === directoryId) ?? fewest
-    if (chosen === undefined) throw new StorageIoError('every log directory has failed')
-    return chosen.logs.create(partition, topicId)
+  prepareCreation(partition: TopicPartition): Promise<void> | undefined {
+    const writes = this.#online.flatMap(({ logs }) => logs.prepareCreation(partition) ?? [])
+    return writes.length === 0 ? undefined : Promise.all(writes).then(() => undefined)
   }
 
-  delete(partitions: readonly TopicPartition[]): void {
+  create(partition: TopicPartition, topicId: string, how: Creation = {}): ManagedLog {
+    const online = this.#online
+    const fewest = [...online].sort((a, b) => a.logs.logs.size - b.logs.logs.size)[0]
+    const chosen = online.find(({ id }) => id === how.directoryId) ?? fewest
+    if (chosen === undefined) throw new StorageIoError('every log directory has failed')
+    return chosen.logs.create(partition, topicId, how)
+  }
+
+  delete(partitions: readonly TopicPartition[], { sync = true } = {}): void {
     const held = partitions.map((partition) => ({ partition, root: this.#holder(partition) }))
     forAll(this.#all, (each) => {
       const here = held.filter(({ root }) => root === each)
-      each.logs.delete(here.map(({ partition }) => partition))
+      each.logs.delete(
+        here.map(({ partition }) => partition),
+        { sync },
+      )
     })
+  }
+
+  async syncRoot(): Promise<void> {
+    await Promise.all(this.#online.map(({ logs }) => logs.syncRoot()))
   }
 
   /** The partition that a failed root has belongs to a topic that is gone. Its folder stays as it is. */

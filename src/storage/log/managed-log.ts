@@ -28,6 +28,14 @@ export interface OfflineLog extends TopicPartition {
   readonly error: unknown
 }
 
+/** How a partition is made. */
+export interface Creation {
+  /** With `syncsAside`: other threads wait for the disk, and leave the log unusable if it fails. */
+  readonly aside?: boolean | undefined
+  /** Of the data root to use; one that is unknown or has failed stands for the root with the fewest partitions. */
+  readonly directoryId?: string | undefined
+}
+
 /** A data root of a broker. */
 export interface LogDirectory {
   readonly path: string

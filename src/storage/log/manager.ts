@@ -1,5 +1,5 @@
 import { join, resolve } from 'node:path'
-import { InvalidArgumentError, KafkatsError } from '../../errors.ts'
+import { InvalidArgumentError, KafkatsError, LogClosedError } from '../../errors.ts'
 import { DiskQueue } from '../aside/disk-queue.ts'
 import { Closing } from './closing.ts'
 import { Compaction } from './compaction.ts'
@@ -12,7 +12,7 @@ import {
 } from '../files/names.ts'
 import { DescriptorPool } from '../files/descriptor-pool.ts'
 import { diskFileSystem } from '../files/disk.ts'
-import type { FileSystem } from '../files/file-system.ts'
+import { syncFolderAside, type FileSystem } from '../files/file-system.ts'
 import { descriptorShares } from '../files/open-file-limit.ts'
 import { tryRemoveTree } from '../files/remove-tree.ts'
 import { parseLogConfig, type ConfigProperties } from '../config/log-config.ts'
@@ -20,6 +20,7 @@ import { DeletedFolders, putAside, type RemovalOptions } from './deleted-folders
 import { forAll } from './for-all.ts'
 import { LogsOnDemand } from './logs-on-demand.ts'
 import type {
+  Creation,
   IdentifiedPartition,
   LogDirectory,
   LogManagerOptions,
@@ -28,7 +29,7 @@ import type {
   TopicPartition,
 } from './managed-log.ts'
 import type { LogOptions } from '../opening/options.ts'
-import { reopenFailed, Retries } from './retries.ts'
+import { reopenFailed, reopeningOf, Retries } from './retries.ts'
 import { inOneGo, type Steps } from '../segments/in-one-go.ts'
 import { SoundLogs } from '../segments/sound-logs.ts'
 import type { BatchCodecs } from '../segments/unpacking.ts'
@@ -97,6 +98,8 @@ export class LogManager {
       recoveryPoints: () => this.#before.recoveryPoints,
       names: checkpoints.flatMap((of) => [...of.keys()]),
     })
+    if (options.syncsAside !== true) return
+    this.#compaction.writeAside = (offsets) => this.#checkpoints.writeCleanerAside(offsets)
   }
 
   /**
@@ -222,13 +225,20 @@ export class LogManager {
     return this.#before.wasClean
   }
 
+  /** Writes aside the checkpoints that {@link create} would have to write; undefined if there are none. */
+  prepareCreation({ topic, partition }: TopicPartition): Promise<void> | undefined {
+    if (!this.#checkpoints.mayName(partitionFolderName(topic, partition))) return undefined
+    return this.#checkpoints.writeAllAside(this.#compaction.offsets)
+  }
+
   /**
    * Makes the folder of a new partition.
-   * @param topicId 22 characters of base64url, written to `partition.metadata`
+   * @param topicId 22 characters of base64url, written to `partition.metadata`; with `aside` by the end of `Log.pending`
    * @throws InvalidArgumentError if the partition exists already
    */
-  create({ topic, partition }: TopicPartition, topicId: string): ManagedLog {
+  create({ topic, partition }: TopicPartition, topicId: string, how: Creation = {}): ManagedLog {
     const name = partitionFolderName(topic, partition)
+    if (this.#closing !== undefined) throw new LogClosedError(`${this.root} is being closed`)
     if (this.#logs.has(name) || this.#fs.exists(join(this.root, name))) {
       throw new InvalidArgumentError(`the partition ${name} is there already`, {
         file: join(this.root, name),
@@ -240,8 +250,10 @@ export class LogManager {
         this.#checkpoints.write(this.#compaction.offsets.keys())
         this.#compaction.writeOffsets()
       }
+      const aside = how.aside === true ? this.#asideOf(topic, name, topicId) : undefined
+      const id = aside === undefined ? { topicId } : { knownTopicId: topicId, aside }
       // Without the checkpoints of the start: they may name a deleted partition of the same name.
-      return this.#open({ topic, partition }, { cleanShutdown: true, topicId })
+      return this.#open({ topic, partition }, { cleanShutdown: true, ...id })
     } catch (error) {
       // Its remains would obstruct the next attempt.
       tryRemoveTree(this.#fs, join(this.root, name))
@@ -252,14 +264,19 @@ export class LogManager {
   /**
    * Closes partitions and puts their folders aside as `…-delete`; {@link removeDeleted} takes them away later, so that a
    * crash in between leaves folders that every broker knows how to finish. Throws the first failure when all had their turn.
+   * @param options.sync false leaves it to {@link syncRoot} to make the new names durable
    */
-  delete(partitions: readonly TopicPartition[]): void {
+  delete(partitions: readonly TopicPartition[], { sync = true } = {}): void {
     let hasChanged = false
     try {
       forAll(partitions, (partition) => (hasChanged = this.#delete(partition) || hasChanged))
     } finally {
-      if (hasChanged) this.#fs.syncDirectory(this.root)
+      if (hasChanged && sync) this.#fs.syncDirectory(this.root)
     }
+  }
+
+  syncRoot(): Promise<void> {
+    return this.#disk.run('', () => syncFolderAside(this.#fs, this.root))
   }
 
   /** @returns false if there is no folder */
@@ -505,12 +522,7 @@ export class LogManager {
       open: (name, partition, before) =>
         this.#tryOpen(partition, {
           ...this.#before.optionsOf(name),
-          ...(before && {
-            recoveryPoint: before.recoveryPoint,
-            logStartOffset: before.logStartOffset,
-          }),
-          cleanShutdown: false,
-          soundLogs: undefined,
+          ...reopeningOf(before),
         }),
       setOffline: (partition, error) => this.setOffline(partition, error),
     })
@@ -543,14 +555,10 @@ export class LogManager {
     options: LogOptions,
     writeFailure?: unknown,
   ): ManagedLog {
-    const { configOf, readOnly, fs, now, areReplicas, syncsAside, onLateFailure } = this.#options
+    const { configOf, readOnly, fs, now, areReplicas } = this.#options
     const name = partitionFolderName(topic, partition)
     const dir = join(this.root, name)
     const highWatermark = this.#before.highWatermarks.get(name)
-    const aside: LogOptions['aside'] = {
-      run: (job) => this.#disk.run(topic, job),
-      onFailure: (error) => onLateFailure?.(name, error),
-    }
     const log = openAsLeft(dir, {
       config: configOf(topic),
       highWatermark:
@@ -559,7 +567,7 @@ export class LogManager {
       rootIsLocked: readOnly !== true,
       fs,
       now,
-      aside: syncsAside === true ? aside : undefined,
+      aside: this.#asideOf(topic, name),
       ...options,
     })
     try {
@@ -571,6 +579,12 @@ export class LogManager {
       log.abandon()
       throw error
     }
+  }
+
+  #asideOf(topic: string, name: string, newTopicId?: string): LogOptions['aside'] {
+    if (this.#options.syncsAside !== true) return undefined
+    const onFailure = (error: unknown): void => this.#options.onLateFailure?.(name, error)
+    return { run: (job) => this.#disk.run(topic, job), onFailure, newTopicId }
   }
 
   #now(): bigint {

@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import { type KafkatsError, PartitionLockedError, StorageIoError } from '../../errors.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { takesData } from '../files/space-probe.ts'
+import type { LogOptions } from '../opening/options.ts'
 import type { Log } from './log.ts'
 import type { ManagedLog, OfflineLog, TopicPartition } from './managed-log.ts'
 
@@ -67,6 +68,14 @@ export function reopenFailed(of: ReopenedLogs): readonly string[] {
     reopened.push(name)
   }
   return reopened
+}
+
+/** How a log is opened again. @param before the log as it was, which may have failed before it had written its topic id */
+export function reopeningOf(before: Log | undefined): LogOptions {
+  const recovering = { cleanShutdown: false, soundLogs: undefined }
+  if (before === undefined) return recovering
+  const { recoveryPoint, logStartOffset, topicId } = before
+  return { ...recovering, recoveryPoint, logStartOffset, topicId }
 }
 
 /** Whether it may help to open a log again: a damaged one stays as it is. */

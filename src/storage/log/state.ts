@@ -249,6 +249,7 @@ export class LogState {
     this.#status = 'failed' // until everything below has been done
     const syncs = sync && !this.#isAsClosed
     if (syncs) this.backlog?.settle()
+    this.backlog?.settleTopicId()
     this.leaderEpochs.catchUp()
     if (flush && syncs) local.openUnflushedIndexes()
     local.close({ sync: syncs })

@@ -1,7 +1,9 @@
-import { readdirSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { expect, it, vi } from 'vitest'
+import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { inOneGo } from '../../../src/storage/index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { atEndOfTest } from '../../support/cleanup.ts'
 import { served } from '../../support/server/served.ts'
 
 const FOUR = { 'offsets.topic.num.partitions': '4' }
@@ -67,4 +69,32 @@ it('a stop finishes the deletion of a topic', async () => {
   topics.deleteInSteps(topics.create('orders', 120, new Map())).next()
   await broker.close()
   expect(readdirSync(dir).filter((name) => /^orders-\d+$/.test(name))).toEqual([])
+})
+
+it('makes a topic, also in the place of a deleted one, while other threads wait for the disk', async () => {
+  const { topics, logs } = (await served()).services
+  const old = topics.create('orders', 2, new Map())
+  await logs.checkpoint()
+  const onLoop = vi.spyOn(diskFileSystem, 'syncDirectory')
+  atEndOfTest(() => onLoop.mockRestore())
+  topics.delete(old)
+  for (const step of topics.createInSteps('orders', 70, new Map())) await step
+  expect(onLoop).not.toHaveBeenCalled()
+  expect(readFileSync(`${logs.root}/recovery-point-offset-checkpoint`, 'utf8')).toBe('0\n0\n')
+  expect(logs.logs.size).toBe(70)
+  for (const { log } of logs.logs.values())
+    expect(readdirSync(log.dir)).toContain('partition.metadata')
+})
+
+it('takes a topic back that another thread could not bring to the disk', async () => {
+  const { topics, metadata, logs } = (await served()).services
+  const aside = vi
+    .spyOn(diskFileSystem, 'syncDirectoryAside')
+    .mockRejectedValueOnce(new Error('EIO'))
+  atEndOfTest(() => aside.mockRestore())
+  const create = async (): Promise<void> => {
+    for (const step of topics.createInSteps('orders', 3, new Map())) await step
+  }
+  await expect(create()).rejects.toThrow('could not be written')
+  expect([metadata.image.topics.size, logs.logs.size]).toEqual([0, 0])
 })

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { Log, type ConfigProperties } from '../../../src/storage/index.ts'
 import type { FaultFileSystem } from '../../support/fault-file-system.ts'
+import { part } from '../../support/part.ts'
 import { batch, DIR, heldLog, OPTIONS, produce } from './held-syncs.ts'
 
 const COUNT = 7
@@ -30,7 +31,7 @@ function expectSound(disk: FaultFileSystem, recoveryPoint: bigint): void {
 describe.each<ConfigProperties>([{}, { 'flush.messages': '1' }, { 'flush.messages': '3' }])(
   'with %o',
   (config) => {
-    it.each([0, 1, 3, 20])(
+    it.each(part([0, 1, 2, 3, 5, 20], 3))(
       'the power may fail at any time, with %i syncs between appends',
       async (pace) => {
         for (const rollsAtOnce of [false, true]) {

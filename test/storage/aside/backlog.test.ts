@@ -159,3 +159,17 @@ it('a new log start, compaction, a flush and retention sync nothing on the event
   expect(disk.readFile(EPOCHS, 100).toString()).toBe('0\n1\n0 5\n')
   expect(syncs.onLoop).toEqual([])
 })
+
+it.each([0, 1, 2])(
+  'the topic id is durable before a record that comes after %i syncs',
+  async (count) => {
+    const topicId = 'AAECAwQFBgcICQoLDA0ODw'
+    const { log, disk, syncs } = heldLog({}, {}, topicId)
+    await syncs.release(count)
+    log.appendAsLeader(batch(0))
+    const after = disk.powerLoss({ data: 'none', names: 'none', seed: 0 })
+    expect(after.readFile(`${DIR}/partition.metadata`, 100).toString()).toContain(topicId)
+    await syncs.release()
+    expect(log.isOpen).toBe(true)
+  },
+)

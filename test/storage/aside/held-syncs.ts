@@ -69,6 +69,7 @@ export const OPTIONS: LogOptions = { config: CONFIG, rootIsLocked: true, now: ()
 export function heldLog(
   config: ConfigProperties = {},
   options: LogOptions = {},
+  newTopicId?: string,
 ): { log: Log; disk: FaultFileSystem; syncs: HeldSyncs; failures: unknown[] } {
   const disk = new FaultFileSystem()
   const syncs = new HeldSyncs(disk)
@@ -77,7 +78,7 @@ export function heldLog(
     ...OPTIONS,
     config: { ...CONFIG, ...config },
     fs: new DescriptorPool(syncs, 4),
-    aside: { run: (job) => job(), onFailure: (error) => failures.push(error) },
+    aside: { run: (job) => job(), onFailure: (error) => failures.push(error), newTopicId },
     ...options,
   })
   return { log, disk, syncs, failures }

@@ -31,9 +31,9 @@ function open(roots: readonly IdentifiedRoot[]): LogDirectories {
 it('puts a partition into the root that is named, or that has the fewest', () => {
   const [a, b] = twoRoots()
   const logs = open([a, b])
-  logs.create(at(0), TOPIC_ID, b.directoryId)
-  logs.create(at(1), TOPIC_ID, b.directoryId)
-  logs.create(at(2), TOPIC_ID, randomUuid())
+  logs.create(at(0), TOPIC_ID, { directoryId: b.directoryId })
+  logs.create(at(1), TOPIC_ID, { directoryId: b.directoryId })
+  logs.create(at(2), TOPIC_ID, { directoryId: randomUuid() })
   logs.create(at(3), TOPIC_ID)
   expect([0, 1, 2, 3].map((i) => logs.directoryOf(at(i)))).toEqual(
     [b, b, a, a].map(({ directoryId }) => directoryId),
@@ -48,14 +48,16 @@ it('puts a partition into the root that is named, or that has the fewest', () =>
 it('serves the others when one fails, and recovers it after a restart', async () => {
   const [a, b] = twoRoots()
   const logs = open([a, b])
-  logs.create(at(0), TOPIC_ID, a.directoryId)
-  logs.create(at(1), TOPIC_ID, b.directoryId)
+  logs.create(at(0), TOPIC_ID, { directoryId: a.directoryId })
+  logs.create(at(1), TOPIC_ID, { directoryId: b.directoryId })
   const error = new StorageIoError('no disk')
   expect(logs.fail(error, at(0))).toBe(true)
   expect(logs.failedIds).toEqual([a.directoryId])
   expect(logs.offline.get('orders-0')?.error).toMatchObject({ file: a.path, cause: error })
   expect([...logs.logs.keys()]).toEqual(['orders-1'])
-  expect(logs.create(at(2), TOPIC_ID, a.directoryId).log.dir).toBe(join(b.path, 'orders-2'))
+  expect(logs.create(at(2), TOPIC_ID, { directoryId: a.directoryId }).log.dir).toBe(
+    join(b.path, 'orders-2'),
+  )
   rmSync(a.path, { recursive: true })
   await logs.checkpoint()
   expect(logs.fail(error, at(1))).toBe(false)
@@ -76,7 +78,7 @@ it('finds the root of an error that names a file', () => {
 it('refuses a partition that is in two roots, and leaves both as they were closed', () => {
   const [a, b] = twoRoots()
   const logs = open([a, b])
-  logs.create(at(0), TOPIC_ID, a.directoryId)
+  logs.create(at(0), TOPIC_ID, { directoryId: a.directoryId })
   logs.close()
   const other = open([b])
   other.create(at(0), TOPIC_ID)
@@ -90,11 +92,11 @@ it('refuses a partition that is in two roots, and leaves both as they were close
 it('has two topics of one name until the older one is set aside', () => {
   const [a, b] = twoRoots()
   const logs = open([a, b])
-  logs.create(at(0), TOPIC_ID, a.directoryId)
+  logs.create(at(0), TOPIC_ID, { directoryId: a.directoryId })
   logs.fail(new StorageIoError('no disk'), at(0))
   logs.forget(at(0))
   const topicId = randomUuid()
-  const managed = logs.create(at(0), topicId, a.directoryId)
+  const managed = logs.create(at(0), topicId, { directoryId: a.directoryId })
   expect(logs.directoryOf(managed)).toBe(b.directoryId)
   logs.close()
   const again = open([a, b])
@@ -116,7 +118,7 @@ it('gives up a root whose file system takes no changes any more', () => {
   const options = { configOf: () => ({}), fs: { ...diskFileSystem, remove } }
   const logs = LogDirectories.open([a, b], options, 5n)
   atEndOfTest(() => logs.close())
-  logs.create(at(0), TOPIC_ID, a.directoryId)
+  logs.create(at(0), TOPIC_ID, { directoryId: a.directoryId })
   isReadOnly = true
   expect(logs.fail(refused, at(0))).toBe(true)
   expect([logs.failedIds, [...logs.offline.keys()]]).toEqual([[a.directoryId], ['orders-0']])
