@@ -127,7 +127,8 @@ export function writeSnapshotFile(
 ): void {
   const file = fileSystem.open(path, 'create')
   try {
-    file.truncate(0)
+    // ext4 begins to write a file out when it is closed after a truncation, and the caller waits for that.
+    if (file.size() > 0) file.truncate(0)
     file.write(encodeProducerSnapshot(entries), 0)
     if (options.sync) file.sync()
   } finally {
