@@ -45,3 +45,32 @@ describe('a batch of a client', () => {
     })
   })
 })
+
+describe('a batch that waits for the disk', () => {
+  it('is answered in its order, once consumers can read it', async () => {
+    const config = { 'segment.bytes': '1048576', 'flush.messages': '1' }
+    const { replicas } = (await served({ topics: { orders: { config } } })).services
+    const partition = replicas.partition('orders', 0)
+    if (typeof partition === 'string') expect.fail(partition)
+    const offsets = [700_000, 700_000, 1, 700_000].map(async (valueBytes) => {
+      const result = replicas.appendFromClient(partition, batchOf(1, { valueBytes }), {})
+      if (!(result instanceof Promise)) expect.fail('it does not wait')
+      const { baseOffset } = await result
+      expect(partition.log.recoveryPoint).toBeGreaterThan(baseOffset)
+      expect(partition.log.highWatermark).toBeGreaterThan(baseOffset)
+      return baseOffset
+    })
+    expect(await Promise.all(offsets)).toEqual([0n, 1n, 2n, 3n])
+    expect(partition.log.segments.map(({ baseOffset }) => baseOffset)).toEqual([0n, 1n, 3n])
+  })
+
+  it('is refused if its topic is deleted meanwhile', async () => {
+    const { replicas, topics } = (await served()).services
+    const topic = topics.create('orders', 1, new Map())
+    const partition = replicas.partition('orders', 0)
+    if (typeof partition === 'string') expect.fail(partition)
+    const result = replicas.appendFromClient(partition, batchOf(1), {})
+    topics.delete(topic)
+    expect(await result).toMatchObject({ errorCode: ERROR_CODES.NOT_LEADER_OR_FOLLOWER })
+  })
+})
