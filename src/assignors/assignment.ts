@@ -32,24 +32,21 @@ export type GroupAssignment = ReadonlyMap<string, Assignment>
 /** An assignor of KIP-848, which runs in the broker. */
 export type ServerAssignor = (group: SubscribedGroup) => GroupAssignment
 
+/** The work of such an assignor, with pauses in which a broker serves others. */
+export type AssignorSteps = Generator<void, GroupAssignment, void>
+
+export function withoutPauses(steps: AssignorSteps): GroupAssignment {
+  for (;;) {
+    const step = steps.next()
+    if (step.done === true) return step.value
+  }
+}
+
 /** Adds a partition to an assignment that is being built. */
 export function assign(assignment: Map<string, number[]>, topic: string, partition: number): void {
   const partitions = assignment.get(topic)
   if (partitions === undefined) assignment.set(topic, [partition])
   else partitions.push(partition)
-}
-
-/** Takes a partition away, and the topic with its last one. */
-export function unassign(
-  assignment: Map<string, number[]>,
-  topic: string,
-  partition: number,
-): void {
-  const partitions = assignment.get(topic)
-  const at = partitions?.indexOf(partition) ?? -1
-  if (partitions === undefined || at < 0) return
-  partitions.splice(at, 1)
-  if (partitions.length === 0) assignment.delete(topic)
 }
 
 /** A copy that can be changed. */
@@ -58,12 +55,26 @@ export function copyOf(assignment: Assignment): Map<string, number[]> {
 }
 
 export function isSameAssignment(a: Assignment, b: Assignment): boolean {
+  if (a === b) return true
   if (a.size !== b.size) return false
   for (const [topic, partitions] of a) {
     const others = b.get(topic)
     if (others?.length !== partitions.length) return false
+    if (partitions.every((partition, i) => partition === others[i])) continue
     const known = new Set(others)
     if (!partitions.every((partition) => known.has(partition))) return false
   }
   return true
+}
+
+/** Whether an assignment has a partition, for who asks about thousands. */
+export function lookupIn(assignment: Assignment): (topic: string, partition: number) => boolean {
+  const sets = new Map<string, ReadonlySet<number>>()
+  return (topic, partition) => {
+    const partitions = assignment.get(topic) ?? []
+    if (partitions.length < 2) return partitions[0] === partition
+    let set = sets.get(topic)
+    if (set === undefined) sets.set(topic, (set = new Set(partitions)))
+    return set.has(partition)
+  }
 }

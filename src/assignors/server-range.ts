@@ -1,4 +1,11 @@
-import type { GroupAssignment, SubscribedGroup, SubscribedMember } from './assignment.ts'
+import {
+  withoutPauses,
+  type Assignment,
+  type AssignorSteps,
+  type GroupAssignment,
+  type SubscribedGroup,
+  type SubscribedMember,
+} from './assignment.ts'
 
 interface Range {
   readonly quota: number
@@ -14,9 +21,14 @@ interface Range {
  * Kafka: coordinator/group/assignor/RangeAssignor.java
  */
 export function assignRanges(group: SubscribedGroup): GroupAssignment {
+  return withoutPauses(assignRangesInSteps(group))
+}
+
+export function* assignRangesInSteps(group: SubscribedGroup): AssignorSteps {
   const members = [...group.members].sort(staticFirst)
   const subscribers = new Map<string, number>()
   for (const { topics } of members) {
+    yield
     for (const topic of topics) subscribers.set(topic, (subscribers.get(topic) ?? 0) + 1)
   }
   const ranges = new Map<string, Range>()
@@ -24,25 +36,26 @@ export function assignRanges(group: SubscribedGroup): GroupAssignment {
     const partitions = group.partitionCounts.get(topic) ?? 0
     ranges.set(topic, { quota: Math.floor(partitions / count), extra: partitions % count, next: 0 })
   }
-  return new Map(
-    members.map(({ memberId, topics }) => {
-      const assignment = new Map<string, number[]>()
-      for (const topic of topics) {
-        const range = ranges.get(topic)
-        if (range === undefined) continue
-        const length = range.quota + Number(range.extra > 0)
-        if (range.extra > 0) range.extra--
-        const { next } = range
-        range.next += length
-        if (length > 0)
-          assignment.set(
-            topic,
-            Array.from({ length }, (_, i) => next + i),
-          )
-      }
-      return [memberId, assignment]
-    }),
-  )
+  const targets = new Map<string, Assignment>()
+  for (const { memberId, topics } of members) {
+    yield
+    const assignment = new Map<string, number[]>()
+    for (const topic of topics) {
+      const range = ranges.get(topic)
+      if (range === undefined) continue
+      const length = range.quota + Number(range.extra > 0)
+      if (range.extra > 0) range.extra--
+      const { next } = range
+      range.next += length
+      if (length > 0)
+        assignment.set(
+          topic,
+          Array.from({ length }, (_, i) => next + i),
+        )
+    }
+    targets.set(memberId, assignment)
+  }
+  return targets
 }
 
 /** By instance id, then the dynamic members by id, in UTF-16 order. */

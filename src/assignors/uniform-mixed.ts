@@ -2,13 +2,15 @@ import { parseUuid } from '../bytes/uuid.ts'
 import {
   assign,
   NOTHING_ASSIGNED,
-  type GroupAssignment,
+  type AssignorSteps,
   type SubscribedGroup,
+  type SubscribedMember,
 } from './assignment.ts'
 import { LoadBalancer } from './load-balancer.ts'
 
 /** Rounds over all topics, after which the result is taken as it is. */
 const MAX_ROUNDS = 16
+const TOPICS_A_STEP = 10
 const NOBODY = -1
 
 /** A topic that exists, with its subscribers and owners as indexes into the group's members. */
@@ -28,21 +30,23 @@ interface Topic {
  *
  * Kafka: coordinator/group/assignor/UniformHeterogeneousAssignmentBuilder.java
  */
-export function assignMixed({ members, partitionCounts }: SubscribedGroup): GroupAssignment {
+export function* assignMixed({ members, partitionCounts }: SubscribedGroup): AssignorSteps {
   /** Partitions that each member has. */
   const loads = members.map(() => 0)
-  const topics = subscribedTopics(members, partitionCounts, loads)
+  const topics = yield* subscribedTopics(members, partitionCounts, loads)
   if (topics.length === 0) return new Map()
   for (const { subscribers, owners } of inOrder(
     topics.filter(({ owners }) => owners.includes(NOBODY)),
   )) {
+    yield
     const balancer = new LoadBalancer(subscribers, loads)
     owners.forEach((owner, partition) => {
       if (owner === NOBODY) give(owners, partition, balancer.nextLeastLoaded())
     })
   }
-  balance(inOrder(topics.filter(({ subscribers }) => subscribers.length > 1)))
+  yield* balance(inOrder(topics.filter(({ subscribers }) => subscribers.length > 1)))
 
+  yield
   const targets = members.map(() => new Map<string, number[]>())
   for (const { id, owners } of topics) {
     owners.forEach((owner, partition) => {
@@ -60,12 +64,13 @@ export function assignMixed({ members, partitionCounts }: SubscribedGroup): Grou
   }
 
   /** Ends when all topics since the last one that changed have changed nothing. */
-  function balance(all: readonly Topic[]): void {
+  function* balance(all: readonly Topic[]): Generator<void, void, void> {
     let last = -1
     let lowest = lowestOf(loads)
     for (let round = 0; round < MAX_ROUNDS; round++) {
       for (const [i, topic] of all.entries()) {
         if (i === last) return
+        if (i % TOPICS_A_STEP === 0) yield
         // The first to give is the most loaded owner: nothing moves if another member has one less at most.
         const moved = most(topic.owners, loads) - lowest > 1 ? balanceTopic(topic) : 0
         if (moved > 0) lowest = lowestOf(loads)
@@ -99,14 +104,14 @@ export function assignMixed({ members, partitionCounts }: SubscribedGroup): Grou
 }
 
 /** In the order in which members name them. @param loads gets what members have of them */
-function subscribedTopics(
+function* subscribedTopics(
   members: SubscribedGroup['members'],
   partitionCounts: SubscribedGroup['partitionCounts'],
   loads: number[],
-): readonly Topic[] {
+): Generator<void, readonly Topic[], void> {
   const topics: Topic[] = []
   const byId = new Map<string, Topic>()
-  members.forEach(({ assigned, topics: ids }, member) => {
+  const add = ({ assigned, topics: ids }: SubscribedMember, member: number): void => {
     let next = 0
     for (const id of ids) {
       // Members mostly name the same topics in the same order: that is quicker to see than to look each up.
@@ -133,7 +138,11 @@ function subscribedTopics(
       loads[member] = (loads[member] ?? 0) + partitions.length
       for (const partition of partitions) topic.owners[partition] = member
     }
-  })
+  }
+  for (const [i, member] of members.entries()) {
+    add(member, i)
+    yield
+  }
   return topics
 }
 

@@ -2,11 +2,15 @@ import { hashSetOrder, javaUuidHash } from '../bytes/java-order.ts'
 import {
   assign,
   copyOf,
-  unassign,
+  withoutPauses,
+  type Assignment,
+  type AssignorSteps,
   type GroupAssignment,
   type SubscribedGroup,
 } from './assignment.ts'
 import { assignMixed } from './uniform-mixed.ts'
+
+const MEMBERS_A_STEP = 100
 
 /**
  * Gives every member as many partitions as the others, or one more, and moves as few as it can.
@@ -14,8 +18,12 @@ import { assignMixed } from './uniform-mixed.ts'
  * Kafka: coordinator/group/assignor/UniformAssignor.java
  */
 export function assignUniformly(group: SubscribedGroup): GroupAssignment {
+  return withoutPauses(assignUniformlyInSteps(group))
+}
+
+export function* assignUniformlyInSteps(group: SubscribedGroup): AssignorSteps {
   if (group.members.length === 0) return new Map()
-  return group.isHomogeneous ? assignAlike(group) : assignMixed(group)
+  return yield* group.isHomogeneous ? assignAlike(group) : assignMixed(group)
 }
 
 /**
@@ -23,11 +31,13 @@ export function assignUniformly(group: SubscribedGroup): GroupAssignment {
  *
  * Kafka: coordinator/group/assignor/UniformHomogeneousAssignmentBuilder.java
  */
-function assignAlike({ members, partitionCounts }: SubscribedGroup): GroupAssignment {
+function* assignAlike({ members, partitionCounts }: SubscribedGroup): AssignorSteps {
   const topics = hashSetOrder(members[0]?.topics ?? [], javaUuidHash)
   if (topics.length === 0) return new Map()
   const known = new Set(topics)
+  yield
   const isAssigned = assignedPartitions(members)
+  yield
   const pool: [topic: string, partition: number][] = []
   let total = 0
   for (const topic of topics) {
@@ -40,32 +50,35 @@ function assignAlike({ members, partitionCounts }: SubscribedGroup): GroupAssign
   const least = Math.floor(total / members.length)
   /** Members that may still have one more. */
   let extra = total % members.length
-  const targets = new Map<string, Map<string, number[]>>()
+  const targets = new Map<string, Assignment>()
   const unfilled: [target: Map<string, number[]>, quota: number][] = []
-  members.forEach(({ memberId, assigned }, i) => {
-    const target = copyOf(assigned)
+  for (const [i, { memberId, assigned }] of members.entries()) {
+    if (i % MEMBERS_A_STEP === 0) yield
+    /** Most members keep what they have, and need no copy. */
+    let target: Map<string, number[]> | undefined
     let claimsExtra = extra > 0
     let quota = least + Number(claimsExtra)
     for (const [topic, partitions] of assigned) {
-      if (!known.has(topic)) {
-        target.delete(topic)
-        continue
-      }
-      for (const partition of partitions.slice(quota)) {
-        unassign(target, topic, partition)
-        pool.push([topic, partition])
-      }
-      quota -= Math.min(quota, partitions.length)
+      const isKnown = known.has(topic)
+      const keptCount = isKnown ? Math.min(quota, partitions.length) : 0
+      quota -= keptCount
+      if (isKnown && keptCount === partitions.length) continue
+      target ??= copyOf(assigned)
+      if (keptCount === 0) target.delete(topic)
+      else target.set(topic, partitions.slice(0, keptCount))
+      if (!isKnown) continue
+      for (const partition of partitions.slice(keptCount)) pool.push([topic, partition])
     }
     // A later member may hold the extra one already.
     if (quota > 0 && claimsExtra && members.length - i > extra) {
       quota--
       claimsExtra = false
     }
-    if (quota > 0) unfilled.push([target, quota])
+    if (quota > 0) unfilled.push([(target ??= copyOf(assigned)), quota])
     if (claimsExtra) extra--
-    targets.set(memberId, target)
-  })
+    targets.set(memberId, target ?? assigned)
+  }
+  yield
   let next = 0
   for (const [target, quota] of unfilled) {
     for (const [topic, partition] of pool.slice(next, next + quota))

@@ -44,12 +44,16 @@ const LOAD = 0.75
 /** By slot, and within one as they came. Slots with eight keys or more, which Java turns into trees, are not distinguished. */
 function bySlot<Key>(keys: readonly Key[], hashOf: (key: Key) => number, slots: number): Key[] {
   const { length } = keys
+  const ordered = keys.slice()
+  if (length < 2) return ordered
   const places = new Float64Array(length)
-  keys.forEach((key, i) => {
-    const hash = hashOf(key)
+  for (let i = 0; i < length; i++) {
+    const hash = hashOf(keys[i] as Key)
     places[i] = ((hash ^ (hash >>> 16)) & (slots - 1)) * length + i
-  })
-  return Array.from(places.sort(), (place) => keys[place % length] as Key)
+  }
+  places.sort()
+  for (let i = 0; i < length; i++) ordered[i] = keys[(places[i] ?? 0) % length] as Key
+  return ordered
 }
 
 /**
@@ -119,11 +123,15 @@ export class TimelineMap<Value> {
   }
 
   keys(): string[] {
-    return this.#slots.flatMap((slot) => [...slot].reverse())
+    const keys: string[] = []
+    for (const slot of this.#slots) {
+      for (let i = slot.length - 1; i >= 0; i--) keys.push(slot[i] ?? '')
+    }
+    return keys
   }
 
   values(): Value[] {
-    return this.entries().map(([, value]) => value)
+    return this.keys().map((key) => this.#values.get(key) as Value)
   }
 
   entries(): [string, Value][] {

@@ -3,7 +3,7 @@ import type { BrokerConfig } from '../config/broker-config.ts'
 import { metadataLevel } from '../../cluster/metadata/releases.ts'
 import type { MetadataImage } from '../../cluster/metadata/image.ts'
 import type { PartitionAppends } from '../replicas/manager.ts'
-import { inOneGo } from '../../storage/index.ts'
+import { inOneGo, type Steps } from '../../storage/index.ts'
 import { ClassicGroup, CONSUMER_PROTOCOL_TYPE } from './classic-group.ts'
 import { ClassicMembers } from './consumer/classic-members.ts'
 import {
@@ -11,7 +11,6 @@ import {
   type HeartbeatAnswer,
   type HeartbeatRequest,
 } from './consumer/membership.ts'
-import { sizeOfNames } from './consumer/member.ts'
 import { checkHeartbeat } from './consumer/heartbeat-check.ts'
 import { PatternResolver } from './consumer/pattern-resolver.ts'
 import { GroupRefusal } from './consumer/refusal.ts'
@@ -33,6 +32,7 @@ import {
   type SyncAnswer,
 } from './answers.ts'
 import { guarded, RestartableTimer, SYSTEM_CLOCK, type Clock } from '../clock.ts'
+import { awaited } from '../steps.ts'
 import { GroupLog } from './log.ts'
 import { GroupMembership, type JoinRequest, type SyncRequest } from './membership.ts'
 import {
@@ -150,6 +150,7 @@ export class GroupCoordinator {
       image,
       settings: consumerGroupSettings(config, image),
       patterns: this.#patterns,
+      maxProtocolBytes: this.#maxProtocolBytes,
       onConverted: (group, conversion) => {
         if (conversion === 'upgrade') this.#membership.dismiss(group, 'REBALANCE_IN_PROGRESS')
         else this.#membership.takeOver(group, conversion === 'downgrade')
@@ -269,12 +270,10 @@ export class GroupCoordinator {
 
   /**
    * A member of a consumer group joins, follows its target, or leaves.
-   * @throws GroupRefusal; a promise rejects with it. There is a promise if the request has a new regular expression.
+   * Its steps must be taken to their end: later heartbeats of the group wait for that.
+   * @throws GroupRefusal
    */
-  consumerHeartbeat(
-    request: HeartbeatRequest,
-    apiVersion: number,
-  ): HeartbeatAnswer | Promise<HeartbeatAnswer> {
+  *consumerHeartbeat(request: HeartbeatRequest, apiVersion: number): Steps<HeartbeatAnswer> {
     if (this.#table.isClosed) throw new GroupRefusal('COORDINATOR_NOT_AVAILABLE', '')
     if (!allowsConsumerProtocol(this.#config, this.#image())) {
       throw new GroupRefusal('UNSUPPORTED_VERSION', '')
@@ -283,27 +282,11 @@ export class GroupCoordinator {
     const { groupId, subscribedTopicRegex } = request
     const refusal = this.#table.refusal(groupId)
     if (refusal !== undefined) throw new GroupRefusal(refusal, '')
-    this.#checkTopicNames(request)
     if (!this.#patterns.isNew(groupId, subscribedTopicRegex)) {
-      return this.#consumers.heartbeat(request)
+      return yield* this.#consumers.heartbeat(request)
     }
-    return this.#patterns.fault(subscribedTopicRegex ?? '').then((patternFault) => {
-      if (this.#table.isClosed) throw new GroupRefusal('COORDINATOR_NOT_AVAILABLE', '')
-      return this.#consumers.heartbeat({ ...request, patternFault })
-    })
-  }
-
-  /** @throws GroupRefusal if all members together say too much */
-  #checkTopicNames({ groupId, memberId, subscribedTopicNames: names }: HeartbeatRequest): void {
-    if (names === null) return
-    const group = this.#table.find(groupId)
-    const before = group?.type === 'consumer' ? group.members.get(memberId)?.topicNames : undefined
-    const bytes = sizeOfNames(names)
-    const isLarger = bytes > sizeOfNames(before ?? [])
-    if (isLarger && this.#table.protocolBytes + bytes > this.#maxProtocolBytes) {
-      const reason = 'The members of all groups subscribe to too many topics by name.'
-      throw new GroupRefusal('GROUP_MAX_SIZE_REACHED', reason)
-    }
+    const patternFault = yield* awaited(this.#patterns.fault(subscribedTopicRegex ?? ''))
+    return yield* this.#consumers.heartbeat({ ...request, patternFault })
   }
 
   sync(groupId: string, request: SyncRequest, answer: (answer: SyncAnswer) => void): void {

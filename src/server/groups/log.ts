@@ -17,6 +17,16 @@ export const OFFSETS_TOPIC = '__consumer_offsets'
 const VERIFICATION = 'transaction.partition.verification.enable'
 /** Tombstones that need not go together are written in batches of about this size. */
 const BATCH_BYTES = 262_144
+/** The largest batch where no log says what it takes. */
+const MOUNT_BATCH_BYTES = 16_777_216
+
+/** What a client is told if its records do not fit a batch. */
+export const TOO_LARGE = coordinatorError('MESSAGE_TOO_LARGE')
+
+/** Key and value; a batch takes some bytes more for it. */
+export function sizeOfRecord({ key, value }: CoordinatorRecord): number {
+  return key.length + (value?.length ?? 0)
+}
 
 /** The events of a partition's log, in order. */
 export type GroupEvent =
@@ -78,6 +88,13 @@ export class GroupLog {
   /** The partition can be written to, or nothing needs to be. */
   serves(partition: number): boolean {
     return this.#readOnly || typeof this.#replicas.partition(OFFSETS_TOPIC, partition) !== 'string'
+  }
+
+  /** More of a group's records cannot be appended together. Each has the group's id, so a small request can ask for gigabytes. */
+  maxBatchBytes(groupId: string): number {
+    if (this.#readOnly) return MOUNT_BATCH_BYTES
+    const target = this.#replicas.partition(OFFSETS_TOPIC, this.partitionFor(groupId))
+    return typeof target === 'string' ? MOUNT_BATCH_BYTES : target.log.config.maxMessageBytes
   }
 
   /**

@@ -10,7 +10,7 @@ import type { Clock } from '../clock.ts'
 import { ConsumerGroup } from './consumer/group.ts'
 import { consumerGroupTombstones } from './consumer/records.ts'
 import { GroupRefusal } from './consumer/refusal.ts'
-import type { GroupEvent, GroupLog } from './log.ts'
+import { sizeOfRecord, TOO_LARGE, type GroupEvent, type GroupLog } from './log.ts'
 import {
   assignmentsOf,
   committedOffset,
@@ -21,6 +21,7 @@ import {
   offsetTombstone,
 } from './records.ts'
 import { OffsetStore } from '../../cluster/groups/offset-store.ts'
+import { inOneGo, type Steps } from '../../storage/index.ts'
 
 /** A group of either protocol. */
 export type Group = ClassicGroup | ConsumerGroup
@@ -253,12 +254,35 @@ export class GroupTable {
   }
 
   /**
+   * The bytes of a group's records, a step for each.
+   * @throws GroupRefusal as soon as they do not fit a batch
+   */
+  *encode(groupId: string, records: readonly GroupRecord[]): Steps<CoordinatorRecord[]> {
+    const all: CoordinatorRecord[] = []
+    if (records.length === 0) return all
+    let freeBytes = this.log.maxBatchBytes(groupId)
+    yield
+    for (const record of records) {
+      const bytes = encoded(record)
+      freeBytes -= sizeOfRecord(bytes)
+      if (freeBytes < 0) throw new GroupRefusal(TOO_LARGE, '')
+      all.push(bytes)
+      yield
+    }
+    return all
+  }
+
+  /**
    * Writes records of a group in one batch and takes them over, as a start that reads them does.
    * @throws GroupRefusal if they cannot be written; nothing has changed then
    */
-  write(groupId: string, records: readonly GroupRecord[]): void {
+  write(
+    groupId: string,
+    records: readonly GroupRecord[],
+    bytes: readonly CoordinatorRecord[] = inOneGo(this.encode(groupId, records)),
+  ): void {
     const partition = this.log.partitionFor(groupId)
-    const appended = this.log.append(partition, records.map(encoded))
+    const appended = this.log.append(partition, bytes)
     if (typeof appended === 'string') throw new GroupRefusal(appended, '')
     for (const record of records) this.#replayGroup(record)
     const group = this.#groups.get(groupId)

@@ -10,6 +10,7 @@ import type { HeartbeatAnswer } from '../groups/consumer/membership.ts'
 import { topicPartitionsOf } from '../groups/consumer/records.ts'
 import { GroupRefusal } from '../groups/consumer/refusal.ts'
 import { MAX_PARTITION_ELEMENTS, serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { inSlices } from '../network/slices.ts'
 import type { BrokerServices } from './broker-services.ts'
 
 /** Kafka: core/server/KafkaApis.scala, handleConsumerGroupHeartbeat */
@@ -33,7 +34,8 @@ export function consumerGroupHeartbeatHandler({ groups }: BrokerServices): ApiHa
         maySee,
       }
       try {
-        const answer = groups.consumerHeartbeat({ ...request, ...client }, apiVersion)
+        const steps = groups.consumerHeartbeat({ ...request, ...client }, apiVersion)
+        const answer = inSlices(connection, steps)
         return answer instanceof Promise
           ? answer.then(responseOf).catch(refusalOf)
           : responseOf(answer)

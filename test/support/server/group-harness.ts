@@ -13,7 +13,12 @@ import type { MetadataStore } from '../../../src/cluster/metadata/image.ts'
 import { ReplicaManager } from '../../../src/server/replicas/manager.ts'
 import { TopicManager } from '../../../src/server/topics/manager.ts'
 import { randomUuid } from '../../../src/bytes/uuid.ts'
-import { inOneGo, LogManager, type ConfigProperties } from '../../../src/storage/index.ts'
+import {
+  inOneGo,
+  LogManager,
+  type ConfigProperties,
+  type Steps,
+} from '../../../src/storage/index.ts'
 import { ManualClock } from '../manual-clock.ts'
 import { temporaryFolder } from '../folders/temporary.ts'
 
@@ -90,13 +95,17 @@ export class GroupHarness {
   }
 
   /** A heartbeat of a member of a consumer group; what is left out has not changed. */
-  heartbeat(
+  heartbeat(...heartbeat: Parameters<GroupHarness['heartbeatInSteps']>): HeartbeatAnswer {
+    return inOneGo(this.heartbeatInSteps(...heartbeat))
+  }
+
+  heartbeatInSteps(
     groupId: string,
     memberId: string,
     memberEpoch: number,
     options: Partial<HeartbeatRequest> = {},
-  ): HeartbeatAnswer {
-    const answer = this.coordinator.consumerHeartbeat(
+  ): Steps<HeartbeatAnswer> {
+    return this.coordinator.consumerHeartbeat(
       {
         groupId,
         memberId,
@@ -114,8 +123,6 @@ export class GroupHarness {
       },
       1,
     )
-    if (answer instanceof Promise) throw new Error('a regular expression is checked first')
-    return answer
   }
 
   close(): void {

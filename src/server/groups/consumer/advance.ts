@@ -2,12 +2,13 @@ import type { Assignment } from '../../../assignors/assignment.ts'
 import { NOTHING_ASSIGNED } from '../../../assignors/assignment.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
 import type { MetadataImage } from '../../../cluster/metadata/image.ts'
+import type { Steps } from '../../../storage/index.ts'
 import type { Admitted } from './admission.ts'
 import type { ConsumerGroup } from './group.ts'
 import { isSameProgress, type ConsumerMember } from './member.ts'
 import { reconcile, type Goal } from './reconciliation.ts'
 import { epochRecord, partitionMetadataTombstone, progressRecord } from './records.ts'
-import { membershipWith, metadataHashOf, type Membership } from './subscriptions.ts'
+import { membershipWith, metadataHashInSteps, type Membership } from './subscriptions.ts'
 import { computeTargets } from './target.ts'
 
 /** What a member has said, and what follows from it for the group. */
@@ -31,7 +32,7 @@ export interface Advance {
  * @param records gets what makes it so
  * @returns the member as it will be
  */
-export function advance(change: Advance, records: GroupRecord[]): ConsumerMember {
+export function* advance(change: Advance, records: GroupRecord[]): Steps<ConsumerMember> {
   const { group, admitted, updated, image } = change
   const { groupId } = group
   const { replaced } = admitted
@@ -39,8 +40,10 @@ export function advance(change: Advance, records: GroupRecord[]): ConsumerMember
   let { epoch } = group
   let membership: Membership | undefined
   if (change.isChanged || group.comparedTopics !== image.topics) {
+    yield
     membership = membershipWith(group, { gone, updated })
-    const hash = metadataHashOf(membership, image)
+    yield
+    const hash = yield* metadataHashInSteps(membership, image)
     if (change.isChanged || hash !== group.metadataHash) {
       epoch++
       records.push(epochRecord(groupId, epoch, hash))
@@ -50,7 +53,7 @@ export function advance(change: Advance, records: GroupRecord[]): ConsumerMember
   let target: Assignment
   if (epoch > group.assignmentEpoch) {
     membership ??= membershipWith(group, { gone, updated })
-    const targets = computeTargets(group, membership, { ...change, replaced, epoch })
+    const targets = yield* computeTargets(group, membership, { ...change, replaced, epoch })
     records.push(...targets.records)
     target = targets.targetOf(updated.memberId)
   } else {
@@ -60,7 +63,7 @@ export function advance(change: Advance, records: GroupRecord[]): ConsumerMember
         : group.staticMember(updated.instanceId)?.memberId
     target = group.target(owner ?? '') ?? NOTHING_ASSIGNED
   }
-  const next = reconcile(updated, {
+  const next = yield* reconcile(updated, {
     target,
     epoch: Math.max(epoch, group.assignmentEpoch),
     isHeld: (topicId, partition) => group.isHeld(topicId, partition),

@@ -5,6 +5,7 @@ import type { JoinAnswer, LeaveAnswer, SyncAnswer } from '../answers.ts'
 import { refusedJoin } from '../answers.ts'
 import { CONSUMER_PROTOCOL_TYPE } from '../classic-group.ts'
 import { MEMBER_ID_VERSION, type JoinRequest, type SyncRequest } from '../membership.ts'
+import { inOneGo } from '../../../storage/index.ts'
 import { admit, staticMemberOf, unknownMember } from './admission.ts'
 import { advance } from './advance.ts'
 import { readSubscription, withTopicIds, writeAssignment } from './embedded-protocol.ts'
@@ -74,17 +75,19 @@ export class ClassicMembers {
       classic: { sessionTimeoutMs, supportedProtocols: protocols },
     }
     if (!isSameSubscription(updated, member)) records.push(memberRecord(group.groupId, updated))
-    const next = advance(
-      {
-        group,
-        admitted,
-        updated,
-        isChanged: !isSameSet(updated.topicNames, member.topicNames),
-        owned: withTopicIds(ownedPartitions, image()),
-        image: image(),
-        fallbackAssignor: settings.assignors()[0] ?? '',
-      },
-      records,
+    const next = inOneGo(
+      advance(
+        {
+          group,
+          admitted,
+          updated,
+          isChanged: !isSameSet(updated.topicNames, member.topicNames),
+          owned: withTopicIds(ownedPartitions, image()),
+          image: image(),
+          fallbackAssignor: settings.assignors()[0] ?? '',
+        },
+        records,
+      ),
     )
     const holder = group.staticMember(instanceId)
     if (holder !== undefined && this.#membership.canDowngradeWithout(group, holder)) {
@@ -214,9 +217,7 @@ function findLeaving(
 /** Some partition of its target is still with another member. */
 function isWaiting(group: ConsumerGroup, { memberId, assigned }: ConsumerMember): boolean {
   return [...(group.target(memberId) ?? [])].some(([topicId, partitions]) => {
-    const own = assigned.get(topicId) ?? []
-    return partitions.some(
-      (partition) => !own.includes(partition) && group.isHeld(topicId, partition),
-    )
+    const own = new Set(assigned.get(topicId))
+    return partitions.some((partition) => !own.has(partition) && group.isHeld(topicId, partition))
   })
 }

@@ -42,6 +42,11 @@ export class ConsumerGroup {
   readonly #holders = new Map<string, Map<number, string>>()
   /** Of the last member that was read. */
   #lastNames: readonly string[] = []
+  /** How many members subscribe to each regular expression. */
+  readonly #patternCounts = new Map<string, number>()
+  /** Undefined if it has to be counted again. */
+  #protocolBytes: number | undefined
+  #revision = 0
   #epoch = 0
   #metadataHash = 0n
   #assignmentEpoch = 0
@@ -55,6 +60,11 @@ export class ConsumerGroup {
 
   constructor(groupId: string) {
     this.groupId = groupId
+  }
+
+  /** Raised by each record. */
+  get revision(): number {
+    return this.#revision
   }
 
   /** Raised by each change that asks for new targets. */
@@ -83,6 +93,10 @@ export class ConsumerGroup {
 
   /** What its members say of their subscriptions; a list that several have counts once. */
   get protocolBytes(): number {
+    return (this.#protocolBytes ??= this.#countProtocolBytes())
+  }
+
+  #countProtocolBytes(): number {
     const members = this.#members.values()
     const lists = new Set(members.map(({ topicNames }) => topicNames))
     return (
@@ -126,13 +140,18 @@ export class ConsumerGroup {
   }
 
   subscribersOf(pattern: string): number {
-    return this.#members.values().filter((member) => patternOf(member) === pattern).length
+    return this.#patternCounts.get(pattern) ?? 0
+  }
+
+  /** Of different regular expressions that members subscribe to, resolved or not. */
+  get subscribedPatternCount(): number {
+    return this.#patternCounts.size
   }
 
   isSubscribedTo(topic: string): boolean {
     return (
       this.#topicNames.get(topic) > 0 ||
-      this.#patterns.values().some(({ topics }) => topics.includes(topic))
+      this.#patterns.values().some(({ topics }) => setOf(topics).has(topic))
     )
   }
 
@@ -143,6 +162,7 @@ export class ConsumerGroup {
 
   /** Takes a record over. @returns whether the group is still there */
   replay(record: GroupRecord): boolean {
+    this.#revision++
     switch (record.type) {
       case 'ConsumerGroupMetadata':
         if (record.value === null) return false
@@ -177,6 +197,7 @@ export class ConsumerGroup {
     memberId: string,
     value: Extract<GroupRecord, { type: 'ConsumerGroupMemberMetadata' }>['value'],
   ): void {
+    this.#protocolBytes = undefined
     if (value === null) {
       this.#remove(memberId)
       return
@@ -243,9 +264,19 @@ export class ConsumerGroup {
     this.#topicNames.add(before, -1)
   }
 
+  #countPattern(member: ConsumerMember | undefined, by: 1 | -1): void {
+    const pattern = patternOf(member)
+    if (pattern === undefined) return
+    const count = this.subscribersOf(pattern) + by
+    if (count > 0) this.#patternCounts.set(pattern, count)
+    else this.#patternCounts.delete(pattern)
+  }
+
   #put(member: ConsumerMember): void {
     const { memberId, instanceId } = member
     this.#countNames(this.#members.get(memberId)?.topicNames ?? [], member.topicNames)
+    this.#countPattern(member, 1)
+    this.#countPattern(this.#members.get(memberId), -1)
     this.#release(memberId)
     this.#members.set(memberId, member)
     if (instanceId !== null) this.#staticMembers.set(instanceId, memberId)
@@ -261,6 +292,7 @@ export class ConsumerGroup {
   #remove(memberId: string): void {
     const { instanceId = null, topicNames = [] } = this.#members.get(memberId) ?? {}
     this.#countNames(topicNames, [])
+    this.#countPattern(this.#members.get(memberId), -1)
     this.#release(memberId)
     this.#members.delete(memberId)
     this.timers.get(memberId)?.stop()
@@ -284,6 +316,15 @@ export class ConsumerGroup {
       }
     }
   }
+}
+
+const sets = new WeakMap<readonly string[], ReadonlySet<string>>()
+
+/** An expression may match thousands of topics, and each is asked about when offsets expire. */
+function setOf(topics: readonly string[]): ReadonlySet<string> {
+  const set = sets.get(topics) ?? new Set(topics)
+  sets.set(topics, set)
+  return set
 }
 
 /** The member has followed the targets of this epoch. */

@@ -1,4 +1,4 @@
-import type { Assignment } from '../../../assignors/assignment.ts'
+import { lookupIn, type Assignment } from '../../../assignors/assignment.ts'
 import type { ConsumerGroupHeartbeatRequest } from '../../../protocol/messages/consumer-group-heartbeat-request.ts'
 import { JOINING, LEAVING, LEAVING_STATIC, type ConsumerMember } from './member.ts'
 import type { Goal } from './reconciliation.ts'
@@ -71,10 +71,11 @@ export function checkMemberEpoch(
 
 function isPartOf(owned: Goal['owned'], assigned: Assignment): boolean {
   if (owned === null) return false
-  return owned.every(({ topicId, partitions }) => {
-    const known = assigned.get(topicId)
-    return known !== undefined && partitions.every((partition) => known.includes(partition))
-  })
+  const has = lookupIn(assigned)
+  return owned.every(
+    ({ topicId, partitions }) =>
+      assigned.has(topicId) && partitions.every((each) => has(topicId, each)),
+  )
 }
 
 /** A text of blanks counts as empty; one that is not given does not. */

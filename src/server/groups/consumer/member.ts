@@ -90,6 +90,7 @@ export function patternOf(member: ConsumerMember | undefined): string | undefine
 }
 
 export function isSameSet(some: readonly string[], others: readonly string[]): boolean {
+  if (some === others) return true
   if (some.length !== others.length) return false
   const known = new Set(others)
   return some.every((name) => known.has(name))

@@ -7,10 +7,14 @@ import type { MetadataImage } from '../../../cluster/metadata/image.ts'
 import type { ClassicGroup } from '../classic-group.ts'
 import { groupTombstone } from '../records.ts'
 import type { GroupTable } from '../table.ts'
+import { inOneGo, type Steps } from '../../../storage/index.ts'
+import { undisturbed } from '../../steps.ts'
+import type { CoordinatorRecord } from '../../../protocol/coordinator-record.ts'
 import { admit, staticMemberOf, unknownMember } from './admission.ts'
 import { advance } from './advance.ts'
 import { downgraded, upgraded } from './conversion.ts'
 import { ConsumerGroup } from './group.ts'
+import { HeartbeatQueue } from './heartbeat-queue.ts'
 import {
   isSameSet,
   isSameSubscription,
@@ -19,6 +23,7 @@ import {
   LEAVING_STATIC,
   MEMBER_STATES,
   patternOf,
+  sizeOfNames,
   topicNamesOf,
   type ConsumerMember,
 } from './member.ts'
@@ -40,6 +45,8 @@ const RETRY_MS = 500
 
 /** Members that are taken out together; more would not fit a batch. */
 const FENCED_AT_ONCE = 1000
+/** Fewer are if they subscribe to so many topics together: each name is counted down. */
+const NAMES_AT_ONCE = 10_000
 
 /** Settings of consumer groups; functions because they may be altered. */
 export interface ConsumerGroupSettings {
@@ -79,6 +86,8 @@ export interface ConsumerMembershipOptions {
   readonly image: () => MetadataImage
   readonly settings: ConsumerGroupSettings
   readonly patterns: PatternResolver
+  /** Of the subscriptions and protocols of all members together. */
+  readonly maxProtocolBytes: number
   /** A classic group has become a consumer group, or the other way round. */
   readonly onConverted: (
     classic: ClassicGroup,
@@ -96,44 +105,78 @@ export class ConsumerMembership {
   readonly options: ConsumerMembershipOptions
   /** By group: who has exceeded a time limit a moment ago. */
   readonly #late = new Map<string, Set<string>>()
+  readonly #queue = new HeartbeatQueue()
 
   constructor(options: ConsumerMembershipOptions) {
     this.options = options
   }
 
-  /** @throws GroupRefusal */
-  heartbeat(request: HeartbeatRequest): HeartbeatAnswer {
-    const { memberEpoch } = request
+  /**
+   * Plans in steps and writes in the last one. Other heartbeats of the group wait; after any other change it plans again.
+   * @throws GroupRefusal
+   */
+  heartbeat(request: HeartbeatRequest): Steps<HeartbeatAnswer> {
+    const { table } = this.options
+    const stateOf = (): readonly unknown[] => {
+      const refusal = table.refusal(request.groupId)
+      if (refusal !== undefined) throw new GroupRefusal(refusal, '')
+      const group = table.find(request.groupId)
+      return [group, group?.type === 'consumer' ? group.revision : group?.state]
+    }
+    return this.#queue.inOrder(
+      request,
+      undisturbed(stateOf, () => this.#handle(request)),
+    )
+  }
+
+  *#handle(request: HeartbeatRequest): Steps<HeartbeatAnswer> {
+    const { groupId, memberEpoch } = request
     if (memberEpoch === LEAVING || memberEpoch === LEAVING_STATIC) return this.#leave(request)
-    const { settings, patterns, image } = this.options
+    const known = this.options.table.find(groupId)
+    // The members of a classic group change without a record, so that a plan cannot be known to hold.
+    const isUpgrade = known?.type === 'classic' && known.state !== 'Empty'
+    return isUpgrade ? inOneGo(this.#stay(request)) : yield* this.#stay(request)
+  }
+
+  /** A member joins, or is heard of again. */
+  *#stay(request: HeartbeatRequest): Steps<HeartbeatAnswer> {
+    const { memberEpoch } = request
+    const { table, settings, patterns } = this.options
+    const image = this.options.image()
     const { groupId, instanceId, topicPartitions: owned } = request
     const isJoining = memberEpoch === JOINING
     const records: GroupRecord[] = []
     const { group, classic } = this.#groupFor(groupId, isJoining, records)
-    this.checkSize(group, request.memberId)
+    this.#checkRoom(group, request)
     const memberId = request.memberId === '' ? randomUuid() : request.memberId
     const claim = { memberId, epoch: memberEpoch, instanceId, owned, isJoining }
     const admitted = admit(group, claim, records)
     const { member } = admitted
     const updated = withRequest(member, request)
+    if (request.subscribedTopicNames !== null) yield
     if (!isSameSubscription(updated, member)) records.push(memberRecord(groupId, updated))
     const isResolved = patterns.change(group, member, updated, request.patternFault, records)
     const isChanged =
       group.epoch === 0 || isResolved || !isSameSet(updated.topicNames, member.topicNames)
-    const next = advance(
+    const next = yield* advance(
       {
         group,
         admitted,
         updated,
         isChanged,
         owned,
-        image: image(),
+        image,
         fallbackAssignor: settings.assignors()[0] ?? '',
       },
       records,
     )
+    const encoded = yield* table.encode(groupId, records)
+    // Other groups may have taken the room meanwhile.
+    this.#checkRoom(group, request)
     const isStale = patterns.isStale(group, member, updated)
-    const written = this.write(group, records)
+    const written = this.write(group, records, encoded)
+    // Topics that have changed meanwhile are noticed by the next heartbeat.
+    written.comparedTopics = image.topics
     if (classic !== undefined) this.#converted(classic, written)
     this.restartSession(written, next)
     this.#limitRevocation(written, updated, next)
@@ -170,11 +213,7 @@ export class ConsumerMembership {
           : `Group ${groupId} is not a consumer group.`
       throw new GroupRefusal('GROUP_ID_NOT_FOUND', reason)
     }
-    if (known === undefined) {
-      if (!table.hasRoom())
-        throw new GroupRefusal('GROUP_MAX_SIZE_REACHED', 'There are too many groups.')
-      return { group: new ConsumerGroup(groupId) }
-    }
+    if (known === undefined) return { group: new ConsumerGroup(groupId) }
     records.push(...table.otherTombstonesOf(groupId), groupTombstone(groupId))
     if (known.state === 'Empty') return { group: new ConsumerGroup(groupId) }
     const refuse = (reason: string): GroupRefusal =>
@@ -197,6 +236,22 @@ export class ConsumerMembership {
     return { group, classic: known }
   }
 
+  /** @throws GroupRefusal if there are too many groups or members, or all members together say too much */
+  #checkRoom(group: ConsumerGroup, request: HeartbeatRequest): void {
+    const { table, maxProtocolBytes } = this.options
+    const { groupId, memberId, subscribedTopicNames: names } = request
+    const bytes = names === null ? 0 : sizeOfNames(names)
+    const isLarger = bytes > sizeOfNames(group.members.get(memberId)?.topicNames ?? [])
+    if (isLarger && table.protocolBytes + bytes > maxProtocolBytes) {
+      const reason = 'The members of all groups subscribe to too many topics by name.'
+      throw new GroupRefusal('GROUP_MAX_SIZE_REACHED', reason)
+    }
+    if (table.find(groupId) === undefined && !table.hasRoom()) {
+      throw new GroupRefusal('GROUP_MAX_SIZE_REACHED', 'There are too many groups.')
+    }
+    this.checkSize(group, memberId)
+  }
+
   /** @throws GroupRefusal if the group has no place for another member */
   checkSize(group: ConsumerGroup, memberId: string): void {
     const { settings, table } = this.options
@@ -211,9 +266,13 @@ export class ConsumerMembership {
   }
 
   /** Writes the records in one batch and takes them over. @throws GroupRefusal if that fails; nothing has changed then */
-  write({ groupId }: ConsumerGroup, records: readonly GroupRecord[]): ConsumerGroup {
+  write(
+    { groupId }: ConsumerGroup,
+    records: readonly GroupRecord[],
+    encoded?: readonly CoordinatorRecord[],
+  ): ConsumerGroup {
     const { table, image } = this.options
-    table.write(groupId, records)
+    table.write(groupId, records, encoded)
     const group = table.find(groupId)
     if (group?.type !== 'consumer')
       throw new Error(`group ${groupId} has not become a consumer group`)
@@ -332,11 +391,18 @@ export class ConsumerMembership {
   }
 
   /** The member was heard of. */
-  restartSession(group: ConsumerGroup, { memberId, classic }: ConsumerMember): void {
+  restartSession(
+    group: ConsumerGroup,
+    { memberId, classic }: Pick<ConsumerMember, 'memberId' | 'classic'>,
+  ): void {
     const { groupId } = group
     const timeoutMs = classic?.sessionTimeoutMs ?? this.options.settings.sessionTimeoutMs(groupId)
     const { session } = this.timersOf(group, memberId)
-    session.start(timeoutMs, () => this.expire(groupId, memberId))
+    session.start(timeoutMs, () => {
+      // Who waits for the heartbeats of others is not silent.
+      if (this.#queue.has(groupId, memberId)) this.restartSession(group, { memberId, classic })
+      else this.expire(groupId, memberId)
+    })
   }
 
   /** Takes out a member that has exceeded a time limit, with all that do so at the same moment: each change costs a look at the whole group. */
@@ -356,8 +422,13 @@ export class ConsumerMembership {
     const { table } = this.options
     const group = table.isClosed ? undefined : table.find(groupId)
     if (group?.type !== 'consumer') return
-    for (const memberId of late.splice(FENCED_AT_ONCE)) this.expire(groupId, memberId)
-    const members = late.flatMap((memberId) => group.members.get(memberId) ?? [])
+    const members: ConsumerMember[] = []
+    let names = 0
+    for (const member of late.flatMap((memberId) => group.members.get(memberId) ?? [])) {
+      if (members.length < FENCED_AT_ONCE && names < NAMES_AT_ONCE) members.push(member)
+      else this.expire(groupId, member.memberId)
+      names += member.topicNames.length
+    }
     try {
       this.fence(group, members)
     } catch (error) {

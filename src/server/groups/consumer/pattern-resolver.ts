@@ -95,15 +95,16 @@ export class PatternResolver {
     const [old, pattern] = [patternOf(before), patternOf(updated)]
     if (pattern === undefined && group.patterns.size === 0) return false
     const isNew = pattern !== undefined && pattern !== old && group.subscribersOf(pattern) === 0
-    const subscribed = subscribedPatterns(group, updated)
-    if (subscribed.size === 0 || this.#resolving.has(group.groupId)) return false
+    const isLast = old !== undefined && pattern !== old && group.subscribersOf(old) === 1
+    const count = group.subscribedPatternCount + Number(isNew) - Number(isLast)
+    if (count === 0 || this.#resolving.has(group.groupId)) return false
     const [last] = group.patterns.values()
     const now = BigInt(this.#clock.now())
     if (last !== undefined && now <= last.timestamp + BigInt(LEAST_INTERVAL_MS)) return false
     return (
       isNew ||
       last === undefined ||
-      subscribed.size !== group.patterns.size ||
+      count !== group.patterns.size ||
       last.version < this.#lastNewTopics() ||
       now > last.timestamp + BigInt(REFRESH_INTERVAL_MS)
     )
@@ -171,8 +172,7 @@ export class PatternResolver {
   }
 }
 
-/** All expressions of a group. @param updated a member as it will be */
-function subscribedPatterns(group: ConsumerGroup, updated?: ConsumerMember): ReadonlySet<string> {
-  const { members } = membershipWith(group, updated === undefined ? {} : { updated })
-  return new Set(members.flatMap((member) => patternOf(member) ?? []))
+/** All expressions of a group. */
+function subscribedPatterns({ members }: ConsumerGroup): ReadonlySet<string> {
+  return new Set(members.values().flatMap((member) => patternOf(member) ?? []))
 }

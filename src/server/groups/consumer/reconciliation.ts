@@ -1,8 +1,10 @@
-import { NOTHING_ASSIGNED, type Assignment } from '../../../assignors/assignment.ts'
+import { lookupIn, NOTHING_ASSIGNED, type Assignment } from '../../../assignors/assignment.ts'
+import type { Steps } from '../../../storage/index.ts'
+import { eachInSteps } from '../../steps.ts'
 import { isReconciled } from './group.ts'
 import { MEMBER_STATES, type ConsumerMember } from './member.ts'
 import { GroupRefusal } from './refusal.ts'
-import { assignmentIn, topicPartitionsOf } from './records.ts'
+import { inJavaOrder } from './records.ts'
 
 /** Where a member should get to, and what it can get now. */
 export interface Goal {
@@ -23,14 +25,16 @@ export interface Goal {
  * Kafka: modern/consumer/CurrentAssignmentBuilder.java
  * @returns the same object if nothing changes
  */
-export function reconcile(member: ConsumerMember, goal: Goal): ConsumerMember {
+export function* reconcile(member: ConsumerMember, goal: Goal): Steps<ConsumerMember> {
   if (isReconciled(member, goal.epoch)) return member
   switch (member.state) {
     case MEMBER_STATES.stable:
     case MEMBER_STATES.unreleased:
-      return step(member, member.epoch, goal)
+      return yield* step(member, member.epoch, goal)
     case MEMBER_STATES.unrevoked:
-      return ownsAnyOf(member.revoking, goal.owned) ? member : step(member, member.epoch + 1, goal)
+      return ownsAnyOf(member.revoking, goal.owned)
+        ? member
+        : yield* step(member, member.epoch + 1, goal)
     default:
       if (goal.owned === null || goal.owned.length > 0) {
         throw new GroupRefusal(
@@ -38,63 +42,58 @@ export function reconcile(member: ConsumerMember, goal: Goal): ConsumerMember {
           'The consumer group member is in a unknown state. The member must abandon all its partitions and rejoin.',
         )
       }
-      return step(member, goal.epoch, goal)
+      return yield* step(member, goal.epoch, goal)
   }
 }
 
-function step(member: ConsumerMember, epoch: number, goal: Goal): ConsumerMember {
+function* step(member: ConsumerMember, epoch: number, goal: Goal): Steps<ConsumerMember> {
+  yield
   const kept: [string, number[]][] = []
   const surplus: [string, number[]][] = []
   let isWaiting = false
-  for (const topicId of new Set([...goal.target.keys(), ...member.assigned.keys()])) {
+  yield* eachInSteps(new Set([...goal.target.keys(), ...member.assigned.keys()]), (topicId) => {
     const target = new Set(goal.target.get(topicId))
     const assigned = member.assigned.get(topicId) ?? []
     const keep = assigned.filter((partition) => target.has(partition))
     const give = assigned.filter((partition) => !target.has(partition))
     if (keep.length > 0) kept.push([topicId, keep])
     if (give.length > 0) surplus.push([topicId, give])
-  }
-  const revoking = assignmentOf(surplus)
+  })
+  yield
+  const revoking = inJavaOrder(new Map(surplus))
   if (revoking.size > 0 && ownsAnyOf(revoking, goal.owned)) {
     return {
       ...member,
       state: MEMBER_STATES.unrevoked,
       epoch,
       previousEpoch: member.epoch,
-      assigned: assignmentOf(kept),
+      assigned: inJavaOrder(new Map(kept)),
       revoking,
     }
   }
   const next = new Map(kept)
-  for (const [topicId, partitions] of goal.target) {
+  yield* eachInSteps(goal.target, ([topicId, partitions]) => {
     const keep = next.get(topicId) ?? []
     const known = new Set(keep)
     const wanted = partitions.filter((partition) => !known.has(partition))
     const free = wanted.filter((partition) => !goal.isHeld(topicId, partition))
     if (free.length < wanted.length) isWaiting = true
     if (free.length > 0) next.set(topicId, [...keep, ...free])
-  }
+  })
+  yield
   return {
     ...member,
     state: isWaiting ? MEMBER_STATES.unreleased : MEMBER_STATES.stable,
     epoch: goal.epoch,
     previousEpoch: member.epoch,
-    assigned: assignmentOf([...next]),
+    assigned: inJavaOrder(next),
     revoking: NOTHING_ASSIGNED,
   }
-}
-
-function assignmentOf(
-  topics: readonly [topicId: string, partitions: readonly number[]][],
-): Assignment {
-  return assignmentIn(topicPartitionsOf(new Map(topics)))
 }
 
 /** Who does not say what it has may have anything. */
 function ownsAnyOf(assignment: Assignment, owned: Goal['owned']): boolean {
   if (owned === null) return true
-  return owned.some(({ topicId, partitions }) => {
-    const known = assignment.get(topicId)
-    return known !== undefined && partitions.some((partition) => known.includes(partition))
-  })
+  const has = lookupIn(assignment)
+  return owned.some(({ topicId, partitions }) => partitions.some((each) => has(topicId, each)))
 }

@@ -21,13 +21,18 @@ interface TopicPartitions {
 
 /** The assignment in a record, in the order in which Java lists it. */
 export function assignmentIn(topics: readonly TopicPartitions[]): Assignment {
-  const byTopic = new Map(topics.map(({ topicId, partitions }) => [topicId, partitions]))
-  return new Map(
-    hashMapOrder([...byTopic.keys()], javaUuidHash).map((topicId) => [
-      topicId,
-      hashSetOrder([...new Set(byTopic.get(topicId))], javaIntegerHash),
-    ]),
-  )
+  const byTopic = new Map<string, readonly number[]>()
+  for (const { topicId, partitions } of topics) byTopic.set(topicId, partitions)
+  return inJavaOrder(byTopic)
+}
+
+export function inJavaOrder(assignment: Assignment): Assignment {
+  const ordered = new Map<string, readonly number[]>()
+  for (const topicId of hashMapOrder([...assignment.keys()], javaUuidHash)) {
+    const all = assignment.get(topicId) ?? []
+    ordered.set(topicId, all.length < 2 ? all : hashSetOrder([...new Set(all)], javaIntegerHash))
+  }
+  return ordered
 }
 
 export function topicPartitionsOf(assignment: Assignment): TopicPartitions[] {
@@ -61,7 +66,7 @@ export function targetRecord(groupId: string, memberId: string, target: Assignme
   return {
     type: 'ConsumerGroupTargetAssignmentMember',
     key: { groupId, memberId },
-    value: { topicPartitions: topicPartitionsOf(assignmentIn(topicPartitionsOf(target))) },
+    value: { topicPartitions: topicPartitionsOf(inJavaOrder(target)) },
   }
 }
 
@@ -81,7 +86,11 @@ export function progressRecord(groupId: string, member: ConsumerMember): GroupRe
   const partitionsOf = (
     assignment: Assignment,
   ): (TopicPartitions & { readonly assignmentEpochs: readonly number[] })[] =>
-    topicPartitionsOf(assignment).map((topic) => ({ ...topic, assignmentEpochs: [] }))
+    Array.from(assignment, ([topicId, partitions]) => ({
+      topicId,
+      partitions,
+      assignmentEpochs: [],
+    }))
   return {
     type: 'ConsumerGroupCurrentMemberAssignment',
     key: { groupId, memberId },

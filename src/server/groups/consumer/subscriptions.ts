@@ -1,4 +1,6 @@
 import type { MetadataImage, TopicImage } from '../../../cluster/metadata/image.ts'
+import { inOneGo, type Steps } from '../../../storage/index.ts'
+import { eachInSteps } from '../../steps.ts'
 import type { ConsumerGroup } from './group.ts'
 import { patternOf, type ConsumerMember } from './member.ts'
 import { groupHash, topicHash } from './metadata-hash.ts'
@@ -66,8 +68,15 @@ export function subscribedTopics(
 
 /** Kafka: modern/ModernGroup.java, computeMetadataHash */
 export function metadataHashOf(membership: Membership, image: MetadataImage): bigint {
-  const topics = [...subscribedTopics(membership, image)]
-  return groupHash(new Map(topics.map((topic) => [topic.name, topicHash(topic)])))
+  return inOneGo(metadataHashInSteps(membership, image))
+}
+
+export function* metadataHashInSteps(membership: Membership, image: MetadataImage): Steps<bigint> {
+  const hashes = new Map<string, bigint>()
+  yield* eachInSteps(subscribedTopics(membership, image), (topic) =>
+    hashes.set(topic.name, topicHash(topic)),
+  )
+  return groupHash(hashes)
 }
 
 /**

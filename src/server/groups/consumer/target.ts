@@ -2,24 +2,29 @@ import {
   isSameAssignment,
   NOTHING_ASSIGNED,
   type Assignment,
-  type ServerAssignor,
+  type AssignorSteps,
+  type SubscribedGroup,
   type SubscribedMember,
 } from '../../../assignors/assignment.ts'
-import { assignRanges } from '../../../assignors/server-range.ts'
-import { assignUniformly } from '../../../assignors/uniform.ts'
+import { assignRangesInSteps } from '../../../assignors/server-range.ts'
+import { assignUniformlyInSteps } from '../../../assignors/uniform.ts'
 import { hashMapOrder, javaStringHash } from '../../../bytes/java-order.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
 import type { MetadataImage } from '../../../cluster/metadata/image.ts'
+import type { Steps } from '../../../storage/index.ts'
 import type { ConsumerGroup } from './group.ts'
 import { patternOf, type ConsumerMember } from './member.ts'
 import { targetEpochRecord, targetRecord } from './records.ts'
 import { isHomogeneous, subscribedTopics, type Membership } from './subscriptions.ts'
 
+const NAMES_A_STEP = 1000
+
 /** The assignors that a broker has, by name. */
-export const SERVER_ASSIGNORS: Readonly<Record<string, ServerAssignor>> = {
-  uniform: assignUniformly,
-  range: assignRanges,
-}
+export const SERVER_ASSIGNORS: Readonly<Record<string, (group: SubscribedGroup) => AssignorSteps>> =
+  {
+    uniform: assignUniformlyInSteps,
+    range: assignRangesInSteps,
+  }
 
 /** The assignor that most members prefer. @param fallback if none prefers any */
 export function preferredAssignor(members: readonly ConsumerMember[], fallback: string): string {
@@ -46,7 +51,7 @@ export interface NewTargets {
  * Kafka: modern/TargetAssignmentBuilder.java
  * @param options.replaced the id under which the joining static member was known: it takes over its target
  */
-export function computeTargets(
+export function* computeTargets(
   group: ConsumerGroup,
   membership: Membership,
   options: {
@@ -56,26 +61,30 @@ export function computeTargets(
     readonly image: MetadataImage
     readonly fallbackAssignor: string
   },
-): NewTargets {
+): Steps<NewTargets> {
   const { members, topicsOf } = membership
   const { updated, replaced, epoch, image } = options
-  const byId = new Map(members.map((member) => [member.memberId, member]))
-  const known = group.members.keys()
-  const keys = [...known, ...(group.members.has(updated.memberId) ? [] : [updated.memberId])]
-  const order = hashMapOrder(keys, javaStringHash).filter((memberId) => byId.has(memberId))
-  const subscribed = order.flatMap((memberId): SubscribedMember[] => {
-    const member = byId.get(memberId)
-    if (member === undefined) return []
-    const owner = memberId === updated.memberId ? (replaced ?? memberId) : memberId
-    return [
-      {
-        memberId,
-        instanceId: member.instanceId,
-        topics: topicIdsOf(member, topicsOf(patternOf(member) ?? ''), image),
-        assigned: group.target(owner) ?? NOTHING_ASSIGNED,
-      },
-    ]
-  })
+  yield
+  const keys = group.members.keys()
+  if (!group.members.has(updated.memberId)) keys.push(updated.memberId)
+  const subscribed: SubscribedMember[] = []
+  let looked = 0
+  for (const memberId of hashMapOrder(keys, javaStringHash)) {
+    const isUpdated = memberId === updated.memberId
+    const member = isUpdated ? updated : group.members.get(memberId)
+    if (member === undefined || (memberId === replaced && !isUpdated)) continue
+    const matched = topicsOf(patternOf(member) ?? '')
+    subscribed.push({
+      memberId,
+      instanceId: member.instanceId,
+      topics: topicIdsOf(member, matched, image),
+      assigned: group.target(isUpdated ? (replaced ?? memberId) : memberId) ?? NOTHING_ASSIGNED,
+    })
+    looked += 1 + member.topicNames.length + matched.length
+    if (looked < NAMES_A_STEP) continue
+    looked = 0
+    yield
+  }
   const partitionCounts = new Map(
     Array.from(subscribedTopics(membership, image), ({ topicId, partitions }) => [
       topicId,
@@ -83,18 +92,24 @@ export function computeTargets(
     ]),
   )
   const name = preferredAssignor(members, options.fallbackAssignor)
-  const assign = SERVER_ASSIGNORS[name] ?? assignUniformly
-  const targets = assign({
+  const assign = SERVER_ASSIGNORS[name] ?? assignUniformlyInSteps
+  yield
+  const targets = yield* assign({
     members: subscribed,
     isHomogeneous: isHomogeneous(membership),
     partitionCounts,
   })
   const targetOf = (memberId: string): Assignment => targets.get(memberId) ?? NOTHING_ASSIGNED
-  const changed = order.filter((memberId) => {
+  yield
+  const changed = subscribed.filter(({ memberId }) => {
     const before = group.target(memberId)
     return before === undefined || !isSameAssignment(before, targetOf(memberId))
   })
-  const records = changed.map((id) => targetRecord(group.groupId, id, targetOf(id)))
+  const records: GroupRecord[] = []
+  for (const { memberId } of changed) {
+    yield
+    records.push(targetRecord(group.groupId, memberId, targetOf(memberId)))
+  }
   return { records: [...records, targetEpochRecord(group.groupId, epoch)], targetOf }
 }
 

@@ -1,0 +1,55 @@
+import { inOneGo, type Steps } from '../storage/index.ts'
+
+/** Of items that take microseconds each. */
+const ITEMS_A_STEP = 200
+/** Work that was disturbed so often is done without a pause, so that it ends. */
+const MOST_ATTEMPTS = 3
+
+/** Does something small for each item. Few items take no pause. */
+export function* eachInSteps<Item>(items: Iterable<Item>, work: (item: Item) => void): Steps<void> {
+  let count = 0
+  for (const item of items) {
+    work(item)
+    if (++count % ITEMS_A_STEP === 0) yield
+  }
+}
+
+/** {@link eachInSteps} with a result for each item. */
+export function* mapInSteps<Item, Result>(
+  items: Iterable<Item>,
+  work: (item: Item) => Result,
+): Steps<Result[]> {
+  const results: Result[] = []
+  yield* eachInSteps(items, (item) => results.push(work(item)))
+  return results
+}
+
+/**
+ * Does work as if it had no pauses: it begins again if what it depends on has changed in one of them.
+ * @param stateOf what it depends on, as values that are compared by identity
+ * @param work changes nothing before its last step
+ */
+export function* undisturbed<Result>(
+  stateOf: () => readonly unknown[],
+  work: () => Steps<Result>,
+): Steps<Result> {
+  for (let attempt = 0; attempt < MOST_ATTEMPTS; attempt++) {
+    const before = stateOf()
+    const steps = work()
+    do {
+      const step = steps.next()
+      if (step.done === true) return step.value
+      yield step.value
+    } while (stateOf().every((value, i) => value === before[i]))
+  }
+  return inOneGo(work())
+}
+
+/** `await` among steps. */
+export function* awaited<Result>(promise: Promise<Result>): Steps<Result> {
+  const outcomes: PromiseSettledResult<Result>[] = []
+  yield Promise.allSettled([promise]).then((settled) => void outcomes.push(...settled))
+  const [outcome] = outcomes
+  if (outcome?.status !== 'fulfilled') throw outcome?.reason
+  return outcome.value
+}

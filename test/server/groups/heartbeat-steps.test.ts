@@ -1,0 +1,114 @@
+import { expect, it, onTestFinished } from 'vitest'
+import { randomUuid } from '../../../src/bytes/uuid.ts'
+import type { DescribedConsumerGroup } from '../../../src/server/groups/description.ts'
+import { inOneGo } from '../../../src/storage/index.ts'
+import { GroupHarness } from '../../support/server/group-harness.ts'
+
+const JOIN = {
+  rebalanceTimeoutMs: 300_000,
+  subscribedTopicNames: ['orders', 'pay'],
+  topicPartitions: [],
+}
+const ORDERS = randomUuid()
+const SESSION_MS = 45_000
+
+/** With the member `a` in the group `g`. */
+function harness(options: ConstructorParameters<typeof GroupHarness>[0] = {}): GroupHarness {
+  const groups = new GroupHarness(options)
+  onTestFinished(() => groups.close())
+  groups.createTopic('orders', ORDERS, 4)
+  groups.heartbeat('g', 'a', 0, JOIN)
+  return groups
+}
+
+function described({ coordinator }: GroupHarness): DescribedConsumerGroup {
+  const group = coordinator.describeConsumerGroup('g')
+  if (typeof group !== 'object') throw new Error(group)
+  return group
+}
+
+/** Stops the join of `b` at each of its pauses. */
+function atEachPause(
+  check: (groups: GroupHarness, rest: ReturnType<GroupHarness['heartbeatInSteps']>) => void,
+  maxMembers = 10,
+): void {
+  const { length } = [...harness().heartbeatInSteps('g', 'b', 0, JOIN)]
+  expect(length).toBeGreaterThan(5)
+  for (let pause = 1; pause <= length; pause++) {
+    const groups = harness({ maxMembers })
+    const steps = groups.heartbeatInSteps('g', 'b', 0, JOIN)
+    for (let i = 0; i < pause; i++) steps.next()
+    check(groups, steps)
+  }
+}
+
+it('a join during which a member is taken out writes what a join after that does', () => {
+  const plain = harness()
+  plain.clock.advance(SESSION_MS)
+  const answer = plain.heartbeat('g', 'b', 0, JOIN)
+  atEachPause((groups, rest) => {
+    groups.clock.advance(SESSION_MS)
+    expect(inOneGo(rest)).toEqual(answer)
+    expect(groups.batches()).toEqual(plain.batches())
+  })
+})
+
+it('a topic that is created during a join is assigned by the next heartbeat', () => {
+  atEachPause((groups, rest) => {
+    const topicId = randomUuid()
+    groups.createTopic('pay', topicId, 1)
+    groups.heartbeat('g', 'b', inOneGo(rest).memberEpoch)
+    expect(described(groups).members.some(({ target }) => target.has(topicId))).toBe(true)
+  })
+})
+
+it('a join is refused if another group has taken the last place meanwhile', () => {
+  atEachPause((groups, rest) => {
+    groups.heartbeat('other', 'c', 0, JOIN)
+    expect(() => inOneGo(rest)).toThrow('maximum capacity')
+  }, 2)
+})
+
+it('a coordinator that is closed during a join writes nothing more', () => {
+  atEachPause((groups, rest) => {
+    groups.coordinator.close()
+    expect(() => inOneGo(rest)).toThrow(
+      expect.objectContaining({ code: 'COORDINATOR_NOT_AVAILABLE' }),
+    )
+    expect(groups.batches()).toHaveLength(1)
+  })
+})
+
+it('a join ends although the group changes in every pause', () => {
+  const groups = harness()
+  const steps = groups.heartbeatInSteps('g', 'b', 0, JOIN)
+  for (let i = 0; i < 10 && steps.next().done !== true; i++) groups.coordinator.rebalance('g')
+  expect(described(groups).members).toHaveLength(2)
+})
+
+it('heartbeats wait in order, also behind a refused one, and keep their sessions', async () => {
+  const groups = harness()
+  const joining = groups.heartbeatInSteps('g', 'b', 0, JOIN)
+  const unknown = groups.heartbeatInSteps('g', 'nobody', 5)
+  const known = groups.heartbeatInSteps('g', 'a', 1)
+  const [, second, third] = [joining, unknown, known].map((steps) => steps.next().value)
+  expect([second, third]).toEqual([expect.any(Promise), expect.any(Promise)])
+  groups.clock.advance(SESSION_MS)
+  expect(inOneGo(joining).memberEpoch).toBe(2)
+  await second
+  expect(() => inOneGo(unknown)).toThrow('is not a member')
+  await third
+  expect(inOneGo(known).assignment?.get(ORDERS)).toHaveLength(2)
+})
+
+it('a heartbeat that changes nothing takes no pause', () => {
+  expect([...harness().heartbeatInSteps('g', 'a', 1)]).toEqual([])
+})
+
+it('members with thousands of topics that fall silent together are taken out a few at a time', () => {
+  const groups = harness()
+  const subscribedTopicNames = Array.from({ length: 6000 }, (_, i) => `topic-${i}`)
+  for (const id of ['b', 'c', 'd']) groups.heartbeat('g', id, 0, { ...JOIN, subscribedTopicNames })
+  groups.clock.advance(SESSION_MS)
+  expect(described(groups)).toMatchObject({ members: [], epoch: 4 + 2 })
+})
