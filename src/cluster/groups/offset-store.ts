@@ -23,14 +23,15 @@ class StoredOffset implements CommittedOffset {
   readonly expireTimestamp: bigint
   readonly topicId: string
 
-  constructor(value: CommittedOffset) {
+  /** @param before what is equal in it is shared: offsets that are read from a log have copies of their own */
+  constructor(value: CommittedOffset, before = value) {
     this.#offset = smallest(value.offset)
     this.#recordOffset = smallest(value.recordOffset)
     this.leaderEpoch = value.leaderEpoch
     this.metadata = value.metadata
-    this.commitTimestamp = value.commitTimestamp
-    this.expireTimestamp = value.expireTimestamp
-    this.topicId = value.topicId
+    this.commitTimestamp = shared(value.commitTimestamp, before.commitTimestamp)
+    this.expireTimestamp = shared(value.expireTimestamp, before.expireTimestamp)
+    this.topicId = shared(value.topicId, before.topicId)
   }
 
   get offset(): bigint {
@@ -40,6 +41,10 @@ class StoredOffset implements CommittedOffset {
   get recordOffset(): bigint {
     return BigInt(this.#recordOffset)
   }
+}
+
+function shared<Value>(value: Value, known: Value): Value {
+  return value === known ? known : value
 }
 
 function smallest(value: bigint): number | bigint {
@@ -98,15 +103,16 @@ class OffsetMap<Value> {
     if (partitions?.size === 0) topics?.delete(topic)
     if (topics?.size === 0) this.groups.delete(group)
   }
-
-  *keys(): Generator<OffsetKey> {
-    for (const [group, topics] of this.groups) {
-      for (const [topic, partitions] of topics) {
-        for (const partition of partitions.keys()) yield { group, topic, partition }
-      }
-    }
-  }
 }
+
+/** What a transaction has written. */
+class PendingOffsets extends OffsetMap<CommittedOffset> {
+  /** Those that were replaced or removed count, too. */
+  writtenCount = 0
+}
+
+/** A transaction of more offsets may be settled after its end. */
+const SETTLED_AT_ONCE = 200
 
 /**
  * Offsets that groups have committed, and those that open transactions will commit or not.
@@ -116,9 +122,12 @@ class OffsetMap<Value> {
 export class OffsetStore {
   readonly #committed = new OffsetMap<CommittedOffset>()
   /** By {@link transactionKey}: what an open transaction has written. */
-  readonly #pending = new Map<string, OffsetMap<CommittedOffset>>()
-  /** Which transactions are open over a partition's offset. */
-  readonly #transactions = new OffsetMap<Set<string>>()
+  readonly #pending = new Map<string, PendingOffsets>()
+  /** Transactions that have ended, with the groups whose offsets have not been taken over or dropped yet. */
+  readonly #ended = new Map<PendingOffsets, 'COMMIT' | 'ABORT'>()
+  /** Which transactions are open over a partition's offset; mostly one. */
+  readonly #transactions = new OffsetMap<PendingOffsets | Set<PendingOffsets>>()
+  #last: CommittedOffset | undefined
   #metadataChars = 0
   #size = 0
 
@@ -133,16 +142,27 @@ export class OffsetStore {
   }
 
   get(key: OffsetKey): CommittedOffset | undefined {
+    this.#settle(key.group)
     return this.#committed.get(key)
   }
 
+  /** What an open transaction has written. */
+  pendingOf(transaction: OffsetTransaction): Pick<OffsetMap<CommittedOffset>, 'get'> | undefined {
+    return this.#pending.get(transactionKey(transaction))
+  }
+
   ofGroup(group: string): GroupOffsets {
+    this.#settle(group)
     return this.#committed.groups.get(group) ?? NO_OFFSETS
   }
 
   commit(key: OffsetKey, value: CommittedOffset): void {
-    this.#count(value, this.#committed.get(key))
-    this.#committed.set(key, new StoredOffset(value))
+    this.#count(value, this.get(key))
+    this.#committed.set(key, this.#stored(value))
+  }
+
+  #stored(value: CommittedOffset): CommittedOffset {
+    return (this.#last = new StoredOffset(value, this.#last))
   }
 
   #count(added: CommittedOffset | undefined, removed: CommittedOffset | undefined): void {
@@ -158,50 +178,99 @@ export class OffsetStore {
   ): void {
     const owner = transactionKey(transaction)
     let offsets = this.#pending.get(owner)
-    if (offsets === undefined) this.#pending.set(owner, (offsets = new OffsetMap()))
+    if (offsets === undefined) this.#pending.set(owner, (offsets = new PendingOffsets()))
     this.#count(value, offsets.get(key))
-    offsets.set(key, value)
-    const transactions = this.#transactions.get(key)
-    if (transactions === undefined) this.#transactions.set(key, new Set([owner]))
-    else transactions.add(owner)
+    offsets.set(key, this.#stored(value))
+    offsets.writtenCount++
+    const others = this.#transactions.get(key) ?? offsets
+    if (others instanceof Set) others.add(offsets)
+    else this.#transactions.set(key, others === offsets ? offsets : new Set([others, offsets]))
   }
 
   endTransaction(transaction: OffsetTransaction, outcome: 'COMMIT' | 'ABORT'): void {
+    this.endTransactionLazily(transaction, outcome)
+    while (this.settleNext());
+  }
+
+  /**
+   * The outcome counts at once, but the work for a large transaction is done for each group when that is next looked at, or by
+   * {@link settleNext}. Until then {@link size}, {@link metadataChars} and {@link keysOfTopic} take its offsets for pending.
+   * @returns whether work is left
+   */
+  endTransactionLazily(transaction: OffsetTransaction, outcome: 'COMMIT' | 'ABORT'): boolean {
     const owner = transactionKey(transaction)
     const offsets = this.#pending.get(owner)
-    if (offsets === undefined) return
     this.#pending.delete(owner)
-    for (const key of offsets.keys()) {
-      const transactions = this.#transactions.get(key)
-      transactions?.delete(owner)
-      if (transactions?.size === 0) this.#transactions.delete(key)
-      const value = offsets.get(key)
-      this.#count(undefined, value)
-      const before = this.#committed.get(key)
-      const isNewer =
-        value !== undefined && (before === undefined || value.recordOffset > before.recordOffset)
-      if (outcome === 'COMMIT' && isNewer) this.commit(key, value)
+    if (offsets === undefined || offsets.groups.size === 0) return false
+    this.#ended.set(offsets, outcome)
+    if (offsets.writtenCount > SETTLED_AT_ONCE) return true
+    for (const group of offsets.groups.keys()) this.#settle(group)
+    return false
+  }
+
+  /** Does some of the work that ended transactions have left. @returns false if there was none */
+  settleNext(): boolean {
+    const [offsets] = this.#ended.keys()
+    if (offsets === undefined) return false
+    let count = 0
+    for (const group of offsets.groups.keys()) {
+      count += this.#settleOne(offsets, group)
+      if (count >= SETTLED_AT_ONCE) break
     }
+    return true
+  }
+
+  #settle(group: string): void {
+    if (this.#ended.size === 0) return
+    for (const offsets of this.#ended.keys()) this.#settleOne(offsets, group)
+  }
+
+  /** @returns how many offsets the ended transaction had for the group */
+  #settleOne(offsets: PendingOffsets, group: string): number {
+    const topics = offsets.groups.get(group)
+    if (topics === undefined) return 0
+    const isCommitted = this.#ended.get(offsets) === 'COMMIT'
+    offsets.groups.delete(group)
+    if (offsets.groups.size === 0) this.#ended.delete(offsets)
+    let count = 0
+    for (const [topic, partitions] of topics) {
+      count += partitions.size
+      partitions.forEach((value, partition) => {
+        const key = { group, topic, partition }
+        const open = this.#transactions.get(key)
+        if (open instanceof Set && open.size > 1) open.delete(offsets)
+        else this.#transactions.delete(key)
+        const before = this.#committed.get(key)
+        const counts =
+          isCommitted && (before === undefined || value.recordOffset > before.recordOffset)
+        if (counts) this.#committed.set(key, value)
+        this.#count(undefined, counts ? before : value)
+      })
+    }
+    return count
   }
 
   /** A tombstone takes pending offsets away too. */
   remove(key: OffsetKey): void {
-    this.#count(undefined, this.#committed.get(key))
+    this.#count(undefined, this.get(key))
     this.#committed.delete(key)
-    for (const owner of this.#transactions.get(key) ?? []) {
-      const offsets = this.#pending.get(owner)
-      this.#count(undefined, offsets?.get(key))
-      offsets?.delete(key)
+    const open = this.#transactions.get(key)
+    if (open === undefined) return
+    for (const offsets of open instanceof Set ? open : [open]) {
+      this.#count(undefined, offsets.get(key))
+      offsets.delete(key)
     }
     this.#transactions.delete(key)
   }
 
   /** An open transaction may change the offset. */
   isPending(key: OffsetKey): boolean {
+    this.#settle(key.group)
     return this.#transactions.get(key) !== undefined
   }
 
   hasPending(group: string): boolean {
+    this.#settle(group)
     return this.#transactions.groups.has(group)
   }
 
@@ -212,6 +281,7 @@ export class OffsetStore {
 
   /** {@link keysOf}, one after the other. Offsets may be removed meanwhile. */
   *eachOf(group: string): Generator<OffsetKey, void, void> {
+    this.#settle(group)
     for (const map of [this.#committed, this.#transactions]) {
       for (const [topic, partitions] of map.groups.get(group) ?? []) {
         for (const partition of partitions.keys()) {

@@ -20,7 +20,7 @@ import {
   loadGroup,
   offsetTombstone,
 } from './records.ts'
-import { OffsetStore } from '../../cluster/groups/offset-store.ts'
+import { OffsetStore, type OffsetTransaction } from '../../cluster/groups/offset-store.ts'
 import { inOneGo, type Steps } from '../../storage/index.ts'
 
 /** A group of either protocol. */
@@ -76,7 +76,7 @@ export class GroupTable {
     readonly maxMembers: number
     /** Called for each loaded group. */
     readonly onLoaded: (group: Group) => void
-    /** Called when a client has to wait for what {@link loadNext} reads. */
+    /** Called when there is work for {@link loadNext}. */
     readonly onWaiting: () => void
     /** Told of records that could not be read, and of limits that clients have met. */
     readonly onFailure: (error: unknown) => void
@@ -187,8 +187,9 @@ export class GroupTable {
     return this.#groups.values()
   }
 
-  /** Reads on in the background, first what clients have asked for. @returns false when all is read */
+  /** Settles ended transactions and reads on, first what clients have asked for. @returns false when all is done */
   loadNext(): boolean {
+    if (this.offsets.settleNext()) return true
     for (const partition of [
       ...this.#partitions.keys(),
       ...Array(this.log.partitionCount).keys(),
@@ -343,14 +344,18 @@ export class GroupTable {
   /** A partition that is not loaded to its end reads the marker when it gets there. */
   transactionEnded(partition: number, producerId: bigint, outcome: 'COMMIT' | 'ABORT'): void {
     if (this.#partitions.get(partition)?.isDone !== true) return
-    this.offsets.endTransaction({ producerId, coordinatorPartition: partition }, outcome)
+    this.#endTransaction({ producerId, coordinatorPartition: partition }, outcome)
+  }
+
+  #endTransaction(transaction: OffsetTransaction, outcome: 'COMMIT' | 'ABORT'): void {
+    if (this.offsets.endTransactionLazily(transaction, outcome)) this.#onWaiting()
   }
 
   #replay(coordinatorPartition: number, event: GroupEvent, found: Set<string>): void {
     this.#replayed++
     if (event.kind === 'marker') {
       const { producerId, outcome } = event
-      this.offsets.endTransaction({ producerId, coordinatorPartition }, outcome)
+      this.#endTransaction({ producerId, coordinatorPartition }, outcome)
       return
     }
     const { record, offset, producerId } = event

@@ -6,6 +6,7 @@ import { levelOfRelease } from '../../../src/cluster/metadata/releases.ts'
 import { committedOffset, offsetRecord } from '../../../src/server/groups/records.ts'
 import {
   OffsetStore,
+  type CommittedOffset,
   type OffsetKey,
   type OffsetTransaction,
 } from '../../../src/cluster/groups/offset-store.ts'
@@ -141,5 +142,56 @@ it('plain and transactional commits, their ends and tombstones in any order', ()
         expect(store.hasPending(group)).toBe([...pending].some((key) => key.startsWith(group)))
       }
     }),
+  )
+})
+
+it('a large transaction that is settled later shows what one that is settled at once does', () => {
+  const then = fc.constantFrom(
+    'nothing',
+    'settle',
+    'get',
+    'isPending',
+    'keysOf',
+    'hasPending',
+    'ofGroup',
+  )
+  const valueAt = (at: number): CommittedOffset =>
+    committedOffset(
+      { offset: BigInt(at), metadata: 'x'.repeat(at), commitTimestamp: 0n },
+      BigInt(at),
+    )
+  fc.assert(
+    fc.property(
+      fc.array(fc.tuple(stepOf, then, keyOf), { minLength: 30, maxLength: 60 }),
+      (steps) => {
+        const [lazy, eager] = [new OffsetStore(), new OffsetStore()]
+        for (const [at, [step, next, key]] of steps.entries()) {
+          const [seen, expected] = [lazy, eager].map((store) => {
+            if (step.kind === 'commit') store.commit(step.key, valueAt(at))
+            else if (step.kind === 'remove') store.remove(step.key)
+            else if (step.kind === 'pending') {
+              const value = valueAt(at)
+              for (let i = 0; i < 201; i++)
+                store.commitInTransaction(transactionOf(step.producerId), step.key, value)
+            } else if (store === eager)
+              store.endTransaction(transactionOf(step.producerId), step.kind)
+            else store.endTransactionLazily(transactionOf(step.producerId), step.kind)
+            if (next === 'settle') store.settleNext()
+            if (next === 'settle' || next === 'nothing') return undefined
+            if (next === 'keysOf') return store.keysOf(key.group).map(textOf).sort()
+            return next === 'get' || next === 'isPending'
+              ? store[next](key)
+              : store[next](key.group)
+          })
+          expect(seen).toEqual(expected)
+        }
+        for (const producerId of [1n, 2n]) lazy.endTransaction(transactionOf(producerId), 'ABORT')
+        const { size, metadataChars } = lazy
+        const notes = ['g', 'h']
+          .flatMap((group) => lazy.keysOf(group))
+          .map((key) => eager.get(key)?.metadata)
+        expect([size, metadataChars]).toEqual([notes.length, notes.join('').length])
+      },
+    ),
   )
 })
