@@ -60,6 +60,8 @@ export class ClassicGroup {
   #stateTimestamp: bigint
   #awaitingJoinCount = 0
   generation = 0
+  /** Raised by each commit of offsets. */
+  commitCount = 0
   /** Null until the first member has joined: such a group only keeps offsets. */
   protocolType: string | null = null
   protocolName: string | null = null

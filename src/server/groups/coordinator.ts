@@ -32,7 +32,7 @@ import {
   type SyncAnswer,
 } from './answers.ts'
 import { guarded, RestartableTimer, SYSTEM_CLOCK, type Clock } from '../clock.ts'
-import { awaited } from '../steps.ts'
+import { awaited, undisturbed } from '../steps.ts'
 import { GroupLog } from './log.ts'
 import { GroupMembership, type JoinRequest, type SyncRequest } from './membership.ts'
 import {
@@ -359,14 +359,14 @@ export class GroupCoordinator {
       : this.#consumers.rebalance(group)
   }
 
-  commitOffsets(request: CommitRequest): ErrorName | readonly ErrorName[] {
+  commitOffsets(request: CommitRequest): Steps<ErrorName | readonly ErrorName[]> {
     return this.#offsets.commit(request)
   }
 
   /** @returns an error for the whole, else one for each of the offsets */
   commitTransactionalOffsets(
     request: TransactionalCommitRequest,
-  ): ErrorName | readonly ErrorName[] {
+  ): Steps<ErrorName | readonly ErrorName[]> {
     return this.#offsets.commitInTransaction(request)
   }
 
@@ -398,12 +398,18 @@ export class GroupCoordinator {
     return this.#offsets.fetch({ groupId, wanted, requireStable, ...member })
   }
 
-  deleteOffsets(
+  *deleteOffsets(
     groupId: string,
     unwanted: readonly { readonly topic: string; readonly partition: number }[],
-  ): ErrorName | readonly ErrorName[] {
+  ): Steps<ErrorName | readonly ErrorName[]> {
     if (groupId === '') return 'INVALID_GROUP_ID'
-    return this.#offsets.delete(groupId, unwanted)
+    return yield* this.#undisturbed(groupId, () => this.#offsets.delete(groupId, unwanted))
+  }
+
+  /** For work that depends on a group and on which offsets it has. */
+  #undisturbed<Result>(groupId: string, work: () => Steps<Result>): Steps<Result> {
+    const table = this.#table
+    return undisturbed(() => [...table.stateOf(groupId), table.find(groupId)?.commitCount], work)
   }
 
   /** The topic was removed from the metadata: takes its offsets away, in steps. */
@@ -447,18 +453,17 @@ export class GroupCoordinator {
   }
 
   /** Removes a group without members, and its offsets. */
-  delete(groupId: string): ErrorName {
+  delete(groupId: string): Steps<ErrorName> {
+    return this.#undisturbed(groupId, () => this.#delete(groupId))
+  }
+
+  *#delete(groupId: string): Steps<ErrorName> {
     const refusal = this.#table.refusal(groupId)
     if (refusal !== undefined) return refusal
     const group = this.#table.find(groupId)
     if (group === undefined) return 'GROUP_ID_NOT_FOUND'
     if (group.state !== 'Empty') return 'NON_EMPTY_GROUP'
-    const { log, offsets } = this.#table
-    const appended = log.append(log.partitionFor(groupId), this.#table.tombstonesOf(groupId))
-    if (typeof appended === 'string') return appended
-    for (const key of offsets.keysOf(groupId)) offsets.remove(key)
-    this.#table.forget(groupId)
-    return 'NONE'
+    return yield* this.#table.delete(groupId)
   }
 
   #write(group: ClassicGroup, assignments: GroupAssignments): ErrorName | undefined {

@@ -10,6 +10,7 @@ import type { MetadataImage } from '../../cluster/metadata/image.ts'
 import { coordinatorAppendError, coordinatorError } from '../replicas/coordinator-append.ts'
 import type { PartitionAppends } from '../replicas/manager.ts'
 import type { Clock } from '../clock.ts'
+import { inOneGo, type Steps } from '../../storage/index.ts'
 import { coordinatorPartition } from './coordinator-partition.ts'
 
 export const OFFSETS_TOPIC = '__consumer_offsets'
@@ -17,16 +18,14 @@ export const OFFSETS_TOPIC = '__consumer_offsets'
 const VERIFICATION = 'transaction.partition.verification.enable'
 /** Tombstones that need not go together are written in batches of about this size. */
 const BATCH_BYTES = 262_144
-/** The largest batch where no log says what it takes. */
-const MOUNT_BATCH_BYTES = 16_777_216
+const BYTES_A_STEP = 8192
 
 /** What a client is told if its records do not fit a batch. */
-export const TOO_LARGE = coordinatorError('MESSAGE_TOO_LARGE')
+const TOO_LARGE = coordinatorError('MESSAGE_TOO_LARGE')
 
-/** Key and value; a batch takes some bytes more for it. */
-export function sizeOfRecord({ key, value }: CoordinatorRecord): number {
-  return key.length + (value?.length ?? 0)
-}
+/** A batch that is not appended yet; undefined if nothing is to be written, or the error for the client. */
+export type GroupBatch =
+  { readonly bytes: Buffer; readonly isTransactional: boolean } | ErrorName | undefined
 
 /** The events of a partition's log, in order. */
 export type GroupEvent =
@@ -90,37 +89,52 @@ export class GroupLog {
     return this.#readOnly || typeof this.#replicas.partition(OFFSETS_TOPIC, partition) !== 'string'
   }
 
-  /** More of a group's records cannot be appended together. Each has the group's id, so a small request can ask for gigabytes. */
-  maxBatchBytes(groupId: string): number {
-    if (this.#readOnly) return MOUNT_BATCH_BYTES
-    const target = this.#replicas.partition(OFFSETS_TOPIC, this.partitionFor(groupId))
-    return typeof target === 'string' ? MOUNT_BATCH_BYTES : target.log.config.maxMessageBytes
+  /** Appends in one batch, whole or not at all. */
+  append(partition: number, records: readonly CoordinatorRecord[]): GroupAppend {
+    return this.appendBatch(partition, inOneGo(this.build(partition, records, (record) => record)))
   }
 
   /**
-   * Appends in one batch, whole or not at all.
+   * Makes a batch with a record for each item, and gives up as soon as it is too large: each record has the group's id, so a small
+   * request can ask for gigabytes.
    * @param producer the records are part of its transaction
    */
-  append(
+  *build<Item>(
     partition: number,
-    records: readonly CoordinatorRecord[],
+    items: readonly Item[],
+    recordOf: (item: Item) => CoordinatorRecord,
     producer?: { readonly producerId: bigint; readonly producerEpoch: number },
-  ): GroupAppend {
-    if (this.#readOnly || records.length === 0) return { baseOffset: -1n }
+  ): Steps<GroupBatch> {
+    if (this.#readOnly || items.length === 0) return undefined
     const target = this.#replicas.partition(OFFSETS_TOPIC, partition)
     if (typeof target === 'string') return coordinatorError(target)
+    const { maxMessageBytes } = target.log.config
     const timestamp = BigInt(this.#clock.now())
     const builder = new BatchBuilder({
       // A transaction's batches all begin at 0: the log does not check a coordinator's sequences.
       baseSequence: 0,
       ...(producer !== undefined && { ...producer, isTransactional: true }),
     })
-    for (const record of records) builder.append(timestamp, record)
-    const batch = builder.build()
-    if (batch === undefined) return 'UNKNOWN_SERVER_ERROR'
-    const appended = this.#replicas.append(target, batch, {
+    let pauseAt = BYTES_A_STEP
+    for (const item of items) {
+      builder.append(timestamp, recordOf(item))
+      if (builder.uncompressedSize > maxMessageBytes) return TOO_LARGE
+      if (builder.uncompressedSize < pauseAt) continue
+      pauseAt = builder.uncompressedSize + BYTES_A_STEP
+      yield
+    }
+    const bytes = builder.build()
+    return bytes && { bytes, isTransactional: producer !== undefined }
+  }
+
+  /** Appends what {@link build} has made. */
+  appendBatch(partition: number, batch: GroupBatch): GroupAppend {
+    if (typeof batch !== 'object') return batch ?? { baseOffset: -1n }
+    const target = this.#replicas.partition(OFFSETS_TOPIC, partition)
+    if (typeof target === 'string') return coordinatorError(target)
+    const appended = this.#replicas.append(target, batch.bytes, {
       origin: 'coordinator',
-      requireVerified: producer !== undefined && this.#config.boolean(VERIFICATION),
+      requireVerified: batch.isTransactional && this.#config.boolean(VERIFICATION),
     })
     return coordinatorAppendError(appended) ?? { baseOffset: appended.baseOffset }
   }

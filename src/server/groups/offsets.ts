@@ -1,5 +1,3 @@
-import type { CoordinatorRecord } from '../../protocol/coordinator-record.ts'
-import type { Mutable } from '../../protocol/reader.ts'
 import type { ErrorName } from '../../error-codes.ts'
 import type { ClassicGroup } from './classic-group.ts'
 import {
@@ -10,8 +8,15 @@ import {
 } from './offset-checks.ts'
 import type { Group, GroupTable } from './table.ts'
 import { offsetRecord, offsetTombstone } from './records.ts'
-import type { CommittedOffset, OffsetKey } from '../../cluster/groups/offset-store.ts'
+import type {
+  CommittedOffset,
+  OffsetKey,
+  OffsetTransaction,
+} from '../../cluster/groups/offset-store.ts'
 import { ZERO_UUID } from '../../bytes/uuid.ts'
+import { inOneGo, type Steps } from '../../storage/index.ts'
+import { mapInSteps } from '../steps.ts'
+import type { GroupBatch } from './log.ts'
 
 /** From this version on a commit to an unknown group answers GROUP_ID_NOT_FOUND. */
 const GROUP_NOT_FOUND_VERSION = 9
@@ -43,6 +48,13 @@ export interface TransactionalCommitRequest extends Committer {
   readonly producerEpoch: number
   readonly apiVersion: number
   readonly offsets: readonly OffsetToCommit[]
+}
+
+/** Offsets that are written together. */
+interface Commit extends Pick<CommittedOffset, 'commitTimestamp' | 'expireTimestamp'> {
+  readonly groupId: string
+  readonly offsets: readonly OffsetToCommit[]
+  readonly producer?: { readonly producerId: bigint; readonly producerEpoch: number }
 }
 
 export interface FetchedOffset {
@@ -100,9 +112,14 @@ export class GroupOffsets {
     this.#onCommit = options.onCommit
   }
 
-  /** @returns an error for the whole, else one for each of the offsets */
-  commit(request: CommitRequest): ErrorName | readonly ErrorName[] {
-    const { groupId, memberId } = request
+  /**
+   * Encodes in steps; decides and writes in the last one.
+   * @returns an error for the whole, else one for each of the offsets
+   */
+  *commit(request: CommitRequest): Steps<ErrorName | readonly ErrorName[]> {
+    const { groupId, memberId, offsets, retentionMs } = request
+    const commit = { groupId, offsets, ...this.#timestamps(retentionMs) }
+    const batch = yield* this.#encode(commit)
     const group = this.#groupOf(request, GROUP_NOT_FOUND_VERSION)
     if (typeof group === 'string') return group
     const error = checkCommit(group, request, request.apiVersion)
@@ -113,7 +130,7 @@ export class GroupOffsets {
     ) {
       this.#onCommit(group, memberId)
     }
-    return this.#append(groupId, request.offsets, { retentionMs: request.retentionMs })
+    return this.#append(group, commit, batch)
   }
 
   /**
@@ -121,13 +138,18 @@ export class GroupOffsets {
    * while the group is rebalancing.
    * @returns an error for the whole, else one for each of the offsets
    */
-  commitInTransaction(request: TransactionalCommitRequest): ErrorName | readonly ErrorName[] {
-    const { groupId, producerId, producerEpoch } = request
+  *commitInTransaction(
+    request: TransactionalCommitRequest,
+  ): Steps<ErrorName | readonly ErrorName[]> {
+    const { groupId, offsets, producerId, producerEpoch } = request
+    const producer = { producerId, producerEpoch }
+    const commit = { groupId, offsets, producer, ...this.#timestamps(-1n) }
+    const batch = yield* this.#encode(commit)
     const group = this.#groupOf(request, TXN_GROUP_NOT_FOUND_VERSION)
     if (typeof group === 'string') return group
     const error = checkTransactionalCommit(group, request, request.apiVersion)
     if (error !== undefined) return error
-    return this.#append(groupId, request.offsets, { producer: { producerId, producerEpoch } })
+    return this.#append(group, commit, batch)
   }
 
   /**
@@ -149,64 +171,70 @@ export class GroupOffsets {
     return table.create(groupId) ?? 'POLICY_VIOLATION'
   }
 
-  /** Writes the offsets in one batch and takes them over. */
-  #append(
-    groupId: string,
-    offsets: readonly OffsetToCommit[],
-    options: {
-      readonly retentionMs?: bigint
-      readonly producer?: { readonly producerId: bigint; readonly producerEpoch: number }
-    },
-  ): ErrorName | readonly ErrorName[] {
-    const table = this.#table
-    const { retentionMs = -1n, producer } = options
-    const now = BigInt(table.clock.now())
+  #timestamps(retentionMs: bigint): Pick<Commit, 'commitTimestamp' | 'expireTimestamp'> {
+    const now = BigInt(this.#table.clock.now())
+    // It wraps in Kafka, too.
+    const expireTimestamp = retentionMs === -1n ? -1n : BigInt.asIntN(64, now + retentionMs)
+    return { commitTimestamp: now, expireTimestamp }
+  }
+
+  /** Without the offsets whose metadata is too long. */
+  #encode(commit: Commit): Steps<GroupBatch> {
+    const { log } = this.#table
+    const { groupId, offsets, producer } = commit
     const level = this.#settings.level()
-    const records: CoordinatorRecord[] = []
-    const committed: { readonly key: OffsetKey; readonly value: Mutable<CommittedOffset> }[] = []
-    const { maxOffsets, allMetadataMaxChars } = this.#settings
-    const freeChars = allMetadataMaxChars - table.offsets.metadataChars
-    let addedChars = 0
-    let freeOffsets = maxOffsets - table.offsets.size
-    const errors = offsets.map((each): ErrorName => {
-      const { topic, partition, offset, leaderEpoch, metadata, topicId } = each
-      const key = { group: groupId, topic, partition }
-      if (metadata.length > this.#settings.metadataMaxChars) return 'OFFSET_METADATA_TOO_LARGE'
-      const before = table.offsets.get(key)
-      const isNew = producer === undefined ? before === undefined : !table.offsets.isPending(key)
-      if (isNew && freeOffsets-- <= 0) {
-        table.tellLimit(`groups have committed ${maxOffsets} offsets, and new ones are refused`)
-        return 'POLICY_VIOLATION'
-      }
-      const added = metadata.length - (before?.metadata.length ?? 0)
-      if (added > 0 && (addedChars += added) > freeChars) return 'OFFSET_METADATA_TOO_LARGE'
-      const value = {
-        offset,
-        leaderEpoch: leaderEpoch < 0 ? -1 : leaderEpoch,
-        metadata,
-        commitTimestamp: now,
-        // It wraps in Kafka, too.
-        expireTimestamp: retentionMs === -1n ? -1n : BigInt.asIntN(64, now + retentionMs),
-        topicId,
-        recordOffset: -1n,
-      }
-      records.push(offsetRecord(key, value, level))
-      committed.push({ key, value })
-      return 'NONE'
-    })
-    const coordinatorPartition = table.log.partitionFor(groupId)
-    const appended = table.log.append(coordinatorPartition, records, producer)
+    return log.build(
+      log.partitionFor(groupId),
+      offsets.filter(({ metadata }) => metadata.length <= this.#settings.metadataMaxChars),
+      (each) => offsetRecord(keyOf(groupId, each), valueOf(commit, each, -1n), level),
+      producer,
+    )
+  }
+
+  /** Writes the offsets in one batch and takes them over. @param encoded is that batch, if there is room for all */
+  #append(group: Group, commit: Commit, encoded: GroupBatch): ErrorName | readonly ErrorName[] {
+    const { log, offsets: store } = this.#table
+    const { groupId, producer } = commit
+    const coordinatorPartition = log.partitionFor(groupId)
+    const transaction = producer && { producerId: producer.producerId, coordinatorPartition }
+    const { errors, hasRoom } = this.#admit(commit, transaction)
+    const offsets = commit.offsets.filter((_, i) => errors[i] === 'NONE')
+    const batch = hasRoom ? encoded : inOneGo(this.#encode({ ...commit, offsets }))
+    const appended = log.appendBatch(coordinatorPartition, batch)
     if (typeof appended === 'string') return appended
+    group.commitCount++
     let recordOffset = appended.baseOffset
-    for (const { key, value } of committed) {
-      value.recordOffset = recordOffset++
-      if (producer === undefined) table.offsets.commit(key, value)
-      else {
-        const { producerId } = producer
-        table.offsets.commitInTransaction({ producerId, coordinatorPartition }, key, value)
-      }
+    for (const each of offsets) {
+      const value = valueOf(commit, each, recordOffset++)
+      if (transaction === undefined) store.commit(keyOf(groupId, each), value)
+      else store.commitInTransaction(transaction, keyOf(groupId, each), value)
     }
     return errors
+  }
+
+  /** @returns an error for each offset, and whether none has met a limit of all groups together */
+  #admit(
+    { groupId, offsets }: Commit,
+    transaction: OffsetTransaction | undefined,
+  ): { readonly errors: readonly ErrorName[]; readonly hasRoom: boolean } {
+    const table = this.#table
+    const { maxOffsets, metadataMaxChars, allMetadataMaxChars } = this.#settings
+    // A pending offset is kept beside the committed one, and beside those of other transactions.
+    const replaced =
+      transaction === undefined ? table.offsets : table.offsets.pendingOf(transaction)
+    let freeChars = Math.max(0, allMetadataMaxChars - table.offsets.metadataChars)
+    let freeOffsets = Math.max(0, maxOffsets - table.offsets.size)
+    const errors = offsets.map((each): ErrorName => {
+      if (each.metadata.length > metadataMaxChars) return 'OFFSET_METADATA_TOO_LARGE'
+      const before = replaced?.get(keyOf(groupId, each))
+      if (before === undefined && --freeOffsets < 0) return 'POLICY_VIOLATION'
+      const added = each.metadata.length - (before?.metadata.length ?? 0)
+      return added > 0 && (freeChars -= added) < 0 ? 'OFFSET_METADATA_TOO_LARGE' : 'NONE'
+    })
+    if (freeOffsets < 0) {
+      table.tellLimit(`groups have committed ${maxOffsets} offsets, and new ones are refused`)
+    }
+    return { errors, hasRoom: freeOffsets >= 0 && freeChars >= 0 }
   }
 
   /** @returns an error for the whole, else the offsets that are wanted */
@@ -239,16 +267,21 @@ export class GroupOffsets {
     if (wanted !== undefined)
       return wanted.map((each) => one(each.topic, each.partition, each.topicId))
     if (!isKnown) return []
-    return [...offsets.ofGroup(groupId)].flatMap(([topic, partitions]) =>
-      Array.from(partitions.keys(), (partition) => one(topic, partition)),
-    )
+    const all: FetchedOffset[] = []
+    for (const [topic, partitions] of offsets.ofGroup(groupId)) {
+      for (const partition of partitions.keys()) all.push(one(topic, partition))
+    }
+    return all
   }
 
-  /** @returns one error for the request, or one for each partition of it */
-  delete(
+  /**
+   * Writes in its last step; the group and its offsets must not change before that.
+   * @returns one error for the request, or one for each partition of it
+   */
+  *delete(
     groupId: string,
     unwanted: readonly { readonly topic: string; readonly partition: number }[],
-  ): ErrorName | readonly ErrorName[] {
+  ): Steps<ErrorName | readonly ErrorName[]> {
     const refusal = this.#table.refusal(groupId)
     if (refusal !== undefined) return refusal
     const { offsets, log } = this.#table
@@ -259,13 +292,14 @@ export class GroupOffsets {
     if (isBusy) return 'NON_EMPTY_GROUP'
     const gone: OffsetKey[] = []
     const isSubscribed = subscriptionOf(group)
-    const errors = unwanted.map(({ topic, partition }): ErrorName => {
+    const errors = yield* mapInSteps(unwanted, ({ topic, partition }): ErrorName => {
       if (isSubscribed(topic)) return 'GROUP_SUBSCRIBED_TO_TOPIC'
       const key = { group: groupId, topic, partition }
       if (offsets.get(key) !== undefined || offsets.isPending(key)) gone.push(key)
       return 'NONE'
     })
-    const appended = log.append(log.partitionFor(groupId), gone.map(offsetTombstone))
+    const partition = log.partitionFor(groupId)
+    const appended = log.appendBatch(partition, yield* log.build(partition, gone, offsetTombstone))
     if (typeof appended === 'string') return appended
     for (const key of gone) offsets.remove(key)
     return errors
@@ -288,7 +322,7 @@ export class GroupOffsets {
 
   /** Takes away what has not been wanted for long, and groups that nothing is left of: a step for each group or more. */
   *expire(): Generator<void, void, void> {
-    const { offsets, log } = this.#table
+    const { offsets } = this.#table
     for (const group of this.#table.all()) {
       yield
       const { groupId } = group
@@ -296,10 +330,7 @@ export class GroupOffsets {
       // It may be gone since the first step.
       if (this.#table.find(groupId) !== group || group.state !== 'Empty') continue
       if (offsets.ofGroup(groupId).size > 0 || offsets.hasPending(groupId)) continue
-      const partition = log.partitionFor(groupId)
-      const tombstones = this.#table.tombstonesOf(groupId)
-      if (typeof log.append(partition, tombstones) === 'string') continue
-      this.#table.forget(groupId)
+      inOneGo(this.#table.delete(groupId))
     }
   }
 
@@ -352,6 +383,26 @@ export class GroupOffsets {
       const done = log.appendEach(partition, all.map(offsetTombstone))
       for (const key of all.slice(0, done)) offsets.remove(key)
     }
+  }
+}
+
+function keyOf(group: string, { topic, partition }: OffsetToCommit): OffsetKey {
+  return { group, topic, partition }
+}
+
+function valueOf(
+  { commitTimestamp, expireTimestamp }: Commit,
+  { offset, leaderEpoch, metadata, topicId }: OffsetToCommit,
+  recordOffset: bigint,
+): CommittedOffset {
+  return {
+    offset,
+    leaderEpoch: Math.max(leaderEpoch, -1),
+    metadata,
+    commitTimestamp,
+    expireTimestamp,
+    topicId,
+    recordOffset,
   }
 }
 

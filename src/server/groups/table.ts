@@ -10,7 +10,7 @@ import type { Clock } from '../clock.ts'
 import { ConsumerGroup } from './consumer/group.ts'
 import { consumerGroupTombstones } from './consumer/records.ts'
 import { GroupRefusal } from './consumer/refusal.ts'
-import { sizeOfRecord, TOO_LARGE, type GroupEvent, type GroupLog } from './log.ts'
+import type { GroupBatch, GroupEvent, GroupLog } from './log.ts'
 import {
   assignmentsOf,
   committedOffset,
@@ -112,6 +112,15 @@ export class GroupTable {
   /** Ask for a refusal first, which reads the group's partition. */
   find(groupId: string): Group | undefined {
     return this.#groups.get(groupId)
+  }
+
+  /** What changes with a consumer group, and with the state and generation of a classic one. */
+  stateOf(groupId: string): readonly unknown[] {
+    const group = this.refusal(groupId) ?? this.find(groupId)
+    if (typeof group !== 'object') return [group]
+    return group.type === 'consumer'
+      ? [group, group.revision]
+      : [group, group.state, group.generation]
   }
 
   /** Whether a group can be added. If not, stderr says so. */
@@ -229,12 +238,20 @@ export class GroupTable {
     this.#groups.delete(groupId)
   }
 
-  /** What takes a group and its offsets away. */
-  tombstonesOf(groupId: string): CoordinatorRecord[] {
-    return [
-      ...this.offsets.keysOf(groupId).map(offsetTombstone),
-      ...this.groupTombstonesOf(groupId).map(encoded),
-    ]
+  /** Takes a group and its offsets away, in the last step. Neither may change before that. */
+  *delete(groupId: string): Steps<ErrorName> {
+    const keys = this.offsets.keysOf(groupId)
+    const partition = this.log.partitionFor(groupId)
+    const batch = yield* this.log.build(
+      partition,
+      [...keys, ...this.groupTombstonesOf(groupId)],
+      (gone) => ('type' in gone ? encoded(gone) : offsetTombstone(gone)),
+    )
+    const appended = this.log.appendBatch(partition, batch)
+    if (typeof appended === 'string') return appended
+    for (const key of keys) this.offsets.remove(key)
+    this.forget(groupId)
+    return 'NONE'
   }
 
   /** What takes a group away and leaves its offsets. */
@@ -254,23 +271,9 @@ export class GroupTable {
     })
   }
 
-  /**
-   * The bytes of a group's records, a step for each.
-   * @throws GroupRefusal as soon as they do not fit a batch
-   */
-  *encode(groupId: string, records: readonly GroupRecord[]): Steps<CoordinatorRecord[]> {
-    const all: CoordinatorRecord[] = []
-    if (records.length === 0) return all
-    let freeBytes = this.log.maxBatchBytes(groupId)
-    yield
-    for (const record of records) {
-      const bytes = encoded(record)
-      freeBytes -= sizeOfRecord(bytes)
-      if (freeBytes < 0) throw new GroupRefusal(TOO_LARGE, '')
-      all.push(bytes)
-      yield
-    }
-    return all
+  /** The batch that {@link write} makes of records. */
+  encode(groupId: string, records: readonly GroupRecord[]): Steps<GroupBatch> {
+    return this.log.build(this.log.partitionFor(groupId), records, encoded)
   }
 
   /**
@@ -280,10 +283,10 @@ export class GroupTable {
   write(
     groupId: string,
     records: readonly GroupRecord[],
-    bytes: readonly CoordinatorRecord[] = inOneGo(this.encode(groupId, records)),
+    batch: GroupBatch = inOneGo(this.encode(groupId, records)),
   ): void {
     const partition = this.log.partitionFor(groupId)
-    const appended = this.log.append(partition, bytes)
+    const appended = this.log.appendBatch(partition, batch)
     if (typeof appended === 'string') throw new GroupRefusal(appended, '')
     for (const record of records) this.#replayGroup(record)
     const group = this.#groups.get(groupId)

@@ -2,6 +2,8 @@ import { ZERO_UUID } from '../../bytes/uuid.ts'
 import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
 import type { OffsetToCommit } from '../groups/offsets.ts'
 import type { Rights } from '../security/authorizer.ts'
+import type { Steps } from '../../storage/index.ts'
+import { mapInSteps, undisturbed } from '../steps.ts'
 import type { BrokerServices } from './broker-services.ts'
 
 interface AskedPartition {
@@ -23,25 +25,45 @@ interface CommittedTopic {
   readonly partitions: readonly { readonly partitionIndex: number; readonly errorCode: number }[]
 }
 
+interface Asked {
+  readonly topics: readonly AskedTopic[]
+  /** The version of the request names topics by their ids. */
+  readonly byId: boolean
+  readonly rights: Rights
+  /** An error for all of them. */
+  readonly refused?: ErrorName | undefined
+}
+
+/** Writes in its last step. @returns an error for the whole, else one for each of the offsets */
+type Commit = (known: readonly OffsetToCommit[]) => Steps<ErrorName | readonly ErrorName[]>
+
 /**
  * Commits those of the offsets that a request asks for whose partitions exist, and answers for all of them.
- *
- * @param asked `byId` if the version of the request names topics by their ids; `refused` is an error for all of them
- * @param commit called if there are any; returns an error for the whole, else one for each of the offsets
+ * @param commit called if there are any
  */
-export function commitKnown(
+export function* commitKnown(
+  metadata: BrokerServices['metadata'],
+  asked: Asked,
+  commit: Commit,
+): Steps<{ readonly throttleTimeMs: number; readonly topics: CommittedTopic[] }> {
+  // The offsets of a topic that is deleted in a pause must not be written after their tombstones.
+  const answer = yield* undisturbed(
+    () => [metadata.image.topics],
+    () => attempt(metadata, asked, commit),
+  )
+  yield
+  return { throttleTimeMs: 0, topics: yield* answer }
+}
+
+/** @returns the steps that make the answer */
+function* attempt(
   { image }: BrokerServices['metadata'],
-  asked: {
-    readonly topics: readonly AskedTopic[]
-    readonly byId: boolean
-    readonly rights: Rights
-    readonly refused?: ErrorName | undefined
-  },
-  commit: (known: readonly OffsetToCommit[]) => ErrorName | readonly ErrorName[],
-): CommittedTopic[] {
+  asked: Asked,
+  commit: Commit,
+): Steps<Steps<CommittedTopic[]>> {
   const { byId, refused, rights } = asked
   const known: OffsetToCommit[] = []
-  const topics = asked.topics.map(({ name, topicId, partitions }) => {
+  const topics = yield* mapInSteps(asked.topics, ({ name, topicId, partitions }) => {
     const topic = byId ? image.topicsById.get(topicId) : image.topics.get(name)
     const isAllowed = rights.may('read', 'topic', topic?.name ?? name)
     const unknown =
@@ -72,10 +94,10 @@ export function commitKnown(
       }),
     } as const
   })
-  const outcome = known.length === 0 ? [] : commit(known)
+  const outcome = known.length === 0 ? [] : yield* commit(known)
   const errorAt = (at: number): ErrorName =>
     typeof outcome === 'string' ? outcome : (outcome[at] ?? 'UNKNOWN_SERVER_ERROR')
-  return topics.map(({ name, topicId, unknown, partitions }) => ({
+  return mapInSteps(topics, ({ name, topicId, unknown, partitions }) => ({
     ...(byId ? { topicId } : { name }),
     partitions: partitions.map(({ partitionIndex, at }) => ({
       partitionIndex,

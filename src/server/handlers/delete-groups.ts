@@ -4,9 +4,12 @@ import { DELETE_GROUPS_REQUEST } from '../../protocol/messages/delete-groups-req
 import {
   type DeletableGroupResult,
   DELETE_GROUPS_RESPONSE,
+  type DeleteGroupsResponse,
 } from '../../protocol/messages/delete-groups-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { mapInSlices } from '../network/slices.ts'
+import { inSlices } from '../network/slices.ts'
+import type { Steps } from '../../storage/index.ts'
+import type { Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from './broker-services.ts'
 
 /** Kafka: core/server/KafkaApis.scala, handleDeleteGroupsRequest */
@@ -15,16 +18,18 @@ export function deleteGroupsHandler({ groups }: BrokerServices): ApiHandler {
     api: APIS.DeleteGroups,
     request: DELETE_GROUPS_REQUEST,
     response: DELETE_GROUPS_RESPONSE,
-    handle: ({ groupsNames }, { connection, rights }) => {
-      const one = (groupId: string): DeletableGroupResult => {
-        const isAllowed = rights.may('delete', 'group', groupId)
-        const error = isAllowed ? groups.delete(groupId) : 'GROUP_AUTHORIZATION_FAILED'
-        return { groupId, errorCode: ERROR_CODES[error] }
-      }
-      return mapInSlices(connection, [...new Set(groupsNames)], one, (results) => ({
-        throttleTimeMs: 0,
-        results,
-      }))
-    },
+    handle: ({ groupsNames }, { connection, rights }) =>
+      inSlices(connection, deleteAll(new Set(groupsNames), rights)),
   })
+
+  function* deleteAll(groupIds: Iterable<string>, rights: Rights): Steps<DeleteGroupsResponse> {
+    const results: DeletableGroupResult[] = []
+    for (const groupId of groupIds) {
+      const isAllowed = rights.may('delete', 'group', groupId)
+      const error = isAllowed ? yield* groups.delete(groupId) : 'GROUP_AUTHORIZATION_FAILED'
+      results.push({ groupId, errorCode: ERROR_CODES[error] })
+      yield
+    }
+    return { throttleTimeMs: 0, results }
+  }
 }

@@ -2,6 +2,7 @@ import { APIS } from '../../protocol/api-keys.ts'
 import { OFFSET_COMMIT_REQUEST } from '../../protocol/messages/offset-commit-request.ts'
 import { OFFSET_COMMIT_RESPONSE } from '../../protocol/messages/offset-commit-response.ts'
 import { serveApi, type ApiHandler, MAX_PARTITION_ELEMENTS } from '../network/api-handler.ts'
+import { inSlices } from '../network/slices.ts'
 import type { BrokerServices } from './broker-services.ts'
 import { commitKnown } from './committed-topics.ts'
 
@@ -15,13 +16,14 @@ export function offsetCommitHandler({ groups, metadata }: BrokerServices): ApiHa
     request: OFFSET_COMMIT_REQUEST,
     response: OFFSET_COMMIT_RESPONSE,
     maxElements: MAX_PARTITION_ELEMENTS,
-    handle: (request, { apiVersion, rights }) => {
+    handle: (request, { apiVersion, connection, rights }) => {
       const { groupId, memberId, groupInstanceId, topics } = request
       const isAllowed = rights.may('read', 'group', groupId)
       const refused = isAllowed ? undefined : 'GROUP_AUTHORIZATION_FAILED'
       const asked = { topics, byId: apiVersion >= TOPIC_ID_VERSION, rights, refused } as const
-      return {
-        topics: commitKnown(metadata, asked, (offsets) =>
+      return inSlices(
+        connection,
+        commitKnown(metadata, asked, (offsets) =>
           groups.commitOffsets({
             groupId,
             memberId,
@@ -32,7 +34,7 @@ export function offsetCommitHandler({ groups, metadata }: BrokerServices): ApiHa
             offsets,
           }),
         ),
-      }
+      )
     },
   })
 }

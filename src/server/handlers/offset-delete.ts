@@ -1,44 +1,59 @@
 import { APIS } from '../../protocol/api-keys.ts'
 import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
-import { OFFSET_DELETE_REQUEST } from '../../protocol/messages/offset-delete-request.ts'
-import { OFFSET_DELETE_RESPONSE } from '../../protocol/messages/offset-delete-response.ts'
+import {
+  OFFSET_DELETE_REQUEST,
+  type OffsetDeleteRequest,
+} from '../../protocol/messages/offset-delete-request.ts'
+import {
+  OFFSET_DELETE_RESPONSE,
+  type OffsetDeleteResponse,
+} from '../../protocol/messages/offset-delete-response.ts'
 import { serveApi, type ApiHandler, MAX_PARTITION_ELEMENTS } from '../network/api-handler.ts'
+import { inSlices } from '../network/slices.ts'
+import type { Steps } from '../../storage/index.ts'
+import type { Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from './broker-services.ts'
 
 /** Kafka: core/server/KafkaApis.scala, handleOffsetDeleteRequest */
 export function offsetDeleteHandler({ groups, metadata }: BrokerServices): ApiHandler {
-  const isKnown = (topic: string, partition: number): boolean =>
-    metadata.image.topics.get(topic)?.partitions[partition] !== undefined
   return serveApi({
     api: APIS.OffsetDelete,
     request: OFFSET_DELETE_REQUEST,
     response: OFFSET_DELETE_RESPONSE,
     maxElements: MAX_PARTITION_ELEMENTS,
-    handle: ({ groupId, topics }, { rights }) => {
-      if (!rights.may('delete', 'group', groupId)) {
-        return { errorCode: ERROR_CODES.GROUP_AUTHORIZATION_FAILED, topics: [] }
-      }
-      const refusal = (topic: string, partition: number): ErrorName | undefined => {
-        if (!rights.may('read', 'topic', topic)) return 'TOPIC_AUTHORIZATION_FAILED'
-        return isKnown(topic, partition) ? undefined : 'UNKNOWN_TOPIC_OR_PARTITION'
-      }
-      const asked = topics.flatMap(({ name, partitions }) =>
-        partitions.map(({ partitionIndex }) => ({ topic: name, partition: partitionIndex })),
-      )
-      const known = asked.filter(({ topic, partition }) => refusal(topic, partition) === undefined)
-      const outcome = groups.deleteOffsets(groupId, known)
-      if (typeof outcome === 'string') return { errorCode: ERROR_CODES[outcome], topics: [] }
-      let next = 0
-      return {
-        errorCode: ERROR_CODES.NONE,
-        topics: topics.map(({ name, partitions }) => ({
-          name,
-          partitions: partitions.map(({ partitionIndex }) => {
-            const error = refusal(name, partitionIndex) ?? outcome[next++] ?? 'UNKNOWN_SERVER_ERROR'
-            return { partitionIndex, errorCode: ERROR_CODES[error] }
-          }),
-        })),
-      }
-    },
+    handle: (request, { connection, rights }) => inSlices(connection, answer(request, rights)),
   })
+
+  function* answer(
+    { groupId, topics }: OffsetDeleteRequest,
+    rights: Rights,
+  ): Steps<OffsetDeleteResponse> {
+    const { image } = metadata
+    if (!rights.may('delete', 'group', groupId)) {
+      return { errorCode: ERROR_CODES.GROUP_AUTHORIZATION_FAILED, topics: [] }
+    }
+    const refusal = (topic: string, partition: number): ErrorName | undefined => {
+      if (!rights.may('read', 'topic', topic)) return 'TOPIC_AUTHORIZATION_FAILED'
+      const isKnown = image.topics.get(topic)?.partitions[partition] !== undefined
+      return isKnown ? undefined : 'UNKNOWN_TOPIC_OR_PARTITION'
+    }
+    const asked = topics.flatMap(({ name, partitions }) =>
+      partitions.map(({ partitionIndex }) => ({ topic: name, partition: partitionIndex })),
+    )
+    const known = asked.filter(({ topic, partition }) => refusal(topic, partition) === undefined)
+    const outcome = yield* groups.deleteOffsets(groupId, known)
+    if (typeof outcome === 'string') return { errorCode: ERROR_CODES[outcome], topics: [] }
+    yield
+    let next = 0
+    return {
+      errorCode: ERROR_CODES.NONE,
+      topics: topics.map(({ name, partitions }) => ({
+        name,
+        partitions: partitions.map(({ partitionIndex }) => {
+          const error = refusal(name, partitionIndex) ?? outcome[next++] ?? 'UNKNOWN_SERVER_ERROR'
+          return { partitionIndex, errorCode: ERROR_CODES[error] }
+        }),
+      })),
+    }
+  }
 }

@@ -3,20 +3,25 @@ import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
 import { ZERO_UUID } from '../../bytes/uuid.ts'
 import {
   OFFSET_FETCH_REQUEST,
+  type OffsetFetchRequest,
   type OffsetFetchRequestGroup,
 } from '../../protocol/messages/offset-fetch-request.ts'
 import {
   OFFSET_FETCH_RESPONSE,
+  type OffsetFetchResponse,
   type OffsetFetchResponseGroup,
   type OffsetFetchResponsePartition,
   type OffsetFetchResponseTopic,
 } from '../../protocol/messages/offset-fetch-response.ts'
 import { serveApi, type ApiHandler, MAX_PARTITION_ELEMENTS } from '../network/api-handler.ts'
 import { partitionsWithoutRepetitions, withoutRepetitions } from '../network/repetitions.ts'
-import { mapInSlices } from '../network/slices.ts'
+import { inSlices } from '../network/slices.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from './broker-services.ts'
 import type { FetchedOffset } from '../groups/offsets.ts'
+import type { Steps } from '../../storage/index.ts'
+import { eachInSteps } from '../steps.ts'
+import type { RequestContext } from '../network/request-context.ts'
 
 /** First version with an error for the whole group. */
 const GROUP_ERROR_VERSION = 2
@@ -36,7 +41,7 @@ type Member = Pick<OffsetFetchRequestGroup, 'memberId' | 'memberEpoch'>
 
 /** Kafka: core/server/KafkaApis.scala, handleOffsetFetchRequest */
 export function offsetFetchHandler({ groups, metadata }: BrokerServices): ApiHandler {
-  const fetchGroup = (
+  function* fetchGroup(
     groupId: string,
     topics: readonly WantedTopic[] | null,
     options: {
@@ -45,44 +50,47 @@ export function offsetFetchHandler({ groups, metadata }: BrokerServices): ApiHan
       readonly rights: Rights
       readonly member?: Member
     },
-  ): { readonly topics: readonly OffsetFetchResponseTopic[]; readonly error: ErrorName } => {
+  ): Steps<{ readonly topics: readonly OffsetFetchResponseTopic[]; readonly error: ErrorName }> {
     const { requireStable, apiVersion, rights } = options
     const isVisible = ({ topic }: { readonly topic: string }): boolean =>
       rights.may('describe', 'topic', topic)
     const wanted = topics?.flatMap(({ name, topicId = ZERO_UUID, partitionIndexes }) =>
       partitionIndexes.map((partition) => ({ topic: name, topicId, partition })),
     )
+    yield
+    // The offsets of a group are those of one moment.
     const fetched = rights.may('describe', 'group', groupId)
       ? groups.fetchOffsets(groupId, wanted?.filter(isVisible), requireStable, options.member)
       : 'GROUP_AUTHORIZATION_FAILED'
+    yield
     if (typeof fetched !== 'string') {
       const error = 'TOPIC_AUTHORIZATION_FAILED'
       const hidden = (wanted ?? [])
         .filter((each) => !isVisible(each))
         .map((each) => ({ ...each, ...NO_OFFSET, error }) as const)
       const found = [...fetched.filter(isVisible), ...hidden]
-      return { topics: byTopic(found, apiVersion), error: 'NONE' }
+      return { topics: yield* byTopic(found, apiVersion), error: 'NONE' }
     }
     if (apiVersion >= GROUP_ERROR_VERSION) return { topics: [], error: fetched }
     const refused = (wanted ?? []).map((each) => ({ ...each, ...NO_OFFSET, error: fetched }))
-    return { topics: byTopic(refused, apiVersion), error: 'NONE' }
+    return { topics: yield* byTopic(refused, apiVersion), error: 'NONE' }
   }
 
   /** Topics by their ids; those that do not exist any more cannot be named. */
-  const fetchById = (
+  function* fetchById(
     { groupId, topics, ...member }: OffsetFetchRequestGroup,
     options: {
       readonly requireStable: boolean
       readonly apiVersion: number
       readonly rights: Rights
     },
-  ): OffsetFetchResponseGroup => {
+  ): Steps<OffsetFetchResponseGroup> {
     const { image } = metadata
     const known = topics?.flatMap((topic) => {
       const name = image.topicsById.get(topic.topicId)?.name
       return name === undefined ? [] : [{ ...topic, name }]
     })
-    const fetched = fetchGroup(groupId, known ?? null, { ...options, member })
+    const fetched = yield* fetchGroup(groupId, known ?? null, { ...options, member })
     if (fetched.error !== 'NONE') {
       return { groupId, topics: [], errorCode: ERROR_CODES[fetched.error] }
     }
@@ -114,44 +122,49 @@ export function offsetFetchHandler({ groups, metadata }: BrokerServices): ApiHan
     request: OFFSET_FETCH_REQUEST,
     response: OFFSET_FETCH_RESPONSE,
     maxElements: MAX_PARTITION_ELEMENTS,
-    handle: (request, { apiVersion, connection, rights }) => {
-      const options = { requireStable: request.requireStable, apiVersion, rights }
-      if (apiVersion < BATCH_VERSION) {
-        const wanted = request.topics && partitionsWithoutRepetitions(request.topics)
-        const { topics, error } = fetchGroup(request.groupId, wanted, options)
-        return {
-          topics,
-          groups: [],
-          ...(apiVersion >= GROUP_ERROR_VERSION && { errorCode: ERROR_CODES[error] }),
-        }
-      }
-      const isWanted = withoutRepetitions()
-      return mapInSlices(
-        connection,
-        request.groups.filter(({ groupId }) => isWanted(groupId)),
-        (asked): OffsetFetchResponseGroup => {
-          const topics = asked.topics && partitionsWithoutRepetitions(asked.topics)
-          const group = { ...asked, topics }
-          if (apiVersion >= TOPIC_ID_VERSION) return fetchById(group, options)
-          const { groupId, memberId, memberEpoch } = group
-          const member = { memberId, memberEpoch }
-          const fetched = fetchGroup(groupId, topics, { ...options, member })
-          return { groupId, topics: fetched.topics, errorCode: ERROR_CODES[fetched.error] }
-        },
-        (found) => ({ topics: [], groups: found }),
-      )
-    },
+    handle: (request, context) => inSlices(context.connection, answer(request, context)),
   })
+
+  function* answer(
+    request: OffsetFetchRequest,
+    { apiVersion, rights }: RequestContext,
+  ): Steps<OffsetFetchResponse> {
+    const options = { requireStable: request.requireStable, apiVersion, rights }
+    if (apiVersion < BATCH_VERSION) {
+      const wanted = request.topics && partitionsWithoutRepetitions(request.topics)
+      const { topics, error } = yield* fetchGroup(request.groupId, wanted, options)
+      return {
+        topics,
+        groups: [],
+        ...(apiVersion >= GROUP_ERROR_VERSION && { errorCode: ERROR_CODES[error] }),
+      }
+    }
+    const isWanted = withoutRepetitions()
+    const found: OffsetFetchResponseGroup[] = []
+    for (const asked of request.groups) {
+      const { groupId, memberId, memberEpoch } = asked
+      if (!isWanted(groupId)) continue
+      const topics = asked.topics && partitionsWithoutRepetitions(asked.topics)
+      if (apiVersion >= TOPIC_ID_VERSION) {
+        found.push(yield* fetchById({ ...asked, topics }, options))
+      } else {
+        const member = { memberId, memberEpoch }
+        const fetched = yield* fetchGroup(groupId, topics, { ...options, member })
+        found.push({ groupId, topics: fetched.topics, errorCode: ERROR_CODES[fetched.error] })
+      }
+    }
+    return { topics: [], groups: found }
+  }
 }
 
 const NO_OFFSET = { offset: -1n, leaderEpoch: -1, metadata: '' }
 
-function byTopic(
+function* byTopic(
   fetched: readonly FetchedOffset[],
   apiVersion: number,
-): OffsetFetchResponseTopic[] {
+): Steps<OffsetFetchResponseTopic[]> {
   const topics = new Map<string, OffsetFetchResponsePartition[]>()
-  for (const each of fetched) {
+  yield* eachInSteps(fetched, (each) => {
     let partitions = topics.get(each.topic)
     if (partitions === undefined) topics.set(each.topic, (partitions = []))
     partitions.push({
@@ -161,6 +174,6 @@ function byTopic(
       errorCode: ERROR_CODES[each.error],
       ...(apiVersion >= LEADER_EPOCH_VERSION && { committedLeaderEpoch: each.leaderEpoch }),
     })
-  }
+  })
   return Array.from(topics, ([name, partitions]) => ({ name, partitions }))
 }

@@ -14,6 +14,7 @@ import { MAX_PARTITION_ELEMENTS, serveApi, type ApiHandler } from '../network/ap
 import { coordinatorError } from '../replicas/coordinator-append.ts'
 import { inSlices } from '../network/slices.ts'
 import type { Rights } from '../security/authorizer.ts'
+import type { Steps } from '../../storage/index.ts'
 import type { BrokerServices } from './broker-services.ts'
 import { commitKnown } from './committed-topics.ts'
 
@@ -44,14 +45,17 @@ export function txnOffsetCommitHandler(services: BrokerServices): ApiHandler {
       const byId = apiVersion >= TOPIC_ID_VERSION
       const unauthorized = authorizationError(request, rights)
       const asked = { topics: request.topics, byId, rights, refused: unauthorized }
-      const answer = (refused: ErrorName): TxnOffsetCommitResponse => ({
-        throttleTimeMs: 0,
-        topics: commitKnown(metadata, asked, (known) =>
-          refused === 'NONE'
-            ? commit(services, request, apiVersion, known)
-            : errorInVersion(refused, apiVersion),
-        ),
-      })
+      const answer = (
+        refused: ErrorName,
+      ): TxnOffsetCommitResponse | Promise<TxnOffsetCommitResponse> =>
+        inSlices(
+          connection,
+          commitKnown(metadata, asked, function* (known) {
+            return refused === 'NONE'
+              ? yield* commit(services, request, apiVersion, known)
+              : errorInVersion(refused, apiVersion)
+          }),
+        )
       if (unauthorized !== undefined) return answer(unauthorized)
       const refused = inSlices(connection, verify(services, request, apiVersion))
       return refused instanceof Promise ? refused.then(answer) : answer(refused)
@@ -90,13 +94,13 @@ function* verify(
 }
 
 /** @returns an error for the whole, else one for each of the offsets */
-function commit(
+function* commit(
   { groups }: BrokerServices,
   request: TxnOffsetCommitRequest,
   apiVersion: number,
   offsets: readonly OffsetToCommit[],
-): ErrorName | readonly ErrorName[] {
-  const outcome = groups.commitTransactionalOffsets({
+): Steps<ErrorName | readonly ErrorName[]> {
+  const outcome = yield* groups.commitTransactionalOffsets({
     groupId: request.groupId,
     memberId: request.memberId,
     groupInstanceId: request.groupInstanceId,

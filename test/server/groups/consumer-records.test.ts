@@ -10,6 +10,7 @@ import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
 import { ZERO_UUID } from '../../../src/bytes/uuid.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
+import { inOneGo } from '../../../src/storage/index.ts'
 
 /**
  * The records that Kafka 4.1 wrote while members came and went (fixtures/coordinators/records.json), and those of the same
@@ -108,26 +109,28 @@ it('two members share topics, and leave', () => {
     each.heartbeat(group, memberId, epoch, options)
     each.restart()
   }
-  each.coordinator.commitOffsets({
-    groupId: group,
-    memberId: '',
-    groupInstanceId: null,
-    generation: -1,
-    retentionMs: -1n,
-    apiVersion: 9,
-    offsets: [
-      {
-        topic: 'fa84908',
-        partition: 0,
-        offset: 5n,
-        leaderEpoch: -1,
-        metadata: '',
-        topicId: ZERO_UUID,
-      },
-    ],
-  })
+  inOneGo(
+    each.coordinator.commitOffsets({
+      groupId: group,
+      memberId: '',
+      groupInstanceId: null,
+      generation: -1,
+      retentionMs: -1n,
+      apiVersion: 9,
+      offsets: [
+        {
+          topic: 'fa84908',
+          partition: 0,
+          offset: 5n,
+          leaderEpoch: -1,
+          metadata: '',
+          topicId: ZERO_UUID,
+        },
+      ],
+    }),
+  )
   each.restart()
-  expect(each.coordinator.delete(group)).toBe('NONE')
+  expect(inOneGo(each.coordinator.delete(group))).toBe('NONE')
   expect(written(each)).toEqual(recorded('two members'))
 })
 

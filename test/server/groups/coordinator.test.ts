@@ -9,6 +9,7 @@ import type { GroupProtocol } from '../../../src/server/groups/member.ts'
 import { offsetRecord } from '../../../src/server/groups/records.ts'
 import { coordinatorPartition } from '../../../src/server/groups/coordinator-partition.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
+import { inOneGo } from '../../../src/storage/index.ts'
 
 const DAY_MS = 86_400_000
 
@@ -39,24 +40,26 @@ function commit(
     readonly apiVersion?: number
   } = {},
 ): ErrorName | readonly ErrorName[] {
-  return coordinator.commitOffsets({
-    groupId,
-    memberId: options.memberId ?? '',
-    groupInstanceId: null,
-    generation: options.generation ?? -1,
-    retentionMs: options.retentionMs ?? -1n,
-    apiVersion: options.apiVersion ?? 8,
-    offsets: [
-      {
-        topic: options.topic ?? 'orders',
-        partition: 0,
-        offset,
-        leaderEpoch: 3,
-        metadata: options.metadata ?? 'note',
-        topicId: ZERO_UUID,
-      },
-    ],
-  })
+  return inOneGo(
+    coordinator.commitOffsets({
+      groupId,
+      memberId: options.memberId ?? '',
+      groupInstanceId: null,
+      generation: options.generation ?? -1,
+      retentionMs: options.retentionMs ?? -1n,
+      apiVersion: options.apiVersion ?? 8,
+      offsets: [
+        {
+          topic: options.topic ?? 'orders',
+          partition: 0,
+          offset,
+          leaderEpoch: 3,
+          metadata: options.metadata ?? 'note',
+          topicId: ZERO_UUID,
+        },
+      ],
+    }),
+  )
 }
 
 /** The offset of partition 0 of a topic; its error if it has one. */
@@ -164,7 +167,7 @@ describe('offsets', () => {
     expect(commit(groups, 'a', 2n, { metadata })).toEqual(['NONE'])
     expect(commit(groups, 'b', 1n, { metadata })).toEqual(['OFFSET_METADATA_TOO_LARGE'])
     expect(commit(groups, 'b', 1n, { metadata: '' })).toEqual(['NONE'])
-    expect(groups.coordinator.delete('a')).toBe('NONE')
+    expect(inOneGo(groups.coordinator.delete('a'))).toBe('NONE')
     expect(commit(groups, 'b', 2n, { metadata })).toEqual(['NONE'])
   })
 
@@ -177,7 +180,7 @@ describe('offsets', () => {
       expect.stringContaining('groups have committed 2 offsets, and new ones are refused'),
     ])
     expect(commit(groups, 'b', 2n)).toEqual(['NONE'])
-    expect(groups.coordinator.delete('a')).toBe('NONE')
+    expect(inOneGo(groups.coordinator.delete('a'))).toBe('NONE')
     expect(commit(groups, 'b', 1n, { topic: 'other' })).toEqual(['NONE'])
   })
 
@@ -186,7 +189,7 @@ describe('offsets', () => {
     const one = { topic: 'orders', offset: 1n, leaderEpoch: -1, metadata: '', topicId: ZERO_UUID }
     const offsets = Array.from({ length: 2500 }, (_, partition) => ({ ...one, partition }))
     const who = { groupId: 'g', memberId: '', groupInstanceId: null, generation: -1 }
-    groups.coordinator.commitOffsets({ ...who, retentionMs: -1n, apiVersion: 8, offsets })
+    inOneGo(groups.coordinator.commitOffsets({ ...who, retentionMs: -1n, apiVersion: 8, offsets }))
     const asked = vi.spyOn(ClassicGroup.prototype, 'isSubscribedTo')
     groups.clock.advance(8 * DAY_MS)
     groups.coordinator.expireOffsets()
@@ -254,15 +257,15 @@ describe('offsets', () => {
     commit(groups, 'g', 1n, { memberId, generation: 1, topic: 'orde' })
     commit(groups, 'g', 1n, { memberId, generation: 1, topic: 'other' })
     const all = ['orde', 'other', 'never'].map((topic) => ({ topic, partition: 0 }))
-    expect(groups.coordinator.deleteOffsets('g', all)).toEqual([
+    expect(inOneGo(groups.coordinator.deleteOffsets('g', all))).toEqual([
       'GROUP_SUBSCRIBED_TO_TOPIC',
       'NONE',
       'NONE',
     ])
     groups.restart()
     expect([fetched(groups, 'g', 'orde'), fetched(groups, 'g', 'other')]).toEqual([1n, -1n])
-    expect(groups.coordinator.deleteOffsets('nobody', all)).toBe('GROUP_ID_NOT_FOUND')
-    expect(groups.coordinator.deleteOffsets('', all)).toBe('INVALID_GROUP_ID')
+    expect(inOneGo(groups.coordinator.deleteOffsets('nobody', all))).toBe('GROUP_ID_NOT_FOUND')
+    expect(inOneGo(groups.coordinator.deleteOffsets('', all))).toBe('INVALID_GROUP_ID')
   })
 })
 
@@ -374,10 +377,10 @@ describe('groups', () => {
     const groups = harness()
     const memberId = groups.stable('g')
     commit(groups, 'g', 1n, { memberId, generation: 1 })
-    expect(groups.coordinator.delete('g')).toBe('NON_EMPTY_GROUP')
+    expect(inOneGo(groups.coordinator.delete('g'))).toBe('NON_EMPTY_GROUP')
     groups.coordinator.leave('g', [{ memberId, groupInstanceId: null }])
-    expect(groups.coordinator.delete('g')).toBe('NONE')
-    expect(groups.coordinator.delete('g')).toBe('GROUP_ID_NOT_FOUND')
+    expect(inOneGo(groups.coordinator.delete('g'))).toBe('NONE')
+    expect(inOneGo(groups.coordinator.delete('g'))).toBe('GROUP_ID_NOT_FOUND')
     groups.restart()
     expect([groups.coordinator.list(), fetched(groups, 'g')]).toEqual([[], -1n])
   })
@@ -470,7 +473,7 @@ describe('groups', () => {
     expect(commit(groups, 'g', 1n)).toBe('COORDINATOR_NOT_AVAILABLE')
     expect(coordinator.fetchOffsets('g', undefined, false)).toBe('COORDINATOR_NOT_AVAILABLE')
     expect(coordinator.list()).toBe('COORDINATOR_NOT_AVAILABLE')
-    expect(coordinator.delete('g')).toBe('COORDINATOR_NOT_AVAILABLE')
+    expect(inOneGo(coordinator.delete('g'))).toBe('COORDINATOR_NOT_AVAILABLE')
     expect(coordinator.leave('g', [])).toEqual({ error: 'COORDINATOR_NOT_AVAILABLE', members: [] })
   })
 
@@ -483,7 +486,7 @@ describe('groups', () => {
     expect(fetched(groups, 'g')).toBe(1n)
     expect(commit(groups, 'g', 5n)).toEqual(['NONE'])
     groups.stable('h')
-    expect(groups.coordinator.delete('h')).toBe('NON_EMPTY_GROUP')
+    expect(inOneGo(groups.coordinator.delete('h'))).toBe('NON_EMPTY_GROUP')
     // However old the backup is.
     groups.clock.advance(30 * DAY_MS)
     expect(fetched(groups, 'g')).toBe(5n)
@@ -505,7 +508,9 @@ it('many records are read a slice at a time, and who asks meanwhile waits', () =
   }))
   const request = { groupId: 'g', memberId: '', groupInstanceId: null, generation: -1 }
   for (let i = 0; i < 45; i++) {
-    groups.coordinator.commitOffsets({ ...request, retentionMs: -1n, apiVersion: 8, offsets })
+    inOneGo(
+      groups.coordinator.commitOffsets({ ...request, retentionMs: -1n, apiVersion: 8, offsets }),
+    )
   }
   groups.restart()
   const { coordinator } = groups

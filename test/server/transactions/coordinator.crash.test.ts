@@ -11,6 +11,7 @@ import {
   resumed,
   type Produced,
 } from '../../support/transaction-history.ts'
+import { inOneGo } from '../../../src/storage/index.ts'
 
 const opened: TransactionHarness[] = []
 afterEach(() => {
@@ -69,24 +70,26 @@ class Session {
     const request = { ...producer, transactionalId: id }
     const [error] = harness.verification.verify(request, [{ partition, baseSequence: -1 }], true)
     if (error !== 'NONE') return
-    const outcome = harness.groups.commitTransactionalOffsets({
-      ...producer,
-      groupId: GROUP,
-      memberId: '',
-      groupInstanceId: null,
-      generation: -1,
-      apiVersion: 5,
-      offsets: [
-        {
-          topic: 'orders',
-          partition: 0,
-          offset,
-          leaderEpoch: -1,
-          metadata: '',
-          topicId: ZERO_UUID,
-        },
-      ],
-    })
+    const outcome = inOneGo(
+      harness.groups.commitTransactionalOffsets({
+        ...producer,
+        groupId: GROUP,
+        memberId: '',
+        groupInstanceId: null,
+        generation: -1,
+        apiVersion: 5,
+        offsets: [
+          {
+            topic: 'orders',
+            partition: 0,
+            offset,
+            leaderEpoch: -1,
+            metadata: '',
+            topicId: ZERO_UUID,
+          },
+        ],
+      }),
+    )
     if (typeof outcome !== 'string') this.offsets.push({ id, ordinal, offset })
   }
 

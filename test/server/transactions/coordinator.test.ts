@@ -10,6 +10,7 @@ import { transactionRecord } from '../../../src/server/transactions/records.ts'
 import type { Transaction } from '../../../src/server/transactions/transaction.ts'
 import { TransactionHarness } from '../../support/transaction-harness.ts'
 import { historyOf } from '../../support/transaction-history.ts'
+import { inOneGo } from '../../../src/storage/index.ts'
 
 const opened: TransactionHarness[] = []
 afterEach(() => {
@@ -322,7 +323,9 @@ describe('offsets in a transaction', () => {
       },
     ]
     const member = { groupId, memberId: '', groupInstanceId: null, generation: -1, apiVersion: 5 }
-    const outcome = made.groups.commitTransactionalOffsets({ ...member, ...producer, offsets })
+    const outcome = inOneGo(
+      made.groups.commitTransactionalOffsets({ ...member, ...producer, offsets }),
+    )
     expect(outcome).toEqual(['NONE'])
   }
 

@@ -57,6 +57,8 @@ export class ConsumerGroup {
   comparedTopics: ReadonlyMap<string, TopicImage> | undefined
   /** Regular expressions are being resolved. */
   isResolving = false
+  /** Raised by each commit of offsets. */
+  commitCount = 0
 
   constructor(groupId: string) {
     this.groupId = groupId

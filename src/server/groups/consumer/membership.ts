@@ -9,7 +9,7 @@ import { groupTombstone } from '../records.ts'
 import type { GroupTable } from '../table.ts'
 import { inOneGo, type Steps } from '../../../storage/index.ts'
 import { undisturbed } from '../../steps.ts'
-import type { CoordinatorRecord } from '../../../protocol/coordinator-record.ts'
+import type { GroupBatch } from '../log.ts'
 import { admit, staticMemberOf, unknownMember } from './admission.ts'
 import { advance } from './advance.ts'
 import { downgraded, upgraded } from './conversion.ts'
@@ -117,12 +117,7 @@ export class ConsumerMembership {
    */
   heartbeat(request: HeartbeatRequest): Steps<HeartbeatAnswer> {
     const { table } = this.options
-    const stateOf = (): readonly unknown[] => {
-      const refusal = table.refusal(request.groupId)
-      if (refusal !== undefined) throw new GroupRefusal(refusal, '')
-      const group = table.find(request.groupId)
-      return [group, group?.type === 'consumer' ? group.revision : group?.state]
-    }
+    const stateOf = (): readonly unknown[] => table.stateOf(request.groupId)
     return this.#queue.inOrder(
       request,
       undisturbed(stateOf, () => this.#handle(request)),
@@ -131,6 +126,8 @@ export class ConsumerMembership {
 
   *#handle(request: HeartbeatRequest): Steps<HeartbeatAnswer> {
     const { groupId, memberEpoch } = request
+    const refusal = this.options.table.refusal(groupId)
+    if (refusal !== undefined) throw new GroupRefusal(refusal, '')
     if (memberEpoch === LEAVING || memberEpoch === LEAVING_STATIC) return this.#leave(request)
     const known = this.options.table.find(groupId)
     // The members of a classic group change without a record, so that a plan cannot be known to hold.
@@ -170,11 +167,12 @@ export class ConsumerMembership {
       },
       records,
     )
-    const encoded = yield* table.encode(groupId, records)
+    if (records.length > 0) yield
+    const batch = yield* table.encode(groupId, records)
     // Other groups may have taken the room meanwhile.
     this.#checkRoom(group, request)
     const isStale = patterns.isStale(group, member, updated)
-    const written = this.write(group, records, encoded)
+    const written = this.write(group, records, batch)
     // Topics that have changed meanwhile are noticed by the next heartbeat.
     written.comparedTopics = image.topics
     if (classic !== undefined) this.#converted(classic, written)
@@ -269,10 +267,10 @@ export class ConsumerMembership {
   write(
     { groupId }: ConsumerGroup,
     records: readonly GroupRecord[],
-    encoded?: readonly CoordinatorRecord[],
+    batch?: GroupBatch,
   ): ConsumerGroup {
     const { table, image } = this.options
-    table.write(groupId, records, encoded)
+    table.write(groupId, records, batch)
     const group = table.find(groupId)
     if (group?.type !== 'consumer')
       throw new Error(`group ${groupId} has not become a consumer group`)

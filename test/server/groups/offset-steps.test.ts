@@ -1,0 +1,129 @@
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { randomUuid, ZERO_UUID } from '../../../src/bytes/uuid.ts'
+import { ERROR_CODES } from '../../../src/error-codes.ts'
+import { BatchBuilder } from '../../../src/records/batch-builder.ts'
+import type { CommitRequest } from '../../../src/server/groups/offsets.ts'
+import { commitKnown } from '../../../src/server/handlers/committed-topics.ts'
+import { emptyImage } from '../../../src/server/metadata/apply-change.ts'
+import { MemoryMetadataStore } from '../../../src/server/metadata/memory-metadata-store.ts'
+import { ALL_RIGHTS } from '../../../src/server/security/authorizer.ts'
+import { inOneGo, type Steps } from '../../../src/storage/index.ts'
+import { GroupHarness } from '../../support/server/group-harness.ts'
+
+function harness(maxOffsets = 10_000): GroupHarness {
+  const config = { 'transaction.partition.verification.enable': 'false' }
+  const groups = new GroupHarness({ config, maxOffsets })
+  onTestFinished(() => groups.close())
+  return groups
+}
+
+function request(length: number, topic = 'orders'): CommitRequest {
+  const said = { topic, offset: 7n, leaderEpoch: -1, metadata: '', topicId: ZERO_UUID }
+  return {
+    ...{ groupId: 'g', memberId: '', groupInstanceId: null, generation: -1 },
+    ...{ retentionMs: -1n, apiVersion: 8 },
+    offsets: Array.from({ length }, (_, partition) => ({ ...said, partition })),
+  }
+}
+
+/** @param meanwhile runs in the first pause */
+function interrupted<Result>(steps: Steps<Result>, meanwhile: () => unknown): Result {
+  expect(steps.next().done).toBe(false)
+  meanwhile()
+  return inOneGo(steps)
+}
+
+/** Now and after a restart. */
+function expectOffsets(groups: GroupHarness, count: number): void {
+  expect(groups.coordinator.fetchOffsets('g', undefined, false)).toHaveLength(count)
+  groups.restart()
+  expect(groups.coordinator.fetchOffsets('g', undefined, false)).toHaveLength(count)
+}
+
+it('a commit is refused if the group has got a member meanwhile', () => {
+  const groups = harness()
+  const steps = groups.coordinator.commitOffsets(request(500))
+  expect(interrupted(steps, () => groups.stable('g'))).toBe('UNKNOWN_MEMBER_ID')
+  expectOffsets(groups, 0)
+})
+
+it('a commit writes only what there is still room for', () => {
+  const groups = harness(500)
+  const { coordinator } = groups
+  const errors = interrupted(coordinator.commitOffsets(request(500)), () =>
+    inOneGo(coordinator.commitOffsets(request(1, 'pay'))),
+  )
+  expect(errors.slice(-2)).toEqual(['NONE', 'POLICY_VIOLATION'])
+  expectOffsets(groups, 500)
+})
+
+it('a commit writes nothing of a topic that was deleted meanwhile', () => {
+  const groups = harness()
+  const metadata = new MemoryMetadataStore(emptyImage(randomUuid(), 1))
+  const topic = { name: 'orders', topicId: randomUuid() }
+  metadata.apply([{ kind: 'create-topic', ...topic, partitionCount: 500, configs: new Map() }])
+  const said = { committedOffset: 7n, committedLeaderEpoch: -1, committedMetadata: '' }
+  const partitions = Array.from({ length: 500 }, (_, partitionIndex) => ({
+    ...said,
+    partitionIndex,
+  }))
+  const steps = commitKnown(
+    metadata,
+    { topics: [{ ...topic, partitions }], byId: false, rights: ALL_RIGHTS },
+    (offsets) => groups.coordinator.commitOffsets({ ...request(0), offsets }),
+  )
+  const { topics } = interrupted(steps, () => metadata.apply([{ kind: 'delete-topic', ...topic }]))
+  expect(topics[0]?.partitions[0]?.errorCode).toBe(ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION)
+  expectOffsets(groups, 0)
+})
+
+it('a commit with a long group id is encoded only as far as a batch reaches', () => {
+  const { coordinator } = harness()
+  const append = vi.spyOn(BatchBuilder.prototype, 'append')
+  onTestFinished(() => append.mockRestore())
+  const steps = coordinator.commitOffsets({ ...request(1000), groupId: 'g'.repeat(32_000) })
+  expect(inOneGo(steps)).toBe('UNKNOWN_SERVER_ERROR')
+  expect(append).toHaveBeenCalledTimes(33)
+})
+
+it('the pending offsets of each transaction count against the limit', () => {
+  const { coordinator } = harness(2)
+  const errors = [1n, 2n, 3n, 1n].flatMap((producerId) =>
+    inOneGo(
+      coordinator.commitTransactionalOffsets({ ...request(1), producerId, producerEpoch: 0 }),
+    ),
+  )
+  expect(errors).toEqual(['NONE', 'NONE', 'POLICY_VIOLATION', 'NONE'])
+})
+
+it('a large transaction that is aborted frees its room although nobody looks at its group', () => {
+  const { coordinator, clock } = harness(500)
+  inOneGo(
+    coordinator.commitTransactionalOffsets({ ...request(500), producerId: 1n, producerEpoch: 0 }),
+  )
+  coordinator.transactionEnded(coordinator.partitionFor('g'), 1n, 'ABORT')
+  clock.advance(0)
+  expect(inOneGo(coordinator.commitOffsets({ ...request(1), groupId: 'h' }))).toEqual(['NONE'])
+})
+
+it('a group is deleted with what was committed meanwhile', () => {
+  const groups = harness()
+  const { coordinator } = groups
+  inOneGo(coordinator.commitOffsets(request(500)))
+  const commit = (): unknown => inOneGo(coordinator.commitOffsets(request(1, 'pay')))
+  expect(interrupted(coordinator.delete('g'), commit)).toBe('NONE')
+  expectOffsets(groups, 0)
+})
+
+it.each(['delete', 'deleteOffsets'] as const)(
+  '%s is refused if a member has joined meanwhile',
+  (how) => {
+    const groups = harness()
+    inOneGo(groups.coordinator.commitOffsets(request(500)))
+    const steps: Steps<unknown> = groups.coordinator[how]('g', request(500).offsets)
+    expect(interrupted(steps, () => groups.stable('g', { protocolType: 'connect' }))).toBe(
+      'NON_EMPTY_GROUP',
+    )
+    expectOffsets(groups, 500)
+  },
+)
