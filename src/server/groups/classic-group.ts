@@ -66,8 +66,11 @@ export class ClassicGroup {
   protocolType: string | null = null
   protocolName: string | null = null
   leader: string | null = null
-  /** Undefined if the members' metadata does not show it. */
-  subscribedTopics: ReadonlySet<string> | undefined
+  /** The members' metadata when the generation began, until somebody asks for its topics. */
+  #subscriptions: Buffer[] | ReadonlySet<string> | undefined
+  /** By name of a protocol: how many members support it. Most groups have no members, and no map. */
+  #supporters: Map<string, number> | undefined
+  #protocolBytes = 0
   /** A member joined during the initial delay, which is therefore extended. */
   newMemberAdded = false
 
@@ -97,7 +100,7 @@ export class ClassicGroup {
     if (group.leader !== null && !group.#members.has(group.leader)) {
       group.leader = group.#firstMember()
     }
-    group.subscribedTopics = group.#findSubscribedTopics()
+    group.#subscriptions = group.#findSubscriptions()
     return group
   }
 
@@ -117,11 +120,31 @@ export class ClassicGroup {
     return this.#members
   }
 
-  /** What its members say of their protocols. */
+  /** What its members say of their protocols, and their assignments. */
   get protocolBytes(): number {
-    let bytes = 0
-    for (const { protocols } of this.#members.values()) bytes += sizeOfProtocols(protocols)
-    return bytes
+    return this.#protocolBytes
+  }
+
+  /** Undefined if the members' metadata does not show it. */
+  get subscribedTopics(): ReadonlySet<string> | undefined {
+    if (Array.isArray(this.#subscriptions)) this.#subscriptions = topicsIn(this.#subscriptions)
+    return this.#subscriptions
+  }
+
+  /** @param by 1 for who comes, −1 for who leaves */
+  #count({ protocols, assignment }: GroupMember, by: 1 | -1): void {
+    this.#protocolBytes += by * (sizeOfProtocols(protocols) + assignment.length)
+    const supporters = (this.#supporters ??= new Map<string, number>())
+    for (const name of new Set(protocols.map((protocol) => protocol.name))) {
+      const count = (supporters.get(name) ?? 0) + by
+      if (count > 0) supporters.set(name, count)
+      else supporters.delete(name)
+    }
+  }
+
+  assign(member: GroupMember, assignment: Buffer): void {
+    this.#protocolBytes += assignment.length - member.assignment.length
+    member.assignment = assignment
   }
 
   get awaitingJoinCount(): number {
@@ -184,6 +207,7 @@ export class ClassicGroup {
     if (this.#members.size === 0) this.protocolType = member.protocolType
     this.leader ??= memberId
     this.#members.set(memberId, member)
+    this.#count(member, 1)
     if (member.awaitingJoin !== undefined) this.#awaitingJoinCount++
     this.removePending(memberId)
   }
@@ -193,6 +217,7 @@ export class ClassicGroup {
     const member = this.#members.get(memberId)
     if (member !== undefined) {
       this.#members.delete(memberId)
+      this.#count(member, -1)
       member.session.stop()
       if (member.awaitingJoin !== undefined) this.#awaitingJoinCount--
       if (member.groupInstanceId !== null) this.#staticMembers.delete(member.groupInstanceId)
@@ -256,7 +281,9 @@ export class ClassicGroup {
       readonly awaitingJoin: GroupMember['awaitingJoin']
     },
   ): void {
+    this.#count(member, -1)
     member.protocols = says.protocols
+    this.#count(member, 1)
     member.rebalanceTimeoutMs = says.rebalanceTimeoutMs
     member.sessionTimeoutMs = says.sessionTimeoutMs
     // A repeated join, as after a lost connection: only the newer one is answered with a generation.
@@ -285,7 +312,7 @@ export class ClassicGroup {
   beginGeneration(): void {
     this.generation = (this.generation + 1) | 0
     this.protocolName = this.#members.size === 0 ? null : this.selectProtocol()
-    this.subscribedTopics = this.#findSubscribedTopics()
+    this.#subscriptions = this.#findSubscriptions()
     this.transitionTo(this.#members.size === 0 ? 'Empty' : 'CompletingRebalance')
     this.pendingSync.clear()
   }
@@ -307,22 +334,19 @@ export class ClassicGroup {
   }
 
   #candidateProtocols(): Set<string> {
-    const counts = new Map<string, number>()
-    for (const { protocols } of this.#members.values()) {
-      for (const name of new Set(protocols.map((protocol) => protocol.name))) {
-        counts.set(name, (counts.get(name) ?? 0) + 1)
-      }
-    }
-    const common = [...counts].filter(([, count]) => count === this.#members.size)
-    return new Set(common.map(([name]) => name))
+    const [first] = this.#members.values()
+    return new Set(first?.protocols.map(({ name }) => name).filter((name) => this.#isCommon(name)))
+  }
+
+  #isCommon(protocolName: string): boolean {
+    return (this.#supporters?.get(protocolName) ?? 0) === this.#members.size
   }
 
   /** Someone with these protocols may join. */
   supports(protocolType: string, protocols: readonly GroupProtocol[]): boolean {
     if (this.#state === 'Empty') return protocolType !== '' && protocols.length > 0
     if (this.protocolType !== protocolType) return false
-    const candidates = this.#candidateProtocols()
-    return protocols.some(({ name }) => this.#members.size === 0 || candidates.has(name))
+    return protocols.some(({ name }) => this.#isCommon(name))
   }
 
   /** All members, as the leader gets them. */
@@ -334,22 +358,10 @@ export class ClassicGroup {
     }))
   }
 
-  /** The topics of the members' subscriptions; only for the consumer protocol, whose version 0 is a prefix of all versions. */
-  #findSubscribedTopics(): ReadonlySet<string> | undefined {
+  #findSubscriptions(): Buffer[] | undefined {
     if (!this.usesConsumerProtocol) return undefined
-    if (this.#members.size === 0) return new Set()
-    if (this.protocolName === null) return undefined
-    const topics = new Set<string>()
-    try {
-      for (const member of this.#members.values()) {
-        const reader = new ProtocolReader(member.metadata(this.protocolName))
-        reader.int16()
-        for (const topic of CONSUMER_PROTOCOL_SUBSCRIPTION.read(reader, 0).topics) topics.add(topic)
-      }
-    } catch {
-      return undefined
-    }
-    return topics
+    if (this.#members.size > 0 && this.protocolName === null) return undefined
+    return Array.from(this.#members.values(), (member) => member.metadata(this.protocolName))
   }
 
   /** Stops all timers of the group. */
@@ -359,4 +371,23 @@ export class ClassicGroup {
     for (const { session } of this.#members.values()) session.stop()
     for (const timer of this.pendingMembers.values()) timer.stop()
   }
+}
+
+/** Of subscriptions in the consumer protocol, whose version 0 is a prefix of all versions. */
+function topicsIn(subscriptions: readonly Buffer[]): ReadonlySet<string> | undefined {
+  const topics = new Set<string>()
+  /** What was read of the one before: members mostly say the same. */
+  let known: Buffer | undefined
+  try {
+    for (const bytes of subscriptions) {
+      if (known?.equals(bytes.subarray(0, known.length)) === true) continue
+      const reader = new ProtocolReader(bytes)
+      reader.int16()
+      for (const topic of CONSUMER_PROTOCOL_SUBSCRIPTION.read(reader, 0).topics) topics.add(topic)
+      known = bytes.subarray(0, bytes.length - reader.remaining)
+    }
+  } catch {
+    return undefined
+  }
+  return topics
 }

@@ -33,7 +33,7 @@ import {
 } from './answers.ts'
 import { guarded, RestartableTimer, SYSTEM_CLOCK, type Clock } from '../clock.ts'
 import { awaited, undisturbed } from '../steps.ts'
-import { GroupLog } from './log.ts'
+import { GroupLog, TOO_LARGE } from './log.ts'
 import { GroupMembership, type JoinRequest, type SyncRequest } from './membership.ts'
 import {
   GroupOffsets,
@@ -52,7 +52,7 @@ const MAX_GROUPS = 200_000
 const MAX_MEMBERS = 10_000
 /** A member's protocols together: more would not fit the group's record. */
 const MAX_METADATA_BYTES = 1_048_576
-/** The protocols of all members together. */
+/** The protocols and assignments of all members together. */
 const MAX_PROTOCOL_BYTES = 268_435_456
 /** What is said with all committed offsets together. */
 const MAX_METADATA_CHARS = 268_435_456
@@ -469,6 +469,16 @@ export class GroupCoordinator {
   #write(group: ClassicGroup, assignments: GroupAssignments): ErrorName | undefined {
     const { log } = this.#table
     const partition = log.partitionFor(group.groupId)
+    let recordBytes = 0
+    let addedBytes = 0
+    for (const [memberId, member] of group.members) {
+      const assignedBytes = assignments.get(memberId)?.length ?? 0
+      recordBytes += assignedBytes + member.metadata(group.protocolName).length
+      addedBytes += assignedBytes - member.assignment.length
+    }
+    const isFull = addedBytes > 0 && this.#table.protocolBytes + addedBytes > this.#maxProtocolBytes
+    // Hundreds of megabytes are not copied into a record only to be refused.
+    if (isFull || recordBytes > log.maxBatchBytes(partition)) return TOO_LARGE
     const appended = log.append(partition, [groupRecord(group, assignments)])
     return typeof appended === 'string' ? appended : undefined
   }

@@ -21,7 +21,7 @@ const BATCH_BYTES = 262_144
 const BYTES_A_STEP = 8192
 
 /** What a client is told if its records do not fit a batch. */
-const TOO_LARGE = coordinatorError('MESSAGE_TOO_LARGE')
+export const TOO_LARGE = coordinatorError('MESSAGE_TOO_LARGE')
 
 /** A batch that is not appended yet; undefined if nothing is to be written, or the error for the client. */
 export type GroupBatch =
@@ -87,6 +87,14 @@ export class GroupLog {
   /** The partition can be written to, or nothing needs to be. */
   serves(partition: number): boolean {
     return this.#readOnly || typeof this.#replicas.partition(OFFSETS_TOPIC, partition) !== 'string'
+  }
+
+  /** Infinite if nothing is appended to the partition here. */
+  maxBatchBytes(partition: number): number {
+    const target = this.#replicas.partition(OFFSETS_TOPIC, partition)
+    return this.#readOnly || typeof target === 'string'
+      ? Infinity
+      : target.log.config.maxMessageBytes
   }
 
   /** Appends in one batch, whole or not at all. */

@@ -346,7 +346,7 @@ export class GroupMembership {
       return
     }
     for (const [memberId, member] of group.members) {
-      member.assignment = all.get(memberId) ?? NO_ASSIGNMENT
+      group.assign(member, all.get(memberId) ?? NO_ASSIGNMENT)
       if (member.answerSync(synced(group, member))) this.restartSession(group, member)
     }
     group.transitionTo('Stable')
@@ -355,7 +355,7 @@ export class GroupMembership {
   /** The generation failed: members that wait for their assignment are answered with the error. */
   #propagate(group: ClassicGroup, error: ErrorName): void {
     for (const member of group.members.values()) {
-      member.assignment = NO_ASSIGNMENT
+      group.assign(member, NO_ASSIGNMENT)
       if (member.answerSync(refusedSync(error))) this.restartSession(group, member)
     }
   }

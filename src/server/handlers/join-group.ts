@@ -48,12 +48,20 @@ export function joinGroupHandler({ groups }: BrokerServices): ApiHandler {
             clientId: clientId ?? '',
             clientHost: clientHost(connection.socket.remoteAddress),
           },
-          (answer) => resolve(responseOf(answer, apiVersion)),
+          answering(resolve, apiVersion),
         )
         connection.releaseFrame()
       })
     },
   })
+}
+
+/** Made where it cannot see the request, which has views of the frame: a member may wait for minutes. */
+function answering(
+  resolve: (response: JoinGroupResponse) => void,
+  apiVersion: number,
+): (answer: JoinAnswer) => void {
+  return (answer) => resolve(responseOf(answer, apiVersion))
 }
 
 function responseOf(answer: JoinAnswer, apiVersion: number): JoinGroupResponse {

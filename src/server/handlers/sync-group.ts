@@ -1,10 +1,13 @@
 import { APIS } from '../../protocol/api-keys.ts'
 import { ERROR_CODES } from '../../error-codes.ts'
 import { SYNC_GROUP_REQUEST } from '../../protocol/messages/sync-group-request.ts'
-import { SYNC_GROUP_RESPONSE } from '../../protocol/messages/sync-group-response.ts'
+import {
+  SYNC_GROUP_RESPONSE,
+  type SyncGroupResponse,
+} from '../../protocol/messages/sync-group-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { BrokerServices } from './broker-services.ts'
-import { NO_ASSIGNMENT } from '../groups/answers.ts'
+import { NO_ASSIGNMENT, type SyncAnswer } from '../groups/answers.ts'
 
 const PROTOCOL_VERSION = 5
 
@@ -39,16 +42,16 @@ export function syncGroupHandler({ groups }: BrokerServices): ApiHandler {
               request.assignments.map((each) => [each.memberId, Buffer.from(each.assignment)]),
             ),
           },
-          (answer) =>
-            resolve({
-              errorCode: ERROR_CODES[answer.error],
-              protocolType: answer.protocolType,
-              protocolName: answer.protocolName,
-              assignment: answer.assignment,
-            }),
+          answering(resolve),
         )
         connection.releaseFrame()
       })
     },
   })
+}
+
+/** Made where it cannot see the request, which has views of the frame: a member may wait for minutes. */
+function answering(resolve: (response: SyncGroupResponse) => void): (answer: SyncAnswer) => void {
+  return ({ error, protocolType, protocolName, assignment }) =>
+    resolve({ errorCode: ERROR_CODES[error], protocolType, protocolName, assignment })
 }
