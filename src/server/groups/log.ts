@@ -11,6 +11,7 @@ import { coordinatorAppendError, coordinatorError } from '../replicas/coordinato
 import type { PartitionAppends } from '../replicas/manager.ts'
 import type { Clock } from '../clock.ts'
 import { inOneGo, type Steps } from '../../storage/index.ts'
+import { weightOf } from './record-weight.ts'
 import { coordinatorPartition } from './coordinator-partition.ts'
 
 export const OFFSETS_TOPIC = '__consumer_offsets'
@@ -183,7 +184,7 @@ export class GroupLog {
     for (const batch of target.log.batches({ startOffset, isolation })) {
       if (left <= 0) return batch.baseOffset
       for (const record of batch.records()) {
-        left--
+        left -= weightOf(record)
         try {
           const event = eventOf(batch, record)
           if (event !== undefined) onEvent(event)

@@ -22,6 +22,7 @@ import {
 } from './records.ts'
 import { OffsetStore, type OffsetTransaction } from '../../cluster/groups/offset-store.ts'
 import { inOneGo, type Steps } from '../../storage/index.ts'
+import { weightOf } from './record-weight.ts'
 
 /** A group of either protocol. */
 export type Group = ClassicGroup | ConsumerGroup
@@ -31,6 +32,9 @@ const CONSUMER_VERSION = 0
 
 /** Records that are read at a time: some milliseconds. */
 const RECORDS_A_SLICE = 2000
+
+/** Of all groups together: one id may have 32,767. */
+const MAX_ID_CHARS = 33_554_432
 
 /** How far a partition has been read. */
 interface Loading {
@@ -64,8 +68,9 @@ export class GroupTable {
   readonly #onWaiting: () => void
   readonly #onFailure: (error: unknown) => void
   readonly #metLimits = new Set<string>()
-  /** Events of the log so far. */
+  /** Events of the log so far, by their weight. */
   #replayed = 0
+  #idChars = 0
   #isClosed = false
 
   constructor(options: {
@@ -125,6 +130,10 @@ export class GroupTable {
 
   /** Whether a group can be added. If not, stderr says so. */
   hasRoom(): boolean {
+    if (this.#idChars >= MAX_ID_CHARS) {
+      this.tellLimit(`the ids of groups have ${MAX_ID_CHARS} characters, and new ones are refused`)
+      return false
+    }
     if (this.#groups.size < this.#maxGroups) return true
     this.tellLimit(`there are ${this.#maxGroups} groups, and new ones are refused`)
     return false
@@ -168,8 +177,14 @@ export class GroupTable {
   create(groupId: string): ClassicGroup | undefined {
     if (!this.hasRoom()) return undefined
     const group = new ClassicGroup(groupId, this.clock)
-    this.#groups.set(groupId, group)
+    this.#add(group)
     return group
+  }
+
+  /** No group may have its id. */
+  #add(group: Group): void {
+    this.#groups.set(group.groupId, group)
+    this.#idChars += group.groupId.length
   }
 
   /** Every group; loads the partitions that are not loaded yet, however long that takes. */
@@ -236,6 +251,7 @@ export class GroupTable {
     group.stopTimers()
     this.#occupied.delete(group)
     this.#groups.delete(groupId)
+    this.#idChars -= groupId.length
   }
 
   /** Takes a group and its offsets away, in the last step. Neither may change before that. */
@@ -305,7 +321,7 @@ export class GroupTable {
     const appended = this.log.append(partition, records)
     if (typeof appended === 'string') throw new GroupRefusal(appended, '')
     this.forget(groupId)
-    this.#groups.set(groupId, group)
+    this.#add(group)
     this.occupy(group)
   }
 
@@ -355,7 +371,7 @@ export class GroupTable {
   }
 
   #replay(coordinatorPartition: number, event: GroupEvent, found: Set<string>): void {
-    this.#replayed++
+    this.#replayed += event.kind === 'record' ? weightOf(event.raw) : 1
     if (event.kind === 'marker') {
       const { producerId, outcome } = event
       this.#endTransaction({ producerId, coordinatorPartition }, outcome)
@@ -373,7 +389,7 @@ export class GroupTable {
     }
     found.add(key.group)
     if (!this.#groups.has(key.group)) {
-      this.#groups.set(key.group, new ClassicGroup(key.group, this.clock))
+      this.#add(new ClassicGroup(key.group, this.clock))
     }
     const committed = committedOffset(value, offset)
     if (producerId === undefined) this.offsets.commit(key, committed)
@@ -390,7 +406,7 @@ export class GroupTable {
         const { group: groupId } = record.key
         this.remove(groupId)
         if (record.value !== null) {
-          this.#groups.set(groupId, loadGroup(groupId, record.value, this.clock))
+          this.#add(loadGroup(groupId, record.value, this.clock))
         }
         return groupId
       }
@@ -416,7 +432,7 @@ export class GroupTable {
       if (record.value === null) return
       this.remove(groupId)
       group = new ConsumerGroup(groupId)
-      this.#groups.set(groupId, group)
+      this.#add(group)
     }
     if (!group.replay(record)) this.remove(groupId)
   }
@@ -438,7 +454,7 @@ export class GroupTable {
     if (keys === undefined) this.#otherKeys.set(groupId, (keys = new Map<string, Buffer>()))
     keys.set(name, Buffer.from(key))
     if (!this.#groups.has(groupId)) {
-      this.#groups.set(groupId, new ClassicGroup(groupId, this.clock))
+      this.#add(new ClassicGroup(groupId, this.clock))
     }
   }
 }

@@ -5,6 +5,7 @@ import { ClassicGroup } from '../../../src/server/groups/classic-group.ts'
 import { GroupMember } from '../../../src/server/groups/member.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
+import { inOneGo } from '../../../src/storage/index.ts'
 
 function harness(options: ConstructorParameters<typeof GroupHarness>[0] = {}): GroupHarness {
   const groups = new GroupHarness(options)
@@ -41,4 +42,34 @@ it('assignments count with the protocols of all members', () => {
   expect(() => groups.stable('b')).toThrow('UNKNOWN_SERVER_ERROR')
   groups.coordinator.leave('a', [{ memberId, groupInstanceId: null }])
   expect(() => groups.stable('c')).not.toThrow()
+})
+
+it('the ids of all groups together are bounded', () => {
+  const groups = harness()
+  groups.restart({ readOnly: true })
+  const idOf = (i: number): string => String(i).padEnd(4 * 1024 * 1024)
+  const who = {
+    memberId: '',
+    groupInstanceId: null,
+    generation: -1,
+    retentionMs: -1n,
+    apiVersion: 8,
+  }
+  const create = (groupId: string): unknown =>
+    inOneGo(groups.coordinator.commitOffsets({ ...who, groupId, offsets: [] }))
+  for (let i = 0; i < 8; i++) expect(create(idOf(i))).toEqual([])
+  expect(create('g')).toBe('POLICY_VIOLATION')
+  inOneGo(groups.coordinator.delete(idOf(0)))
+  expect(create('g')).toEqual([])
+})
+
+it('few large records are read in slices, too', () => {
+  const groups = harness()
+  const subscribedTopicNames = Array.from({ length: 1000 }, (_, i) => String(i).padEnd(200, 'x'))
+  const join = { rebalanceTimeoutMs: 1000, subscribedTopicNames, topicPartitions: [] }
+  for (const memberId of ['a', 'b']) groups.heartbeat('g', memberId, 0, join)
+  groups.restart()
+  expect(groups.coordinator.describeConsumerGroup('g')).toBe('COORDINATOR_LOAD_IN_PROGRESS')
+  groups.clock.advance(0)
+  expect(groups.coordinator.describeConsumerGroup('g')).toMatchObject({ epoch: 2 })
 })

@@ -37,7 +37,7 @@ export class ConsumerGroup {
   readonly #staticMembers = new Map<string, string>()
   readonly #targets = new Map<string, Assignment>()
   readonly #patterns = new TimelineMap<ResolvedPattern>()
-  readonly #topicNames = new SubscriberCounts()
+  #topicNames = new SubscriberCounts()
   /** By topic, then partition: who has it or is giving it back. */
   readonly #holders = new Map<string, Map<number, string>>()
   /** Of the last member that was read. */
@@ -297,6 +297,12 @@ export class ConsumerGroup {
     this.#countPattern(this.#members.get(memberId), -1)
     this.#release(memberId)
     this.#members.delete(memberId)
+    if (this.#members.size === 0) {
+      // An empty group may stay for a week, and counts against no limit of bytes.
+      this.#lastNames = []
+      this.#topicNames = new SubscriberCounts()
+      this.comparedTopics = undefined
+    }
     this.timers.get(memberId)?.stop()
     this.timers.delete(memberId)
     if (instanceId !== null && this.#staticMembers.get(instanceId) === memberId) {
