@@ -24,6 +24,17 @@ export function* mapInSteps<Item, Result>(
   return results
 }
 
+export function* filterInSteps<Item>(
+  items: Iterable<Item>,
+  isWanted: (item: Item) => boolean,
+): Steps<Item[]> {
+  const wanted: Item[] = []
+  yield* eachInSteps(items, (item) => {
+    if (isWanted(item)) wanted.push(item)
+  })
+  return wanted
+}
+
 /**
  * Does work as if it had no pauses: it begins again if what it depends on has changed in one of them.
  * @param stateOf what it depends on, as values that are compared by identity

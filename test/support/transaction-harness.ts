@@ -60,6 +60,7 @@ export class TransactionHarness {
   readonly #metadata: MetadataStore
   readonly #logs: LogManager
   readonly #maxTransactionalIds: number | undefined
+  readonly #maxTransactionBytes: number | undefined
 
   constructor(
     options: {
@@ -68,6 +69,7 @@ export class TransactionHarness {
       readonly level?: number
       readonly topics?: Readonly<Record<string, number>>
       readonly maxTransactionalIds?: number
+      readonly maxTransactionBytes?: number
     } = {},
   ) {
     const { level = 2 } = options
@@ -77,6 +79,7 @@ export class TransactionHarness {
       ...options.config,
     })
     this.#maxTransactionalIds = options.maxTransactionalIds
+    this.#maxTransactionBytes = options.maxTransactionBytes
     this.#logs = LogManager.open(this.dir, { configOf: () => ({}) })
     this.#metadata = new MemoryMetadataStore({
       ...emptyImage(randomUuid(), 1),
@@ -124,6 +127,7 @@ export class TransactionHarness {
       readOnly: false,
       clock: this.clock,
       maxTransactionalIds: this.#maxTransactionalIds,
+      maxTransactionBytes: this.#maxTransactionBytes,
       onFailure: (error) => this.failures.push(error),
     })
     coordinator.start()

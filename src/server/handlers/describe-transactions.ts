@@ -8,6 +8,7 @@ import {
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { withoutRepetitions } from '../network/repetitions.ts'
 import type { Rights } from '../security/authorizer.ts'
+import { mapInSlices } from '../network/slices.ts'
 import type { BrokerServices } from './broker-services.ts'
 
 /** Recorded conversations with Kafka name one twice. The answer is long only for a transaction of many partitions. */
@@ -39,12 +40,13 @@ export function describeTransactionsHandler({ transactions }: BrokerServices): A
     api: APIS.DescribeTransactions,
     request: DESCRIBE_TRANSACTIONS_REQUEST,
     response: DESCRIBE_TRANSACTIONS_RESPONSE,
-    handle: ({ transactionalIds }, { rights }) => ({
-      throttleTimeMs: 0,
-      transactionStates: transactionalIds
-        .filter(withoutRepetitions(MOST_REPETITIONS))
-        .map((id) => describe(id, rights)),
-    }),
+    handle: ({ transactionalIds }, { connection, rights }) =>
+      mapInSlices(
+        connection,
+        transactionalIds.filter(withoutRepetitions(MOST_REPETITIONS)),
+        (id) => describe(id, rights),
+        (transactionStates) => ({ throttleTimeMs: 0, transactionStates }),
+      ),
   })
 }
 

@@ -1,9 +1,19 @@
 import { APIS } from '../../protocol/api-keys.ts'
 import { ERROR_CODES } from '../../error-codes.ts'
-import { LIST_TRANSACTIONS_REQUEST } from '../../protocol/messages/list-transactions-request.ts'
-import { LIST_TRANSACTIONS_RESPONSE } from '../../protocol/messages/list-transactions-response.ts'
+import {
+  type ListTransactionsRequest,
+  LIST_TRANSACTIONS_REQUEST,
+} from '../../protocol/messages/list-transactions-request.ts'
+import {
+  type ListTransactionsResponse,
+  LIST_TRANSACTIONS_RESPONSE,
+} from '../../protocol/messages/list-transactions-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { STATE_NAMES } from '../transactions/transaction.ts'
+import type { Steps } from '../../storage/index.ts'
+import { inSlices } from '../network/slices.ts'
+import type { RequestContext } from '../network/request-context.ts'
+import { filterInSteps, mapInSteps } from '../steps.ts'
 import type { BrokerServices } from './broker-services.ts'
 
 /** Transactions by state, producer, age and pattern. Kafka: coordinator/transaction/TransactionStateManager.scala */
@@ -12,36 +22,40 @@ export function listTransactionsHandler({ transactions }: BrokerServices): ApiHa
     api: APIS.ListTransactions,
     request: LIST_TRANSACTIONS_REQUEST,
     response: LIST_TRANSACTIONS_RESPONSE,
-    handle: async (request, { rights }) => {
-      const { stateFilters } = request
-      const listed = await transactions.list({
-        states: stateFilters,
-        producerIds: request.producerIdFilters,
-        durationMs: request.durationFilter,
-        idPattern: request.transactionalIdPattern,
-      })
-      if (typeof listed === 'string') {
-        return {
-          throttleTimeMs: 0,
-          errorCode: ERROR_CODES[listed],
-          unknownStateFilters: [],
-          transactionStates: [],
-        }
-      }
+    handle: (request, context) => inSlices(context.connection, answer(request, context)),
+  })
+
+  function* answer(
+    request: ListTransactionsRequest,
+    { rights }: RequestContext,
+  ): Steps<ListTransactionsResponse> {
+    const { stateFilters } = request
+    const listed = yield* transactions.list({
+      states: stateFilters,
+      producerIds: request.producerIdFilters,
+      durationMs: request.durationFilter,
+      idPattern: request.transactionalIdPattern,
+    })
+    if (typeof listed === 'string') {
       return {
         throttleTimeMs: 0,
-        errorCode: ERROR_CODES.NONE,
-        unknownStateFilters: stateFilters.filter((name) => !STATE_NAMES.has(name)),
-        transactionStates: listed
-          .filter(({ transactionalId }) =>
-            rights.may('describe', 'transactionalId', transactionalId),
-          )
-          .map(({ transactionalId, producerId, state }) => ({
-            transactionalId,
-            producerId,
-            transactionState: state,
-          })),
+        errorCode: ERROR_CODES[listed],
+        unknownStateFilters: [],
+        transactionStates: [],
       }
-    },
-  })
+    }
+    const visible = yield* filterInSteps(listed, ({ transactionalId }) =>
+      rights.may('describe', 'transactionalId', transactionalId),
+    )
+    return {
+      throttleTimeMs: 0,
+      errorCode: ERROR_CODES.NONE,
+      unknownStateFilters: stateFilters.filter((name) => !STATE_NAMES.has(name)),
+      transactionStates: yield* mapInSteps(visible, ({ transactionalId, producerId, state }) => ({
+        transactionalId,
+        producerId,
+        transactionState: state,
+      })),
+    }
+  }
 }

@@ -23,6 +23,8 @@ import {
   type Refused,
 } from './transitions.ts'
 import { inTurns } from '../start/turns.ts'
+import type { Steps } from '../../storage/index.ts'
+import { mapInSteps } from '../steps.ts'
 import { listTransactions, type TransactionFilter } from './listing.ts'
 import { TransactionLog } from './log.ts'
 import { TransactionMarkers, type Marker, type WriteMarkers } from './markers.ts'
@@ -30,13 +32,18 @@ import { transactionRecord, transactionTombstone } from './records.ts'
 import { TransactionTable } from './table.ts'
 import {
   type ClientTransactionVersion,
-  eachPartition,
+  partitionCount,
+  sizeOfTransaction,
   type TopicPartitions,
   type Transaction,
 } from './transaction.ts'
 
 /** A bound of ours; Kafka has none. An id takes some hundred bytes. */
 const MAX_TRANSACTIONAL_IDS = 200_000
+/** Another one, for the ids and the partitions of their transactions together. */
+const MAX_TRANSACTION_BYTES = 268_435_456
+/** Ids that are looked at in one step. */
+const IDS_AT_ONCE = 1000
 /** Each takes a write. */
 const MARKERS_AT_ONCE = 100
 /** Many may time out together, each with a write for itself and one for each partition; clients wait meanwhile. */
@@ -55,6 +62,7 @@ export interface TransactionCoordinatorOptions {
   readonly writeMarkers?: WriteMarkers | undefined
   readonly clock?: Clock | undefined
   readonly maxTransactionalIds?: number | undefined
+  readonly maxTransactionBytes?: number | undefined
   /** Called with what went wrong while no client waited for an answer. */
   readonly onFailure?: ((error: unknown) => void) | undefined
 }
@@ -76,6 +84,7 @@ export class TransactionCoordinator {
   readonly #readOnly: boolean
   readonly #clock: Clock
   readonly #maxTransactionalIds: number
+  readonly #maxBytes: number
   readonly #markers: TransactionMarkers
   readonly #table: TransactionTable
   readonly #completion: TransactionCompletion
@@ -95,6 +104,7 @@ export class TransactionCoordinator {
     this.#clock = clock
     this.#onFailure = onFailure
     this.#maxTransactionalIds = options.maxTransactionalIds ?? MAX_TRANSACTIONAL_IDS
+    this.#maxBytes = options.maxTransactionBytes ?? MAX_TRANSACTION_BYTES
     this.#markers = new TransactionMarkers({ ...options, clock })
     this.#completion = new TransactionCompletion({
       write:
@@ -274,19 +284,25 @@ export class TransactionCoordinator {
 
   /** Aborts every open transaction whose time is over; it happens by itself too. */
   abortTimedOut(): void {
-    const now = this.#now
-    this.#abortEach([...this.#table.loaded()].filter(([, each]) => isTimedOut(each, now)))
+    this.#inBackground(this.#abortEach(this.#now))
   }
 
-  #abortEach(timedOut: readonly (readonly [partition: number, transaction: Transaction])[]): void {
-    let done = 0
+  /** The first step at once, each other one in a later turn. */
+  #inBackground(steps: Generator<void, void, void>): void {
+    if (this.#table.isClosed || steps.next().done === true) return
+    this.#clock.after(0, () => this.#inBackground(steps))
+  }
+
+  *#abortEach(now: bigint): Generator<void, void, void> {
+    let looked = 0
     let writes = 0
-    for (const [partition, transaction] of timedOut) {
-      if (writes >= ABORT_WRITES_AT_ONCE) break
-      done++
-      // It may have ended since.
-      if (this.#table.get(partition, transaction.transactionalId) !== transaction) continue
-      writes += 1 + [...eachPartition(transaction.partitions)].length
+    for (const [partition, transaction] of this.#table.loaded()) {
+      if (++looked % IDS_AT_ONCE === 0 || writes >= ABORT_WRITES_AT_ONCE) {
+        writes = 0
+        yield
+      }
+      if (!isTimedOut(transaction, now) || !this.#isCurrent(partition, transaction)) continue
+      writes += 1 + partitionCount(transaction.partitions)
       const error = this.#fence(partition, transaction)
       if (error === undefined) continue
       const { transactionalId } = transaction
@@ -296,22 +312,40 @@ export class TransactionCoordinator {
         ),
       )
     }
-    const rest = timedOut.slice(done)
-    if (rest.length > 0 && !this.#table.isClosed) this.#clock.after(0, () => this.#abortEach(rest))
+  }
+
+  /** In a pause it may have moved on, or got another coordinator. */
+  #isCurrent(partition: number, transaction: Transaction): boolean {
+    return this.#table.get(partition, transaction.transactionalId) === transaction
   }
 
   /** Forgets ids that nobody has used for `transactional.id.expiration.ms`; it happens by itself too. */
   removeExpired(): void {
-    const now = this.#now
+    this.#inBackground(this.#removeEach(this.#now))
+  }
+
+  *#removeEach(now: bigint): Generator<void, void, void> {
     const expirationMs = BigInt(this.#config.number('transactional.id.expiration.ms'))
     const expired = new Map<number, string[]>()
+    let looked = 0
     for (const [partition, transaction] of this.#table.loaded()) {
+      if (++looked % IDS_AT_ONCE === 0) {
+        this.#remove(expired)
+        expired.clear()
+        yield
+      }
       if (!isExpired(transaction, now, expirationMs)) continue
+      if (!this.#isCurrent(partition, transaction)) continue
       const { transactionalId } = transaction
       const others = expired.get(partition)
       if (others === undefined) expired.set(partition, [transactionalId])
       else others.push(transactionalId)
     }
+    this.#remove(expired)
+  }
+
+  /** @param expired ids by partition */
+  #remove(expired: ReadonlyMap<number, readonly string[]>): void {
     for (const [partition, ids] of expired) {
       const done = this.#table.log.appendTombstones(partition, ids.map(transactionTombstone))
       for (const id of ids.slice(0, done)) this.#table.delete(partition, id)
@@ -327,15 +361,11 @@ export class TransactionCoordinator {
     return typeof partition === 'string' ? partition : this.#table.get(partition, transactionalId)
   }
 
-  list(filter: TransactionFilter): Promise<ErrorName | readonly Transaction[]> {
+  *list(filter: TransactionFilter): Steps<ErrorName | readonly Transaction[]> {
     const refusal = this.#table.listRefusal()
-    if (refusal !== undefined) return Promise.resolve(refusal)
-    return listTransactions(
-      Array.from(this.#table.loaded(), ([, transaction]) => transaction),
-      filter,
-      this.#now,
-      this.#patterns,
-    )
+    if (refusal !== undefined) return refusal
+    const all = yield* mapInSteps(this.#table.loaded(), ([, transaction]) => transaction)
+    return yield* listTransactions(all, filter, this.#now, this.#patterns)
   }
 
   /** A marker that a client asks for, whatever the coordinator knows of the transaction. */
@@ -390,6 +420,9 @@ export class TransactionCoordinator {
 
   /** Writes the next state; only then it counts. */
   #move(partition: number, next: Transaction): ErrorName | undefined {
+    const before = this.#table.get(partition, next.transactionalId)
+    const addedBytes = sizeOfTransaction(next) - sizeOfTransaction(before)
+    if (addedBytes > 0 && this.#table.bytes + addedBytes > this.#maxBytes) return 'POLICY_VIOLATION'
     const error = this.#table.log.append(partition, transactionRecord(next, this.level))
     if (error === undefined) this.#table.set(partition, next)
     return error

@@ -1,6 +1,8 @@
 import type { ErrorName } from '../../error-codes.ts'
 import { GroupRefusal } from '../groups/consumer/refusal.ts'
 import type { TopicPatterns } from '../groups/consumer/topic-patterns.ts'
+import type { Steps } from '../../storage/index.ts'
+import { awaited, eachInSteps, filterInSteps, mapInSteps } from '../steps.ts'
 import type { Transaction } from './transaction.ts'
 
 export interface TransactionFilter {
@@ -20,27 +22,29 @@ export interface TransactionFilter {
  *
  * Kafka: coordinator/transaction/TransactionStateManager.scala, listTransactionStates
  */
-export async function listTransactions(
+export function* listTransactions(
   transactions: readonly Transaction[],
   filter: TransactionFilter,
   now: bigint,
   patterns: Pick<TopicPatterns, 'match'>,
-): Promise<readonly Transaction[] | ErrorName> {
+): Steps<readonly Transaction[] | ErrorName> {
   const { durationMs, idPattern } = filter
   const [states, producerIds] = [new Set(filter.states), new Set(filter.producerIds)]
-  const listed = transactions.filter(
+  const listed = yield* filterInSteps(
+    transactions,
     ({ state, producerId, startMs }) =>
       (states.size === 0 || states.has(state)) &&
       (producerIds.size === 0 || producerIds.has(producerId)) &&
       (durationMs < 0n || now - startMs > durationMs),
   )
   if (idPattern === null || idPattern === '') return listed
-  const ids = listed.map(({ transactionalId }) => transactionalId)
+  const ids = yield* mapInSteps(listed, ({ transactionalId }) => transactionalId)
   try {
-    const [answer] = await patterns.match([idPattern], ids)
+    const [answer] = yield* awaited(patterns.match([idPattern], ids))
     if (answer === undefined || 'fault' in answer) return 'INVALID_REGULAR_EXPRESSION'
-    const matching = new Set(answer.topics)
-    return listed.filter(({ transactionalId }) => matching.has(transactionalId))
+    const matching = new Set<string>()
+    yield* eachInSteps(answer.topics, (id) => matching.add(id))
+    return yield* filterInSteps(listed, ({ transactionalId }) => matching.has(transactionalId))
   } catch (error) {
     if (error instanceof GroupRefusal) return error.code
     throw error

@@ -6,6 +6,7 @@ import { coordinatorPartition } from '../groups/coordinator-partition.ts'
 import type { MetadataImage } from '../../cluster/metadata/image.ts'
 import { coordinatorAppendError, coordinatorError } from '../replicas/coordinator-append.ts'
 import type { PartitionAppends } from '../replicas/manager.ts'
+import { weightOf } from '../groups/record-weight.ts'
 import { readTransaction, type ReadTransaction } from './records.ts'
 
 export const TRANSACTIONS_TOPIC = '__transaction_state'
@@ -100,7 +101,7 @@ export class TransactionLog {
   read(
     partition: number,
     range: { readonly startOffset: bigint | undefined; readonly records: number },
-    onRecord: (read: ReadTransaction) => void,
+    onRecord: (read: ReadTransaction, weight: number) => void,
   ): bigint | undefined {
     const target = this.#replicas.partition(TRANSACTIONS_TOPIC, partition)
     if (typeof target === 'string') return undefined
@@ -111,9 +112,10 @@ export class TransactionLog {
       batch.ensureValid()
       if (batch.isControl) continue
       for (const { key, value } of batch.records()) {
-        left--
+        const weight = weightOf({ key, value })
+        left -= weight
         if (key === null || key.length < 2 || key.readInt16BE(0) !== TRANSACTION_KEY) continue
-        onRecord(readTransaction({ key, value }))
+        onRecord(readTransaction({ key, value }), weight)
       }
     }
     return undefined

@@ -1,6 +1,6 @@
 import type { ErrorName } from '../../error-codes.ts'
 import type { TransactionLog } from './log.ts'
-import type { Transaction } from './transaction.ts'
+import { sizeOfTransaction, type Transaction } from './transaction.ts'
 
 /** Records that are read at a time: some milliseconds. */
 const RECORDS_A_SLICE = 2000
@@ -10,6 +10,8 @@ interface LoadedPartition {
   nextOffset: bigint | undefined
   status: 'loading' | 'loaded' | 'failed'
   readonly transactions: Map<string, Transaction>
+  /** See {@link sizeOfTransaction}. */
+  bytes: number
 }
 
 /**
@@ -23,7 +25,7 @@ export class TransactionTable {
   readonly #partitions = new Map<number, LoadedPartition>()
   readonly #onLoaded: (transaction: Transaction) => void
   readonly #onFailure: (error: unknown) => void
-  /** Records of the log so far. */
+  /** Records of the log so far, by their weight. */
   #read = 0
   #isClosed = false
 
@@ -54,6 +56,13 @@ export class TransactionTable {
     return size
   }
 
+  /** Of all ids with their partitions. */
+  get bytes(): number {
+    let sum = 0
+    for (const { bytes } of this.#partitions.values()) sum += bytes
+    return sum
+  }
+
   /** The partition of an id that can be asked about now, else the error for the client. */
   place(transactionalId: string): number | ErrorName {
     if (this.#isClosed) return 'COORDINATOR_NOT_AVAILABLE'
@@ -75,12 +84,22 @@ export class TransactionTable {
 
   /** The new state has been written. */
   set(partition: number, transaction: Transaction): void {
-    this.#partitions.get(partition)?.transactions.set(transaction.transactionalId, transaction)
+    this.#put(partition, transaction.transactionalId, transaction)
   }
 
   /** The tombstone has been written. */
   delete(partition: number, transactionalId: string): void {
-    this.#partitions.get(partition)?.transactions.delete(transactionalId)
+    this.#put(partition, transactionalId, undefined)
+  }
+
+  #put(partition: number, transactionalId: string, transaction: Transaction | undefined): void {
+    const loaded = this.#partitions.get(partition)
+    if (loaded === undefined) return
+    const { transactions } = loaded
+    loaded.bytes +=
+      sizeOfTransaction(transaction) - sizeOfTransaction(transactions.get(transactionalId))
+    if (transaction === undefined) transactions.delete(transactionalId)
+    else transactions.set(transactionalId, transaction)
   }
 
   /** Ids of the partitions that have been read, with the number of their partition. */
@@ -133,7 +152,7 @@ export class TransactionTable {
   #load(partition: number, records: number): LoadedPartition {
     let loading = this.#partitions.get(partition)
     if (loading === undefined) {
-      loading = { nextOffset: undefined, status: 'loading', transactions: new Map() }
+      loading = { nextOffset: undefined, status: 'loading', transactions: new Map(), bytes: 0 }
       this.#partitions.set(partition, loading)
     }
     if (loading.status !== 'loading') return loading
@@ -142,15 +161,15 @@ export class TransactionTable {
       loading.nextOffset = this.log.read(
         partition,
         { startOffset, records },
-        ({ transactionalId, transaction }) => {
-          this.#read++
-          if (transaction === undefined) transactions.delete(transactionalId)
-          else transactions.set(transactionalId, transaction)
+        ({ transactionalId, transaction }, weight) => {
+          this.#read += weight
+          this.#put(partition, transactionalId, transaction)
         },
       )
     } catch (error) {
       loading.status = 'failed'
       transactions.clear()
+      loading.bytes = 0
       this.#onFailure(error)
       return loading
     }

@@ -79,6 +79,25 @@ export function withPartitions(
   return isChanged ? union : partitions
 }
 
+export function partitionCount(partitions: TopicPartitions): number {
+  let count = 0
+  for (const { size } of partitions.values()) count += size
+  return count
+}
+
+/** A number in a set, and a set in a map, roughly. */
+const PARTITION_BYTES = 24
+const TOPIC_BYTES = 200
+
+/** The memory that depends on what clients say: the id and the partitions. */
+export function sizeOfTransaction(transaction: Transaction | undefined): number {
+  if (transaction === undefined) return 0
+  let bytes = transaction.transactionalId.length
+  for (const [topic, { size }] of transaction.partitions)
+    bytes += TOPIC_BYTES + topic.length + size * PARTITION_BYTES
+  return bytes
+}
+
 /** One line for each partition, by topic as they were added. */
 export function* eachPartition(
   partitions: TopicPartitions,

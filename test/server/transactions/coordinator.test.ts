@@ -11,6 +11,7 @@ import type { Transaction } from '../../../src/server/transactions/transaction.t
 import { TransactionHarness } from '../../support/transaction-harness.ts'
 import { historyOf } from '../../support/transaction-history.ts'
 import { inOneGo } from '../../../src/storage/index.ts'
+import { inSlices } from '../../../src/server/network/slices.ts'
 
 const opened: TransactionHarness[] = []
 afterEach(() => {
@@ -370,7 +371,10 @@ describe('listing', () => {
     durationMs = -1n,
   ): Promise<unknown> => {
     const filter = { states: [], producerIds: [], durationMs, idPattern }
-    const listed = await made.coordinator.list(filter)
+    const listed = await inSlices(
+      { turns: { wait: (_, work) => void setImmediate(work) } },
+      made.coordinator.list(filter),
+    )
     return typeof listed === 'string' ? listed : listed.map((each) => each.transactionalId).sort()
   }
 
@@ -400,4 +404,30 @@ it('a coordinator that was closed refuses everything', () => {
   expect(begin(made, 't')).toEqual({ error: 'COORDINATOR_NOT_AVAILABLE' })
   expect(made.coordinator.describe('t')).toBe('COORDINATOR_NOT_AVAILABLE')
   expect(made.clock.pending).toBeLessThan(5)
+})
+
+it('many ids expire in steps, and one that is used in a pause stays', () => {
+  const made = harness()
+  for (let i = 1; i <= 1100; i++) begin(made, `id-${i}`)
+  made.clock.set(made.clock.now() + made.config.number('transactional.id.expiration.ms'))
+  made.coordinator.removeExpired()
+  const left = (): number[] =>
+    [999, 1000, 1001, 1100].filter((i) => made.coordinator.describe(`id-${i}`) !== undefined)
+  expect(left()).toEqual([1000, 1001, 1100])
+  for (const i of [1000, 1001]) begin(made, `id-${i}`)
+  made.clock.advance(0)
+  expect(left()).toEqual([1000, 1001])
+})
+
+it('ids and the partitions of their transactions are bounded together', () => {
+  const made = harness({ maxTransactionBytes: 300 })
+  const partitions = new Map([['orders', new Set([0, 1])]])
+  const add = (id: string): string =>
+    made.coordinator.addPartitions(id, { ...stateOf(made, id), partitions, clientVersion: 2 })
+  for (const id of ['a', 'b']) begin(made, id)
+  expect([add('a'), add('b')]).toEqual(['NONE', 'POLICY_VIOLATION'])
+  made.restart()
+  expect(begin(made, 'c'.repeat(100))).toEqual({ error: 'POLICY_VIOLATION' })
+  end(made, 'a', stateOf(made, 'a'))
+  expect(add('b')).toBe('NONE')
 })
