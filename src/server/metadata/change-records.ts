@@ -2,7 +2,7 @@ import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts
 import type { PartitionChangeRecord } from '../../protocol/messages/partition-change-record.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import type { ConfigValues, MetadataChange, MetadataImage } from '../../cluster/metadata/image.ts'
-import { hasDirectories } from '../../cluster/metadata/record-version.ts'
+import { encodeMetadataRecord, hasDirectories } from '../../cluster/metadata/record-version.ts'
 import type { PartitionState } from '../../cluster/metadata/partition-state.ts'
 import { RESOURCE_TYPES, type MetadataState } from '../../cluster/metadata/state.ts'
 
@@ -124,6 +124,24 @@ function partitionRecord(
       lastKnownElr: null,
     },
   }
+}
+
+/** After the frame's version, and the type and version of the record. */
+const PARTITION_ID_POSITION = 3
+
+/** The bytes of records that were made here. New partitions differ only in their numbers: thousands are copies of the first. */
+export function encodeOwnRecords(records: readonly MetadataRecord[], level: number): Buffer[] {
+  let first: { topicId: string; leaderEpoch: number; bytes: Buffer } | undefined
+  return records.map((record) => {
+    if (record.type !== 'PartitionRecord') return encodeMetadataRecord(record, level)
+    const { topicId, leaderEpoch, partitionId } = record.value
+    if (first?.topicId !== topicId || first.leaderEpoch !== leaderEpoch) {
+      first = { topicId, leaderEpoch, bytes: encodeMetadataRecord(record, level) }
+    }
+    const bytes = Buffer.from(first.bytes)
+    bytes.writeInt32BE(partitionId, PARTITION_ID_POSITION)
+    return bytes
+  })
 }
 
 export function configRecords(

@@ -16,6 +16,7 @@ import { writeBootstrap } from './bootstrap.ts'
 import {
   configRecords,
   electionRecords,
+  encodeOwnRecords,
   recordsOfChange,
   topicRecords,
   type OwnNode,
@@ -197,10 +198,7 @@ export class KraftMetadataStore implements MetadataStore {
       hasBrokerConfigs = true
       state.replay(record)
     }
-    this.#write(
-      records.map((record) => encodeMetadataRecord(record, this.#node.level)),
-      'kafkats',
-    )
+    this.#write(encodeOwnRecords(records, this.#node.level), 'kafkats')
     if (hasBrokerConfigs) {
       this.#brokerConfigs = state.brokerConfigs
       const brokerConfigs = effectiveBrokerConfigs(state.brokerConfigs, next.nodeId)
