@@ -46,13 +46,21 @@ function bySlot<Key>(keys: readonly Key[], hashOf: (key: Key) => number, slots: 
   const { length } = keys
   const ordered = keys.slice()
   if (length < 2) return ordered
-  const places = new Float64Array(length)
-  for (let i = 0; i < length; i++) {
+  // The keys of each slot as a chain of their places, counted from 1.
+  const first = new Array<number>(slots).fill(0)
+  const next = new Array<number>(length).fill(0)
+  for (let i = length - 1; i >= 0; i--) {
     const hash = hashOf(keys[i] as Key)
-    places[i] = ((hash ^ (hash >>> 16)) & (slots - 1)) * length + i
+    const slot = (hash ^ (hash >>> 16)) & (slots - 1)
+    next[i] = first[slot] ?? 0
+    first[slot] = i + 1
   }
-  places.sort()
-  for (let i = 0; i < length; i++) ordered[i] = keys[(places[i] ?? 0) % length] as Key
+  let at = 0
+  for (let slot = 0; slot < slots; slot++) {
+    for (let place = first[slot] ?? 0; place > 0; place = next[place - 1] ?? 0) {
+      ordered[at++] = keys[place - 1] as Key
+    }
+  }
   return ordered
 }
 

@@ -2,10 +2,14 @@ import { hashMapOrder } from '../../bytes/java-order.ts'
 import { ERROR_CODES } from '../../error-codes.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import {
+  type AlterClientQuotasRequest,
   ALTER_CLIENT_QUOTAS_REQUEST,
   type EntityData,
 } from '../../protocol/messages/alter-client-quotas-request.ts'
-import { ALTER_CLIENT_QUOTAS_RESPONSE } from '../../protocol/messages/alter-client-quotas-response.ts'
+import {
+  type AlterClientQuotasResponse,
+  ALTER_CLIENT_QUOTAS_RESPONSE,
+} from '../../protocol/messages/alter-client-quotas-response.ts'
 import {
   DESCRIBE_CLIENT_QUOTAS_REQUEST,
   type ComponentData,
@@ -24,21 +28,30 @@ import {
   mixesIp,
   type QuotaFilter,
 } from '../metadata/client-quota-rules.ts'
-import { quotaKey, type MetadataChange, type QuotaEntity } from '../../cluster/metadata/image.ts'
+import {
+  quotaKey,
+  type MetadataChange,
+  type MetadataStore,
+  type QuotaEntity,
+} from '../../cluster/metadata/image.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { mapInSlices } from '../network/slices.ts'
+import { inSlices, mapInSlices } from '../network/slices.ts'
 import {
   apiError,
   attempted,
   CLUSTER_REFUSED,
-  isRefusal,
   NO_ERROR,
   type ApiError,
 } from '../replicas/api-error.ts'
+import type { Steps } from '../../storage/index.ts'
+import { mapInSteps } from '../steps.ts'
 import type { BrokerServices } from './broker-services.ts'
 
 /** Kafka: common/requests/DescribeClientQuotasRequest.java */
 const MATCH = { exact: 0, default: 1, specified: 2 } as const
+
+/** Entities in one batch of the metadata log. */
+const WRITTEN_AT_ONCE = 500
 
 /**
  * Sets and removes client quotas in the metadata; `quotas/client-quotas.ts` enforces those of bytes.
@@ -51,37 +64,52 @@ export function alterClientQuotasHandler({ metadata }: BrokerServices): ApiHandl
     request: ALTER_CLIENT_QUOTAS_REQUEST,
     response: ALTER_CLIENT_QUOTAS_RESPONSE,
     writes: true,
-    handle: ({ entries, validateOnly }) => {
-      const answers = new Map<string, QuotaAnswer>()
-      const changes: MetadataChange[] = []
-      for (const entry of entries) {
-        const entity = quotaEntity(entry.entity)
-        const key = quotaKey(entity)
-        const values = new Map(entry.ops.map((op) => [op.key, op.remove ? undefined : op.value]))
-        if (answers.has(key) || values.size < entry.ops.length) {
-          const error = apiError('INVALID_REQUEST', `Ignoring duplicate entity ${nameOf(entity)}`)
-          answers.set(key, { entity, error })
-          continue
-        }
-        const fault = clientQuotaFault(entity, values)
-        const error = fault === undefined ? NO_ERROR : apiError('INVALID_REQUEST', fault)
-        answers.set(key, { entity, error })
-        if (fault !== undefined) continue
-        const before = metadata.image.clientQuotas.get(key)?.values
-        const changed = new Map([...values].filter(([name, value]) => before?.get(name) !== value))
-        if (changed.size > 0) changes.push({ kind: 'set-client-quotas', entity, values: changed })
-      }
-      const written =
-        validateOnly || changes.length === 0 ? NO_ERROR : attempted(() => metadata.apply(changes))
-      return {
-        throttleTimeMs: 0,
-        entries: hashMapOrder([...answers.values()], hashOfAnswer).map(({ entity, error }) => ({
-          ...(isRefusal(error) ? error : written),
-          entity: partsOf(entity),
-        })),
-      }
-    },
+    handle: (request, { connection }) => inSlices(connection, altered(metadata, request)),
   })
+}
+
+/** A step for each entity, then one for each write. */
+function* altered(
+  metadata: MetadataStore,
+  { entries, validateOnly }: AlterClientQuotasRequest,
+): Steps<AlterClientQuotasResponse> {
+  const answers = new Map<string, QuotaAnswer>()
+  const wanted: { key: string; entity: QuotaEntity; values: Map<string, number | undefined> }[] = []
+  for (const entry of entries) {
+    yield
+    const entity = quotaEntity(entry.entity)
+    const key = quotaKey(entity)
+    const values = new Map(entry.ops.map((op) => [op.key, op.remove ? undefined : op.value]))
+    if (answers.has(key) || values.size < entry.ops.length) {
+      const error = apiError('INVALID_REQUEST', `Ignoring duplicate entity ${nameOf(entity)}`)
+      answers.set(key, { entity, error })
+      continue
+    }
+    const fault = clientQuotaFault(entity, values)
+    const error = fault === undefined ? NO_ERROR : apiError('INVALID_REQUEST', fault)
+    answers.set(key, { entity, error })
+    if (fault === undefined && !validateOnly) wanted.push({ key, entity, values })
+  }
+  const outcomes = new Map<QuotaEntity, ApiError>()
+  for (let from = 0; from < wanted.length; from += WRITTEN_AT_ONCE) {
+    const some = wanted.slice(from, from + WRITTEN_AT_ONCE)
+    const changes = some.flatMap(({ key, entity, values }): MetadataChange[] => {
+      const before = metadata.image.clientQuotas.get(key)?.values
+      const changed = new Map([...values].filter(([name, value]) => before?.get(name) !== value))
+      return changed.size > 0 ? [{ kind: 'set-client-quotas', entity, values: changed }] : []
+    })
+    const written = changes.length === 0 ? NO_ERROR : attempted(() => metadata.apply(changes))
+    for (const { entity } of some) outcomes.set(entity, written)
+    yield
+  }
+  const listed = hashMapOrder([...answers.values()], hashOfAnswer)
+  return {
+    throttleTimeMs: 0,
+    entries: yield* mapInSteps(listed, ({ entity, error }) => ({
+      entity: partsOf(entity),
+      ...(outcomes.get(entity) ?? error),
+    })),
+  }
 }
 
 interface QuotaAnswer {
@@ -113,11 +141,11 @@ export function describeClientQuotasHandler({ metadata }: BrokerServices): ApiHa
       const filter = filterOf(components)
       if ('errorCode' in filter) return { throttleTimeMs: 0, ...filter, entries: null }
       const quotas = listedQuotas([...metadata.image.clientQuotas.values()])
-      const found = quotas.filter((quota) => matchesQuota(quota, filter, strict))
       return mapInSlices(
         connection,
-        found,
+        quotas,
         (quota) => {
+          if (!matchesQuota(quota, filter, strict)) return undefined
           const { entity, values } = listedQuota(quota)
           return {
             entity: partsOf(entity),
@@ -128,7 +156,7 @@ export function describeClientQuotasHandler({ metadata }: BrokerServices): ApiHa
           throttleTimeMs: 0,
           errorCode: ERROR_CODES.NONE,
           errorMessage: '', // not null, as in Kafka
-          entries,
+          entries: entries.filter((entry) => entry !== undefined),
         }),
       )
     },

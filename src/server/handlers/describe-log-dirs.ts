@@ -1,17 +1,23 @@
 import { statfsSync } from 'node:fs'
 import { APIS } from '../../protocol/api-keys.ts'
 import { ERROR_CODES } from '../../error-codes.ts'
-import { DESCRIBE_LOG_DIRS_REQUEST } from '../../protocol/messages/describe-log-dirs-request.ts'
 import {
+  type DescribeLogDirsRequest,
+  DESCRIBE_LOG_DIRS_REQUEST,
+} from '../../protocol/messages/describe-log-dirs-request.ts'
+import {
+  type DescribeLogDirsResponse,
   DESCRIBE_LOG_DIRS_RESPONSE,
   type DescribeLogDirsPartition,
+  type DescribeLogDirsResult,
   type DescribeLogDirsTopic,
 } from '../../protocol/messages/describe-log-dirs-response.ts'
 import { serveApi, type ApiHandler, MAX_PARTITION_ELEMENTS } from '../network/api-handler.ts'
-import type { ManagedLog } from '../../storage/index.ts'
+import type { ManagedLog, Steps } from '../../storage/index.ts'
 import type { BrokerServices } from './broker-services.ts'
-import { partitionKey } from '../replicas/partition.ts'
 import { openRest } from '../start/turns.ts'
+import { inSlices } from '../network/slices.ts'
+import { eachInSteps } from '../steps.ts'
 
 /** First version with the size of the disk. */
 const DISK_VERSION = 4
@@ -23,40 +29,50 @@ export function describeLogDirsHandler({ logs }: BrokerServices): ApiHandler {
     request: DESCRIBE_LOG_DIRS_REQUEST,
     response: DESCRIBE_LOG_DIRS_RESPONSE,
     maxElements: MAX_PARTITION_ELEMENTS,
-    handle: async (request, { apiVersion, rights }) => {
+    handle: async (request, { apiVersion, connection, rights }) => {
       if (!rights.may('describe', 'cluster')) {
         const errorCode = ERROR_CODES.CLUSTER_AUTHORIZATION_FAILED
         return { throttleTimeMs: 0, errorCode, results: [] }
       }
       await openRest(logs)
-      const wanted =
-        request.topics === null
-          ? undefined
-          : new Set(
-              request.topics.flatMap(({ topic, partitions }) =>
-                partitions.map((partition) => partitionKey(topic, partition)),
-              ),
-            )
-      return {
-        throttleTimeMs: 0,
-        results: logs.directories.map(({ path, logs: here, failure }) => ({
-          errorCode: failure === undefined ? ERROR_CODES.NONE : ERROR_CODES.KAFKA_STORAGE_ERROR,
-          logDir: path,
-          topics: topicsIn(here, wanted),
-          ...(apiVersion >= DISK_VERSION && failure === undefined && diskOf(path)),
-        })),
-      }
+      return inSlices(connection, describe(request, apiVersion))
     },
   })
+
+  function* describe(
+    { topics }: DescribeLogDirsRequest,
+    apiVersion: number,
+  ): Steps<DescribeLogDirsResponse> {
+    const wanted = new Map<string, Set<number>>()
+    yield* eachInSteps(topics ?? [], ({ topic, partitions }) => {
+      const indexes = wanted.get(topic) ?? new Set()
+      wanted.set(topic, indexes)
+      for (const partition of partitions) indexes.add(partition)
+    })
+    const results: DescribeLogDirsResult[] = []
+    for (const { path, logs: here, failure } of logs.directories) {
+      results.push({
+        errorCode: failure === undefined ? ERROR_CODES.NONE : ERROR_CODES.KAFKA_STORAGE_ERROR,
+        logDir: path,
+        topics: yield* topicsIn(here, topics === null ? undefined : wanted),
+        ...(apiVersion >= DISK_VERSION && failure === undefined && diskOf(path)),
+      })
+    }
+    return { throttleTimeMs: 0, results }
+  }
 }
 
-function topicsIn(
+function* topicsIn(
   logs: ReadonlyMap<string, ManagedLog>,
-  wanted: ReadonlySet<string> | undefined,
-): DescribeLogDirsTopic[] {
+  wanted: ReadonlyMap<string, ReadonlySet<number>> | undefined,
+): Steps<DescribeLogDirsTopic[]> {
   const topics = new Map<string, DescribeLogDirsPartition[]>()
-  for (const [key, { topic, partition, log }] of logs) {
-    if (wanted !== undefined && !wanted.has(key)) continue
+  yield* eachInSteps([...logs.keys()], (key) => {
+    const managed = logs.get(key)
+    // It may have been deleted in a pause.
+    if (managed === undefined) return
+    const { topic, partition, log } = managed
+    if (wanted !== undefined && wanted.get(topic)?.has(partition) !== true) return
     const partitions = topics.get(topic) ?? []
     topics.set(topic, partitions)
     partitions.push({
@@ -65,7 +81,7 @@ function topicsIn(
       offsetLag: log.logEndOffset > log.highWatermark ? log.logEndOffset - log.highWatermark : 0n,
       isFutureKey: false,
     })
-  }
+  })
   return Array.from(topics, ([name, partitions]) => ({ name, partitions }))
 }
 

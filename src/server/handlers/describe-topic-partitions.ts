@@ -15,6 +15,10 @@ import { authorizedOperations, type Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from './broker-services.ts'
 import type { TopicImage } from '../../cluster/metadata/image.ts'
 import { isInternalTopic } from '../replicas/partition.ts'
+import type { Steps } from '../../storage/index.ts'
+import { inSlices } from '../network/slices.ts'
+import type { RequestContext } from '../network/request-context.ts'
+import { filterInSteps } from '../steps.ts'
 
 /**
  * Describes topics in the order of their names, a page at a time; the cursor is the start of the next page.
@@ -28,36 +32,41 @@ export function describeTopicPartitionsHandler(services: BrokerServices): ApiHan
     request: DESCRIBE_TOPIC_PARTITIONS_REQUEST,
     response: DESCRIBE_TOPIC_PARTITIONS_RESPONSE,
     maxElements: MAX_PARTITION_ELEMENTS,
-    handle: (request, { rights }) => {
-      const { cursor } = request
-      const from = cursor?.topicName ?? ''
-      const isAll = request.topics.length === 0
-      const { topics } = services.metadata.image
-      const names = new Set(isAll ? topics.keys() : request.topics.map(({ name }) => name))
-      const isCursorForeign = cursor !== null && !isAll && !names.has(cursor.topicName)
-      if (isCursorForeign || (cursor !== null && cursor.partitionIndex < 0)) {
-        return refusedAll(request)
-      }
-      const limit = Math.min(
-        services.config.number('max.request.partition.size.limit'),
-        request.responsePartitionLimit,
-      )
-      const wanted = [...names].filter((name) => name >= from).sort()
-      const isAllowed = (name: string): boolean => rights.may('describe', 'topic', name)
-      const found = page(services, wanted.filter(isAllowed), {
-        limit: Math.max(1, limit),
-        fromPartition: (name) => (name === from ? (cursor?.partitionIndex ?? 0) : 0),
-        rights,
-      })
-      // Whether these topics exist is not disclosed.
-      const hidden = isAll ? [] : wanted.filter((name) => !isAllowed(name))
-      const refusals = hidden.map((name) => refused('TOPIC_AUTHORIZATION_FAILED', name))
-      return { ...found, topics: [...found.topics, ...refusals] }
-    },
+    handle: (request, context) => inSlices(context.connection, answer(request, context)),
   })
+
+  function* answer(
+    request: DescribeTopicPartitionsRequest,
+    { rights }: RequestContext,
+  ): Steps<DescribeTopicPartitionsResponse> {
+    const { cursor } = request
+    const from = cursor?.topicName ?? ''
+    const isAll = request.topics.length === 0
+    const { topics } = services.metadata.image
+    const names = new Set(isAll ? topics.keys() : request.topics.map(({ name }) => name))
+    const isCursorForeign = cursor !== null && !isAll && !names.has(cursor.topicName)
+    if (isCursorForeign || (cursor !== null && cursor.partitionIndex < 0)) {
+      return refusedAll(request)
+    }
+    const limit = Math.min(
+      services.config.number('max.request.partition.size.limit'),
+      request.responsePartitionLimit,
+    )
+    const wanted = [...names].filter((name) => name >= from).sort()
+    const isAllowed = (name: string): boolean => rights.may('describe', 'topic', name)
+    const found = yield* page(services, yield* filterInSteps(wanted, isAllowed), {
+      limit: Math.max(1, limit),
+      fromPartition: (name) => (name === from ? (cursor?.partitionIndex ?? 0) : 0),
+      rights,
+    })
+    // Whether these topics exist is not disclosed.
+    const hidden = isAll ? [] : wanted.filter((name) => !isAllowed(name))
+    const refusals = hidden.map((name) => refused('TOPIC_AUTHORIZATION_FAILED', name))
+    return { ...found, topics: [...found.topics, ...refusals] }
+  }
 }
 
-function page(
+function* page(
   services: BrokerServices,
   names: readonly string[],
   {
@@ -69,11 +78,12 @@ function page(
     readonly fromPartition: (name: string) => number
     readonly rights: Rights
   },
-): DescribeTopicPartitionsResponse {
+): Steps<DescribeTopicPartitionsResponse> {
   const topics: DescribeTopicPartitionsResponseTopic[] = []
   const operationsOn = (name: string): number => authorizedOperations(rights, 'topic', name)
   let left = limit
   for (const name of names) {
+    yield
     const topic = services.metadata.image.topics.get(name)
     if (topic === undefined) {
       const error = isValidTopicName(name)

@@ -11,8 +11,14 @@ import {
   type AlterUserScramCredentialsResponse,
   type AlterUserScramCredentialsResult,
 } from '../../protocol/messages/alter-user-scram-credentials-response.ts'
-import { DESCRIBE_USER_SCRAM_CREDENTIALS_REQUEST } from '../../protocol/messages/describe-user-scram-credentials-request.ts'
-import { DESCRIBE_USER_SCRAM_CREDENTIALS_RESPONSE } from '../../protocol/messages/describe-user-scram-credentials-response.ts'
+import {
+  type DescribeUserScramCredentialsRequest,
+  DESCRIBE_USER_SCRAM_CREDENTIALS_REQUEST,
+} from '../../protocol/messages/describe-user-scram-credentials-request.ts'
+import {
+  type DescribeUserScramCredentialsResponse,
+  DESCRIBE_USER_SCRAM_CREDENTIALS_RESPONSE,
+} from '../../protocol/messages/describe-user-scram-credentials-response.ts'
 import type { MetadataChange, MetadataImage, MetadataStore } from '../../cluster/metadata/image.ts'
 import { METADATA_VERSION_FEATURE, RECORD_LEVELS } from '../../cluster/metadata/releases.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
@@ -31,13 +37,16 @@ import {
   verifierOfSalted,
   type ScramMechanism,
 } from '../security/scram.ts'
+import type { Steps } from '../../storage/index.ts'
+import type { RequestContext } from '../network/request-context.ts'
+import { eachInSteps, mapInSteps } from '../steps.ts'
 import type { BrokerServices } from './broker-services.ts'
 
 /** Kafka: ScramControlManager.MAX_ITERATIONS */
 const MAX_ITERATIONS = 16_384
 
 /** Users in one batch of the metadata log. */
-const WRITTEN_AT_ONCE = 1000
+const WRITTEN_AT_ONCE = 500
 
 const MECHANISMS: ReadonlyMap<number, ScramMechanism> = new Map(
   (Object.entries(SCRAM_TYPES) as [ScramMechanism, number][]).map(([name, type]) => [type, name]),
@@ -150,44 +159,49 @@ export function describeUserScramCredentialsHandler({ metadata }: BrokerServices
     api: APIS.DescribeUserScramCredentials,
     request: DESCRIBE_USER_SCRAM_CREDENTIALS_REQUEST,
     response: DESCRIBE_USER_SCRAM_CREDENTIALS_RESPONSE,
-    handle: ({ users }, { rights }) => {
-      if (!rights.may('describe', 'cluster')) {
-        const results = (users ?? []).map(() => {
-          return { user: '', ...CLUSTER_REFUSED, credentialInfos: [] }
-        })
-        return { throttleTimeMs: 0, ...CLUSTER_REFUSED, results }
-      }
-      const { scramCredentials } = metadata.image
-      const isAll = users === null || users.length === 0
-      const names = isAll ? [...scramCredentials.keys()] : users.map(({ name }) => name)
-      const counts = new Map<string, number>()
-      for (const name of names) counts.set(name, (counts.get(name) ?? 0) + 1)
-      return {
-        throttleTimeMs: 0,
-        errorCode: ERROR_CODES.NONE,
-        errorMessage: '', // not null, as in Kafka
-        results: hashMapOrder([...counts.keys()], javaStringHash).map((user) => {
-          const own = scramCredentials.get(user)
-          if (counts.get(user) !== 1) {
-            const message = `Cannot describe SCRAM credentials for the same user twice in a single request: ${user}`
-            return { user, ...apiError('DUPLICATE_RESOURCE', message), credentialInfos: [] }
-          }
-          if (own === undefined) {
-            const message = `Attempt to describe a user credential that does not exist: ${user}`
-            return { user, ...apiError('RESOURCE_NOT_FOUND', message), credentialInfos: [] }
-          }
-          const infos = Array.from(own, ([mechanism, { iterations }]) => ({
-            mechanism,
-            iterations,
-          }))
-          return {
-            user,
-            errorCode: ERROR_CODES.NONE,
-            errorMessage: '', // not null, as in Kafka
-            credentialInfos: infos.sort((a, b) => a.mechanism - b.mechanism),
-          }
-        }),
-      }
-    },
+    handle: (request, context) => inSlices(context.connection, answer(request, context)),
   })
+
+  function* answer(
+    { users }: DescribeUserScramCredentialsRequest,
+    { rights }: RequestContext,
+  ): Steps<DescribeUserScramCredentialsResponse> {
+    if (!rights.may('describe', 'cluster')) {
+      const results = (users ?? []).map(() => {
+        return { user: '', ...CLUSTER_REFUSED, credentialInfos: [] }
+      })
+      return { throttleTimeMs: 0, ...CLUSTER_REFUSED, results }
+    }
+    const { scramCredentials } = metadata.image
+    const isAll = users === null || users.length === 0
+    const names = isAll ? [...scramCredentials.keys()] : users.map(({ name }) => name)
+    const counts = new Map<string, number>()
+    yield* eachInSteps(names, (name) => counts.set(name, (counts.get(name) ?? 0) + 1))
+    return {
+      throttleTimeMs: 0,
+      errorCode: ERROR_CODES.NONE,
+      errorMessage: '', // not null, as in Kafka
+      results: yield* mapInSteps(hashMapOrder([...counts.keys()], javaStringHash), (user) => {
+        const own = scramCredentials.get(user)
+        if (counts.get(user) !== 1) {
+          const message = `Cannot describe SCRAM credentials for the same user twice in a single request: ${user}`
+          return { user, ...apiError('DUPLICATE_RESOURCE', message), credentialInfos: [] }
+        }
+        if (own === undefined) {
+          const message = `Attempt to describe a user credential that does not exist: ${user}`
+          return { user, ...apiError('RESOURCE_NOT_FOUND', message), credentialInfos: [] }
+        }
+        const infos = Array.from(own, ([mechanism, { iterations }]) => ({
+          mechanism,
+          iterations,
+        }))
+        return {
+          user,
+          errorCode: ERROR_CODES.NONE,
+          errorMessage: '', // not null, as in Kafka
+          credentialInfos: infos.sort((a, b) => a.mechanism - b.mechanism),
+        }
+      }),
+    }
+  }
 }

@@ -13,8 +13,9 @@ export function quotaEntity(
 
 /** Java: `ClientQuotaEntity.hashCode`, of a map from types to names. */
 export function quotaEntityHash(entity: QuotaEntity): number {
-  const hashes = Array.from(entity, ([type, name]) => javaStringHash(type) ^ hashOfName(name))
-  return hashes.reduce((sum, hash) => (sum + hash) | 0, 31)
+  let hash = 31
+  for (const [type, name] of entity) hash = (hash + (javaStringHash(type) ^ hashOfName(name))) | 0
+  return hash
 }
 
 /** Kafka: image/ClientQuotasDelta.java, whose map is made for what was there before */

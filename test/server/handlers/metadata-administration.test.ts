@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { Broker } from '../../../src/server/broker.ts'
 import { DESCRIBE_QUORUM_REQUEST } from '../../../src/protocol/messages/describe-quorum-request.ts'
 import { DESCRIBE_QUORUM_RESPONSE } from '../../../src/protocol/messages/describe-quorum-response.ts'
@@ -7,6 +7,10 @@ import { readMetadataImage } from '../../../src/cluster/metadata/read-metadata-i
 import { ADMIN_ANSWERS, ADMIN_STEPS } from '../../support/server/admin-requests.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { connected, served } from '../../support/server/served.ts'
+import { InvalidArgumentError } from '../../../src/errors.ts'
+import { ALTER_CLIENT_QUOTAS_REQUEST } from '../../../src/protocol/messages/alter-client-quotas-request.ts'
+import { ALTER_CLIENT_QUOTAS_RESPONSE } from '../../../src/protocol/messages/alter-client-quotas-response.ts'
 
 const answers = JSON.parse(readFileSync(ADMIN_ANSWERS, 'utf8')) as Record<string, unknown>
 const root = temporaryFolder()
@@ -49,4 +53,27 @@ it('a mount does not lead the metadata log', async () => {
   expect(topics[0]?.partitions[0]).toMatchObject({ errorCode: 6, currentVoters: [] })
   reader.close()
   await mount.close()
+})
+
+it('the quotas of many clients are written in several batches, each with its outcome', async () => {
+  const own = await served()
+  const { metadata } = own.services
+  vi.spyOn(metadata, 'apply').mockImplementationOnce(() => {
+    throw new InvalidArgumentError('the first batch fails')
+  })
+  const entries = Array.from({ length: 1100 }, (_, i) => ({
+    entity: [{ entityType: 'client-id', entityName: `client-${i}` }],
+    ops: [{ key: 'producer_byte_rate', value: 1000, remove: false }],
+  }))
+  const messages = { request: ALTER_CLIENT_QUOTAS_REQUEST, response: ALTER_CLIENT_QUOTAS_RESPONSE }
+  const admin = await connected(own)
+  const answer = await admin.call(messages, 1, { entries, validateOnly: false })
+  const accepted = answer.entries
+    .filter(({ errorCode }) => errorCode === 0)
+    .map(({ entity }) => entity[0]?.entityName)
+  const stored = Array.from(metadata.image.clientQuotas.values(), ({ entity }) =>
+    entity.get('client-id'),
+  )
+  expect(accepted).toHaveLength(600)
+  expect(accepted.sort()).toEqual(stored.sort())
 })
