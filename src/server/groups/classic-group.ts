@@ -71,6 +71,7 @@ export class ClassicGroup {
   /** By name of a protocol: how many members support it. Most groups have no members, and no map. */
   #supporters: Map<string, number> | undefined
   #protocolBytes = 0
+  #subscriptionBytes = 0
   /** A member joined during the initial delay, which is therefore extended. */
   newMemberAdded = false
 
@@ -100,7 +101,7 @@ export class ClassicGroup {
     if (group.leader !== null && !group.#members.has(group.leader)) {
       group.leader = group.#firstMember()
     }
-    group.#subscriptions = group.#findSubscriptions()
+    group.#keepSubscriptions()
     return group
   }
 
@@ -122,7 +123,8 @@ export class ClassicGroup {
 
   /** What its members say of their protocols, and their assignments. */
   get protocolBytes(): number {
-    return this.#protocolBytes
+    // The generation's subscriptions are kept although members say less by now.
+    return Math.max(this.#protocolBytes, this.#subscriptionBytes)
   }
 
   /** Undefined if the members' metadata does not show it. */
@@ -312,7 +314,7 @@ export class ClassicGroup {
   beginGeneration(): void {
     this.generation = (this.generation + 1) | 0
     this.protocolName = this.#members.size === 0 ? null : this.selectProtocol()
-    this.#subscriptions = this.#findSubscriptions()
+    this.#keepSubscriptions()
     this.transitionTo(this.#members.size === 0 ? 'Empty' : 'CompletingRebalance')
     this.pendingSync.clear()
   }
@@ -358,10 +360,13 @@ export class ClassicGroup {
     }))
   }
 
-  #findSubscriptions(): Buffer[] | undefined {
-    if (!this.usesConsumerProtocol) return undefined
-    if (this.#members.size > 0 && this.protocolName === null) return undefined
-    return Array.from(this.#members.values(), (member) => member.metadata(this.protocolName))
+  #keepSubscriptions(): void {
+    const isKnown =
+      this.usesConsumerProtocol && (this.#members.size === 0 || this.protocolName !== null)
+    const members = isKnown ? this.#members.values() : []
+    const subscriptions = Array.from(members, (member) => member.metadata(this.protocolName))
+    this.#subscriptions = isKnown ? subscriptions : undefined
+    this.#subscriptionBytes = subscriptions.reduce((sum, { length }) => sum + length, 0)
   }
 
   /** Stops all timers of the group. */

@@ -29,10 +29,13 @@ it('subscriptions are those of the generation; they are read when asked for, equ
   group.transitionTo('PreparingRebalance')
   group.beginGeneration()
   for (const memberId of ['a', 'b', 'c']) group.remove(memberId)
-  expect(group.protocolBytes).toBe(0)
+  expect(group.protocolBytes).toBe(18 + 18 + 15)
   expect(read).not.toHaveBeenCalled()
   expect(group.subscribedTopics).toEqual(new Set(['orders', 'pay']))
   expect(read).toHaveBeenCalledTimes(2)
+  group.transitionTo('PreparingRebalance')
+  group.beginGeneration()
+  expect(group.protocolBytes).toBe(0)
 })
 
 it('assignments count with the protocols of all members', () => {
