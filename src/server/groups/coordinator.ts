@@ -214,7 +214,14 @@ export class GroupCoordinator {
     }
   }
 
-  join(request: JoinRequest, answer: (answer: JoinAnswer) => void): void {
+  /** Only a join of a consumer group has pauses. Its steps must be taken to their end, as those of a heartbeat. */
+  *join(request: JoinRequest, answer: (answer: JoinAnswer) => void): Steps<void> {
+    const join = (): Steps<void> => this.#join(request, answer)
+    if (this.#table.find(request.groupId)?.type !== 'consumer') inOneGo(join())
+    else yield* this.#consumers.inOrder(request, join)
+  }
+
+  *#join(request: JoinRequest, answer: (answer: JoinAnswer) => void): Steps<void> {
     const { groupId, memberId, sessionTimeoutMs } = request
     const refuse = (error: ErrorName): void => answer(refusedJoin(error, memberId))
     if (this.#table.isClosed) return refuse('COORDINATOR_NOT_AVAILABLE')
@@ -236,12 +243,12 @@ export class GroupCoordinator {
     }
     if (memberId === '' && this.#table.hasManyMembers) return refuse('GROUP_MAX_SIZE_REACHED')
     if (known?.type === 'consumer' && known.members.size > 0) {
-      answer(
-        unlessRefused(
-          () => this.#classicMembers.join(known, request),
-          (error) => refusedJoin(error, ''),
-        ),
-      )
+      try {
+        answer(yield* this.#classicMembers.join(known, request))
+      } catch (error) {
+        if (!(error instanceof GroupRefusal)) throw error
+        answer(refusedJoin(error.code, ''))
+      }
       return
     }
     // An empty consumer group gives way to a classic one.

@@ -9,6 +9,7 @@ import { FEW_ELEMENTS, serveApi, type ApiHandler } from '../network/api-handler.
 import type { BrokerServices } from './broker-services.ts'
 import { clientHost } from '../groups/client-host.ts'
 import { type JoinAnswer, refusedJoin } from '../groups/answers.ts'
+import { inSlices } from '../network/slices.ts'
 
 const REBALANCE_TIMEOUT_VERSION = 1
 const NULL_PROTOCOL_VERSION = 7
@@ -27,8 +28,8 @@ export function joinGroupHandler({ groups }: BrokerServices): ApiHandler {
       if (!rights.may('read', 'group', groupId)) {
         return responseOf(refusedJoin('GROUP_AUTHORIZATION_FAILED', ''), apiVersion)
       }
-      return new Promise((resolve) => {
-        groups.join(
+      return new Promise((resolve, reject) => {
+        const steps = groups.join(
           {
             groupId,
             memberId,
@@ -50,7 +51,10 @@ export function joinGroupHandler({ groups }: BrokerServices): ApiHandler {
           },
           answering(resolve, apiVersion),
         )
-        connection.releaseFrame()
+        const joined = inSlices(connection, steps)
+        // A join that takes steps keeps its frame until it is answered.
+        if (joined instanceof Promise) joined.catch(reject)
+        else connection.releaseFrame()
       })
     },
   })

@@ -112,3 +112,21 @@ it('members with thousands of topics that fall silent together are taken out a f
   groups.clock.advance(SESSION_MS)
   expect(described(groups)).toMatchObject({ members: [], epoch: 4 + 2 })
 })
+
+it('a classic member makes a classic group if the last consumer is taken out during its join', () => {
+  const groups = harness()
+  const metadata = Buffer.from('000000000000ffffffff', 'hex')
+  const request = {
+    ...{ groupId: 'g', memberId: '', groupInstanceId: null, clientId: 'c', clientHost: '' },
+    ...{ protocolType: 'consumer', protocols: [{ name: 'range', metadata }] },
+    ...{ sessionTimeoutMs: 10_000, rebalanceTimeoutMs: 10_000, apiVersion: 3 },
+  }
+  const answers: unknown[] = []
+  const steps = groups.coordinator.join(request, (answer) => answers.push(answer))
+  expect(steps.next().done).toBe(false)
+  groups.clock.advance(SESSION_MS)
+  inOneGo(steps)
+  groups.clock.advance(0)
+  expect(answers).toMatchObject([{ error: 'NONE', generation: 1 }])
+  expect(groups.coordinator.describeConsumerGroup('g')).toBe('classic')
+})

@@ -160,7 +160,7 @@ export class GroupHarness {
       clientHost: '/127.0.0.1',
       ...options,
     }
-    this.coordinator.join(request, (given) => (answer = given))
+    inOneGo(this.coordinator.join(request, (given) => (answer = given)))
     this.clock.advance(0)
     return answer
   }

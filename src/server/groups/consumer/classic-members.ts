@@ -5,7 +5,8 @@ import type { JoinAnswer, LeaveAnswer, SyncAnswer } from '../answers.ts'
 import { refusedJoin } from '../answers.ts'
 import { CONSUMER_PROTOCOL_TYPE } from '../classic-group.ts'
 import { MEMBER_ID_VERSION, type JoinRequest, type SyncRequest } from '../membership.ts'
-import { inOneGo } from '../../../storage/index.ts'
+import type { Steps } from '../../../storage/index.ts'
+import { sizeOfProtocols } from '../member.ts'
 import { admit, staticMemberOf, unknownMember } from './admission.ts'
 import { advance } from './advance.ts'
 import { readSubscription, withTopicIds, writeAssignment } from './embedded-protocol.ts'
@@ -40,9 +41,10 @@ export class ClassicMembers {
     this.#membership = membership
   }
 
-  /** @throws GroupRefusal */
-  join(group: ConsumerGroup, request: JoinRequest): JoinAnswer {
-    const { image, settings } = this.#membership.options
+  /** Writes in its last step. @throws GroupRefusal */
+  *join(group: ConsumerGroup, request: JoinRequest): Steps<JoinAnswer> {
+    const { table, settings, maxProtocolBytes } = this.#membership.options
+    const image = this.#membership.options.image()
     const { groupInstanceId: instanceId, protocols, rebalanceTimeoutMs, sessionTimeoutMs } = request
     const isUnknown = request.memberId === ''
     const memberId = isUnknown ? randomUuid() : request.memberId
@@ -63,6 +65,7 @@ export class ClassicMembers {
     const admitted = admit(group, claim, records)
     const { member } = admitted
     const { topics, rackId, ownedPartitions } = readSubscription(first.metadata)
+    yield
     const updated: ConsumerMember = {
       ...member,
       instanceId: instanceId ?? member.instanceId,
@@ -74,26 +77,31 @@ export class ClassicMembers {
       clientHost: request.clientHost,
       classic: { sessionTimeoutMs, supportedProtocols: protocols },
     }
+    yield
     if (!isSameSubscription(updated, member)) records.push(memberRecord(group.groupId, updated))
-    const next = inOneGo(
-      advance(
-        {
-          group,
-          admitted,
-          updated,
-          isChanged: !isSameSet(updated.topicNames, member.topicNames),
-          owned: withTopicIds(ownedPartitions, image()),
-          image: image(),
-          fallbackAssignor: settings.assignors()[0] ?? '',
-        },
-        records,
-      ),
+    const next = yield* advance(
+      {
+        group,
+        admitted,
+        updated,
+        isChanged: !isSameSet(updated.topicNames, member.topicNames),
+        owned: withTopicIds(ownedPartitions, image),
+        image,
+        fallbackAssignor: settings.assignors()[0] ?? '',
+      },
+      records,
     )
+    const batch = yield* table.encode(group.groupId, records)
+    // Other groups may have taken the room meanwhile.
+    this.#membership.checkSize(group, memberId)
+    if (table.protocolBytes + sizeOfProtocols(protocols) > maxProtocolBytes) {
+      throw new GroupRefusal('GROUP_MAX_SIZE_REACHED', 'The members of all groups say too much.')
+    }
     const holder = group.staticMember(instanceId)
     if (holder !== undefined && this.#membership.canDowngradeWithout(group, holder)) {
       this.#membership.downgrade(group, { gone: new Set(), joining: next }, records)
     } else {
-      const written = this.#membership.write(group, records)
+      const written = this.#membership.write(group, records, { batch, image })
       const timers = this.#membership.timersOf(written, memberId)
       timers.join.stop()
       this.#membership.restartSession(written, next)

@@ -111,17 +111,22 @@ export class ConsumerMembership {
     this.options = options
   }
 
-  /**
-   * Plans in steps and writes in the last one. Other heartbeats of the group wait; after any other change it plans again.
-   * @throws GroupRefusal
-   */
+  /** @throws GroupRefusal */
   heartbeat(request: HeartbeatRequest): Steps<HeartbeatAnswer> {
+    return this.inOrder(request, () => this.#handle(request))
+  }
+
+  /**
+   * Other heartbeats and joins of the group wait for the work; after any other change of the group it begins again.
+   * @param work plans in steps and writes in the last one
+   */
+  inOrder<Result>(
+    request: { readonly groupId: string; readonly memberId: string },
+    work: () => Steps<Result>,
+  ): Steps<Result> {
     const { table } = this.options
     const stateOf = (): readonly unknown[] => table.stateOf(request.groupId)
-    return this.#queue.inOrder(
-      request,
-      undisturbed(stateOf, () => this.#handle(request)),
-    )
+    return this.#queue.inOrder(request, undisturbed(stateOf, work))
   }
 
   *#handle(request: HeartbeatRequest): Steps<HeartbeatAnswer> {
@@ -172,9 +177,7 @@ export class ConsumerMembership {
     // Other groups may have taken the room meanwhile.
     this.#checkRoom(group, request)
     const isStale = patterns.isStale(group, member, updated)
-    const written = this.write(group, records, batch)
-    // Topics that have changed meanwhile are noticed by the next heartbeat.
-    written.comparedTopics = image.topics
+    const written = this.write(group, records, { batch, image })
     if (classic !== undefined) this.#converted(classic, written)
     this.restartSession(written, next)
     this.#limitRevocation(written, updated, next)
@@ -267,14 +270,15 @@ export class ConsumerMembership {
   write(
     { groupId }: ConsumerGroup,
     records: readonly GroupRecord[],
-    batch?: GroupBatch,
+    planned?: { readonly batch: GroupBatch; readonly image: MetadataImage },
   ): ConsumerGroup {
     const { table, image } = this.options
-    table.write(groupId, records, batch)
+    table.write(groupId, records, planned?.batch)
     const group = table.find(groupId)
     if (group?.type !== 'consumer')
       throw new Error(`group ${groupId} has not become a consumer group`)
-    group.comparedTopics = image().topics
+    // Topics that have changed since the plan are noticed by the next heartbeat.
+    group.comparedTopics = (planned?.image ?? image()).topics
     return group
   }
 
