@@ -1,16 +1,11 @@
 import { parseUuid } from '../bytes/uuid.ts'
-import {
-  assign,
-  NOTHING_ASSIGNED,
-  type AssignorSteps,
-  type SubscribedGroup,
-  type SubscribedMember,
-} from './assignment.ts'
+import { assign, NOTHING_ASSIGNED, type AssignorSteps, type SubscribedGroup } from './assignment.ts'
 import { LoadBalancer } from './load-balancer.ts'
 
 /** Rounds over all topics, after which the result is taken as it is. */
 const MAX_ROUNDS = 16
 const TOPICS_A_STEP = 10
+const SUBSCRIPTIONS_A_STEP = 500
 const NOBODY = -1
 
 /** A topic that exists, with its subscribers and owners as indexes into the group's members. */
@@ -111,8 +106,8 @@ function* subscribedTopics(
 ): Generator<void, readonly Topic[], void> {
   const topics: Topic[] = []
   const byId = new Map<string, Topic>()
-  const add = ({ assigned, topics: ids }: SubscribedMember, member: number): void => {
-    let next = 0
+  let next = 0
+  const subscribe = (member: number, ids: readonly string[]): void => {
     for (const id of ids) {
       // Members mostly name the same topics in the same order: that is quicker to see than to look each up.
       let topic = topics[next]?.id === id ? topics[next] : byId.get(id)
@@ -132,16 +127,19 @@ function* subscribedTopics(
       topic.subscribers.push(member)
       next = topic.index + 1
     }
+  }
+  for (const [member, { assigned, topics: ids }] of members.entries()) {
+    next = 0
+    for (let from = 0; from < ids.length; from += SUBSCRIPTIONS_A_STEP) {
+      subscribe(member, ids.slice(from, from + SUBSCRIPTIONS_A_STEP))
+      yield
+    }
     for (const [id, partitions] of assigned) {
       const topic = byId.get(id)
       if (topic?.subscribers.at(-1) !== member) continue
       loads[member] = (loads[member] ?? 0) + partitions.length
       for (const partition of partitions) topic.owners[partition] = member
     }
-  }
-  for (const [i, member] of members.entries()) {
-    add(member, i)
-    yield
   }
   return topics
 }

@@ -2,7 +2,7 @@ import { inOneGo, type Steps } from '../storage/index.ts'
 
 /** Of items that take microseconds each. */
 const ITEMS_A_STEP = 200
-/** Work that was disturbed so often is done without a pause, so that it ends. */
+/** After these attempts work is done without a pause, so that it ends. */
 const MOST_ATTEMPTS = 3
 
 /** Does something small for each item. Few items take no pause. */

@@ -1,3 +1,5 @@
+import { int64ToNumber } from '../../bytes/int64.ts'
+
 /** A committed offset of a group, and what was said with it. */
 export interface CommittedOffset {
   readonly offset: bigint
@@ -48,7 +50,7 @@ function shared<Value>(value: Value, known: Value): Value {
 }
 
 function smallest(value: bigint): number | bigint {
-  const number = Number(value)
+  const number = int64ToNumber(value)
   return Number.isSafeInteger(number) ? number : value
 }
 

@@ -21,7 +21,7 @@ const VERIFICATION = 'transaction.partition.verification.enable'
 const BATCH_BYTES = 262_144
 const BYTES_A_STEP = 8192
 
-/** What a client is told if its records do not fit a batch. */
+/** What a client receives if its records do not fit a batch. */
 export const TOO_LARGE = coordinatorError('MESSAGE_TOO_LARGE')
 
 /** A batch that is not appended yet; undefined if nothing is to be written, or the error for the client. */

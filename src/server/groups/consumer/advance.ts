@@ -69,6 +69,8 @@ export function* advance(change: Advance, records: GroupRecord[]): Steps<Consume
     isHeld: (topicId, partition) => group.isHeld(topicId, partition),
     owned: change.owned,
   })
-  if (!isSameProgress(next, updated)) records.push(progressRecord(groupId, next))
+  if (isSameProgress(next, updated)) return next
+  yield
+  records.push(progressRecord(groupId, next))
   return next
 }

@@ -19,8 +19,22 @@ interface TopicPartitions {
   readonly partitions: readonly number[]
 }
 
+/** By the lists in records that were made here: the step that writes them has less to do. */
+const assignments = new WeakMap<readonly TopicPartitions[], Assignment>()
+
+/** @param ordered what {@link assignmentIn} finds in them */
+function remembered<Topics extends readonly TopicPartitions[]>(
+  topics: Topics,
+  ordered: Assignment,
+): Topics {
+  assignments.set(topics, ordered)
+  return topics
+}
+
 /** The assignment in a record, in the order in which Java lists it. */
 export function assignmentIn(topics: readonly TopicPartitions[]): Assignment {
+  const known = assignments.get(topics)
+  if (known !== undefined) return known
   const byTopic = new Map<string, readonly number[]>()
   for (const { topicId, partitions } of topics) byTopic.set(topicId, partitions)
   return inJavaOrder(byTopic)
@@ -63,10 +77,11 @@ export function epochRecord(groupId: string, epoch: number, metadataHash: bigint
 }
 
 export function targetRecord(groupId: string, memberId: string, target: Assignment): GroupRecord {
+  const ordered = inJavaOrder(target)
   return {
     type: 'ConsumerGroupTargetAssignmentMember',
     key: { groupId, memberId },
-    value: { topicPartitions: topicPartitionsOf(inJavaOrder(target)) },
+    value: { topicPartitions: remembered(topicPartitionsOf(ordered), ordered) },
   }
 }
 
@@ -98,7 +113,7 @@ export function progressRecord(groupId: string, member: ConsumerMember): GroupRe
       memberEpoch: epoch,
       previousMemberEpoch: previousEpoch,
       state,
-      assignedPartitions: partitionsOf(assigned),
+      assignedPartitions: remembered(partitionsOf(assigned), inJavaOrder(assigned)),
       partitionsPendingRevocation: partitionsOf(revoking),
     },
   }
