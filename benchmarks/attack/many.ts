@@ -137,6 +137,8 @@ async function restartTogether(port: number, count: number): Promise<string> {
   const startedAt = performance.now()
   const protocols = [{ name: 'range', metadata: Buffer.alloc(100) }]
   const who = { groupId: 'deployed', groupInstanceId: null, protocolType: 'consumer' }
+  /** The generation that has all of them. */
+  let whole: number | undefined
   await Promise.all(
     clients.map(async (client) => {
       let memberId = ''
@@ -149,13 +151,15 @@ async function restartTogether(port: number, count: number): Promise<string> {
         memberId = joined.memberId
         if (joined.errorCode !== 0) continue
         const { generationId = -1, protocolName, members } = joined
+        if (members.length === count) whole = generationId
         const assignments = members.map((member) => ({
           ...{ memberId: member.memberId, assignment: Buffer.alloc(200) },
         }))
         const synced = await client.call(SYNC, 5, {
           ...{ ...who, memberId, generationId, protocolName, assignments },
         })
-        if (synced?.errorCode === 0) break
+        // Who fell silent in an earlier one would keep the others waiting until its session is over.
+        if (synced?.errorCode === 0 && generationId === whole) break
       }
     }),
   )
