@@ -17,7 +17,7 @@ import { partitionsWithoutRepetitions } from '../network/repetitions.ts'
 import { inSlices } from '../network/slices.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from './broker-services.ts'
-import { topicNameFault } from '../topics/names.ts'
+import { shortenedName, topicNameFault } from '../topics/names.ts'
 
 const PRODUCERS_A_STEP = 1000
 
@@ -28,7 +28,7 @@ const PRODUCERS_A_STEP = 1000
  */
 export function describeProducersHandler({ metadata, replicas }: BrokerServices): ApiHandler {
   const topicError = (topic: string, rights: Rights): ApiError | undefined => {
-    const fault = topicNameFault(topic)
+    const fault = topicNameFault(shortenedName(topic))
     if (fault !== undefined) return apiError('INVALID_TOPIC_EXCEPTION', fault)
     if (!rights.may('read', 'topic', topic)) {
       return apiError('TOPIC_AUTHORIZATION_FAILED', DEFAULT_MESSAGES.TOPIC_AUTHORIZATION_FAILED)

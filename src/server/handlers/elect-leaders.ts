@@ -4,6 +4,7 @@ import { ELECT_LEADERS_REQUEST } from '../../protocol/messages/elect-leaders-req
 import { ELECT_LEADERS_RESPONSE } from '../../protocol/messages/elect-leaders-response.ts'
 import { apiError, DEFAULT_MESSAGES, type ApiError } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler, MAX_PARTITION_ELEMENTS } from '../network/api-handler.ts'
+import { shortenedName } from '../topics/names.ts'
 import type { BrokerServices } from './broker-services.ts'
 
 const ELECTION_TYPE_VERSION = 1
@@ -18,7 +19,7 @@ export function electLeadersHandler({ metadata }: BrokerServices): ApiHandler {
   const elect = (topic: string, partition: number): ApiError => {
     const known = metadata.image.topics.get(topic)
     if (known === undefined) {
-      return apiError('UNKNOWN_TOPIC_OR_PARTITION', `No such topic as ${topic}`)
+      return apiError('UNKNOWN_TOPIC_OR_PARTITION', `No such topic as ${shortenedName(topic)}`)
     }
     return known.partitions[partition] === undefined
       ? apiError('UNKNOWN_TOPIC_OR_PARTITION', `No such partition as ${topic}-${partition}`)

@@ -11,6 +11,7 @@ import { apiError, NO_ERROR, type ApiError } from '../replicas/api-error.ts'
 import { MAX_PARTITION_ELEMENTS, serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { BrokerServices } from './broker-services.ts'
 import { assignmentFault } from '../topics/replica-assignment.ts'
+import { shortenedName } from '../topics/names.ts'
 
 /** No reassignment is ever in progress on a single broker. */
 export function listPartitionReassignmentsHandler(): ApiHandler {
@@ -37,7 +38,10 @@ export function alterPartitionReassignmentsHandler({ metadata }: BrokerServices)
     const { topics, nodeId } = metadata.image
     const known = topics.get(topic)
     if (known === undefined) {
-      return apiError('UNKNOWN_TOPIC_OR_PARTITION', `Unable to find a topic named ${topic}.`)
+      return apiError(
+        'UNKNOWN_TOPIC_OR_PARTITION',
+        `Unable to find a topic named ${shortenedName(topic)}.`,
+      )
     }
     if (known.partitions[partitionIndex] === undefined) {
       const text = `Unable to find partition ${topic}:${partitionIndex}.`

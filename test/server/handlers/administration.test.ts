@@ -371,3 +371,19 @@ it('a mount serves describing apis and advertises no writing ones', async () => 
   expect(keys).toEqual(expect.arrayContaining(telling))
   expect(keys.filter((key) => writing.includes(key))).toEqual([])
 })
+
+it('a very long name is not repeated for each partition', async () => {
+  const client = await connected(await served())
+  const { replicaElectionResults } = await client.call(
+    { request: ELECT_LEADERS_REQUEST, response: ELECT_LEADERS_RESPONSE },
+    2,
+    {
+      electionType: 0,
+      timeoutMs: 1000,
+      topicPartitions: [{ topic: 'x'.repeat(32_000), partitions: [0] }],
+    },
+  )
+  expect(replicaElectionResults[0]?.partitionResult[0]?.errorMessage).toBe(
+    `No such topic as ${'x'.repeat(300)}...`,
+  )
+})
