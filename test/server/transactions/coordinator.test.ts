@@ -372,7 +372,7 @@ describe('listing', () => {
   ): Promise<unknown> => {
     const filter = { states: [], producerIds: [], durationMs, idPattern }
     const listed = await inSlices(
-      { turns: { wait: (_, work) => void setImmediate(work) } },
+      { lane: { wait: (work) => void setImmediate(work) } },
       made.coordinator.list(filter),
     )
     return typeof listed === 'string' ? listed : listed.map((each) => each.transactionalId).sort()

@@ -44,6 +44,7 @@ const LEADER = { leaderId: CONTROLLER, leaderEpoch: EPOCH }
  */
 export class MiniController {
   readonly #log: Buffer[] = []
+  readonly #topicNames = new Set<string>()
   #port = 0
   /** Who has read the metadata; −1 is nobody. */
   readonly observers = new Set<number>()
@@ -105,6 +106,7 @@ export class MiniController {
     directories = replicas.map(() => 'AAAAAAAAAAAAAAAAAAAAAA'),
   ): string {
     const topicId = randomUuid()
+    this.#topicNames.add(name)
     const partition: PartitionRecord = {
       partitionId: 0,
       topicId,
@@ -281,6 +283,11 @@ export class MiniController {
       topics: topics.map((topic) => {
         const { name } = topic
         this.creations.push({ ...topic, principal: principal?.toString('latin1') })
+        // A client may ask for a topic before its broker has heard of it.
+        if (this.#topicNames.has(name)) {
+          const errorCode = ERROR_CODES.TOPIC_ALREADY_EXISTS
+          return { name, topicId: ZERO_UUID, errorCode, errorMessage: null, ...CREATED }
+        }
         const topicId = this.createTopic(name, [2])
         return { name, topicId, errorCode: 0, errorMessage: null, ...CREATED }
       }),
