@@ -1,5 +1,6 @@
 import { StorageIoError } from '../../errors.ts'
 import type { MetadataChange, MetadataImage, MetadataStore } from '../../cluster/metadata/image.ts'
+import { checkLimits } from './limits.ts'
 
 /** A store that a failed write can leave unusable. */
 export interface FallibleStore extends MetadataStore {
@@ -78,6 +79,7 @@ export class ReopeningMetadataStore implements MetadataStore {
   }
 
   apply(changes: readonly MetadataChange[]): MetadataImage {
+    checkLimits(this.image, changes)
     return this.reopen().apply(changes)
   }
 
