@@ -9,6 +9,9 @@ const UUID_BYTES = 16
 const MAX_TAGS = 100
 /** Of all strings of a message with bounds: more than the names of 50,000 topics take. */
 const MAX_TEXT_BYTES = 16 * 1024 * 1024
+/** V8 hashes a string above 16,383 characters by its length alone, so a map of many takes seconds. A key may be made of two. */
+const LONG_STRING_BYTES = 8000
+const MAX_LONG_STRINGS = 128
 
 /** "No id": sixteen zero bytes in the text form of a uuid. */
 export const ZERO_UUID = 'AAAAAAAAAAAAAAAAAAAAAA'
@@ -38,6 +41,7 @@ export class ProtocolReader extends Reader {
   readonly #context: { name: string }
   #elementsLeft = Infinity
   #textBytesLeft = Infinity
+  #longStringsLeft = Infinity
   #flexible = false
 
   /**
@@ -62,6 +66,7 @@ export class ProtocolReader extends Reader {
   limitElements(maxElements: number): void {
     this.#elementsLeft = maxElements
     this.#textBytesLeft = MAX_TEXT_BYTES
+    this.#longStringsLeft = MAX_LONG_STRINGS
   }
 
   /** How many more elements arrays may have. */
@@ -113,6 +118,11 @@ export class ProtocolReader extends Reader {
     }
     this.#textBytesLeft -= length
     if (this.#textBytesLeft < 0) throw this.error('the strings are too long together')
+    if (length > LONG_STRING_BYTES && --this.#longStringsLeft < 0) {
+      throw this.error(
+        `more than ${MAX_LONG_STRINGS} strings are longer than ${LONG_STRING_BYTES} bytes`,
+      )
+    }
     const at = this.#take(length)
     return this.#buffer.toString('utf8', at, at + length)
   }

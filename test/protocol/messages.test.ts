@@ -148,14 +148,14 @@ describe('lengths', () => {
   })
 
   it('of all strings of a request end at 16 MiB', () => {
-    const name = 'x'.repeat(0x7fff)
+    const name = 'x'.repeat(4096)
     const read = (count: number) => () => {
       const groupsNames = Array.from({ length: count }, () => name)
       const bytes = Buffer.from(hexOf(DELETE_GROUPS_REQUEST, { groupsNames }, 2), 'hex')
       return DELETE_GROUPS_REQUEST.read(new ProtocolReader(bytes, { maxElements: 10_000 }), 2)
     }
-    expect(read(512)).not.toThrow()
-    expect(read(513)).toThrow('the strings are too long together')
+    expect(read(4096)).not.toThrow()
+    expect(read(4097)).toThrow('the strings are too long together')
   })
 })
 

@@ -20,11 +20,12 @@ export function partitionsWithoutRepetitions<
     readonly partitionIndexes: readonly number[]
   },
 >(topics: readonly Topic[]): Topic[] {
-  const isWanted = withoutRepetitions()
-  return topics.map((topic) => ({
-    ...topic,
-    partitionIndexes: topic.partitionIndexes.filter((index) =>
-      isWanted(`${index} ${topic.name} ${topic.topicId ?? ''}`),
-    ),
-  }))
+  const byTopic = new Map<string, Set<number>>()
+  return topics.map((topic) => {
+    const key = `${topic.name} ${topic.topicId ?? ''}`
+    const seen = byTopic.get(key) ?? new Set<number>()
+    byTopic.set(key, seen)
+    const isNew = (index: number): boolean => seen.size < seen.add(index).size
+    return { ...topic, partitionIndexes: topic.partitionIndexes.filter(isNew) }
+  })
 }

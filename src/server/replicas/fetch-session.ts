@@ -302,5 +302,6 @@ function isNews(partition: CachedPartition, outcome: FetchOutcome): boolean {
 }
 
 function keyOf(target: Pick<FetchTarget, 'topic' | 'topicId' | 'partition'>): string {
-  return `${target.topic}/${target.topicId}/${target.partition}`
+  // No topic has a longer name, and a key for each partition would repeat it thousands of times.
+  return `${target.topic.slice(0, 250)}/${target.topicId}/${target.partition}`
 }
