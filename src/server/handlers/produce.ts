@@ -46,7 +46,8 @@ const ADMIN_CLIENT_ID = '__admin_client'
 interface Part {
   readonly topic: TopicProduceData
   readonly data: PartitionProduceData
-  readonly batch: ProducedBatch | ErrorName
+  /** Invalid until it is checked. */
+  batch: ProducedBatch | ErrorName
   /** Of the topic, if it is known. */
   name: string | undefined
   partition: Partition | undefined
@@ -69,47 +70,60 @@ export function produceHandler(services: BrokerServices): ApiHandler {
     response: PRODUCE_RESPONSE,
     maxElements: MAX_PARTITION_ELEMENTS,
     handle: (request, context) => {
-      const parts = partsOf(request, context.apiVersion)
-      const { connection } = context
-      const answer = (): Reply<ProduceResponse> | Promise<Reply<ProduceResponse>> =>
-        inOwnTurn(connection, parts.length, () =>
-          mapInSlices(connection, parts, append, (left) => {
-            const slow = left.filter((work) => work !== undefined)
-            return slow.length === 0 ? settle() : inTime(slow, request.timeoutMs).then(settle)
-          }),
-        )
-      const settle = (): Reply<ProduceResponse> | Promise<Reply<ProduceResponse>> => {
-        const replicated = request.acks === -1 ? replicate(parts, request.timeoutMs) : undefined
-        return replicated === undefined ? reply() : replicated.then(reply)
-      }
-      const reply = (): Reply<ProduceResponse> => {
-        const throttleTimeMs = services.quotas.produce.charge(context, context.requestBytes)
-        if (request.acks !== 0) {
-          return respond(services, request.topicData, parts, context, throttleTimeMs)
-        }
-        const isDone = parts.every(({ result }) => result?.errorCode === 0)
-        return isDone ? NO_RESPONSE : CLOSE_CONNECTION
-      }
-      const error = errorOfAll(request, context, parts)
-      if (error !== undefined) {
-        for (const part of parts) part.result = refused(error)
-        return answer()
-      }
-      // After a start the logs of many partitions may have to be opened first.
+      const parts = partsOf(request)
       return mapInSlices(
-        connection,
+        context.connection,
         parts,
-        (part) => check(services, request, context, part),
-        () => {
-          const { transactionalId } = request
-          if (transactionalId === null) return answer()
-          const { apiVersion } = context
-          const verified = verify(services.verification, transactionalId, apiVersion, parts)
-          return verified === undefined ? answer() : verified.then(answer)
-        },
+        (part) => (part.batch = checkProducedRecords(part.data.records, context.apiVersion)),
+        () => produce(request, context, parts),
       )
     },
   })
+
+  function produce(
+    request: ProduceRequest,
+    context: RequestContext,
+    parts: readonly Part[],
+  ): Reply<ProduceResponse> | Promise<Reply<ProduceResponse>> {
+    const { connection } = context
+    const answer = (): Reply<ProduceResponse> | Promise<Reply<ProduceResponse>> =>
+      inOwnTurn(connection, parts.length, () =>
+        mapInSlices(connection, parts, append, (left) => {
+          const slow = left.filter((work) => work !== undefined)
+          return slow.length === 0 ? settle() : inTime(slow, request.timeoutMs).then(settle)
+        }),
+      )
+    const settle = (): Reply<ProduceResponse> | Promise<Reply<ProduceResponse>> => {
+      const replicated = request.acks === -1 ? replicate(parts, request.timeoutMs) : undefined
+      return replicated === undefined ? reply() : replicated.then(reply)
+    }
+    const reply = (): Reply<ProduceResponse> => {
+      const throttleTimeMs = services.quotas.produce.charge(context, context.requestBytes)
+      if (request.acks !== 0) {
+        return respond(services, request.topicData, parts, context, throttleTimeMs)
+      }
+      const isDone = parts.every(({ result }) => result?.errorCode === 0)
+      return isDone ? NO_RESPONSE : CLOSE_CONNECTION
+    }
+    const error = errorOfAll(request, context, parts)
+    if (error !== undefined) {
+      for (const part of parts) part.result = refused(error)
+      return answer()
+    }
+    // After a start the logs of many partitions may have to be opened first.
+    return mapInSlices(
+      connection,
+      parts,
+      (part) => check(services, request, context, part),
+      () => {
+        const { transactionalId } = request
+        if (transactionalId === null) return answer()
+        const { apiVersion } = context
+        const verified = verify(services.verification, transactionalId, apiVersion, parts)
+        return verified === undefined ? answer() : verified.then(answer)
+      },
+    )
+  }
 
   /** @returns what is left to do for a batch that takes long, or waits for the disk */
   function append(part: Part): SlowAppend | undefined {
@@ -152,14 +166,14 @@ export function produceHandler(services: BrokerServices): ApiHandler {
 }
 
 /** In the order of the request. Each has all fields from the start: V8 takes long for objects that grow. */
-function partsOf({ topicData }: ProduceRequest, apiVersion: number): readonly Part[] {
+function partsOf({ topicData }: ProduceRequest): readonly Part[] {
   const parts: Part[] = []
   for (const topic of topicData) {
     for (const data of topic.partitionData) {
       parts.push({
         topic,
         data,
-        batch: checkProducedRecords(data.records, apiVersion),
+        batch: 'INVALID_RECORD',
         name: undefined,
         partition: undefined,
         transactional: undefined,

@@ -49,6 +49,8 @@ export function mapInSlices<Item, Result, Whole>(
   finish: (results: Result[]) => Whole,
   now: () => number = () => performance.now(),
 ): Whole | Promise<Awaited<Whole>> {
+  // Most requests name one partition.
+  if (items.length === 1) return finish([work(items[0] as Item, 0)])
   const results: Result[] = []
   /** Works until the slice is over. @returns whether all items are done */
   const slice = (): boolean => {
@@ -76,6 +78,7 @@ export function mapInSlices<Item, Result, Whole>(
 
 /**
  * Does work that comes in steps, and lets the event loop serve other connections between them once they take long.
+ * It goes on if its connection is closed: others may wait for its end.
  * @returns the result, as a promise only if it took more than one slice
  */
 export function inSlices<Result>(
