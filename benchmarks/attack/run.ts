@@ -14,6 +14,7 @@ import { messageOf } from '../../src/system-errors.ts'
 import { classPath } from '../../test/support/kafka/oracle.ts'
 import { kafkaInstallation, memoryOf } from '../serve/brokers.ts'
 import { ATTACKS, type Attack } from './attacks.ts'
+import { ATTACKS_ON_COORDINATORS } from './coordinators.ts'
 import { ATTACKS_BY_CROWDS } from './crowds.ts'
 import type { LightReport } from './light.ts'
 import { ATTACKS_BY_NUMBER } from './many.ts'
@@ -29,7 +30,13 @@ const HELP = `npm run attack -- [OPTIONS]
 
 The exit status is 1 if kafkats misses a limit; such figures are bold.
 `
-const ALL = [...ATTACKS, ...ATTACKS_BY_NUMBER, ...ATTACKS_ON_A_WIDE_TOPIC, ...ATTACKS_BY_CROWDS]
+const ALL = [
+  ...ATTACKS,
+  ...ATTACKS_BY_NUMBER,
+  ...ATTACKS_ON_A_WIDE_TOPIC,
+  ...ATTACKS_BY_CROWDS,
+  ...ATTACKS_ON_COORDINATORS,
+]
 const LIGHT = fileURLToPath(new URL('light.ts', import.meta.url))
 /** Some attacks keep a Kafka busy for minutes. */
 const MOST_MS = 90_000
