@@ -29,6 +29,7 @@ export class OpeningFileSystem extends ForwardingFileSystem {
   /** The opening has succeeded: from now on the files belong to those who opened them, and nothing is remembered. */
   succeed(): void {
     this.#files = undefined
+    this.#writable.clear()
     this.#forget()
   }
 
@@ -86,7 +87,7 @@ export class OpeningFileSystem extends ForwardingFileSystem {
   }
 
   override open(path: string, mode: OpenMode): OpenFile {
-    if (mode !== 'read') {
+    if (mode !== 'read' && this.#files !== undefined) {
       this.#writable.add(path)
       const name = this.#nameOf(path)
       if (name !== undefined && this.#listed?.has(name) === true) this.#examined.delete(path)
