@@ -100,21 +100,24 @@ export function topicRecords(
   ]
 }
 
+const NOBODY: readonly number[] = []
+
 function partitionRecord(
   topicId: string,
   partitionId: number,
   leaderEpoch: number,
   { nodeId, directoryId, level }: OwnNode,
 ): MetadataRecord {
+  const replicas = [nodeId]
   return {
     type: 'PartitionRecord',
     value: {
       partitionId,
       topicId,
-      replicas: [nodeId],
-      isr: [nodeId],
-      removingReplicas: [],
-      addingReplicas: [],
+      replicas,
+      isr: replicas,
+      removingReplicas: NOBODY,
+      addingReplicas: NOBODY,
       leader: nodeId,
       leaderRecoveryState: 0,
       leaderEpoch,
