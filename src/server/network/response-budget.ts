@@ -15,16 +15,23 @@ export interface UnsentResponse {
 const SMALL_BYTES = 16_384
 /** While the budget is exceeded, a client has this time to take the next piece. */
 const UNREAD_MS = 1000
+/** A lane whose responses take less of the limit is not to blame. */
+const SMALL_SHARE = 1 / 8
+
+interface LaneResponses {
+  readonly responses: Set<UnsentResponse>
+  bytes: number
+  /** Set while the lane is stopped. */
+  goOn?: (() => void) | undefined
+}
 
 /**
- * How much memory responses take while they are sent. Above the limit no request begins of the kinds whose responses exceed it, and
+ * How much memory responses take while they are sent. Above the limit the lanes that take much of it begin no request, and their
  * clients that do not read are closed, those with the largest responses first. Kafka has no such limit.
  */
 export class ResponseBudget {
   readonly #limitBytes: number
-  readonly #responses = new Set<UnsentResponse>()
-  /** Each lets a lane go on. */
-  #stops: (() => void)[] = []
+  readonly #lanes = new Map<UnsentResponse['lane'], LaneResponses>()
   #bytes = 0
 
   constructor(limitBytes: number) {
@@ -33,24 +40,23 @@ export class ResponseBudget {
 
   add(response: UnsentResponse): void {
     if (response.bytes < SMALL_BYTES) return
-    this.#responses.add(response)
-    this.#bytes += this.#counted(response)
-    if (this.#isExceeded) this.#stops.push(response.lane.stop())
+    const own = this.#lanes.get(response.lane) ?? { responses: new Set(), bytes: 0 }
+    this.#lanes.set(response.lane, own)
+    own.responses.add(response)
+    this.#count(own, this.#counted(response))
   }
 
   /** It was sent, or never will be. */
   remove(response: UnsentResponse): void {
-    if (!this.#responses.delete(response)) return
-    this.#bytes -= this.#counted(response)
-    if (!this.#isExceeded) for (const goOn of this.#stops.splice(0)) goOn()
+    const own = this.#lanes.get(response.lane)
+    if (own?.responses.delete(response) === true) this.#count(own, -this.#counted(response))
   }
 
   /** Called periodically. It makes room for half of the limit. @param now as `performance.now()` */
   sweep(now: number): void {
-    if (!this.#isExceeded) return
-    const unread = [...this.#responses].filter(
-      ({ unreadSince }) => now - (unreadSince() ?? now) > UNREAD_MS,
-    )
+    const unread = [...this.#lanes.values()]
+      .flatMap(({ goOn, responses }) => (goOn === undefined ? [] : [...responses]))
+      .filter(({ unreadSince }) => now - (unreadSince() ?? now) > UNREAD_MS)
     for (const response of unread.sort((a, b) => b.bytes - a.bytes)) {
       if (this.#bytes <= this.#limitBytes / 2) return
       this.remove(response)
@@ -58,8 +64,17 @@ export class ResponseBudget {
     }
   }
 
-  get #isExceeded(): boolean {
-    return this.#bytes > this.#limitBytes
+  #count(changed: LaneResponses, bytes: number): void {
+    changed.bytes += bytes
+    this.#bytes += bytes
+    for (const [lane, own] of this.#lanes) {
+      if (this.#bytes > this.#limitBytes && own.bytes > this.#limitBytes * SMALL_SHARE) {
+        own.goOn ??= lane.stop()
+      } else {
+        own.goOn?.()
+        own.goOn = undefined
+      }
+    }
   }
 
   /** A slow client alone gets a response of any size. */

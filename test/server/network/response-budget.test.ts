@@ -9,15 +9,18 @@ class Responses {
   readonly closed: number[] = []
   stops = 0
 
-  add(megabytes: number, unreadSince?: number): UnsentResponse {
-    const stop = (): (() => void) => {
+  readonly lane = {
+    stop: (): (() => void) => {
       this.stops++
       return () => this.stops--
-    }
+    },
+  }
+
+  add(megabytes: number, unreadSince?: number, lane = this.lane): UnsentResponse {
     const close = (): void => void this.closed.push(megabytes)
     const response = {
       bytes: megabytes * MB,
-      lane: { stop },
+      lane,
       unreadSince: () => unreadSince,
       close,
     }
@@ -26,13 +29,12 @@ class Responses {
   }
 }
 
-it('a response above the limit stops its lane until there is room; a small one never does', () => {
+it('a response above the limit stops its lane until there is room', () => {
   const all = new Responses()
   const first = all.add(5)
   all.add(4)
   expect(all.stops).toBe(0)
   all.add(2)
-  all.add(0.001)
   expect(all.stops).toBe(1)
   all.budget.remove(first)
   expect(all.stops).toBe(0)
@@ -52,4 +54,12 @@ it('a slow client alone keeps a response of any size', () => {
   all.add(200, 0)
   all.budget.sweep(50_000)
   expect([all.closed, all.stops]).toEqual([[], 0])
+})
+
+it('slow readers of one kind neither stop nor close those of another', () => {
+  const all = new Responses()
+  for (let i = 0; i < 3; i++) all.add(5, 4900)
+  all.add(0.07, 0, { stop: () => expect.fail('stopped') })
+  all.budget.sweep(5000)
+  expect([all.closed, all.stops]).toEqual([[], 1])
 })

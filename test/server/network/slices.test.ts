@@ -53,15 +53,17 @@ it('steps wait for a turn after each 2 ms, and a failure is theirs', async () =>
   await expect(failed).rejects.toThrow('seven')
 })
 
-it('partitions keep their topics', () => {
+it('partitions keep their topics', async () => {
   const topics = [
     { name: 'a', partitions: [0, 1] },
     { name: 'b', partitions: [] },
     { name: 'c', partitions: [5] },
   ]
   const work = (partition: number, { name }: { readonly name: string }): string => name + partition
-  const results = mapPartitionsInSlices(new Loop(), topics, work, (all) => all)
-  expect(results).toEqual([['a0', 'a1'], [], ['c5']])
+  const loop = new Loop()
+  const results = mapPartitionsInSlices(loop, topics, work, (all) => all)
+  while (loop.turn());
+  expect(await results).toEqual([['a0', 'a1'], [], ['c5']])
 })
 
 it('long work waits for a turn after each 2 ms, and keeps its order', async () => {
