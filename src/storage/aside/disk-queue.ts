@@ -1,3 +1,6 @@
+// Not the global one, which a test beside the broker may replace.
+import { setImmediate } from 'node:timers'
+
 /** Node has four threads for files, and logins need one of them. */
 const JOBS_AT_ONCE = 3
 

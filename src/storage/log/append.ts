@@ -67,15 +67,18 @@ async function afterFlush(backlog: Backlog, info: AppendInfo): Promise<AppendInf
 /**
  * {@link appendAndFlush} after those that wait already, and after other threads have synced what it needs.
  * @param planNow plans it at the log's end; no plan is kept while the disk is waited for
+ * @param beforeAppend called after each wait; what it throws is thrown, and nothing more is written
  */
 export async function appendInLine(
   state: LogState,
   backlog: Backlog,
   leaderEpoch: number,
   planNow: () => AppendPlan | undefined,
+  beforeAppend?: () => void,
 ): Promise<AppendInfo> {
   const attempt = (mayRoll: boolean): { info: AppendInfo | Promise<AppendInfo> } | undefined => {
     state.ensureWritable()
+    beforeAppend?.()
     const plan = planNow()
     // One that no segment can hold is refused without a roll.
     const fits = plan !== undefined && plan.bytes.length <= state.config.segmentBytes
@@ -84,6 +87,7 @@ export async function appendInLine(
     return { info: appendAndFlush(state, backlog, plan) }
   }
   const { info } = await state.waitingAppends.join(async () => {
+    beforeAppend?.()
     if (leaderEpoch > (state.leaderEpochs.latestEpoch ?? -1)) await backlog.beginEpoch(leaderEpoch)
     for (let isPrepared = false; ; isPrepared = true) {
       const appended = attempt(isPrepared)

@@ -212,11 +212,11 @@ export class Log {
     if (backlog === undefined || plan === undefined) return append(state, plan)
     if (!hasToWait(state, plan)) return appendAndFlush(state, backlog, plan)
     const kept = source ?? plan
-    return appendInLine(state, backlog, this.#epochOf(options), () => {
-      beforeAppend?.()
+    const planNow = (): AppendPlan | undefined => {
       const end = this.logEndOffset
       return 'batches' in kept ? movePlan(kept, end) : this.#planAsLeader(kept, options, end)
-    })
+    }
+    return appendInLine(state, backlog, this.#epochOf(options), planNow, beforeAppend)
   }
 
   /**

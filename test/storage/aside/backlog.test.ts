@@ -173,3 +173,12 @@ it.each([0, 1, 2])(
     expect(log.isOpen).toBe(true)
   },
 )
+
+it('who no longer leads begins no epoch', async () => {
+  const { log, syncs } = heldLog()
+  const appending = log.appendPatiently(batch(0), { leaderEpoch: 5 }, () => {
+    throw new Error('deposed')
+  })
+  await Promise.all([expect(appending).rejects.toThrow('deposed'), syncs.release()])
+  expect(log.leaderEpochs.isEmpty).toBe(true)
+})

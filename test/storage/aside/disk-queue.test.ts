@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { DiskQueue } from '../../../src/storage/aside/disk-queue.ts'
 
 it('runs three jobs at once, lets topics take turns, and continues after failures', async () => {
@@ -17,4 +17,12 @@ it('runs three jobs at once, lets topics take turns, and continues after failure
     })
   await Promise.allSettled([...'aaaaaaabb'].map(run))
   expect([order, most]).toEqual(['aaaababaa', 3])
+})
+
+it('works beside a test that has stopped the timers', async () => {
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers())
+  const queue = new DiskQueue()
+  const jobs = Array.from({ length: 5 }, () => queue.run('a', () => Promise.resolve()))
+  await expect(Promise.all(jobs)).resolves.toHaveLength(5)
 })
