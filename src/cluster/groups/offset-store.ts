@@ -296,7 +296,8 @@ export class OffsetStore {
 
   /** What all groups have of a topic, committed or pending. Offsets may be removed meanwhile. */
   *keysOfTopic(topic: string): Generator<OffsetKey, void, void> {
-    for (const { groups } of [this.#committed, this.#transactions]) {
+    // In this order, because pending offsets may be committed meanwhile.
+    for (const { groups } of [this.#transactions, this.#committed]) {
       for (const [group, topics] of groups) {
         for (const partition of topics.get(topic)?.keys() ?? []) yield { group, topic, partition }
       }

@@ -195,3 +195,18 @@ it('a large transaction that is settled later shows what one that is settled at 
     ),
   )
 })
+
+it('a walk over the offsets of a topic finds those whose transaction commits meanwhile', () => {
+  fc.assert(
+    fc.property(fc.array(keyOf), offsetOf, (keys, value) => {
+      const store = new OffsetStore()
+      const transaction = { producerId: 1n, coordinatorPartition: 0 }
+      for (const key of keys) store.commitInTransaction(transaction, key, value)
+      for (const key of store.keysOfTopic('a')) {
+        store.remove(key)
+        store.endTransaction(transaction, 'COMMIT')
+      }
+      expect([...store.keysOfTopic('a')]).toEqual([])
+    }),
+  )
+})
