@@ -199,6 +199,7 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
     const logOptions = {
       areReplicas: true,
       syncsAside: true,
+      onLateFailure: (name: string, failure: unknown): void => replicas.failed(name, failure),
       configOf: (topic: string) => topicProperties(config, metadata.image.topicConfigs.get(topic)),
       dedupeBufferBytes: config.number('log.cleaner.dedupe.buffer.size'),
     }
