@@ -36,6 +36,7 @@ export class Purgatory {
   readonly #waiting = new Set<Waiting>()
   #checks: Set<string> | undefined
   #keyCount = 0
+  #isStopped = false
   readonly #lane: Pick<Lane, 'run'>
 
   /** @param lane thousands may wait for the same event, or until the same moment */
@@ -69,6 +70,10 @@ export class Purgatory {
   ): void {
     const { signal, hurry, lane = this.#lane } = options
     if (signal?.aborted === true || attempt(operation, () => operation.tryComplete())) return
+    if (this.#isStopped) {
+      attempt(operation, () => operation.expire())
+      return
+    }
     const drop = (): void => this.#remove(waiting)
     const expire = (): void => lane.run(() => this.#expire(waiting))
     const waiting: Waiting = {
@@ -102,8 +107,9 @@ export class Purgatory {
     this.#checks.add(key)
   }
 
-  /** Expires all operations at once; for a stop. */
+  /** Expires all operations at once, also those that come later; for a stop. */
   expireAll(): void {
+    this.#isStopped = true
     for (const waiting of [...this.#waiting]) this.#expire(waiting)
   }
 

@@ -125,3 +125,11 @@ it('a failure ends the operation alone', async () => {
   expect(sound.events).toEqual(['completed'])
   expect(purgatory.size).toBe(0)
 })
+
+it('nothing begins to wait after a stop', () => {
+  const purgatory = new Purgatory(AT_ONCE)
+  purgatory.expireAll()
+  const probe = new Probe('a')
+  purgatory.tryCompleteElseWatch(probe, 10_000)
+  expect([probe.events, purgatory.size]).toEqual([['expired'], 0])
+})
