@@ -308,6 +308,11 @@ function check(
       !(partition.followers?.areEnough ?? minInsyncReplicas(config, image, name) <= 1)
     ) {
       part.result = refused('NOT_ENOUGH_REPLICAS')
+    } else if (
+      partition.writeFailure === undefined &&
+      !replicas.producers.admits(partition.log, batch.producerId)
+    ) {
+      part.result = refused('THROTTLING_QUOTA_EXCEEDED')
     } else {
       part.partition = partition
       if (batch.isTransactional && batch.producerId >= 0n) part.transactional = batch

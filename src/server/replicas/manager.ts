@@ -27,6 +27,7 @@ import type { MetadataImage } from '../../cluster/metadata/image.ts'
 import type { Followers } from './followers.ts'
 import { keyIn, partitionKey, type Partition } from './partition.ts'
 import { Traffic } from '../metrics/traffic.ts'
+import { ProducerLimit } from './producer-limit.ts'
 import { Purgatory } from './purgatory.ts'
 
 /** The outcome of one partition of a produce request. */
@@ -113,6 +114,7 @@ export class ReplicaManager {
   /** Fetches that wait for data, keyed by `topic-partition`. */
   readonly fetches = new Purgatory()
   readonly traffic = new Traffic()
+  readonly producers: ProducerLimit
   readonly #logs: BrokerLogs
   readonly #image: () => MetadataImage
   readonly #partitions = new Map<string, Partition>()
@@ -134,6 +136,7 @@ export class ReplicaManager {
     onWritability: PartitionObserver = () => undefined,
   ) {
     this.#logs = logs
+    this.producers = new ProducerLimit(logs)
     this.#image = image
     this.#onWritability = onWritability
     // The report of the start names them.

@@ -55,6 +55,11 @@ export class ProducerState {
     return this.#mapEndOffset
   }
 
+  /** The number of producers. */
+  get size(): number {
+    return this.#producers.size
+  }
+
   get isEmpty(): boolean {
     return this.#producers.size === 0 && this.#unreplicated.size === 0
   }

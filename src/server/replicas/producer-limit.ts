@@ -1,0 +1,39 @@
+import { getHeapStatistics } from 'node:v8'
+import type { BrokerLogs, Log } from '../../storage/index.ts'
+
+/** A producer takes a quarter of it in each of its partitions. */
+const HEAP_BYTES_A_PRODUCER = 2000
+/** To count them takes a look at every log. */
+const COUNT_MS = 1000
+
+/** A partition keeps each producer id for a day, and clients may make up any number. Kafka runs out of memory then (KIP-936). */
+export class ProducerLimit {
+  readonly #logs: Pick<BrokerLogs, 'opened'>
+  readonly #most: number
+  #count = 0
+  #countedAt = -Infinity
+
+  /** @param most of all partitions together; those that come within a second may exceed it */
+  constructor(
+    logs: Pick<BrokerLogs, 'opened'>,
+    most = getHeapStatistics().heap_size_limit / HEAP_BYTES_A_PRODUCER,
+  ) {
+    this.#logs = logs
+    this.#most = most
+  }
+
+  /** Whether the log knows the producer, or there is room for it. @param producerId −1 for none */
+  admits(log: Log, producerId: bigint): boolean {
+    if (producerId < 0n || log.producerState.producer(producerId) !== undefined) return true
+    const now = performance.now()
+    if (now - this.#countedAt >= COUNT_MS) {
+      this.#countedAt = now
+      this.#count = 0
+      for (const { log: each, writeFailure } of this.#logs.opened.values()) {
+        // One that is only read would be replayed for it.
+        if (writeFailure === undefined) this.#count += each.producerState.size
+      }
+    }
+    return this.#count < this.#most
+  }
+}
