@@ -56,7 +56,11 @@ import { truncateFullyAndStartAt, truncateTo } from './truncation.ts'
 import type { ProducerState } from '../producers/state.ts'
 import type { VerificationRequest } from '../producers/verification.ts'
 import type { LogSegment } from '../segments/segment.ts'
-import { lookupTimestamp, type OffsetForTimestamp } from '../segments/timestamp-lookup.ts'
+import {
+  learnTimestamps,
+  lookupTimestamp,
+  type OffsetForTimestamp,
+} from '../segments/timestamp-lookup.ts'
 import { abortedTxnAt, type AbortedTxn } from '../segments/txn-index.ts'
 
 /**
@@ -471,6 +475,7 @@ export class Log {
     timestamp: bigint,
     codecs?: BatchCodecs,
   ): Steps<OffsetForTimestamp | undefined> {
+    if (this.isOpen) yield* learnTimestamps(this.segments, timestamp)
     this.#state.ensureOpen()
     const { segments, leaderEpochs, logStartOffset, logEndOffset } = this
     const params = { segments, leaderEpochs, logStartOffset, logEndOffset, codecs }

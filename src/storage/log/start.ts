@@ -9,6 +9,7 @@ import {
 } from '../segments/retention.ts'
 import { deleteSegments } from '../segments/files.ts'
 import type { Steps } from '../segments/in-one-go.ts'
+import { learnTimestamps } from '../segments/timestamp-lookup.ts'
 import { resultOf } from '../segments/unpacking.ts'
 import type { LogSegment } from '../segments/segment.ts'
 
@@ -47,6 +48,9 @@ export function deleteOldSegments(state: LogState, log: RetainedLog, most: numbe
 export function* prepareDeletion(state: LogState, log: RetainedLog): Steps<void> {
   const { backlog, local } = state
   if (backlog === undefined) return
+  const { delete: deletes, retentionMs } = state.config
+  if (state.isOpen && deletes && retentionMs >= 0n)
+    yield* learnTimestamps(log.segments, state.context.now() - retentionMs)
   const deletableCount = (): number => {
     state.checkWritable()
     const { length } = deletableByLogStart(log)

@@ -16,12 +16,15 @@ import {
 import { isIntact, type UnflushedLog } from '../opening/intact-log.ts'
 import type { IdentifiedPartition, TopicPartition } from './managed-log.ts'
 
+/** A log is opened in one step, which takes some 20 ms with so many. */
+const MAX_FILES = 1200
+
 /** Logs of a data root that lose nothing when they are opened, and wait for that; by `topic-partition`. */
 export class WaitingLogs extends Map<string, IdentifiedPartition> {
   /**
    * Adds a log if opening it takes no record away.
    * @param unflushed of a log that was not closed: what its recovery begins with
-   * @returns false for a log that may have something to repair
+   * @returns false for a log that may have something to repair, or that takes long to open
    */
   accept(
     fs: FileSystem,
@@ -32,7 +35,7 @@ export class WaitingLogs extends Map<string, IdentifiedPartition> {
     const name = partitionFolderName(topic, partition)
     try {
       const names = fs.list(dir)
-      if (name !== basename(dir) || !looksClosed(names)) return false
+      if (names.length > MAX_FILES || name !== basename(dir) || !looksClosed(names)) return false
       if (unflushed !== undefined && !isIntact(fs, dir, { names, ...unflushed })) return false
       const { topicId } = readPartitionMetadata(fs, join(dir, PARTITION_METADATA_NAME))
       this.set(name, { topic, partition, topicId })

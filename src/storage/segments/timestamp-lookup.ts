@@ -14,6 +14,7 @@ export const EARLIEST_PENDING_UPLOAD_TIMESTAMP = -6n
 
 /** After so many records, or headers of batches, the caller gets a turn. */
 const READ_A_STEP = 1000
+const SEGMENTS_A_STEP = 50
 
 export interface OffsetForTimestamp {
   readonly timestamp: bigint
@@ -29,6 +30,19 @@ export interface TimestampLookupParams {
   readonly logEndOffset: bigint
   /** For large batches; without it nothing has to be waited for. */
   readonly codecs?: BatchCodecs | undefined
+}
+
+/**
+ * Lets segments learn their largest timestamps, up to the first that reaches `timestamp`. Each opens its time index for that, once:
+ * a search through thousands of them is quick afterwards. Segments may be deleted meanwhile.
+ */
+export function* learnTimestamps(segments: readonly LogSegment[], timestamp: bigint): Steps<void> {
+  if (segments.length <= SEGMENTS_A_STEP || (timestamp < 0n && timestamp !== MAX_TIMESTAMP)) return
+  for (const [i, segment] of [...segments].entries()) {
+    if (i % SEGMENTS_A_STEP === 0) yield
+    if (segment.file.isClosed === true) continue
+    if (segment.largestTimestamp >= timestamp && timestamp !== MAX_TIMESTAMP) return
+  }
 }
 
 /** See `Log.offsetForTimestamp`. Kafka: storage/internals/log/UnifiedLog.java, fetchOffsetByTimestamp */

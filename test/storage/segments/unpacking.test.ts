@@ -120,3 +120,30 @@ test('what is wrong with a large batch is said with its place', async () => {
   await expect(failure).rejects.toBeInstanceOf(KafkatsError)
   await expect(failure).rejects.toMatchObject(place)
 })
+
+test('the time indexes of many segments are opened some at a time', () => {
+  const dir = join(temporaryFolder(), 'orders-0')
+  const written = Log.open(dir, { now: () => NOW })
+  for (let i = 0n; i < 120n; i++) {
+    const builder = new BatchBuilder()
+    builder.append(NOW + i, { key: null, value: null })
+    written.roll()
+    written.appendAsLeader(builder.build() ?? expect.fail('no batch'))
+  }
+  written.close()
+  let opened = 0
+  class CountingDisk extends ForwardingFileSystem {
+    override open(path: string, mode: OpenMode): OpenFile {
+      if (path.endsWith('.timeindex')) opened++
+      return super.open(path, mode)
+    }
+  }
+  const log = Log.open(dir, { fs: new CountingDisk(diskFileSystem), cleanShutdown: true })
+  const steps = log.offsetForTimestampInSteps(NOW + 110n)
+  for (const expected of [0, 50, 50]) {
+    opened = 0
+    expect([steps.next().done, opened]).toEqual([false, expected])
+  }
+  expect(inOneGo(steps)?.offset).toBe(110n)
+  log.close()
+})
