@@ -1,4 +1,5 @@
-import { connect } from 'node:net'
+import { once } from 'node:events'
+import { connect, type Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { Kafka, logLevel } from 'kafkajs'
 import { expect, it } from 'vitest'
@@ -83,4 +84,22 @@ it('a broker counts requests, records and lag', async () => {
   expect((await get('/other')).status).toBe(404)
   client.close()
   await producer.disconnect()
+})
+
+it('keeps few connections, and none that asks again before its answer', async () => {
+  const endpoint = await MetricsEndpoint.open({ host: '127.0.0.1', port: 0 }, () =>
+    Promise.resolve([]),
+  )
+  const sockets: Socket[] = []
+  for (let i = 0; i < 17; i++) {
+    const socket = connect(endpoint.address).on('error', () => undefined)
+    sockets.push(socket.resume())
+    await once(socket, 'connect')
+  }
+  sockets[16]?.write('GET /metrics HTTP/1.1\r\nHost: a\r\n\r\n'.repeat(2))
+  await expect
+    .poll(() => sockets.flatMap(({ destroyed }, i) => (destroyed ? [i] : [])))
+    .toEqual([0, 16])
+  expect(sockets[16]?.bytesRead).toBe(0)
+  await endpoint.close()
 })

@@ -1,14 +1,17 @@
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
-import type { AddressInfo } from 'node:net'
+import type { AddressInfo, Socket } from 'node:net'
 import { Readable } from 'node:stream'
 import type { Endpoint } from '../network/listener.ts'
+import { TURNS } from '../network/turns.ts'
 import { ProcessMetrics } from './process.ts'
 import { inTurns } from '../start/turns.ts'
 import { type Metric, metricLines } from './text.ts'
 
 /** Lines are put together until they are this long. */
 const PIECE_CHARS = 65_536
+/** Their descriptors are of the process's reserve. A further one takes the place of the oldest. */
+const MAX_CONNECTIONS = 16
 const CONTENT_TYPE = 'text/plain; version=0.0.4; charset=utf-8'
 
 /** `/metrics` in Prometheus' text format, and `/health`, over HTTP. */
@@ -22,10 +25,21 @@ export class MetricsEndpoint {
   private constructor(collect: () => Promise<Iterable<Metric>>) {
     this.#collect = collect
     this.#server = createServer((request, response) => {
+      // It was sent before the last answer had ended. No scraper does that, and each would keep all metrics in memory.
+      if (response.socket === null) {
+        request.socket.destroy()
+        return
+      }
       this.#answer(request, response).catch((error: unknown) => {
         response.writeHead(500, { 'content-type': CONTENT_TYPE })
         response.end(`${String(error)}\n`)
       })
+    })
+    const sockets = new Set<Socket>()
+    this.#server.on('connection', (socket: Socket) => {
+      const [oldest] = sockets.add(socket)
+      if (sockets.size > MAX_CONNECTIONS) oldest?.destroy()
+      socket.once('close', () => sockets.delete(socket))
     })
   }
 
@@ -71,7 +85,7 @@ export class MetricsEndpoint {
           ? ['ok\n']
           : await (this.#metrics ??= this.#write().finally(() => (this.#metrics = undefined)))
     response.writeHead(status, { 'content-type': CONTENT_TYPE })
-    Readable.from(pieces).pipe(response)
+    Readable.from(oneAtATime(pieces)).pipe(response)
   }
 
   /** Many topics and groups take seconds: clients get their turns meanwhile. */
@@ -89,5 +103,12 @@ export class MetricsEndpoint {
       return done !== true
     })
     return pieces
+  }
+}
+
+async function* oneAtATime(pieces: readonly (Buffer | string)[]): AsyncGenerator<Buffer | string> {
+  for (const piece of pieces) {
+    await new Promise<void>((goOn) => TURNS.lane('sending').wait(goOn))
+    yield piece
   }
 }
