@@ -49,6 +49,8 @@ export interface ConnectionOptions {
 
 /** Of what is read ahead. */
 const MAX_CHUNKS = 16
+/** A piece of a response with TLS is so many times what may be read ahead. */
+const TLS_PIECE_READS = 8
 /** Of an admitted frame, with one call of the system. */
 const READ_BYTES = 262_144
 /** About the time of such a call. */
@@ -105,8 +107,10 @@ export class Connection {
   #held: Admission | undefined
   #lastProgress = performance.now()
   #sentBefore = 0
-  /** Of its requests so far; an unknown one ends the connection. */
-  readonly #apiKeys: number[] = []
+  /** The size of its last response of each api, by key; an unknown key ends the connection. */
+  readonly #responseBytes = new Map<number, number>()
+  /** Of the request in progress. */
+  #apiKey = 0
   readonly #pace = new Pace()
   readonly #aborted = new AbortController()
   readonly #left = new AbortController()
@@ -332,12 +336,12 @@ export class Connection {
 
   /** Whether the next request may be handled in this turn of the event loop; if not, it is handled in a later one. */
   #mayRun(bytes: number): boolean {
-    const { apiKey } = this.#assembler
-    const isFirst = !this.#apiKeys.includes(apiKey)
-    this.lane = requestLane(apiKey, bytes, isFirst)
+    this.#apiKey = this.#assembler.apiKey
+    // A consumer that catches up asks as one does that has nothing to read.
+    const before = this.#responseBytes.get(this.#apiKey)
+    this.lane = requestLane(this.#apiKey, Math.max(bytes, before ?? 0), before === undefined)
     if (this.#isDue || this.lane.mayBegin()) {
       this.#isDue = false
-      if (isFirst) this.#apiKeys.push(apiKey)
       return true
     }
     this.#isWaiting = true
@@ -397,6 +401,7 @@ export class Connection {
 
   #answer(answer: Answer): void {
     this.releaseFrame()
+    this.#responseBytes.set(this.#apiKey, typeof answer === 'string' ? 0 : lengthOf(answer.parts))
     if (answer === 'close') {
       this.close()
       return
@@ -439,6 +444,9 @@ export class Connection {
   /** @returns undefined if the socket has taken everything already */
   #send(parts: readonly ResponsePart[]): Promise<unknown> | undefined {
     const { socket, signal } = this
+    // TLS keeps the memory of a connection's largest write, so a crowd gets small pieces.
+    if ('encrypted' in socket)
+      this.#pace.maxBytes = TLS_PIECE_READS * this.#options.readAheadBytes()
     // A large answer goes in pieces, as a file does: of one write nobody sees whether the client takes it.
     const isShort = lengthOf(parts) <= this.#pace.pieceBytes
     if (isShort && parts.every((part) => part instanceof Uint8Array)) {

@@ -6,6 +6,8 @@ import { TURN_MS, TURNS } from './turns.ts'
 const HANDSHAKE_MS = 10_000
 /** Clients send about 2 KB. */
 const MAX_HELLO_BYTES = 16_384
+/** They send one record, or a few. All are looked at again with each read. */
+const MAX_HELLO_RECORDS = 64
 
 /** Without those by which a client has the key used once more, outside of its turn. They have no forward secrecy either. */
 const CIPHERS = `${DEFAULT_CIPHERS}:!kRSA`
@@ -43,8 +45,9 @@ export class Handshakes {
       const chunk = socket.read() as Buffer | null
       if (chunk === null) return
       received = Buffer.concat([received, chunk])
-      if (!isHelloComplete(received)) {
-        if (received.length > MAX_HELLO_BYTES) socket.destroy()
+      const hello = helloIn(received)
+      if (hello !== 'complete') {
+        if (hello === 'too long' || received.length > MAX_HELLO_BYTES) socket.destroy()
         return
       }
       stopTimer()
@@ -65,18 +68,19 @@ export class Handshakes {
 }
 
 /** Whether a client's first message, which may come in several records, is there. What is no handshake is refused at once. */
-function isHelloComplete(bytes: Buffer): boolean {
+function helloIn(bytes: Buffer): 'complete' | 'incomplete' | 'too long' {
   const parts: Buffer[] = []
   for (let at = 0; at < bytes.length;) {
-    if (bytes[at] !== HANDSHAKE_RECORD) return true
+    if (bytes[at] !== HANDSHAKE_RECORD) return 'complete'
+    if (parts.length === MAX_HELLO_RECORDS) return 'too long'
     const start = at + RECORD_HEADER_BYTES
-    if (start > bytes.length) return false
+    if (start > bytes.length) return 'incomplete'
     at = start + bytes.readUInt16BE(start - 2)
     parts.push(bytes.subarray(start, at))
   }
   const message = Buffer.concat(parts)
-  return (
+  const isComplete =
     message.length >= MESSAGE_HEADER_BYTES &&
     message.length >= MESSAGE_HEADER_BYTES + message.readUIntBE(1, 3)
-  )
+  return isComplete ? 'complete' : 'incomplete'
 }

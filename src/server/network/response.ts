@@ -51,8 +51,11 @@ export class Pace {
   /** Since when a piece waits for the reader, as `performance.now()`; undefined if none does. */
   startedAt: number | undefined
 
+  /** Whatever the reader takes. */
+  maxBytes = Infinity
+
   get pieceBytes(): number {
-    return this.#pieceBytes
+    return Math.min(this.maxBytes, this.#pieceBytes)
   }
 
   begin(): void {
@@ -138,7 +141,7 @@ async function sendPiece(
   let written: Promise<unknown> | undefined = writeWhole(socket, parts, lengthOf(parts))
   if (written === undefined) {
     const share = Math.max(SMALLEST_COPY_BYTES, Math.floor(COPIED_BYTES / senders))
-    parts = rest.peek(Math.min(FIRST_PIECE_BYTES, share))
+    parts = rest.peek(Math.min(FIRST_PIECE_BYTES, maxBytes, share))
     const copy = Buffer.allocUnsafe(lengthOf(parts))
     fill(copy, 0, parts)
     written = writeBytes(socket, [copy], signal)

@@ -621,3 +621,17 @@ it('a client that has left before it is accepted asks for nothing: nobody knows 
   expect(String(await next.receive())).toBe('y')
   expect(asked).toEqual(['127.0.0.1'])
 })
+
+it('the same request has other lanes as the first of a connection, and after a large response', async () => {
+  const lanes: unknown[] = []
+  const client = new Client(
+    await listen((_, { lane }) => ({
+      parts: [framed(Buffer.alloc(lanes.push(lane) === 3 ? 200_000 : 1))],
+    })),
+  )
+  for (let i = 0; i < 5; i++) {
+    client.send('same')
+    await client.receive()
+  }
+  expect(lanes.map((lane) => lanes.indexOf(lane))).toEqual([0, 1, 1, 3, 1])
+})

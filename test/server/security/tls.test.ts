@@ -197,3 +197,13 @@ it('a certificate without its key is refused before anything is opened', async (
   await expect(startBroker({ dir, tls: { cert, key: other.key } })).rejects.toThrow('key')
   expect(existsSync(dir)).toBe(false)
 })
+
+it('a first message of many empty records ends the connection without a time limit', async () => {
+  const broker = await start()
+  vi.useFakeTimers({ toFake: ['setTimeout'] })
+  opened.push(() => void vi.useRealTimers())
+  const socket = connectPlainly({ port: broker.address.port, host: '127.0.0.1' })
+  socket.resume().write(Buffer.alloc(65 * 5, Buffer.of(22, 3, 1, 0, 0)))
+  await once(socket, 'close')
+  expect(socket.bytesRead).toBe(0)
+})
