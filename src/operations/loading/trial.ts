@@ -64,7 +64,9 @@ export function tryLoading(fs: FileSystem, dir: string, state: LoadState): LoadT
   if (trial === undefined || fingerprint(fs, path) !== before) return undefined
   // Of a log that is to be deleted the end is not looked for.
   const isDeleted = folder.suffix === '-delete'
-  return isDeleted && trial.refusal instanceof CorruptBatchError ? undefined : trial
+  if (isDeleted && trial.refusal instanceof CorruptBatchError) return undefined
+  // Nor does retention look at it.
+  return isDeleted && trial.refusal === undefined ? { ...trial, early: undefined } : trial
 }
 
 function load(

@@ -128,3 +128,10 @@ it.each(['.log', '', 'index'])(
     expect(errorsOf(root).join('\n')).toContain('P4-lost-end')
   },
 )
+
+it('retention takes nothing from a partition that was deleted', () => {
+  const dir = join(copyFixture('broker-4.1.0'), `young-0.${'0'.repeat(32)}-delete`)
+  writeYoung(dir)
+  appendFileSync(join(dir, `${FIRST}.timeindex`), Buffer.alloc(24))
+  expect(errorsOf(dir)).toEqual([])
+})
