@@ -27,7 +27,7 @@ it('are collected once for all who ask at the same time', async () => {
   })
   const socket = connect(endpoint.address)
   const get = 'GET /metrics HTTP/1.1\r\nhost: x\r\n'
-  socket.end(`${get}\r\n${get}\r\n${get}connection: close\r\n\r\n`)
+  socket.write(`${get}\r\n${get}\r\n${get}connection: close\r\n\r\n`)
   expect((await text(socket)).match(/^x_total.*$/gm)).toEqual(Array(3).fill('x_total 1'))
   await endpoint.close()
 })
@@ -86,7 +86,7 @@ it('a broker counts requests, records and lag', async () => {
   await producer.disconnect()
 })
 
-it('keeps few connections, and none that asks again before its answer', async () => {
+it('keeps few connections, and none that asks again and again without an answer', async () => {
   const endpoint = await MetricsEndpoint.open({ host: '127.0.0.1', port: 0 }, () =>
     Promise.resolve([]),
   )
@@ -96,7 +96,7 @@ it('keeps few connections, and none that asks again before its answer', async ()
     sockets.push(socket.resume())
     await once(socket, 'connect')
   }
-  sockets[16]?.write('GET /metrics HTTP/1.1\r\nHost: a\r\n\r\n'.repeat(2))
+  sockets[16]?.write('GET /metrics HTTP/1.1\r\nHost: a\r\n\r\n'.repeat(4))
   await expect
     .poll(() => sockets.flatMap(({ destroyed }, i) => (destroyed ? [i] : [])))
     .toEqual([0, 16])

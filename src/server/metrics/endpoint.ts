@@ -12,6 +12,8 @@ import { type Metric, metricLines } from './text.ts'
 const PIECE_CHARS = 65_536
 /** Their descriptors are of the process's reserve. A further one takes the place of the oldest. */
 const MAX_CONNECTIONS = 16
+/** Requests of one connection: each may keep all metrics in memory. */
+const MAX_UNANSWERED = 3
 const CONTENT_TYPE = 'text/plain; version=0.0.4; charset=utf-8'
 
 /** `/metrics` in Prometheus' text format, and `/health`, over HTTP. */
@@ -24,12 +26,16 @@ export class MetricsEndpoint {
 
   private constructor(collect: () => Promise<Iterable<Metric>>) {
     this.#collect = collect
+    const unanswered = new WeakMap<Socket, number>()
     this.#server = createServer((request, response) => {
-      // It was sent before the last answer had ended. No scraper does that, and each would keep all metrics in memory.
-      if (response.socket === null) {
-        request.socket.destroy()
+      const { socket } = request
+      const before = unanswered.get(socket) ?? 0
+      if (before === MAX_UNANSWERED) {
+        socket.destroy()
         return
       }
+      unanswered.set(socket, before + 1)
+      response.once('finish', () => unanswered.set(socket, (unanswered.get(socket) ?? 1) - 1))
       this.#answer(request, response).catch((error: unknown) => {
         response.writeHead(500, { 'content-type': CONTENT_TYPE })
         response.end(`${String(error)}\n`)
@@ -107,8 +113,8 @@ export class MetricsEndpoint {
 }
 
 async function* oneAtATime(pieces: readonly (Buffer | string)[]): AsyncGenerator<Buffer | string> {
-  for (const piece of pieces) {
-    await new Promise<void>((goOn) => TURNS.lane('sending').wait(goOn))
+  for (const [i, piece] of pieces.entries()) {
+    if (i > 0) await new Promise<void>((goOn) => TURNS.lane('sending').wait(goOn))
     yield piece
   }
 }
