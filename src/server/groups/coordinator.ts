@@ -130,6 +130,7 @@ export class GroupCoordinator {
         if (group.type === 'classic') this.#membership.resume(group)
         else this.#consumers.resume(group)
       },
+      expirePending: (group, memberId) => this.#membership.expirePending(group, memberId),
       onWaiting: () => {
         if (!this.#loader.isRunning) this.#loadRest()
       },
@@ -241,7 +242,8 @@ export class GroupCoordinator {
     if (isLarger && this.#table.protocolBytes + bytes > this.#maxProtocolBytes) {
       return refuse('GROUP_MAX_SIZE_REACHED')
     }
-    if (memberId === '' && this.#table.hasManyMembers) return refuse('GROUP_MAX_SIZE_REACHED')
+    if (memberId === '' && !this.#table.makeRoomForMember(groupId))
+      return refuse('GROUP_MAX_SIZE_REACHED')
     if (known?.type === 'consumer' && known.members.size > 0) {
       try {
         answer(yield* this.#classicMembers.join(known, request))

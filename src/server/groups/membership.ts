@@ -117,7 +117,7 @@ export class GroupMembership {
     } else if (request.apiVersion >= MEMBER_ID_VERSION) {
       const patience = new RestartableTimer(this.#clock)
       group.pendingMembers.set(memberId, patience)
-      patience.start(sessionTimeoutMs, () => this.#expirePending(group, memberId))
+      patience.start(sessionTimeoutMs, () => this.expirePending(group, memberId))
       answer(refusedJoin('MEMBER_ID_REQUIRED', memberId))
     } else {
       this.#addMember(group, request, memberId, answer)
@@ -434,7 +434,8 @@ export class GroupMembership {
     }
   }
 
-  #expirePending(group: ClassicGroup, memberId: string): void {
+  /** Takes back an id with which nobody has joined. */
+  expirePending(group: ClassicGroup, memberId: string): void {
     group.removePending(memberId)
     this.#completeJoinOfTheRest(group)
   }

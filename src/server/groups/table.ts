@@ -65,6 +65,7 @@ export class GroupTable {
   readonly #maxGroups: number
   readonly #maxMembers: number
   readonly #onLoaded: (group: Group) => void
+  readonly #expirePending: (group: ClassicGroup, memberId: string) => void
   readonly #onWaiting: () => void
   readonly #onFailure: (error: unknown) => void
   readonly #metLimits = new Set<string>()
@@ -79,6 +80,8 @@ export class GroupTable {
     readonly maxGroups: number
     /** In all groups together. */
     readonly maxMembers: number
+    /** Takes back an id with which nobody has joined. */
+    readonly expirePending: (group: ClassicGroup, memberId: string) => void
     /** Called for each loaded group. */
     readonly onLoaded: (group: Group) => void
     /** Called when there is work for {@link loadNext}. */
@@ -91,6 +94,7 @@ export class GroupTable {
     this.#maxGroups = options.maxGroups
     this.#maxMembers = options.maxMembers
     this.#onLoaded = options.onLoaded
+    this.#expirePending = options.expirePending
     this.#onWaiting = options.onWaiting
     this.#onFailure = options.onFailure
   }
@@ -140,10 +144,12 @@ export class GroupTable {
   }
 
   /** Clients are only told an error code: says it once where the operator looks. */
-  tellLimit(limit: string): void {
+  tellLimit(
+    limit: string,
+    hint = 'delete some with their offsets, or lower offsets.retention.minutes',
+  ): void {
     if (this.#metLimits.has(limit)) return
     this.#metLimits.add(limit)
-    const hint = 'delete some with their offsets, or lower offsets.retention.minutes'
     this.#onFailure(new Error(`${limit}; ${hint}`))
   }
 
@@ -159,11 +165,29 @@ export class GroupTable {
     }
   }
 
-  /** No member can be added. */
-  get hasManyMembers(): boolean {
+  /**
+   * Whether a member can be added to a group. Ids that were asked for and never used do not keep other groups out: the group with
+   * the most loses its oldest, whose client would ask again. If there is no room, stderr says so.
+   */
+  makeRoomForMember(groupId: string): boolean {
     let count = 0
-    for (const group of this.#withMembers()) count += memberCount(group)
-    return count >= this.#maxMembers
+    let most: ClassicGroup | undefined
+    for (const group of this.#withMembers()) {
+      count += memberCount(group)
+      if (group.type === 'classic' && group.pendingMembers.size > (most?.pendingMembers.size ?? 0))
+        most = group
+    }
+    if (count < this.#maxMembers) return true
+    if (most !== undefined && most.groupId !== groupId) {
+      const [oldest = ''] = most.pendingMembers.keys()
+      this.#expirePending(most, oldest)
+      return true
+    }
+    this.tellLimit(
+      `groups have ${this.#maxMembers} members, and new ones are refused`,
+      'stop some consumers, or lower group.max.session.timeout.ms',
+    )
+    return false
   }
 
   /** What all members say of their protocols and subscriptions. */

@@ -407,6 +407,7 @@ describe('groups', () => {
     ])
     expect(groups.join('a', { apiVersion: 9 })?.error).toBe('MEMBER_ID_REQUIRED')
     expect(groups.join('a', { apiVersion: 9 })?.error).toBe('GROUP_MAX_SIZE_REACHED')
+    expect(String(groups.failures.splice(0))).toContain('groups have 3 members')
     const huge = [{ name: 'range', metadata: Buffer.alloc(1_048_577) }]
     expect(groups.join('a', { protocols: huge })?.error).toBe('UNKNOWN_SERVER_ERROR')
   })
@@ -421,6 +422,14 @@ describe('groups', () => {
     groups.restart()
     groups.coordinator.list()
     expect(groups.join('a')?.error).toBe('GROUP_MAX_SIZE_REACHED')
+    expect(groups.failures.splice(0)).toHaveLength(2)
+  })
+
+  it('are not kept out by ids that another group has asked for and never used', () => {
+    const groups = harness({ maxMembers: 3 })
+    const [memberId = ''] = [1, 2, 3].map(() => groups.join('a', { apiVersion: 9 })?.memberId)
+    expect(groups.join('b', { apiVersion: 9 })?.error).toBe('MEMBER_ID_REQUIRED')
+    expect(groups.join('a', { apiVersion: 9, memberId })?.error).toBe('UNKNOWN_MEMBER_ID')
   })
 
   it('and what members say of their protocols is bounded', () => {

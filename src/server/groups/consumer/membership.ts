@@ -258,7 +258,7 @@ export class ConsumerMembership {
     const { settings, table } = this.options
     if (memberId !== '' && group.members.has(memberId)) return
     const most = settings.maxSize()
-    if (group.members.size >= most || table.hasManyMembers) {
+    if (group.members.size >= most || !table.makeRoomForMember(group.groupId)) {
       throw new GroupRefusal(
         'GROUP_MAX_SIZE_REACHED',
         `The consumer group has reached its maximum capacity of ${most} members.`,
