@@ -290,9 +290,6 @@ export class ReplicaManager {
         throw error
       }
     }
-    // Its topic was deleted meanwhile, which is no failure of the disk.
-    const key = partitionKey(partition.topic, partition.partition)
-    if (this.#logs.opened.get(key)?.log !== partition.log) return NOT_LEADER
     return this.#attempt(partition, outcome)
   }
 
@@ -308,6 +305,8 @@ export class ReplicaManager {
   #refusalOfAll(partition: Partition): AppendResult | undefined {
     const { log, writeFailure } = partition
     if (!this.#isLed(partition)) return NOT_LEADER
+    // Its topic was deleted since the request was checked, which is no failure of the disk.
+    if (!log.isOpen && this.#logs.opened.get(partition.key)?.log !== log) return NOT_LEADER
     return writeFailure === undefined ? undefined : refusal(writeFailure, log.logStartOffset)
   }
 
