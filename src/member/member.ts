@@ -337,7 +337,7 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
       readOnly: false,
       codecs: replicas.codecs,
       // A log that was repaired may lack what its followers have.
-      reopenFailed: () => {
+      reopenFailed: (): undefined => {
         for (const managed of [...logs.logs.values()]) {
           const { isOpen, dir: file } = managed.log
           if (isOpen) continue

@@ -30,7 +30,7 @@ export class BackgroundWork {
     /** For the compaction of large batches. */
     readonly codecs?: BatchCodecs
     /** Opens again what failed on disk, or leaves it to others. */
-    readonly reopenFailed: () => void
+    readonly reopenFailed: () => Steps<void> | undefined
     /** Told what failed; the task is tried again at its next time. */
     readonly onFailure?: ((task: string, error: unknown) => void) | undefined
   }): BackgroundWork {
@@ -54,7 +54,10 @@ export class BackgroundWork {
     if (config.boolean('log.cleaner.enable')) {
       every('log.cleaner.backoff.ms', 'compaction', () => inSteps(logs.cleanDirty(options.codecs)))
     }
-    work.#every(FAILED_LOGS_MS, 'failed logs', options.reopenFailed)
+    work.#every(FAILED_LOGS_MS, 'failed logs', () => {
+      const steps = options.reopenFailed()
+      return steps && inSteps(steps)
+    })
     work.#every(DELETED_FOLDERS_MS, 'deleted folders', () =>
       logs.removeDeleted({ maxMs: REMOVAL_MS }),
     )

@@ -436,8 +436,8 @@ export class Broker {
         readOnly,
         codecs: replicas.codecs,
         reopenFailed: () => {
-          for (const key of logs.reopenFailed()) replicas.reopened(key)
           if (store instanceof ReopeningMetadataStore) store.retry()
+          return logs.reopenFailed((key) => replicas.reopened(key))
         },
         onFailure: options.onTaskFailure,
       })

@@ -108,7 +108,12 @@ export class Log {
    * `leader-epoch-checkpoint` or `partition.metadata` that cannot be read.
    */
   static open(dir: string, options: LogOptions = {}): Log {
-    return new Log(openLog(dir, options), options)
+    return inOneGo(Log.openInSteps(dir, options))
+  }
+
+  /** {@link open} in short steps. Who gives up throws an error into them, which closes their files. */
+  static *openInSteps(dir: string, options: LogOptions = {}): Steps<Log> {
+    return new Log(yield* openLog(dir, options), options)
   }
 
   get config(): LogConfig {

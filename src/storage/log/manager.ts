@@ -29,7 +29,7 @@ import type {
   TopicPartition,
 } from './managed-log.ts'
 import type { LogOptions } from '../opening/options.ts'
-import { reopenFailed, reopeningOf, Retries } from './retries.ts'
+import { type ReopenedLogs, reopenFailed, reopeningOf, Retries } from './retries.ts'
 import { inOneGo, type Steps } from '../segments/in-one-go.ts'
 import { SoundLogs } from '../segments/sound-logs.ts'
 import type { BatchCodecs } from '../segments/unpacking.ts'
@@ -79,6 +79,8 @@ export class LogManager {
   readonly #upkeep = new Upkeep(this.#logs)
   readonly #disk = new DiskQueue()
   readonly #retries = new Retries()
+  /** Counts them: a log that opens in steps may miss one. */
+  #configChanges = 0
   #isClosed = false
   #closing: Closing | undefined
 
@@ -253,7 +255,7 @@ export class LogManager {
       const aside = how.aside === true ? this.#asideOf(topic, name, topicId) : undefined
       const id = aside === undefined ? { topicId } : { knownTopicId: topicId, aside }
       // Without the checkpoints of the start: they may name a deleted partition of the same name.
-      return this.#open({ topic, partition }, { cleanShutdown: true, ...id })
+      return inOneGo(this.#open({ topic, partition }, { cleanShutdown: true, ...id }))
     } catch (error) {
       // Its remains would obstruct the next attempt.
       tryRemoveTree(this.#fs, join(this.root, name))
@@ -332,6 +334,7 @@ export class LogManager {
    */
   updateConfig(topic: string, properties: ConfigProperties): void {
     const config = parseLogConfig(properties)
+    this.#configChanges++
     for (const managed of this.#logs.values()) {
       if (managed.topic === topic) managed.log.updateConfig(config)
     }
@@ -398,6 +401,7 @@ export class LogManager {
     if (this.#isClosed) return
     this.#isClosed = true
     this.#checkpoints.close()
+    this.#retries.close()
     while (this.closeNext());
     const failures = this.#closing?.failures ?? []
     try {
@@ -420,6 +424,7 @@ export class LogManager {
     if (this.#isClosed) return
     this.#isClosed = true
     this.#checkpoints.close()
+    this.#retries.close()
     this.#waiting.clear()
     for (const { log } of this.#logs.values()) log.abandon()
     this.#lock?.release()
@@ -439,7 +444,7 @@ export class LogManager {
       else if (known !== undefined) this.#offline.set(name, known)
       else if (waiting !== undefined) this.#waiting.set(name, waiting)
       else if (isLarge && ahead !== undefined && this.#canWait(ahead, name, partition)) continue
-      else this.#tryOpen(partition, this.#before.optionsOf(name))
+      else inOneGo(this.#tryOpen(partition, this.#before.optionsOf(name)))
     }
     if (this.#waiting.size === 0) this.#before.soundLogs = undefined
   }
@@ -462,7 +467,7 @@ export class LogManager {
     try {
       const known = { ...this.#before.optionsOf(name), knownTopicId: partition.topicId }
       // After a power loss the same recovery follows. Only what takes bytes from a log needs its order on the disk.
-      const open = (): boolean => this.#tryOpen(partition, { ...known, refusesLoss: true })
+      const open = (): boolean => inOneGo(this.#tryOpen(partition, { ...known, refusesLoss: true }))
       if (this.#fs.syncLater(open)) return
     } catch (error) {
       if (error instanceof ChangeRefused) throw error
@@ -487,17 +492,17 @@ export class LogManager {
    * replicas can lead it, it is offline.
    * @returns whether it can be written, or everything is read-only
    */
-  #tryOpen({ topic, partition }: TopicPartition, options: LogOptions): boolean {
+  *#tryOpen({ topic, partition }: TopicPartition, options: LogOptions): Steps<boolean> {
     const name = partitionFolderName(topic, partition)
     try {
-      this.#open({ topic, partition }, { ...options, create: false })
+      yield* this.#open({ topic, partition }, { ...options, create: false })
       this.#offline.delete(name)
       return true
     } catch (error) {
       if (!(error instanceof KafkatsError)) throw error
       try {
         if (!isOutOfSpace(error) || this.#options.areReplicas === true) throw error
-        this.#open({ topic, partition }, { ...options, readOnly: true }, error)
+        yield* this.#open({ topic, partition }, { ...options, readOnly: true }, error)
         this.#offline.delete(name)
       } catch {
         this.setOffline({ topic, partition }, error)
@@ -509,23 +514,18 @@ export class LogManager {
   /**
    * Opens again what failed on disk: logs whose last write left them unusable, and those that the disk or another writer kept
    * from being opened, without space on the disk for reading. Damaged ones stay as they are.
-   * @returns the partitions that can be written again, as `topic-partition`
+   * @param onReopened called for each partition that can be written again, as `topic-partition`
    */
-  reopenFailed(): readonly string[] {
-    return reopenFailed({
-      root: this.root,
-      fs: this.#fs,
-      logs: this.#logs,
-      offline: this.#offline,
+  reopenFailed(onReopened: (name: string) => void): Steps<void> {
+    const logs: ReopenedLogs = {
+      ...{ root: this.root, fs: this.#fs, logs: this.#logs, offline: this.#offline },
       retries: this.#retries,
       now: this.#now(),
       open: (name, partition, before) =>
-        this.#tryOpen(partition, {
-          ...this.#before.optionsOf(name),
-          ...reopeningOf(before),
-        }),
+        this.#tryOpen(partition, { ...this.#before.optionsOf(name), ...reopeningOf(before) }),
       setOffline: (partition, error) => this.setOffline(partition, error),
-    })
+    }
+    return reopenFailed(logs, onReopened)
   }
 
   /**
@@ -543,23 +543,22 @@ export class LogManager {
     const doomed = segments.filter(isBelow)
     log.abandon()
     this.#fs.freeAtOnce(() => doomed.forEach((segment) => segment.deleteFiles()))
-    return this.#tryOpen(
-      { topic, partition },
-      { cleanShutdown: false, recoveryPoint, logStartOffset },
-    )
+    const recovering = { cleanShutdown: false, recoveryPoint, logStartOffset }
+    return inOneGo(this.#tryOpen({ topic, partition }, recovering))
   }
 
   /** @param writeFailure why the log is opened with `readOnly` in a root that is not */
-  #open(
+  *#open(
     { topic, partition }: TopicPartition,
     options: LogOptions,
     writeFailure?: unknown,
-  ): ManagedLog {
+  ): Steps<ManagedLog> {
     const { configOf, readOnly, fs, now, areReplicas } = this.#options
     const name = partitionFolderName(topic, partition)
     const dir = join(this.root, name)
     const highWatermark = this.#before.highWatermarks.get(name)
-    const log = openAsLeft(dir, {
+    const changesBefore = this.#configChanges
+    const log = yield* openAsLeft(dir, {
       config: configOf(topic),
       highWatermark:
         highWatermark === undefined && areReplicas !== true ? 'logEndOffset' : 'manual',
@@ -571,6 +570,7 @@ export class LogManager {
       ...options,
     })
     try {
+      if (this.#configChanges !== changesBefore) log.updateConfig(parseLogConfig(configOf(topic)))
       if (highWatermark !== undefined) log.updateHighWatermark(highWatermark)
       const managed = { topic, partition, log, topicId: log.topicId, writeFailure }
       this.#logs.set(name, managed)

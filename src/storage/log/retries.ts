@@ -1,8 +1,10 @@
 import { join } from 'node:path'
 import { type KafkatsError, PartitionLockedError, StorageIoError } from '../../errors.ts'
 import type { FileSystem } from '../files/file-system.ts'
+import { partitionFolderName } from '../files/names.ts'
 import { takesData } from '../files/space-probe.ts'
 import type { LogOptions } from '../opening/options.ts'
+import type { Steps } from '../segments/in-one-go.ts'
 import type { Log } from './log.ts'
 import type { ManagedLog, OfflineLog, TopicPartition } from './managed-log.ts'
 
@@ -12,9 +14,11 @@ const FIRST_RETRY_MS = 4000n
 /** When what failed is tried again, by name. */
 export class Retries {
   readonly #next = new Map<string, { readonly at: bigint; readonly delayMs: bigint }>()
+  #opening: { readonly name: string; readonly steps: Steps<boolean> } | undefined
+  #isClosed = false
 
   isDue(name: string, now: bigint): boolean {
-    return (this.#next.get(name)?.at ?? 0n) <= now
+    return !this.#isClosed && (this.#next.get(name)?.at ?? 0n) <= now
   }
 
   /** It is tried now, and waits longer if that fails. */
@@ -26,6 +30,32 @@ export class Retries {
   /** It has succeeded, or there is nothing to try any more. */
   end(name: string): void {
     this.#next.delete(name)
+    if (this.#opening?.name === name) this.#giveUp()
+  }
+
+  /** Nothing is tried any more. */
+  close(): void {
+    this.#isClosed = true
+    this.#giveUp()
+  }
+
+  /** Does the steps that open a log, unless it {@link end}s meanwhile. @returns whether it can be written again */
+  *attempt(name: string, steps: Steps<boolean>): Steps<boolean> {
+    this.#opening = { name, steps }
+    try {
+      return (yield* steps) === true
+    } finally {
+      this.#opening = undefined
+    }
+  }
+
+  #giveUp(): void {
+    const givenUp = new Error('the log is not wanted any more')
+    try {
+      this.#opening?.steps.throw(givenUp)
+    } catch (error) {
+      if (error !== givenUp) throw error
+    }
   }
 }
 
@@ -39,20 +69,26 @@ export interface ReopenedLogs {
   readonly retries: Retries
   readonly now: bigint
   /** @param before the log as it was; @returns whether it can be written again */
-  readonly open: (name: string, partition: TopicPartition, before: Log | undefined) => boolean
+  readonly open: (
+    name: string,
+    partition: TopicPartition,
+    before: Log | undefined,
+  ) => Steps<boolean>
   readonly setOffline: (partition: TopicPartition, error: KafkatsError) => void
 }
 
 /** See `LogManager.reopenFailed`. */
-export function reopenFailed(of: ReopenedLogs): readonly string[] {
+export function* reopenFailed(of: ReopenedLogs, onReopened: (name: string) => void): Steps<void> {
   const { root, fs, retries, now } = of
-  const failed = [...of.logs, ...of.offline].filter(
-    ([name, each]) => hasFailedOnDisk(each) && retries.isDue(name, now),
-  )
-  if (failed.length === 0) return []
-  const hasSpace = takesData(fs, root)
-  const reopened: string[] = []
-  for (const [name, { topic, partition }] of failed) {
+  const failed = [...of.logs.values(), ...of.offline.values()].filter(hasFailedOnDisk)
+  let hasSpace: boolean | undefined
+  for (const each of failed) {
+    yield
+    const { topic, partition } = each
+    const name = partitionFolderName(topic, partition)
+    // It may have been deleted since.
+    if ((of.logs.get(name) ?? of.offline.get(name)) !== each || !retries.isDue(name, now)) continue
+    hasSpace ??= takesData(fs, root)
     const before = of.logs.get(name)?.log
     // It serves reads already, which is all that can be had.
     if (before?.isOpen === true && !hasSpace) continue
@@ -63,11 +99,10 @@ export function reopenFailed(of: ReopenedLogs): readonly string[] {
       of.setOffline({ topic, partition }, new StorageIoError(`${dir} is gone`, { file: dir }))
       continue
     }
-    if (!of.open(name, { topic, partition }, before)) continue
+    if (!(yield* retries.attempt(name, of.open(name, { topic, partition }, before)))) continue
     retries.end(name)
-    reopened.push(name)
+    onReopened(name)
   }
-  return reopened
 }
 
 /** How a log is opened again. @param before the log as it was, which may have failed before it had written its topic id */

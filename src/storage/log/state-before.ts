@@ -7,6 +7,7 @@ import {
 import type { FileSystem } from '../files/file-system.ts'
 import { CLEAN_SHUTDOWN_NAME } from '../locks/data-root.ts'
 import type { LogOptions } from '../opening/options.ts'
+import type { Steps } from '../segments/in-one-go.ts'
 import type { SoundLogs } from '../segments/sound-logs.ts'
 import { Log } from './log.ts'
 import type { LogManagerOptions } from './managed-log.ts'
@@ -51,10 +52,10 @@ export class StateBefore {
  * Opens a log. One that was closed ends where the recovery point is. If it ends earlier, its index or its end is damaged, and it is recovered: a
  * broker trusts it, hides the records after that, and writes others in their place.
  */
-export function openAsLeft(dir: string, options: LogOptions): Log {
-  const log = Log.open(dir, options)
+export function* openAsLeft(dir: string, options: LogOptions): Steps<Log> {
+  const log = yield* Log.openInSteps(dir, options)
   const { cleanShutdown, readOnly, recoveryPoint = 0n } = options
   if (cleanShutdown !== true || readOnly === true || log.logEndOffset >= recoveryPoint) return log
   log.abandon()
-  return Log.open(dir, { ...options, cleanShutdown: false })
+  return yield* Log.openInSteps(dir, { ...options, cleanShutdown: false })
 }

@@ -18,6 +18,8 @@ import type { IdentifiedPartition, TopicPartition } from './managed-log.ts'
 
 /** A log is opened in one step, which takes some 20 ms with so many. */
 const MAX_FILES = 1200
+/** And with so many bytes of producers. */
+const MAX_SNAPSHOT_BYTES = 500_000
 
 /** Logs of a data root that lose nothing when they are opened, and wait for that; by `topic-partition`. */
 export class WaitingLogs extends Map<string, IdentifiedPartition> {
@@ -36,6 +38,9 @@ export class WaitingLogs extends Map<string, IdentifiedPartition> {
     try {
       const names = fs.list(dir)
       if (names.length > MAX_FILES || name !== basename(dir) || !looksClosed(names)) return false
+      const snapshot = names.findLast((each) => each.endsWith(SNAPSHOT_SUFFIX))
+      const producers = snapshot === undefined ? undefined : fs.stat(`${dir}/${snapshot}`)
+      if ((producers?.size ?? 0) > MAX_SNAPSHOT_BYTES) return false
       if (unflushed !== undefined && !isIntact(fs, dir, { names, ...unflushed })) return false
       const { topicId } = readPartitionMetadata(fs, join(dir, PARTITION_METADATA_NAME))
       this.set(name, { topic, partition, topicId })

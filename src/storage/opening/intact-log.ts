@@ -7,6 +7,10 @@ import { BatchScanner } from '../segments/batch-scanner.ts'
 import { ensureValid } from '../segments/recovery.ts'
 import type { SoundLogs } from '../segments/sound-logs.ts'
 
+/** Recovery follows in one step, which takes some 20 ms with so many. */
+const MAX_BATCHES = 3000
+const MAX_SEGMENTS = 10
+
 export interface UnflushedLog {
   /** Names of the files in the folder. */
   readonly names: readonly string[]
@@ -17,7 +21,7 @@ export interface UnflushedLog {
 }
 
 /**
- * Whether recovery surely takes nothing from a log that was not closed: from the recovery point on, all bytes of its segments are valid
+ * Whether recovery is short, and surely takes nothing from a log that was not closed: from the recovery point on, all bytes of its segments are valid
  * batches of format v2 with rising offsets. A log with transactions is left to recovery, which has to follow them.
  */
 export function isIntact(fs: FileSystem, dir: string, log: UnflushedLog): boolean {
@@ -26,12 +30,15 @@ export function isIntact(fs: FileSystem, dir: string, log: UnflushedLog): boolea
     .flatMap((name) => (name.endsWith(LOG_SUFFIX) ? (offsetOfFileName(name) ?? []) : []))
     .sort((a, b) => (a < b ? -1 : 1))
   const first = bases.findLastIndex((base) => base <= recoveryPoint)
-  return bases.slice(Math.max(first, 0)).every((base) => {
+  const unflushed = bases.slice(Math.max(first, 0))
+  if (unflushed.length > MAX_SEGMENTS) return false
+  const left = { batches: MAX_BATCHES }
+  return unflushed.every((base) => {
     const path = join(dir, logFileName(base))
     const file = fs.open(path, 'read')
     const scanner = new BatchScanner(file, { read: 'headers' })
     try {
-      if (!hasOnlyPlainBatches(scanner, base)) return false
+      if (!hasOnlyPlainBatches(scanner, base, left)) return false
       soundLogs.learn(path, scanner.end, scanner.end)
       return true
     } catch (error) {
@@ -44,11 +51,15 @@ export function isIntact(fs: FileSystem, dir: string, log: UnflushedLog): boolea
   })
 }
 
-function hasOnlyPlainBatches(scanner: BatchScanner, base: bigint): boolean {
+function hasOnlyPlainBatches(
+  scanner: BatchScanner,
+  base: bigint,
+  left: { batches: number },
+): boolean {
   let next = base
   for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
     const { magic, baseOffset, lastOffset } = batch
-    if (magic < 2 || batch.isControl || batch.isTransactional) return false
+    if (--left.batches < 0 || magic < 2 || batch.isControl || batch.isTransactional) return false
     if (baseOffset < next || lastOffset < baseOffset || lastOffset - base > BigInt(MAX_INT32))
       return false
     ensureValid(batch, scanner)

@@ -24,6 +24,7 @@ import type { ProducerState } from '../producers/state.ts'
 import { foreignName } from './foreign-names.ts'
 import { rebuildProducerState } from './producer-state-loader.ts'
 import { deleteSegments, splitOverflowedSegment } from '../segments/files.ts'
+import type { Steps } from '../segments/in-one-go.ts'
 import { LogSegment, type SegmentContext } from '../segments/segment.ts'
 import type { LogSegments } from '../segments/segments.ts'
 import { finishedSwaps, offsetsOfSwaps } from './swap-files.ts'
@@ -72,23 +73,28 @@ export interface LoadedOffsets {
 export class LogLoader {
   readonly #params: LoadParams
   readonly #findings: LoadFinding[] = []
+  /** The segment that is being recovered while it is not yet among the loaded ones. */
+  #loading: LogSegment | undefined
+  readonly #recovered = new Set<LogSegment>()
 
   constructor(params: LoadParams) {
     this.#params = params
   }
 
   /** Throws if Kafka's loader would fail too: an open-transaction violation, a file too large, a full disk. */
-  load(): LoadedOffsets {
+  *load(): Steps<LoadedOffsets> {
     const { context, segments, leaderEpochs, producerState, hadCleanShutdown } = this.#params
     const foreign = foreignName(context.fs, context.dir)
     if (foreign !== undefined) throw foreign
     this.#finishSwap(this.#removeTemporaryFiles())
-    this.#retryOnOffsetOverflow(() => {
+    yield* this.#retryOnOffsetOverflow(() => {
       for (const segment of segments.all) segment.close()
       segments.clear()
-      this.#loadSegmentFiles()
+      return this.#loadSegmentFiles()
     })
-    const { recoveryPoint, nextOffset } = this.#retryOnOffsetOverflow(() => this.#recoverLog())
+    const { recoveryPoint, nextOffset } = yield* this.#retryOnOffsetOverflow(() =>
+      this.#recoverLog(),
+    )
     const active = segments.last
     if (active === undefined)
       throw new StorageIoError('no segment was loaded', { file: context.dir })
@@ -183,10 +189,10 @@ export class LogLoader {
     }
   }
 
-  #retryOnOffsetOverflow<T>(work: () => T): T {
+  *#retryOnOffsetOverflow<T>(work: () => Steps<T>): Steps<T> {
     for (;;) {
       try {
-        return work()
+        return yield* work()
       } catch (error) {
         if (!(error instanceof OffsetOverflowError) || error.file === undefined) throw error
         const { segments, context, producerState } = this.#params
@@ -206,11 +212,7 @@ export class LogLoader {
     }
   }
 
-  /** The segment that is being recovered while it is not yet among the loaded ones. */
-  #loading: LogSegment | undefined
-  readonly #recovered = new Set<LogSegment>()
-
-  #loadSegmentFiles(): void {
+  *#loadSegmentFiles(): Steps<void> {
     const { context, segments } = this.#params
     const { fs, dir } = context
     for (const name of this.#files()) {
@@ -234,10 +236,11 @@ export class LogLoader {
             error.file ?? segment.logPath,
             `${error.message}: its segment was checked and its indexes were rebuilt`,
           )
-          this.#recoverSegment(segment)
+          yield* this.#recoverSegment(segment)
         }
         segments.add(segment)
         this.#loading = undefined
+        yield
       }
     }
   }
@@ -246,7 +249,7 @@ export class LogLoader {
    * @param beforeCut what must be done first if the segment has to be cut
    * @returns bytes cut off
    */
-  #recoverSegment(segment: LogSegment, beforeCut: () => void = () => undefined): number {
+  *#recoverSegment(segment: LogSegment, beforeCut: () => void = () => undefined): Steps<number> {
     const { segments, leaderEpochs, logStartOffsetCheckpoint, newProducerState } = this.#params
     const producerState = newProducerState()
     rebuildProducerState({
@@ -260,7 +263,7 @@ export class LogLoader {
       producerState.takeSnapshot()
       return 0
     }
-    const truncated = segment.recover(producerState, leaderEpochs, (bytes, reason) => {
+    const truncated = yield* segment.recover(producerState, leaderEpochs, (bytes, reason) => {
       const position = segment.file.size() - bytes
       this.#reportLoss(segment.logPath, `cut at byte ${position}: ${reason}`, bytes, position)
       beforeCut()
@@ -283,10 +286,10 @@ export class LogLoader {
     return true
   }
 
-  #recoverLog(): { readonly recoveryPoint: bigint; readonly nextOffset: bigint } {
+  *#recoverLog(): Steps<{ readonly recoveryPoint: bigint; readonly nextOffset: bigint }> {
     const params = this.#params
     const { segments, context, hadCleanShutdown, recoveryPointCheckpoint } = params
-    if (!hadCleanShutdown) this.#recoverUnflushed()
+    if (!hadCleanShutdown) yield* this.#recoverUnflushed()
     const logEndOffset = this.#deleteAllIfLogStartIsAbove()
     if (segments.isEmpty) {
       segments.add(
@@ -305,7 +308,7 @@ export class LogLoader {
     }
   }
 
-  #recoverUnflushed(): void {
+  *#recoverUnflushed(): Steps<void> {
     const { segments, producerState, recoveryPointCheckpoint } = this.#params
     const unflushed = [...segments.range(recoveryPointCheckpoint)]
     let deleted: readonly LogSegment[] = []
@@ -320,7 +323,7 @@ export class LogLoader {
       }
       let truncated: number
       try {
-        truncated = this.#recoverSegment(segment, deleteFollowing)
+        truncated = yield* this.#recoverSegment(segment, deleteFollowing)
       } catch (error) {
         if (!(error instanceof InvalidOffsetError)) throw error // a full disk is not a reason to empty a segment
         this.#reportLoss(segment.logPath, `emptied: ${error.message}`, segment.size)

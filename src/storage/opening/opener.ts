@@ -13,6 +13,7 @@ import type { FileSystem } from '../files/file-system.ts'
 import { OpeningFileSystem } from '../files/opening-file-system.ts'
 import { damageOf } from '../checkpoints/damaged-files.ts'
 import { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
+import type { Steps } from '../segments/in-one-go.ts'
 import { parseLogConfig, type ConfigProperties, type LogConfig } from '../config/log-config.ts'
 import { LogLoader, type LoadedOffsets, type LoadFinding } from './loader.ts'
 import { DEFAULT_PRODUCER_ID_EXPIRATION_MS, type LogOptions } from './options.ts'
@@ -47,10 +48,10 @@ export interface OpenedLog {
 }
 
 /** Opens a partition folder for {@link Log}; see `Log.open`. If that fails, no file stays open. */
-export function openLog(dir: string, options: LogOptions): OpenedLog {
+export function* openLog(dir: string, options: LogOptions): Steps<OpenedLog> {
   const fs = new OpeningFileSystem(options.fs ?? diskFileSystem, dir)
   try {
-    const opened = open(fs, dir, options)
+    const opened = yield* open(fs, dir, options)
     fs.succeed()
     return opened
   } catch (error) {
@@ -59,7 +60,7 @@ export function openLog(dir: string, options: LogOptions): OpenedLog {
   }
 }
 
-function open(fs: FileSystem, dir: string, options: LogOptions): OpenedLog {
+function* open(fs: FileSystem, dir: string, options: LogOptions): Steps<OpenedLog> {
   const readOnly = options.readOnly === true
   const context: SegmentContext = {
     fs,
@@ -85,7 +86,7 @@ function open(fs: FileSystem, dir: string, options: LogOptions): OpenedLog {
   if (stat === undefined) fs.makeDirectory(dir)
   return readOnly
     ? openReadOnly({ ...context, fs: SwapView.over(fs, dir) }, options)
-    : openForWriting(context, options)
+    : yield* openForWriting(context, options)
 }
 
 function isParsed(config: ConfigProperties | LogConfig | undefined): config is LogConfig {
@@ -98,7 +99,7 @@ function newProducerState(context: SegmentContext, options: LogOptions): Produce
   return new ProducerState({ fs, dir, now, readOnly, producerIdExpirationMs })
 }
 
-function openForWriting(context: SegmentContext, options: LogOptions): OpenedLog {
+function* openForWriting(context: SegmentContext, options: LogOptions): Steps<OpenedLog> {
   const { fs, dir } = context
   // One that is there is that of a writer who did not know of the data root, or a dead one's.
   const needsLock = options.rootIsLocked !== true || fs.exists(join(dir, PARTITION_LOCK_NAME))
@@ -109,7 +110,7 @@ function openForWriting(context: SegmentContext, options: LogOptions): OpenedLog
       options.cleanShutdown ?? (lock?.tookOver !== true && wasClosedCleanly(fs, dir))
     const leaderEpochs = LeaderEpochs.open(fs, join(dir, LEADER_EPOCH_CHECKPOINT_NAME))
     const producerState = newProducerState(context, options)
-    const loaded = new LogLoader({
+    const loaded = yield* new LogLoader({
       context,
       segments,
       leaderEpochs,

@@ -6,12 +6,16 @@ import { RecordBatch } from '../../records/record-batch.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import type { BatchScanner } from './batch-scanner.ts'
 import type { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
+import type { Steps } from './in-one-go.ts'
 import type { LogFile } from './log-file.ts'
 import type { CompletedTxn } from '../producers/append-info.ts'
 import type { ProducerState } from '../producers/state.ts'
 import type { SegmentIndexes } from './indexes.ts'
 import type { SoundLogs } from './sound-logs.ts'
 import type { TimestampOffset } from './time-index.ts'
+
+/** Of a log, in one step: some milliseconds if its batches are tiny. */
+const STEP_BYTES = 256 * 1024
 
 /** The parts of a segment that recovery works on. */
 export interface RecoverableSegment {
@@ -39,7 +43,10 @@ export interface RecoveryParams {
  *
  * Kafka: storage/internals/log/LogSegment.java, recover
  */
-export function recoverSegment(segment: RecoverableSegment, params: RecoveryParams): number {
+export function* recoverSegment(
+  segment: RecoverableSegment,
+  params: RecoveryParams,
+): Steps<number> {
   const { log, logPath, indexes, indexIntervalBytes } = segment
   const { leaderEpochs, beforeCut, soundLogs } = params
   const { size } = log
@@ -53,8 +60,12 @@ export function recoverSegment(segment: RecoverableSegment, params: RecoveryPara
   let reason = 'the last batch is not complete'
   const scanner = log.scanner({ start: 0, read: 'headers', name: logPath })
   try {
-    for (;;) {
+    for (let stepEnd = STEP_BYTES; ;) {
       const { position } = scanner
+      if (position >= stepEnd) {
+        yield
+        stepEnd = position + STEP_BYTES
+      }
       const header = known?.headerAt(position)
       let batch: Batch | undefined
       if (header === undefined) {

@@ -28,6 +28,7 @@ import type { CompletedTxn } from '../producers/append-info.ts'
 import type { ProducerState } from '../producers/state.ts'
 import type { SegmentContext } from './context.ts'
 import { SegmentIndexes } from './indexes.ts'
+import type { Steps } from './in-one-go.ts'
 import { recoverSegment } from './recovery.ts'
 import type { TimeIndex, TimestampOffset } from './time-index.ts'
 import type { TransactionIndex } from './txn-index.ts'
@@ -422,15 +423,15 @@ export class LogSegment {
    * Checks every batch, rebuilds the three indexes, and cuts the log after the last valid batch.
    * @returns bytes cut off
    */
-  recover(
+  *recover(
     producerState: ProducerState,
     leaderEpochs: LeaderEpochs,
     /** Called with the number of bytes about to be cut, and what is wrong with the first of them. */
     beforeCut: (bytes: number, reason: string) => void,
-  ): number {
+  ): Steps<number> {
     this.#indexes.reset()
     this.#maxTimestampSoFar = { timestamp: NO_TIMESTAMP, offset: this.baseOffset }
-    const truncated = recoverSegment(
+    const truncated = yield* recoverSegment(
       {
         log: this.#log,
         logPath: this.logPath,

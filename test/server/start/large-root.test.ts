@@ -167,6 +167,18 @@ describe('a start over many partitions that were not closed', () => {
     expect(existsSync(join(dir, MARKER))).toBe(true)
   })
 
+  it('recovers a partition at once that would hold up clients', async () => {
+    const dir = killedRoot()
+    const batches = Array.from({ length: 3000 }, (_, i) => {
+      const builder = new BatchBuilder({ baseOffset: BigInt(i + 1) })
+      builder.append(1n, { key: null, value: null })
+      return builder.build() ?? expect.fail('no batch')
+    })
+    appendFileSync(join(dir, 'many-7', LOG), Buffer.concat(batches))
+    const broker = await served({ dir, brokerConfig })
+    expect([[...broker.logs.opened.keys()], broker.losses]).toEqual([['many-7'], []])
+  })
+
   it('is not taken for closed if the stop comes before all are recovered', async () => {
     const dir = killedRoot()
     const broker = await startBroker({ dir, brokerConfig })

@@ -12,7 +12,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { StorageIoError } from '../../../src/errors.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
-import type { Log } from '../../../src/storage/index.ts'
+import { inOneGo, type Log } from '../../../src/storage/index.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { ForwardingFile, ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
 import { storageIoError } from '../../../src/storage/files/io-errors.ts'
@@ -82,6 +82,12 @@ function orders(manager: LogManager): Log {
   return manager.logs.get('orders-0')?.log ?? expect.fail('no orders-0')
 }
 
+function reopened(manager: LogManager): string[] {
+  const names: string[] = []
+  inOneGo(manager.reopenFailed((name) => names.push(name)))
+  return names
+}
+
 describe('a full disk', () => {
   it('a log that failed on it is read meanwhile, and written again when there is space', () => {
     const { disk, clock, open } = session()
@@ -93,13 +99,13 @@ describe('a full disk', () => {
     // The third record needs a new segment, whose snapshot cannot be written.
     expect(() => append(orders(manager), 'c')).toThrow(StorageIoError)
     expect(orders(manager).isOpen).toBe(false)
-    expect(manager.reopenFailed()).toEqual([])
+    expect(reopened(manager)).toEqual([])
     expect(orders(manager).isOpen).toBe(true)
     expect(orders(manager).logEndOffset).toBe(2n)
     expect(manager.logs.get('orders-0')?.writeFailure).toBeInstanceOf(StorageIoError)
     disk.isFull = false
     clock.now += 60_000n
-    expect(manager.reopenFailed()).toEqual(['orders-0'])
+    expect(reopened(manager)).toEqual(['orders-0'])
     append(orders(manager), 'c')
     expect(orders(manager).logEndOffset).toBe(3n)
     manager.close()
@@ -137,13 +143,13 @@ describe('a partition folder', () => {
     renameSync(join(root, 'orders-0'), join(root, 'elsewhere'))
     append(orders(manager), 'b')
     expect(() => orders(manager).ensureInPlace()).toThrow('was removed, moved or replaced')
-    expect(manager.reopenFailed()).toEqual([])
+    expect(reopened(manager)).toEqual([])
     // An empty log in its place would make the loss final.
     expect(existsSync(join(root, 'orders-0'))).toBe(false)
     expect([...manager.offline.keys()]).toEqual(['orders-0'])
     renameSync(join(root, 'elsewhere'), join(root, 'orders-0'))
     clock.now += 60_000n
-    expect(manager.reopenFailed()).toEqual(['orders-0'])
+    expect(reopened(manager)).toEqual(['orders-0'])
     expect(orders(manager).logEndOffset).toBe(2n)
     manager.close()
   })
@@ -173,5 +179,44 @@ describe('a partition folder', () => {
     expect(readdirSync(root).filter((name) => name.startsWith('orders'))).toEqual(['orders-0'])
     expect(readdirSync(join(root, 'kept'))).toEqual(['file'])
     manager.close()
+  })
+})
+
+describe('a failed log that is opened again in steps', () => {
+  /** Stops at each pause in turn, does something, and goes on. */
+  function atEachPause(meanwhile: (manager: LogManager, root: string) => () => void): void {
+    for (let pauses = 1; ; pauses++) {
+      const { open, root } = session()
+      const manager = open()
+      manager.create(ORDERS, TOPIC_ID)
+      for (const value of 'abcde') append(orders(manager), value)
+      orders(manager).abandon()
+      const steps = manager.reopenFailed(() => undefined)
+      const isOver = Array.from({ length: pauses }, () => steps.next().done).includes(true)
+      const check = isOver ? () => expect(pauses).toBeGreaterThan(4) : meanwhile(manager, root)
+      inOneGo(steps)
+      check()
+      manager.abandon()
+      if (isOver) return
+    }
+  }
+
+  it('leaves a new partition of its name alone', () => {
+    atEachPause((manager, root) => {
+      manager.delete([ORDERS])
+      const { log } = manager.create(ORDERS, TOPIC_ID)
+      const names = readdirSync(join(root, 'orders-0'))
+      return () => {
+        expect(orders(manager)).toBe(log)
+        expect(readdirSync(join(root, 'orders-0'))).toEqual(names)
+      }
+    })
+  })
+
+  it('stays closed after a stop', () => {
+    atEachPause((manager) => {
+      manager.abandon()
+      return () => expect(orders(manager).isOpen).toBe(false)
+    })
   })
 })
