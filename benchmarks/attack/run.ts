@@ -24,11 +24,13 @@ import { ATTACKS_ON_A_WIDE_TOPIC } from './wide.ts'
 const HELP = `npm run attack -- [OPTIONS]
 
   --only TEXT   only attacks whose name contains it; may be repeated
+  --list        print their names
   --build DIR   attack the kafkats that was built in DIR instead of the sources
   --kafka       attack a Kafka 4.1 instead, without logins and TLS; needs what
                 \`npm run test:interop\` needs
 
-The exit status is 1 if kafkats misses a limit; such figures are bold.
+The exit status is 1 if kafkats misses a limit; such figures are bold: 50 ms of
+CPU time for a turn, 100 ms for a delay or a light request, 418 MB of memory.
 `
 const ALL = [
   ...ATTACKS,
@@ -60,16 +62,17 @@ const { values } = parseArgs({
     only: { type: 'string', multiple: true, default: [''] },
     build: { type: 'string' },
     kafka: { type: 'boolean', default: false },
+    list: { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
   },
 })
 const attacks = ALL.filter(({ name }) => values.only.some((text) => name.includes(text)))
 if (values.help) {
   process.stdout.write(HELP)
+} else if (values.list) {
+  for (const { name } of attacks) console.log(name)
 } else if (attacks.length === 0) {
-  console.error(
-    `no attack has such a name; these exist:\n${ALL.map(({ name }) => name).join('\n')}`,
-  )
+  console.error('no attack has such a name; --list prints them')
   process.exitCode = 2
 } else if (values.kafka) {
   await inFolder(async (work) => {
