@@ -26,6 +26,7 @@ const HELP = `npm run attack -- [OPTIONS]
   --only TEXT   only attacks whose name contains it; may be repeated
   --list        print their names
   --build DIR   attack the kafkats that was built in DIR instead of the sources
+  --profile     print what the longest turns did, which makes them longer
   --kafka       attack a Kafka 4.1 instead, without logins and TLS; needs what
                 \`npm run test:interop\` needs
 
@@ -61,6 +62,7 @@ const { values } = parseArgs({
   options: {
     only: { type: 'string', multiple: true, default: [''] },
     build: { type: 'string' },
+    profile: { type: 'boolean', default: false },
     kafka: { type: 'boolean', default: false },
     list: { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
@@ -83,7 +85,7 @@ if (values.help) {
 } else {
   const script = new URL('../../scripts/dev-bundle.js', import.meta.url)
   const { devBundle } = (await import(script.href)) as { readonly devBundle: () => string }
-  await measureAll(attacks, kafkats(values.build ?? devBundle()))
+  await measureAll(attacks, kafkats(values.build ?? devBundle(), values))
 }
 // An attack that was given up may still wait.
 process.exit()
@@ -102,6 +104,7 @@ async function measureAll(chosen: readonly Attack[], start: Start): Promise<void
   for (const attack of chosen) {
     const result = await inFolder((work) => measure(attack, start, work))
     console.log(`| ${[attack.name, ...cellsOf(result)].join(' | ')} |`)
+    for (const line of result.loop?.profile ?? []) console.error(line)
   }
 }
 

@@ -14,6 +14,8 @@ export interface LoopReport {
   /** CPU time of the loop's thread: other processes and the disk do not add to it. */
   readonly turnMs: number
   readonly delayMs: number
+  /** What the longest turns did, as lines. */
+  readonly profile?: readonly string[]
 }
 
 /** A broker to attack. */
@@ -29,7 +31,7 @@ export interface Target {
 export type Start = (attack: Attack, work: string) => Promise<Target>
 
 /** `kafkats serve` as a user starts it. @param build a folder after `npm run build` */
-export function kafkats(build: string): Start {
+export function kafkats(build: string, options: { readonly profile: boolean }): Start {
   return async ({ sasl, tls }, work) => {
     const flags = ['--listen', '127.0.0.1:0', '--broker-config', 'log.cleaner.backoff.ms=500']
     if (sasl === true) {
@@ -42,7 +44,8 @@ export function kafkats(build: string): Start {
       flags.push('--tls-cert', certFile, '--tls-key', keyFile)
     }
     const command = [join(build, 'bin/run.js'), 'serve', join(work, 'root'), ...flags]
-    const child = spawn(process.execPath, ['--import', METER, ...command])
+    const env = { ...process.env, KAFKATS_ATTACK_PROFILE: options.profile ? '1' : '0' }
+    const child = spawn(process.execPath, ['--import', METER, ...command], { env })
     const ended = once(child, 'exit')
     let said = ''
     child.stderr.on('data', (chunk: Buffer) => (said = `${said}${String(chunk)}`.slice(-2000)))
