@@ -75,6 +75,11 @@ verifier instead of the password.`
   static override flags = serveFlags
 
   override async run(): Promise<void> {
+    const restoreHeap = keepHeapSmall()
+    await this.#serve().finally(restoreHeap)
+  }
+
+  async #serve(): Promise<void> {
     const { own, command } = splitAtDashes(this.argv)
     const { args, flags } = await this.parse(Serve, own)
     const { 'ready-file': readyFile, metrics } = flags
@@ -88,7 +93,6 @@ verifier instead of the password.`
     // The file of an earlier run would announce this one.
     if (readyFile !== undefined) rmSync(readyFile, { force: true })
     if (flags.adopt !== undefined) await this.#adopt(dir, flags.adopt, flags)
-    keepHeapSmall()
     let fail = (): void => undefined
     const failed = new Promise<void>((done) => (fail = done))
     const onFatal = (): void => {

@@ -7,35 +7,47 @@ const LEAST_PERCENT = 25
 /** V8's own. */
 const MOST_PERCENT = 300
 const LOOK_MS = 250
-
-let timer: NodeJS.Timeout | undefined
+/** Work that V8 shares with other threads while the event loop stands still. */
+const SHARED_WORK = ['scavenge', 'compaction', 'pointer-update']
 
 /**
- * Keeps V8's space for new objects as small as it begins. What a broker receives lies in buffers outside of the heap, which are freed when
+ * Sets V8's collector up for a broker.
+ *
+ * The space for new objects stays as small as it begins. What a broker receives lies in buffers outside of the heap, which are freed when
  * this space is collected. A large one is full so seldom that the buffers reach V8's limit of 64 MiB first, and then the whole heap is
  * collected, several times a second: that took a third of the broker's CPU time.
  *
  * The space for old objects grows by about {@link ROOM_BYTES} between two collections. V8 would let it reach four times what is alive.
+ *
+ * The event loop collects without help. On a busy machine it waited up to 180 ms for threads that had no core.
+ *
+ * @returns what gives the process V8's own settings back
  */
-export function keepHeapSmall(): void {
-  timer ??= setInterval(limitOldSpace, LOOK_MS).unref()
-  stopGrowth()
+export function keepHeapSmall(): () => void {
+  let percent = 0
+  const timer = setInterval(() => {
+    const wanted = growingPercent()
+    if (wanted !== percent) setFlagsFromString(`--heap-growing-percent=${(percent = wanted)}`)
+  }, LOOK_MS).unref()
   // The start of a thread sets the flag back.
-  process.off('worker', afterStart).on('worker', afterStart)
+  const afterStart = (worker: Worker): void => void worker.once('online', stopGrowth)
+  process.on('worker', afterStart)
+  stopGrowth()
+  for (const work of SHARED_WORK) setFlagsFromString(`--no-parallel-${work}`)
+  return () => {
+    clearInterval(timer)
+    process.off('worker', afterStart)
+    setFlagsFromString('--heap-growing-percent=0 --semi-space-growth-factor=2')
+    for (const work of SHARED_WORK) setFlagsFromString(`--parallel-${work}`)
+  }
 }
 
-function limitOldSpace(): void {
+/** 0 leaves it to V8. */
+function growingPercent(): number {
   const percent = Math.round((100 * ROOM_BYTES) / getHeapStatistics().used_heap_size)
-  // 0 leaves it to V8.
-  setFlagsFromString(
-    `--heap-growing-percent=${percent > MOST_PERCENT ? 0 : Math.max(LEAST_PERCENT, percent)}`,
-  )
+  return percent > MOST_PERCENT ? 0 : Math.max(LEAST_PERCENT, percent)
 }
 
 function stopGrowth(): void {
   setFlagsFromString('--semi-space-growth-factor=1')
-}
-
-function afterStart(worker: Worker): void {
-  worker.once('online', stopGrowth)
 }
