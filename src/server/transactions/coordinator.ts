@@ -22,7 +22,7 @@ import {
   type ProducerIdAndEpoch,
   type Refused,
 } from './transitions.ts'
-import { inTurns } from '../start/turns.ts'
+import { TURN_MS } from '../network/turns.ts'
 import type { Steps } from '../../storage/index.ts'
 import { mapInSteps } from '../steps.ts'
 import { listTransactions, type TransactionFilter } from './listing.ts'
@@ -44,8 +44,6 @@ const MAX_TRANSACTIONAL_IDS = 200_000
 const MAX_TRANSACTION_BYTES = 268_435_456
 /** Ids that are looked at in one step. */
 const IDS_AT_ONCE = 1000
-/** Each takes a write. */
-const MARKERS_AT_ONCE = 100
 /** Many may time out together, each with a write for itself and one for each partition; clients wait meanwhile. */
 const ABORT_WRITES_AT_ONCE = 100
 const TRANSACTION_VERSION_FEATURE = 'transaction.version'
@@ -108,7 +106,8 @@ export class TransactionCoordinator {
     this.#markers = new TransactionMarkers({ ...options, clock })
     this.#completion = new TransactionCompletion({
       write:
-        options.writeMarkers ?? ((_, partitions, marker) => this.#writeMarkers(partitions, marker)),
+        options.writeMarkers ??
+        ((_, partitions, marker) => this.#markers.writeAll(partitions, marker)),
       clock,
       onMarked: (transaction) => this.#complete(transaction),
       onFailure,
@@ -121,23 +120,6 @@ export class TransactionCoordinator {
     this.#loader = new RestartableTimer(clock)
     this.#timeouts = new RestartableTimer(clock)
     this.#expiry = new RestartableTimer(clock)
-  }
-
-  /** Of a transaction with many partitions they follow in later turns, and clients meet CONCURRENT_TRANSACTIONS until then. */
-  #writeMarkers(
-    partitions: readonly { readonly topic: string; readonly partition: number }[],
-    marker: Marker,
-  ): readonly ErrorName[] | Promise<readonly ErrorName[]> {
-    const write = ({ topic, partition }: (typeof partitions)[number]): ErrorName =>
-      this.#markers.write(topic, partition, marker)
-    if (partitions.length <= MARKERS_AT_ONCE) return partitions.map(write)
-    const answers: ErrorName[] = []
-    const rest = partitions.values()
-    return inTurns(() => {
-      const { value } = rest.next()
-      if (value !== undefined) answers.push(write(value))
-      return value !== undefined
-    }).then(() => answers)
   }
 
   /** Begins to read what the log has, to abort what has timed out, and to forget ids that nobody uses. */
@@ -296,10 +278,14 @@ export class TransactionCoordinator {
   *#abortEach(now: bigint): Generator<void, void, void> {
     let looked = 0
     let writes = 0
+    let endMs = this.#clock.now() + TURN_MS
     for (const [partition, transaction] of this.#table.loaded()) {
-      if (++looked % IDS_AT_ONCE === 0 || writes >= ABORT_WRITES_AT_ONCE) {
+      // A write may have waited for the disk.
+      const isLong = writes >= ABORT_WRITES_AT_ONCE || (writes > 0 && this.#clock.now() > endMs)
+      if (++looked % IDS_AT_ONCE === 0 || isLong) {
         writes = 0
         yield
+        endMs = this.#clock.now() + TURN_MS
       }
       if (!isTimedOut(transaction, now) || !this.#isCurrent(partition, transaction)) continue
       writes += 1 + partitionCount(transaction.partitions)

@@ -4,8 +4,16 @@ import type { Clock } from '../clock.ts'
 import type { GroupCoordinator } from '../groups/coordinator.ts'
 import { OFFSETS_TOPIC } from '../groups/log.ts'
 import type { PartitionAppends } from '../replicas/manager.ts'
+import { inTurns } from '../start/turns.ts'
 import type { Transaction } from './transaction.ts'
 import type { Outcome } from './transitions.ts'
+
+/** Each takes a write. */
+const MARKERS_AT_ONCE = 100
+/** The first record of a leader epoch waits for the disk. */
+const NEW_EPOCHS_AT_ONCE = 4
+
+type Partitions = readonly { readonly topic: string; readonly partition: number }[]
 
 /** The end of a producer's transaction in one partition. */
 export interface Marker {
@@ -23,7 +31,7 @@ export interface Marker {
  */
 export type WriteMarkers = (
   prepared: Transaction,
-  partitions: readonly { readonly topic: string; readonly partition: number }[],
+  partitions: Partitions,
   marker: Marker,
 ) => readonly ErrorName[] | Promise<readonly ErrorName[]>
 
@@ -46,6 +54,31 @@ export class TransactionMarkers {
     this.#replicas = options.replicas
     this.#groups = options.groups
     this.#clock = options.clock
+  }
+
+  /** Those that take long follow in later turns, and clients meet CONCURRENT_TRANSACTIONS until then. */
+  writeAll(partitions: Partitions, marker: Marker): ReturnType<WriteMarkers> {
+    const write = ({ topic, partition }: Partitions[number]): ErrorName =>
+      this.write(topic, partition, marker)
+    if (this.#areQuick(partitions)) return partitions.map(write)
+    const answers: ErrorName[] = []
+    const rest = partitions.values()
+    return inTurns(() => {
+      const { value } = rest.next()
+      if (value !== undefined) answers.push(write(value))
+      return value !== undefined
+    }).then(() => answers)
+  }
+
+  #areQuick(partitions: Partitions): boolean {
+    if (partitions.length > MARKERS_AT_ONCE) return false
+    let newEpochs = 0
+    return partitions.every(({ topic, partition }) => {
+      const target = this.#replicas.partition(topic, partition)
+      if (typeof target === 'string') return true
+      if (target.log.leaderEpochs.latestEpoch !== target.leaderEpoch) newEpochs++
+      return newEpochs <= NEW_EPOCHS_AT_ONCE
+    })
   }
 
   /** @returns `NONE` when the marker is in the log */
