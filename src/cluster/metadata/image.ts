@@ -116,6 +116,11 @@ export type MetadataChange =
   | { readonly kind: 'set-feature'; readonly name: string; readonly level: number }
   | { readonly kind: 'reserve-producer-ids'; readonly nextProducerId: bigint }
 
+export type NewTopic = Extract<MetadataChange, { readonly kind: 'create-topic' }>
+export type MorePartitions = Extract<MetadataChange, { readonly kind: 'create-partitions' }>
+/** Changes that may have thousands of records. */
+export type NewPartitions = NewTopic | MorePartitions
+
 /** Keeps the metadata. */
 export interface MetadataStore {
   readonly image: MetadataImage
@@ -127,6 +132,8 @@ export interface MetadataStore {
   readonly voterDirectoryId?: string | undefined
   /** Of the node's registration, if it is registered. */
   readonly brokerEpoch?: bigint
+  /** Does in steps what takes long in {@link apply} of this change alone, and changes nothing. */
+  prepare?(change: NewPartitions): Iterable<void>
   /** Throws if it cannot be made durable; then nothing has changed. */
   apply(changes: readonly MetadataChange[]): MetadataImage
   close(): void

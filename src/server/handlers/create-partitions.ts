@@ -51,10 +51,12 @@ export function createPartitionsHandler(services: BrokerServices): ApiHandler {
 }
 
 function* add(
-  { metadata, topics }: BrokerServices,
-  { name, count, assignments }: CreatePartitionsTopic,
+  services: BrokerServices,
+  wanted: CreatePartitionsTopic,
   validateOnly: boolean,
 ): Steps<ApiError> {
+  const { metadata, topics } = services
+  const { name, count, assignments } = wanted
   const topic = metadata.image.topics.get(name)
   if (topic === undefined) return apiError('UNKNOWN_TOPIC_OR_PARTITION')
   const before = topic.partitions.length
@@ -82,7 +84,14 @@ function* add(
   }
   // Kafka's own limit; Kafka answers UNKNOWN_SERVER_ERROR above it.
   if (added > MAX_PARTITIONS) return apiError('POLICY_VIOLATION', TOO_MANY_PARTITIONS)
-  return validateOnly
-    ? NO_ERROR
-    : yield* attemptedInSteps(topics.addPartitionsInSteps(topic, count))
+  if (validateOnly) return NO_ERROR
+  const change = {
+    kind: 'create-partitions',
+    topicId: topic.topicId,
+    partitionCount: count,
+  } as const
+  yield* metadata.prepare?.(change) ?? []
+  // Another request may have changed the topic meanwhile.
+  if (metadata.image.topics.get(name) !== topic) return yield* add(services, wanted, false)
+  return yield* attemptedInSteps(topics.addPartitionsInSteps(topic, change))
 }

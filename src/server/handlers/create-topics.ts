@@ -9,7 +9,6 @@ import {
   type CreatableTopicResult,
   type CreateTopicsResponse,
 } from '../../protocol/messages/create-topics-response.ts'
-import { randomUuid } from '../../bytes/uuid.ts'
 import { METADATA_TOPIC } from '../../cluster/metadata/log.ts'
 import type { Steps } from '../../storage/index.ts'
 import { serveApi, type ApiHandler, MAX_PARTITION_ELEMENTS } from '../network/api-handler.ts'
@@ -17,6 +16,7 @@ import { apiError, attemptedInSteps, isRefusal, type ApiError } from '../replica
 import type { BrokerServices } from './broker-services.ts'
 import { inSlices } from '../network/slices.ts'
 import { assignmentFault } from '../topics/replica-assignment.ts'
+import { newTopic } from '../topics/manager.ts'
 import { topicNameFault } from '../topics/names.ts'
 
 /** Partitions of all topics of one request. */
@@ -190,23 +190,21 @@ function* created(
   { partitionCount, configs }: Plan,
   { validateOnly }: Pick<CreateTopicsRequest, 'validateOnly'>,
 ): Steps<CreatableTopicResult> {
+  const change = newTopic(name, partitionCount, configs)
+  if (!validateOnly) yield* metadata.prepare?.(change) ?? []
   yield* topics.finishDeletion(name)
   // Another request may have created it since it was planned.
   if (metadata.image.topics.has(name)) {
     return { name, ...apiError('TOPIC_ALREADY_EXISTS', `Topic '${name}' already exists.`) }
   }
-  // With validateOnly Kafka returns an id, too.
-  let topicId = randomUuid()
   if (!validateOnly) {
-    const steps = function* (): Steps<void> {
-      topicId = (yield* topics.createInSteps(name, partitionCount, configs)).topicId
-    }
-    const made = yield* attemptedInSteps(steps())
+    const made = yield* attemptedInSteps(topics.createInSteps(change))
     if (isRefusal(made)) return { name, ...made }
   }
   return {
     name,
-    topicId,
+    // With validateOnly Kafka returns an id, too.
+    topicId: change.topicId,
     errorCode: 0,
     errorMessage: null,
     numPartitions: partitionCount,

@@ -1,10 +1,11 @@
 import { join } from 'node:path'
 import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts'
 import { randomUuid } from '../../bytes/uuid.ts'
-import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
+import { OFFSET_POSITION } from '../../records/layout.ts'
 import {
   diskFileSystem,
   type FileSystem,
+  inOneGo,
   type LoadFinding,
   Log,
   type LogOptions,
@@ -24,7 +25,13 @@ import {
 import type { FolderTopics } from './folder-image.ts'
 import { leaderChangeBatch, metadataBatch } from '../../cluster/metadata/kraft-control.ts'
 import { MAX_METADATA_BATCH_BYTES } from '../../cluster/metadata/file.ts'
-import type { MetadataChange, MetadataImage, MetadataStore } from '../../cluster/metadata/image.ts'
+import type {
+  MetadataChange,
+  MetadataImage,
+  MetadataStore,
+  NewPartitions,
+  TopicImage,
+} from '../../cluster/metadata/image.ts'
 import {
   imageOfLog,
   METADATA_FOLDER,
@@ -37,6 +44,7 @@ import {
   MetadataState,
   RESOURCE_TYPES,
 } from '../../cluster/metadata/state.ts'
+import { BOOTSTRAP_TRANSACTION, type MetadataWrite, RECORDS_A_STEP, writeOf } from './write.ts'
 import { planMetadata, type MetadataPlanOptions } from './plan.ts'
 import { QUORUM_STATE_NAME, writeQuorumState } from '../../cluster/metadata/quorum-state.ts'
 import {
@@ -44,11 +52,7 @@ import {
   METADATA_VERSION_FEATURE,
   SUPPORTED_FEATURES,
 } from '../../cluster/metadata/releases.ts'
-import {
-  encodeMetadataRecord,
-  hasDirectories,
-  hasMetadataTransactions,
-} from '../../cluster/metadata/record-version.ts'
+import { encodeMetadataRecord, hasDirectories } from '../../cluster/metadata/record-version.ts'
 
 export interface KraftMetadataStoreOptions extends MetadataPlanOptions {
   /** Milliseconds since 1970. */
@@ -61,10 +65,16 @@ export interface KraftMetadataStoreOptions extends MetadataPlanOptions {
   readonly lock?: LogOptions['lock']
 }
 
-/** QuorumController.MAX_RECORDS_PER_BATCH */
-const MAX_RECORDS_PER_BATCH = 10_000
-/** Space for a record's own fields. */
-const RECORD_OVERHEAD_BYTES = 32
+/** The name of the transactions of this broker. */
+const OWN_TRANSACTION = 'kafkats'
+
+/** The records of a change, and what they depend on. */
+interface PreparedChange {
+  readonly node: OwnNode
+  readonly topic: TopicImage | undefined
+  readonly write: MetadataWrite
+}
+
 /**
  * Keeps the metadata of a cluster of one node in a KRaft metadata log: a Kafka of the same node id that is started on the
  * folder afterwards has the same topics, and the other way round. Each opening starts a new epoch of the log and gives
@@ -76,6 +86,7 @@ export class KraftMetadataStore implements MetadataStore {
   readonly #log: Log
   readonly #epoch: number
   readonly #now: () => bigint
+  readonly #prepared = new WeakMap<MetadataChange, PreparedChange>()
   #node: OwnNode
   #image: MetadataImage
   #brokerConfigs: ReadonlyMap<string, ReadonlyMap<string, string>> = new Map()
@@ -135,7 +146,7 @@ export class KraftMetadataStore implements MetadataStore {
         if (nextProducerId > 0n) records.push(store.#producerIds(nextProducerId))
         store.#write(
           [...bootstrap.values, ...records.map((record) => encodeMetadataRecord(record, level))],
-          'Bootstrap records',
+          BOOTSTRAP_TRANSACTION,
         )
       }
       store.#lead(state, bootstrap !== undefined)
@@ -180,13 +191,42 @@ export class KraftMetadataStore implements MetadataStore {
     return this.#log.logEndOffset - 1n
   }
 
+  *prepare(change: NewPartitions): Generator<void, void, void> {
+    const node = this.#node
+    const topic = topicOf(this.#image, change)
+    const records = recordsOfChange(change, this.#image, node)
+    const values: Buffer[] = []
+    for (let from = 0; from < records.length; from += RECORDS_A_STEP) {
+      yield
+      values.push(...encodeOwnRecords(records.slice(from, from + RECORDS_A_STEP), node.level))
+    }
+    const write = yield* this.#writeOf(values, OWN_TRANSACTION)
+    this.#prepared.set(change, { node, topic, write })
+  }
+
+  /** Undefined unless it is one change whose records are still those that were prepared. */
+  #preparedFor([change, other]: readonly MetadataChange[]): MetadataWrite | undefined {
+    if (change === undefined || other !== undefined) return undefined
+    const prepared = this.#prepared.get(change)
+    const isCurrent =
+      prepared?.node === this.#node && prepared.topic === topicOf(this.#image, change)
+    return isCurrent ? prepared.write : undefined
+  }
+
   apply(changes: readonly MetadataChange[]): MetadataImage {
+    const prepared = this.#preparedFor(changes)
     let next = this.#image
     const copies = new Copies()
     const records: MetadataRecord[] = []
     for (const change of changes) {
-      for (const record of recordsOfChange(change, next, this.#node)) records.push(record)
+      if (prepared === undefined) {
+        for (const record of recordsOfChange(change, next, this.#node)) records.push(record)
+      }
       next = applyChange(next, change, copies)
+    }
+    if (prepared !== undefined) {
+      this.#carryOut(prepared)
+      return (this.#image = next)
     }
     if (records.length === 0) return this.#image
     const state = new MetadataState()
@@ -198,7 +238,7 @@ export class KraftMetadataStore implements MetadataStore {
       hasBrokerConfigs = true
       state.replay(record)
     }
-    this.#write(encodeOwnRecords(records, this.#node.level), 'kafkats')
+    this.#write(encodeOwnRecords(records, this.#node.level), OWN_TRANSACTION)
     if (hasBrokerConfigs) {
       this.#brokerConfigs = state.brokerConfigs
       const brokerConfigs = effectiveBrokerConfigs(state.brokerConfigs, next.nodeId)
@@ -215,7 +255,7 @@ export class KraftMetadataStore implements MetadataStore {
     if (this.#isClosed) return
     this.#isClosed = true
     try {
-      this.#write([this.#fenced(1)], 'kafkats')
+      this.#write([this.#fenced(1)], OWN_TRANSACTION)
       this.#log.close()
     } catch (error) {
       this.#log.abandon()
@@ -273,7 +313,7 @@ export class KraftMetadataStore implements MetadataStore {
     const elections = isNew ? [] : electionRecords(state.topics, this.#node)
     this.#write(
       [this.#fenced(-1), ...elections.map((record) => encodeMetadataRecord(record, level))],
-      'kafkats',
+      OWN_TRANSACTION,
     )
   }
 
@@ -314,25 +354,26 @@ export class KraftMetadataStore implements MetadataStore {
     this.#brokerConfigs = log.state.brokerConfigs
   }
 
-  /** Appends records so that they count all or not at all: as one batch, or a transaction of several. */
+  /** Appends records so that they count all or not at all. */
   #write(values: readonly Buffer[], transaction: string): void {
+    this.#carryOut(inOneGo(this.#writeOf(values, transaction)))
+  }
+
+  #writeOf(values: readonly Buffer[], transaction: string): Generator<void, MetadataWrite, void> {
     const { level } = this.#node
-    const batches = batched(values)
-    const isBootstrap = transaction === 'Bootstrap records'
-    const asTransaction = (batches.length > 1 || isBootstrap) && hasMetadataTransactions(level)
-    if (!asTransaction) {
-      for (const batch of batches) this.#append(batch)
-      return
-    }
-    const begin: MetadataRecord = { type: 'BeginTransactionRecord', value: { name: transaction } }
-    const end: MetadataRecord = { type: 'EndTransactionRecord', value: {} }
-    const all = [encodeMetadataRecord(begin, level), ...values, encodeMetadataRecord(end, level)]
+    return writeOf(values, { transaction, level, epoch: this.#epoch, timestamp: this.#now() })
+  }
+
+  #carryOut({ batches, isTransaction }: MetadataWrite): void {
     const { logEndOffset } = this.#log
     try {
-      for (const batch of batched(all)) this.#append(batch)
+      for (const batch of batches) {
+        batch.writeBigInt64BE(this.#log.logEndOffset, OFFSET_POSITION)
+        this.#appendBatch(batch)
+      }
     } catch (error) {
       // What is written next must not become part of a transaction that never ends.
-      if (this.#log.logEndOffset > logEndOffset) this.#endBrokenTransaction()
+      if (isTransaction && this.#log.logEndOffset > logEndOffset) this.#endBrokenTransaction()
       throw error
     }
   }
@@ -368,26 +409,9 @@ const [CLUSTER_MIN_ISR] = configRecords(
   new Map([['min.insync.replicas', '1']]),
 ) as [MetadataRecord]
 
-/** Records in groups that fit a batch each. */
-function batched(values: readonly Buffer[]): Buffer[][] {
-  const batches: Buffer[][] = []
-  let bytes = Infinity
-  for (const value of values) {
-    const size = value.length + RECORD_OVERHEAD_BYTES
-    const last = batches.at(-1)
-    if (
-      last === undefined ||
-      last.length >= MAX_RECORDS_PER_BATCH ||
-      bytes + size > MAX_METADATA_BATCH_BYTES
-    ) {
-      batches.push([value])
-      bytes = RECORD_BATCH_OVERHEAD + size
-    } else {
-      last.push(value)
-      bytes += size
-    }
-  }
-  return batches
+/** The topic that gets more partitions by a change. */
+function topicOf(image: MetadataImage, change: MetadataChange): TopicImage | undefined {
+  return change.kind === 'create-partitions' ? image.topicsById.get(change.topicId) : undefined
 }
 
 /** A log whose first batch never became durable has not lived in its epoch. */

@@ -1,5 +1,10 @@
 import { StorageIoError } from '../../errors.ts'
-import type { MetadataChange, MetadataImage, MetadataStore } from '../../cluster/metadata/image.ts'
+import type {
+  MetadataChange,
+  MetadataImage,
+  MetadataStore,
+  NewPartitions,
+} from '../../cluster/metadata/image.ts'
 import { checkLimits } from './limits.ts'
 
 /** A store that a failed write can leave unusable. */
@@ -76,6 +81,10 @@ export class ReopeningMetadataStore implements MetadataStore {
 
   get brokerEpoch(): bigint {
     return this.#store?.brokerEpoch ?? -1n
+  }
+
+  prepare(change: NewPartitions): Iterable<void> {
+    return this.#store?.prepare?.(change) ?? []
   }
 
   apply(changes: readonly MetadataChange[]): MetadataImage {

@@ -14,7 +14,13 @@ import type { BrokerConfig } from '../config/broker-config.ts'
 import { isMissing, reconcileFolders, type StrayFolder } from './folders.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { MetricNames } from './metric-names.ts'
-import type { ConfigValues, MetadataStore, TopicImage } from '../../cluster/metadata/image.ts'
+import type {
+  ConfigValues,
+  MetadataStore,
+  MorePartitions,
+  NewTopic,
+  TopicImage,
+} from '../../cluster/metadata/image.ts'
 import type { ReplicaManager } from '../replicas/manager.ts'
 import { TOPIC_CONFIGS } from '../config/topic-config-table.ts'
 
@@ -73,24 +79,17 @@ export class TopicManager {
 
   /** The caller has checked that the name is valid and free. Returns when the folders exist. */
   create(name: string, partitionCount: number, configs: ConfigValues): TopicImage {
-    return inOneGo(this.createInSteps(name, partitionCount, configs, 'at once'))
+    return inOneGo(this.createInSteps(newTopic(name, partitionCount, configs), 'at once'))
   }
 
   /**
    * {@link create} with a step for each partition. Until a partition is there, requests for it get an error after which clients
    * try again.
    */
-  *createInSteps(
-    name: string,
-    partitionCount: number,
-    configs: ConfigValues,
-    durability: Durability = 'awaited',
-  ): Steps<TopicImage> {
+  *createInSteps(change: NewTopic, durability: Durability = 'awaited'): Steps<TopicImage> {
+    const { name, partitionCount } = change
     inOneGo(this.finishDeletion(name))
-    const topicId = randomUuid()
-    const image = this.#metadata.apply([
-      { kind: 'create-topic', name, topicId, partitionCount, configs },
-    ])
+    const image = this.#metadata.apply([change])
     const topic = image.topics.get(name)
     if (topic === undefined) throw new Error(`the topic ${name} is not in the metadata`)
     this.#names.add(name)
@@ -140,7 +139,7 @@ export class TopicManager {
 
   /** Creates a topic with the broker's defaults, as auto-creation does: {@link createInSteps}. */
   createByDefault(name: string): Steps<TopicImage> {
-    return this.createInSteps(name, this.#config.number('num.partitions'), new Map())
+    return this.createInSteps(newTopic(name, this.#config.number('num.partitions')))
   }
 
   /**
@@ -166,7 +165,7 @@ export class TopicManager {
   *#createInternal(name: InternalTopic): Steps<void> {
     const { partitionCount, configs } = internalTopic(name, this.#config)
     try {
-      yield* this.createInSteps(name, partitionCount, configs, 'later')
+      yield* this.createInSteps(newTopic(name, partitionCount, configs), 'later')
     } finally {
       this.#creations.delete(name)
     }
@@ -244,7 +243,7 @@ export class TopicManager {
   ): Generator<void, void, void> {
     const failures: unknown[] = []
     for (let from = 0; from < partitions.length; from += DELETED_AT_ONCE) {
-      const some = Array.from(partitions.keys()).slice(from, from + DELETED_AT_ONCE)
+      const some = partitions.slice(from, from + DELETED_AT_ONCE).map((_, i) => from + i)
       try {
         this.#logs.delete(
           some.map((partition) => ({ topic, partition })),
@@ -261,24 +260,33 @@ export class TopicManager {
 
   /** @param partitionCount the new total, above the old one */
   addPartitions(topic: TopicImage, partitionCount: number): void {
-    inOneGo(this.addPartitionsInSteps(topic, partitionCount, 'at once'))
+    const change = { kind: 'create-partitions', topicId: topic.topicId, partitionCount } as const
+    inOneGo(this.addPartitionsInSteps(topic, change, 'at once'))
   }
 
   /** {@link addPartitions} with a step for each. */
   *addPartitionsInSteps(
     topic: TopicImage,
-    partitionCount: number,
+    change: MorePartitions,
     durability: Durability = 'awaited',
   ): Steps<void> {
-    const { topicId } = topic
-    this.#metadata.apply([{ kind: 'create-partitions', topicId, partitionCount }])
-    yield* this.#makeLogs(topic, topic.partitions.length, partitionCount, durability)
+    this.#metadata.apply([change])
+    yield* this.#makeLogs(topic, topic.partitions.length, change.partitionCount, durability)
   }
 
   /** {@link reconcileFolders} */
   reconcile(): readonly StrayFolder[] {
     return reconcileFolders(this.#metadata.image.topics, this.#logs)
   }
+}
+
+/** The change that creates a topic with a new id. */
+export function newTopic(
+  name: string,
+  partitionCount: number,
+  configs: ConfigValues = new Map(),
+): NewTopic {
+  return { kind: 'create-topic', name, topicId: randomUuid(), partitionCount, configs }
 }
 
 /** Settings of a topic's log: the topic's own before the broker's defaults. Names of other releases are left out. */

@@ -18,7 +18,7 @@ import { KraftMetadataStore } from '../../../src/server/metadata/kraft-metadata-
 import { encodeMetadataRecord } from '../../../src/cluster/metadata/record-version.ts'
 import { readMetadataImage } from '../../../src/cluster/metadata/read-metadata-image.ts'
 import { randomUuid } from '../../../src/bytes/uuid.ts'
-import { Log } from '../../../src/storage/index.ts'
+import { inOneGo, Log } from '../../../src/storage/index.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
@@ -330,5 +330,43 @@ describe('a broker', () => {
     expect(brokerEpoch).toBeGreaterThan(0n)
     const marker = readFileSync(join(root, '.kafka_cleanshutdown'), 'utf8')
     expect(marker).toBe(`{"version":0,"brokerEpoch":${brokerEpoch}}`)
+  })
+})
+
+describe('a prepared change', () => {
+  const topicId = randomUuid()
+  const creation = (partitionCount: number) =>
+    ({ kind: 'create-topic', name: 'wide', topicId, partitionCount, configs: NONE }) as const
+  const more = (partitionCount: number) =>
+    ({ kind: 'create-partitions', topicId, partitionCount }) as const
+
+  it.each([3, 10_000])('of %i partitions has the bytes of one that was not prepared', (count) => {
+    const first = rootWithTopic()
+    const second = newRoot()
+    cpSync(first, second, { recursive: true })
+    const [plain, prepared] = [first, second].map((root) => {
+      const store = KraftMetadataStore.open(root, { now: () => 1n })
+      const change = creation(count)
+      const { length } = readFileSync(logOf(root))
+      if (root === second) expect([...store.prepare(change)].length).toBeGreaterThan(count / 500)
+      store.apply([{ kind: 'reserve-producer-ids', nextProducerId: 1000n }])
+      store.apply([change])
+      store.abandon()
+      return readFileSync(logOf(root)).subarray(length)
+    })
+    expect(prepared).toEqual(plain)
+  })
+
+  it('is encoded anew if its topic has changed since', () => {
+    const root = newRoot()
+    const store = KraftMetadataStore.open(root)
+    store.apply([creation(2)])
+    const change = more(5)
+    inOneGo(store.prepare(change))
+    store.apply([more(4)])
+    const { lastOffset } = store
+    store.apply([change])
+    expect(store.lastOffset - lastOffset).toBe(1n)
+    store.close()
   })
 })

@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { expect, it, vi } from 'vitest'
+import { newTopic } from '../../../src/server/topics/manager.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { inOneGo } from '../../../src/storage/index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
@@ -10,7 +11,7 @@ const FOUR = { 'offsets.topic.num.partitions': '4' }
 
 it('makes a partition at a time, and no more once the topic is deleted', async () => {
   const { topics, metadata, logs } = (await served()).services
-  const steps = topics.createInSteps('orders', 5, new Map())
+  const steps = topics.createInSteps(newTopic('orders', 5))
   steps.next()
   steps.next()
   expect([...logs.logs.keys()]).toEqual(['orders-0', 'orders-1'])
@@ -78,7 +79,7 @@ it('makes a topic, also in the place of a deleted one, while other threads wait 
   const onLoop = vi.spyOn(diskFileSystem, 'syncDirectory')
   atEndOfTest(() => onLoop.mockRestore())
   topics.delete(old)
-  for (const step of topics.createInSteps('orders', 70, new Map())) await step
+  for (const step of topics.createInSteps(newTopic('orders', 70))) await step
   expect(onLoop).not.toHaveBeenCalled()
   expect(readFileSync(`${logs.root}/recovery-point-offset-checkpoint`, 'utf8')).toBe('0\n0\n')
   expect(logs.logs.size).toBe(70)
@@ -93,7 +94,7 @@ it('takes a topic back that another thread could not bring to the disk', async (
     .mockRejectedValueOnce(new Error('EIO'))
   atEndOfTest(() => aside.mockRestore())
   const create = async (): Promise<void> => {
-    for (const step of topics.createInSteps('orders', 3, new Map())) await step
+    for (const step of topics.createInSteps(newTopic('orders', 3))) await step
   }
   await expect(create()).rejects.toThrow('could not be written')
   expect([metadata.image.topics.size, logs.logs.size]).toEqual([0, 0])

@@ -1,0 +1,76 @@
+import { MAX_METADATA_BATCH_BYTES } from '../../cluster/metadata/file.ts'
+import {
+  encodeMetadataRecord,
+  hasMetadataTransactions,
+} from '../../cluster/metadata/record-version.ts'
+import { BatchBuilder } from '../../records/batch-builder.ts'
+import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
+
+/** The name of a log's first records, which are a transaction however few they are. */
+export const BOOTSTRAP_TRANSACTION = 'Bootstrap records'
+export const RECORDS_A_STEP = 500
+/** QuorumController.MAX_RECORDS_PER_BATCH */
+const MAX_RECORDS_PER_BATCH = 10_000
+/** Space for a record's own fields. */
+const RECORD_OVERHEAD_BYTES = 32
+
+/** Records of the metadata log that count all or not at all: one batch, or a transaction of several. */
+export interface MetadataWrite {
+  /** Each has the base offset 0, which no checksum covers. */
+  readonly batches: readonly Buffer[]
+  readonly isTransaction: boolean
+}
+
+/** @param options.level of metadata.version; one without transactions gets the batches alone */
+export function* writeOf(
+  values: readonly Buffer[],
+  options: {
+    readonly transaction: string
+    readonly level: number
+    readonly epoch: number
+    readonly timestamp: bigint
+  },
+): Generator<void, MetadataWrite, void> {
+  const { transaction: name, level, epoch, timestamp } = options
+  let groups = batched(values)
+  const isTransaction =
+    (groups.length > 1 || name === BOOTSTRAP_TRANSACTION) && hasMetadataTransactions(level)
+  if (isTransaction) {
+    const begin = encodeMetadataRecord({ type: 'BeginTransactionRecord', value: { name } }, level)
+    const end = encodeMetadataRecord({ type: 'EndTransactionRecord', value: {} }, level)
+    groups = batched([begin, ...values, end])
+  }
+  const batches: Buffer[] = []
+  for (const group of groups) {
+    const builder = new BatchBuilder({ partitionLeaderEpoch: epoch })
+    for (const value of group) {
+      builder.append(timestamp, { key: null, value })
+      if (builder.count % RECORDS_A_STEP === 0) yield
+    }
+    const batch = builder.build()
+    if (batch !== undefined) batches.push(batch)
+  }
+  return { batches, isTransaction }
+}
+
+/** Records in groups that fit a batch each. */
+function batched(values: readonly Buffer[]): Buffer[][] {
+  const batches: Buffer[][] = []
+  let bytes = Infinity
+  for (const value of values) {
+    const size = value.length + RECORD_OVERHEAD_BYTES
+    const last = batches.at(-1)
+    if (
+      last === undefined ||
+      last.length >= MAX_RECORDS_PER_BATCH ||
+      bytes + size > MAX_METADATA_BATCH_BYTES
+    ) {
+      batches.push([value])
+      bytes = RECORD_BATCH_OVERHEAD + size
+    } else {
+      last.push(value)
+      bytes += size
+    }
+  }
+  return batches
+}
