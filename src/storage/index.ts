@@ -71,6 +71,7 @@ export {
   isCheckpointedFolder,
   isLivePartitionFolder,
   isValidTopicName,
+  MAX_TOPIC_NAME_LENGTH,
   KRAFT_SNAPSHOT_SUFFIX,
   kraftSnapshotFileName,
   LEADER_EPOCH_CHECKPOINT_NAME,

@@ -1,4 +1,5 @@
 import { randomInt } from 'node:crypto'
+import { MAX_TOPIC_NAME_LENGTH } from '../../storage/index.ts'
 
 /** A partition of a fetch request. */
 export interface FetchTarget {
@@ -73,6 +74,8 @@ const MAX_INT32 = 0x7fffffff
 const EVICTION_MS = 120_000
 /** Of all sessions together, as a limit of memory: about 400 bytes each. */
 const MAX_PARTITIONS = 200_000
+/** Of one session, which each of its fetches goes through: no more than a full fetch can name. */
+const MAX_OWN_PARTITIONS = 25_000
 
 interface CachedPartition {
   target: FetchTarget
@@ -161,7 +164,7 @@ export class FetchSessionCache {
         const answered = [...targets.keys()]
         // Mostly partitions that do not exist: the client is confused, and its next fetch may be full again.
         const failed = outcomes.filter(({ errorCode }) => errorCode !== 0).length
-        if (targets.length === 0 || failed > targets.length / 2) {
+        if (targets.length === 0 || failed > targets.length / 2 || targets.some(isImpossible)) {
           return { sessionId: NO_SESSION, answered }
         }
         const partitions = new Map<string, CachedPartition>()
@@ -195,7 +198,9 @@ export class FetchSessionCache {
       this.#delete(session.id)
       return sessionless({ ...request, targets: [] })
     }
-    if (this.#partitionCount > this.#maxPartitions) {
+    const isTooLarge =
+      this.#partitionCount > this.#maxPartitions || partitions.size > MAX_OWN_PARTITIONS
+    if (isTooLarge || request.targets.some(isImpossible)) {
       // The client sends a full fetch next, which gets a session if there is room.
       this.#delete(session.id)
       return 'FETCH_SESSION_ID_NOT_FOUND'
@@ -301,7 +306,12 @@ function isNews(partition: CachedPartition, outcome: FetchOutcome): boolean {
   )
 }
 
+/** A session would keep its name, of whatever length. */
+function isImpossible({ topic }: FetchTarget): boolean {
+  return topic.length > MAX_TOPIC_NAME_LENGTH
+}
+
 function keyOf(target: Pick<FetchTarget, 'topic' | 'topicId' | 'partition'>): string {
-  // No topic has a longer name, and a key for each partition would repeat it thousands of times.
-  return `${target.topic.slice(0, 250)}/${target.topicId}/${target.partition}`
+  // A key for each partition would repeat a long name thousands of times.
+  return `${target.topic.slice(0, MAX_TOPIC_NAME_LENGTH + 1)}/${target.topicId}/${target.partition}`
 }

@@ -106,3 +106,20 @@ it('a session that nobody uses makes room, though the clock is set back', () => 
   vi.setSystemTime(0)
   expect(full()).toBeGreaterThan(0)
 })
+
+it('a session grows no larger than a full fetch can be', () => {
+  const sessions = new Sessions(200_000)
+  const id = sessions.full(20_000)
+  expect(sessions.open(id, 1, targets(5000, 20_000))).toMatchObject({ sessionId: id })
+  expect(sessions.open(id, 2, targets(1, 25_000))).toBe('FETCH_SESSION_ID_NOT_FOUND')
+  expect(sessions.cache.partitionCount).toBe(0)
+})
+
+it('a session keeps no name that is too long for a topic', () => {
+  const sessions = new Sessions(100)
+  const impossible = targets(1).map((target) => ({ ...target, topic: 'x'.repeat(250) }))
+  expect(sessions.open(sessions.full(10), 1, impossible)).toBe('FETCH_SESSION_ID_NOT_FOUND')
+  const full = sessions.open(0, 0, [...targets(10), ...impossible]) as FetchContext
+  expect(full.conclude(full.targets.map(() => FINE)).sessionId).toBe(0)
+  expect(sessions.cache.size).toBe(0)
+})
