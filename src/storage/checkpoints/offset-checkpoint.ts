@@ -56,7 +56,7 @@ export function writeOffsetCheckpoint(
   replaceFile(fileSystem, path, inOneGo(encodeOffsetCheckpoint(offsets)))
 }
 
-const LINES_A_STEP = 2000
+const LINES_A_STEP = 500
 
 /** The bytes of the file. A name with a blank is left out: no cluster has such a topic, and neither we nor Kafka could read its line again. */
 export function* encodeOffsetCheckpoint(offsets: ReadonlyMap<string, bigint>): Steps<Buffer> {

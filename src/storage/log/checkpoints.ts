@@ -136,17 +136,14 @@ export class Checkpoints {
   }
 
   #recovery(): readonly Checkpoint[] {
-    const all = Array.from(this.#logs, ([name, { log }]) => ({ name, log }))
-    // As Kafka: only a start inside the first segment, because otherwise the segment's name holds it.
-    const moved = all.filter(({ log }) => {
+    const points = this.#waiting.offsetsIn(this.#recoveryPoints)
+    const starts = new Map<string, bigint>()
+    this.#logs.forEach(({ log }, name) => {
+      points.set(name, log.recoveryPoint)
+      // As Kafka: only a start inside the first segment, because otherwise the segment's name holds it.
       const first = log.segments[0]?.baseOffset
-      return first !== undefined && log.logStartOffset > first
+      if (first !== undefined && log.logStartOffset > first) starts.set(name, log.logStartOffset)
     })
-    const points = new Map([
-      ...this.#waiting.offsetsIn(this.#recoveryPoints),
-      ...all.map(({ name, log }) => [name, log.recoveryPoint] as const),
-    ])
-    const starts = new Map(moved.map(({ name, log }) => [name, log.logStartOffset]))
     return [
       [RECOVERY_POINT_CHECKPOINT_NAME, points],
       [LOG_START_OFFSET_CHECKPOINT_NAME, starts],
@@ -155,9 +152,9 @@ export class Checkpoints {
 
   #highWatermarks(): Checkpoint {
     const name = REPLICATION_OFFSET_CHECKPOINT_NAME
-    const waiting = this.#waiting.offsetsIn(() => readRootCheckpoint(this.#fs, this.#root, name))
-    const known = Array.from(this.#logs, ([key, { log }]) => [key, log.highWatermark] as const)
-    return [name, new Map([...waiting, ...known])]
+    const offsets = this.#waiting.offsetsIn(() => readRootCheckpoint(this.#fs, this.#root, name))
+    this.#logs.forEach(({ log }, key) => offsets.set(key, log.highWatermark))
+    return [name, offsets]
   }
 }
 

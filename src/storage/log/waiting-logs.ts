@@ -52,7 +52,7 @@ export class WaitingLogs extends Map<string, IdentifiedPartition> {
   }
 
   /** What a checkpoint has of these logs, which stays there. @param read is only called if there are any */
-  offsetsIn(read: () => ReadonlyMap<string, bigint>): ReadonlyMap<string, bigint> {
+  offsetsIn(read: () => ReadonlyMap<string, bigint>): Map<string, bigint> {
     if (this.size === 0) return new Map()
     return new Map([...read()].filter(([name]) => this.has(name)))
   }
