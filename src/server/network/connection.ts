@@ -241,6 +241,8 @@ export class Connection {
     const ahead = this.#options.readAheadBytes()
     const frame = this.#incoming
     if (frame?.state !== 'admitted' || frame.bytes - this.#assembler.bytes < ahead) return ahead
+    // To set memory aside takes time, too, and hundreds of frames may begin at the same moment.
+    if (this.#isResting && !this.#assembler.hasRoom) return ahead
     return this.#assembler.room().subarray(0, READ_BYTES)
   }
 

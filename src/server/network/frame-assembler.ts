@@ -43,6 +43,11 @@ export class FrameAssembler {
     return this.#bytes
   }
 
+  /** Whether {@link room} was called for the frame that has begun to arrive. */
+  get hasRoom(): boolean {
+    return this.#joined !== undefined
+  }
+
   /** Each takes memory beside its bytes. */
   get chunkCount(): number {
     return this.#chunks.length
