@@ -64,6 +64,11 @@ export class Reader {
     return this.#fail(message, this.place(delta))
   }
 
+  /** Goes to an {@link index} at which it has been. */
+  protected returnTo(index: number): void {
+    this.#at = index
+  }
+
   #take(length: number): number {
     if (length > this.#end - this.#at) {
       throw this.error(`need ${length - this.remaining} more bytes`)

@@ -12,6 +12,26 @@ const MAX_TEXT_BYTES = 16 * 1024 * 1024
 /** V8 hashes a string above 16,383 characters by its length alone, so a map of many takes seconds. A key may be made of two. */
 const LONG_STRING_BYTES = 8000
 const MAX_LONG_STRINGS = 128
+/** Of {@link ProtocolReader.readSome}. */
+const ELEMENTS_AT_ONCE = 1000
+/** After a pause a shorter array is read again. */
+const REMEMBERED_ELEMENTS = 16
+/** Thrown through the generated readers, which know nothing of pauses. */
+const PAUSE = new Error('a pause in reading')
+
+/** A place in a message, and what its bounds allow from there on. */
+interface Progress {
+  readonly index: number
+  readonly elementsLeft: number
+  readonly textBytesLeft: number
+  readonly longStringsLeft: number
+}
+
+/** The first elements of an array, and the place after them. */
+interface ReadElements {
+  readonly elements: unknown[]
+  readonly end: Progress
+}
 
 /** "No id": sixteen zero bytes in the text form of a uuid. */
 export const ZERO_UUID = 'AAAAAAAAAAAAAAAAAAAAAA'
@@ -43,6 +63,12 @@ export class ProtocolReader extends Reader {
   #textBytesLeft = Infinity
   #longStringsLeft = Infinity
   #flexible = false
+  /** Until {@link readSome} pauses. */
+  #elementsToPause = Infinity
+  /** Where the message that has paused begins. */
+  #paused: Progress | undefined
+  /** What {@link readSome} has of the long arrays, by the index of their first element. */
+  #arrays: Map<number, ReadElements> | undefined
 
   /**
    * @param options.maxElements bound on the elements of all arrays together, against frames of nothing but empty ones; the strings
@@ -72,6 +98,47 @@ export class ProtocolReader extends Reader {
   /** How many more elements arrays may have. */
   get elementsLeft(): number {
     return this.#elementsLeft
+  }
+
+  /**
+   * Reads a message, or the next {@link ELEMENTS_AT_ONCE} elements of its long arrays.
+   * @param read is called anew after each pause
+   * @returns undefined after a pause: the next call goes on
+   */
+  readSome<T>(
+    read: (reader: ProtocolReader, version: number) => T,
+    version: number,
+  ): T | undefined {
+    const start = this.#paused ?? this.#progress()
+    this.#goTo(start)
+    this.#elementsToPause = ELEMENTS_AT_ONCE
+    try {
+      const message = read(this, version)
+      this.#paused = this.#arrays = undefined
+      return message
+    } catch (error) {
+      if (error !== PAUSE) throw error
+      this.#paused = start
+      return undefined
+    } finally {
+      this.#elementsToPause = Infinity
+    }
+  }
+
+  #progress(): Progress {
+    return {
+      index: this.index,
+      elementsLeft: this.#elementsLeft,
+      textBytesLeft: this.#textBytesLeft,
+      longStringsLeft: this.#longStringsLeft,
+    }
+  }
+
+  #goTo(progress: Progress): void {
+    this.returnTo(progress.index)
+    this.#elementsLeft = progress.elementsLeft
+    this.#textBytesLeft = progress.textBytesLeft
+    this.#longStringsLeft = progress.longStringsLeft
   }
 
   /** Makes sure of the version, and reads lengths from here on as it has them. */
@@ -170,8 +237,36 @@ export class ProtocolReader extends Reader {
     }
     this.#elementsLeft -= count
     if (this.#elementsLeft < 0) throw this.error('the arrays have too many elements')
+    if (count >= REMEMBERED_ELEMENTS && this.#elementsToPause !== Infinity) {
+      return this.#longArray(count, readElement, version)
+    }
     const elements: T[] = []
     for (let i = 0; i < count; i++) elements.push(readElement(this, version))
+    return elements
+  }
+
+  /** Goes on after the elements that were read before a pause. */
+  #longArray<T>(
+    count: number,
+    readElement: (reader: ProtocolReader, version: number) => T,
+    version: number,
+  ): T[] {
+    const start = this.index
+    const arrays = (this.#arrays ??= new Map<number, ReadElements>())
+    const known = arrays.get(start)
+    const elements = (known?.elements ?? []) as T[]
+    let end = known?.end ?? this.#progress()
+    this.#goTo(end)
+    try {
+      while (elements.length < count) {
+        if (this.#elementsToPause <= 0) throw PAUSE
+        elements.push(readElement(this, version))
+        this.#elementsToPause--
+        end = this.#progress()
+      }
+    } finally {
+      arrays.set(start, { elements, end })
+    }
     return elements
   }
 

@@ -260,19 +260,13 @@ export class ProtocolWriter extends Writer {
       : (this.#parts() as Records[])
   }
 
-  /**
-   * {@link chunks} of everything; each step writes a piece. From a slice of a file on there are no more steps, so that
-   * nothing closes the file before it is sent.
-   */
+  /** {@link chunks} of everything; each step writes a piece. */
   *chunksInSteps(): Generator<void, Records[], void> {
     const chunks: Records[] = []
-    let hasSlice = false
     /** What is to come, the next part last. */
     const parts: (Records | Rest)[] = []
     const cut = (writer: ProtocolWriter): void => {
-      const cutParts = writer.#parts()
-      hasSlice ||= cutParts.some((part) => typeof part !== 'function' && !Buffer.isBuffer(part))
-      for (const part of cutParts.reverse()) parts.push(part)
+      for (const part of writer.#parts().reverse()) parts.push(part)
     }
     cut(this)
     for (let part = parts.pop(); part !== undefined; part = parts.pop()) {
@@ -280,7 +274,7 @@ export class ProtocolWriter extends Writer {
         chunks.push(part)
         continue
       }
-      if (!hasSlice) yield
+      yield
       const next = new ProtocolWriter(this.#pieceBytes + ROOM_BYTES, this.#pieceBytes)
       next.#message = this.#message
       next.#flexible = this.#flexible

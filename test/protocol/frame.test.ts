@@ -162,23 +162,6 @@ it('writes a long response in steps, and the same bytes', () => {
   expect(Math.max(...step.value.chunks.map(sizeOf))).toBeLessThan(67_000)
 })
 
-it('does not pause once a slice of a file is in a response', () => {
-  const partitionOf = (partitionIndex: number) => ({
-    ...{ partitionIndex, errorCode: 0, highWatermark: 1n },
-    records: partitionIndex === 3000 ? { sizeInBytes: 5 } : Buffer.alloc(0),
-  })
-  const partitions = Array.from({ length: 10_000 }, (_, i) => partitionOf(i))
-  const steps = writeResponseInSteps(
-    FETCH_RESPONSE,
-    { apiVersion: 12, correlationId: 1 },
-    { responses: [{ topic: 'orders', partitions }] },
-  ) as Generator<void, ResponseFrame, void>
-  let count = 0
-  while (steps.next().done !== true) count++
-  // The slice is in the second piece.
-  expect(count).toBe(1)
-})
-
 it('answers ApiVersions with header 0 in every version, and what it does not know in version 0', () => {
   expect(responseHeaderVersion(APIS.ApiVersions, 4)).toBe(0)
   const { chunks } = writeResponse(

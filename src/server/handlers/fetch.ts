@@ -10,7 +10,7 @@ import {
 import { FRAME_SIZE_BYTES } from '../../protocol/frame.ts'
 import { NO_BYTES } from '../../protocol/reader.ts'
 import { ProtocolWriter } from '../../protocol/writer.ts'
-import type { Isolation } from '../../storage/index.ts'
+import type { Isolation, OpenFile } from '../../storage/index.ts'
 import { STEADY_CLOCK } from '../clock.ts'
 import { serveApi, type ApiHandler, MAX_PARTITION_ELEMENTS } from '../network/api-handler.ts'
 import type { BrokerServices } from './broker-services.ts'
@@ -65,13 +65,28 @@ export function fetchHandler(services: BrokerServices): ApiHandler {
     response: FETCH_RESPONSE,
     maxElements: MAX_PARTITION_ELEMENTS,
     answeredElements: ({ sessionId }) => services.fetchSessions.sizeOf(sessionId),
-    handle: (request, context) => handleFetch(services, request, context),
+    filesOf,
+    handle: (request, context) => {
+      const targets = targetsOf(request)
+      return inOwnTurn(context.connection, targets.length, () =>
+        handleFetch(services, request, targets, context),
+      )
+    },
   })
+}
+
+function* filesOf({ responses = [] }: FetchResponse): Iterable<OpenFile> {
+  for (const { partitions = [] } of responses) {
+    for (const { records } of partitions) {
+      if (records instanceof FileRecords && records.sizeInBytes > 0) yield records.slice.file
+    }
+  }
 }
 
 function handleFetch(
   services: BrokerServices,
   request: FetchRequest,
+  targets: readonly FetchTarget[],
   context: RequestContext,
 ): FetchResponse | Promise<FetchResponse> {
   const { fetchSessions } = services
@@ -80,7 +95,7 @@ function handleFetch(
     sessionId: request.sessionId,
     sessionEpoch: request.sessionEpoch,
     usesTopicIds: apiVersion >= TOPIC_ID_VERSION,
-    targets: targetsOf(request),
+    targets,
     forgotten: request.forgottenTopicsData.flatMap(({ topic, topicId, partitions }) =>
       partitions.map((partition) => ({ topic, topicId, partition })),
     ),
@@ -142,7 +157,7 @@ function answerOrWait(
 ): FetchResponse | Promise<FetchResponse> {
   const { replicas, quotas } = services
   const { apiVersion, connection } = context
-  const answer = (found: readonly ReadResult[]): FetchResponse => {
+  const answer = (found: readonly ReadResult[]): FetchResponse | Promise<FetchResponse> => {
     if (follower === undefined && quotas.fetch.concerns(context)) {
       const throttleTimeMs = quotas.fetch.admit(context, sizeOf(session, found, apiVersion))
       if (throttleTimeMs > 0) {
@@ -275,8 +290,8 @@ function respond(
   { metadata, nodes }: BrokerServices,
   session: FetchContext,
   results: readonly ReadResult[],
-  { apiVersion, advertised }: RequestContext,
-): FetchResponse {
+  { apiVersion, advertised, connection }: RequestContext,
+): FetchResponse | Promise<FetchResponse> {
   const leaders = new Set<number>()
   const withLeader = (target: FetchTarget, data: PartitionData): PartitionData => {
     if (apiVersion < LEADER_VERSION || !WITH_LEADER.includes(data.errorCode)) return data
@@ -286,9 +301,11 @@ function respond(
     return { ...data, currentLeader }
   }
   const { sessionId, answered } = session.conclude(results.map(outcomeOf))
-  const responses = groupedByTopic(session, results, { answered, apiVersion, withLeader })
-  const nodeEndpoints = endpointsOf(nodes, leaders, advertised)
-  return { errorCode: ERROR_CODES.NONE, sessionId, responses, nodeEndpoints }
+  return inOwnTurn(connection, answered.length, () => {
+    const responses = groupedByTopic(session, results, { answered, apiVersion, withLeader })
+    const nodeEndpoints = endpointsOf(nodes, leaders, advertised)
+    return { errorCode: ERROR_CODES.NONE, sessionId, responses, nodeEndpoints }
+  })
 }
 
 /** Bytes of the whole answer, as quotas count them. Kafka: common/requests/FetchResponse.java, sizeOf */

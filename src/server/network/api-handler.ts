@@ -3,9 +3,11 @@ import { type ResponseFrame, writeResponseInSteps } from '../../protocol/frame.t
 import type { Message } from '../../protocol/message.ts'
 import type { ProtocolReader } from '../../protocol/reader.ts'
 import type { Records } from '../../protocol/writer.ts'
+import type { OpenFile, Steps } from '../../storage/index.ts'
 import type { Answer } from './connection.ts'
 import { FileRecords } from './file-records.ts'
 import type { RequestContext } from './request-context.ts'
+import { holdFiles } from './response.ts'
 import { inLaterTurn, inOwnTurn, inSlices } from './slices.ts'
 import { requestLane } from './turns.ts'
 import type { ResponsePart } from './whole-response.ts'
@@ -34,6 +36,8 @@ export interface ApiSpec<Request, Response> {
   readonly maxElements?: number
   /** What the answer has many of, if the request does not show it. */
   readonly answeredElements?: (request: Request) => number
+  /** The files from which a response is sent. */
+  readonly filesOf?: (response: Response) => Iterable<OpenFile>
   /** Answers a request, synchronously if possible. */
   readonly handle: (
     request: Request,
@@ -80,17 +84,43 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     const written = writeResponseInSteps(response, { apiVersion, correlationId }, reply)
     const thenClose = endsConnection?.(reply) === true
     if ('chunks' in written) return answerOf(written, thenClose)
-    const frame = inSlices(connection, written)
-    return frame instanceof Promise
-      ? frame.then((whole) => answerOf(whole, thenClose))
-      : answerOf(frame, thenClose)
+    // Retention, compaction and deletion may close files between two steps.
+    const release = holdFiles(spec.filesOf?.(reply) ?? [])
+    const steps = function* (): Steps<Answer> {
+      try {
+        return { ...answerOf(yield* written, thenClose), release }
+      } catch (error) {
+        release()
+        throw error
+      }
+    }
+    return inSlices(connection, steps())
   }
-  const begin = (
+  function* readRest(reader: ProtocolReader, apiVersion: number): Steps<Request> {
+    for (;;) {
+      yield
+      const body = reader.readSome(request.read, apiVersion)
+      if (body !== undefined) return body
+    }
+  }
+  const read = (
     reader: ProtocolReader,
     context: RequestContext,
   ): Reply<Response> | Promise<Reply<Response>> => {
     const { apiVersion, connection } = context
-    const body = request.read(reader, apiVersion)
+    const body =
+      reader.readSome(request.read, apiVersion) ??
+      inSlices(connection, readRest(reader, apiVersion))
+    return body instanceof Promise
+      ? body.then((whole: Request) => begin(whole, reader, context))
+      : begin(body, reader, context)
+  }
+  const begin = (
+    body: Request,
+    reader: ProtocolReader,
+    context: RequestContext,
+  ): Reply<Response> | Promise<Reply<Response>> => {
+    const { connection } = context
     const elements = maxElements - reader.elementsLeft
     const answered = elements > FEW_ELEMENTS ? 0 : (spec.answeredElements?.(body) ?? 0)
     if (answered <= FEW_ELEMENTS)
@@ -108,7 +138,7 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     versions: api.advertised,
     read: (reader, apiVersion) => request.read(reader, apiVersion),
     handle: (reader, context, correlationId) => {
-      const reply = begin(reader, context)
+      const reply = read(reader, context)
       if (!(reply instanceof Promise)) return answer(reply, context, correlationId)
       // One event may end the waiting of thousands.
       return reply.then((settled) =>
@@ -120,7 +150,7 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
   }
 }
 
-function answerOf({ chunks }: ResponseFrame, thenClose: boolean): Answer {
+function answerOf({ chunks }: ResponseFrame, thenClose: boolean): Exclude<Answer, string> {
   const parts = chunks.map(partOf)
   return thenClose ? { parts, thenClose } : { parts }
 }

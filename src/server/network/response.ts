@@ -94,11 +94,10 @@ export async function transferParts(
     pace.next(bytes)
     return
   }
-  const releases: (() => void)[] = []
+  // Retention, compaction and deletion may close files meanwhile; the promised bytes are sent all the same.
+  const release = holdFiles(filesOf(parts))
   senders++
   try {
-    // Retention, compaction and deletion may close files meanwhile; the promised bytes are sent all the same.
-    for (const file of filesOf(parts).slice(0, MAX_HELD_FILES)) releases.push(holdIfRoom(file))
     const rest = new Rest(parts)
     for (let left = bytes; left > 0;) {
       if (left < bytes && !SENDING.mayGoOn()) await new Promise<void>((goOn) => SENDING.wait(goOn))
@@ -112,7 +111,7 @@ export async function transferParts(
     }
   } finally {
     senders--
-    for (const release of releases) release()
+    release()
   }
 }
 
@@ -157,9 +156,26 @@ function filesOf(parts: readonly ResponsePart[]): OpenFile[] {
 }
 
 /**
- * Responses hold a quarter of the logs' descriptors at most. If another file is closed before it is sent, the connection ends, and
- * the client fetches again.
+ * Keeps the first {@link MAX_HELD_FILES} good for reading, until the returned function is called. Responses hold a quarter of the
+ * logs' descriptors at most. If another file is closed before it is sent, the connection ends, and the client fetches again.
  */
+export function holdFiles(files: Iterable<OpenFile>): () => void {
+  const releases: (() => void)[] = []
+  const releaseAll = (): void => {
+    for (const release of releases.splice(0)) release()
+  }
+  try {
+    for (const file of files) {
+      if (releases.length === MAX_HELD_FILES) break
+      releases.push(holdIfRoom(file))
+    }
+  } catch (error) {
+    releaseAll()
+    throw error
+  }
+  return releaseAll
+}
+
 function holdIfRoom(file: OpenFile): () => void {
   maxHeldFiles ??= descriptorShares().logs / 4
   const count = heldFiles.get(file) ?? 0

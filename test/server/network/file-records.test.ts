@@ -6,7 +6,7 @@ import { DescriptorPool } from '../../../src/storage/files/descriptor-pool.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
-it('records whose file was deleted before the answer is written are none', () => {
+function sizesAround(close: 'before' | 'after'): readonly number[] {
   const file = new DescriptorPool(diskFileSystem, 4).open(join(temporaryFolder(), 'log'), 'create')
   const records = new FileRecords({ file, position: 0, length: 100 })
   const bytesOf = (): number => {
@@ -14,7 +14,16 @@ it('records whose file was deleted before the answer is written are none', () =>
     writer.records(records)
     return writer.totalBytes
   }
-  expect(bytesOf()).toBe(104)
+  if (close === 'before') file.close()
+  const written = bytesOf()
   file.close()
-  expect(bytesOf()).toBe(4)
+  return [written, records.sizeInBytes]
+}
+
+it('records whose file was deleted before the answer is written are none', () => {
+  expect(sizesAround('before')).toEqual([4, 0])
+})
+
+it('records keep the size that was written into the answer', () => {
+  expect(sizesAround('after')).toEqual([104, 100])
 })

@@ -1,0 +1,72 @@
+import fc from 'fast-check'
+import { expect, it } from 'vitest'
+import { messageOf } from '../../src/system-errors.ts'
+import { OFFSET_FETCH_REQUEST } from '../../src/protocol/messages/offset-fetch-request.ts'
+import { ProtocolReader, ZERO_UUID } from '../../src/protocol/reader.ts'
+import { ProtocolWriter } from '../../src/protocol/writer.ts'
+import { runs } from '../support/part.ts'
+
+const VERSION = 9
+const { read, write } = OFFSET_FETCH_REQUEST
+
+/** Three arrays in each other. @param shape for each group, for each of its topics the number of partitions */
+function bytesOf(shape: readonly (readonly number[])[], name = 'orders'): Buffer {
+  const groups = shape.map((counts, i) => ({
+    ...{ groupId: `group-${i}`, memberId: null, memberEpoch: i },
+    topics: counts.map((length) => ({
+      ...{ name, topicId: ZERO_UUID },
+      partitionIndexes: Array.from({ length }, (_, partition) => partition),
+    })),
+  }))
+  const writer = new ProtocolWriter()
+  write(writer, { groupId: '', topics: [], groups, requireStable: true }, VERSION)
+  return writer.view()
+}
+
+function inSteps(reader: ProtocolReader): { readonly message: unknown; readonly pauses: number } {
+  for (let pauses = 0; ; pauses++) {
+    const message = reader.readSome(read, VERSION)
+    if (message !== undefined) return { message, pauses }
+  }
+}
+
+function outcome(bytes: Buffer, maxElements: number, how: (reader: ProtocolReader) => unknown) {
+  const reader = new ProtocolReader(bytes, { maxElements })
+  try {
+    return JSON.stringify([how(reader), reader.index, reader.elementsLeft])
+  } catch (error) {
+    return messageOf(error)
+  }
+}
+
+it('a message that is read with pauses is the same, or is refused in the same way', () => {
+  const count = fc.oneof(fc.nat(20), fc.nat(20), fc.nat(20), fc.nat(2500))
+  const shape = fc.array(fc.array(count, { maxLength: 20, size: 'max' }), {
+    maxLength: 20,
+    size: 'max',
+  })
+  const cut = fc.oneof(fc.constant(0), fc.nat(3000))
+  fc.assert(
+    fc.property(shape, cut, fc.nat(60_000), (counts, missing, maxElements) => {
+      const whole = bytesOf(counts)
+      const bytes = whole.subarray(0, Math.max(0, whole.length - missing))
+      expect(outcome(bytes, maxElements, (reader) => inSteps(reader).message)).toBe(
+        outcome(bytes, maxElements, (reader) => read(reader, VERSION)),
+      )
+    }),
+    { numRuns: runs(50) },
+  )
+})
+
+it.each([
+  [[[1000]], 0],
+  [[[1001]], 1],
+  [[[10_000], [5000, 5000]], 19],
+])('a pause follows each thousand elements: %j', (shape, pauses) => {
+  expect(inSteps(new ProtocolReader(bytesOf(shape))).pauses).toBe(pauses)
+})
+
+it('a string that is read again after each pause counts once', () => {
+  const bytes = bytesOf([[200_000]], 'x'.repeat(9000))
+  expect(inSteps(new ProtocolReader(bytes, { maxElements: 300_000 })).pauses).toBe(199)
+})

@@ -1,0 +1,46 @@
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import { readRequestStart, readResponse, writeRequest } from '../../../src/protocol/frame.ts'
+import { LIST_GROUPS_REQUEST } from '../../../src/protocol/messages/list-groups-request.ts'
+import { FETCH_RESPONSE } from '../../../src/protocol/messages/fetch-response.ts'
+import { serveApi } from '../../../src/server/network/api-handler.ts'
+import { FileRecords } from '../../../src/server/network/file-records.ts'
+import type { RequestContext } from '../../../src/server/network/request-context.ts'
+import { lengthOf } from '../../../src/server/network/response.ts'
+import { TURNS } from '../../../src/server/network/turns.ts'
+import { fill } from '../../../src/server/network/whole-response.ts'
+import { DescriptorPool } from '../../../src/storage/files/descriptor-pool.ts'
+import { diskFileSystem } from '../../../src/storage/files/disk.ts'
+import { temporaryFolder } from '../../support/folders/temporary.ts'
+
+it('a file that is closed while a long answer is written is sent all the same', async () => {
+  const file = new DescriptorPool(diskFileSystem, 4).open(join(temporaryFolder(), 'log'), 'create')
+  file.write(Buffer.from('records'), 0)
+  const partitions = Array.from({ length: 10_000 }, (_, partitionIndex) => ({
+    ...{ partitionIndex, errorCode: 0, highWatermark: 1n },
+    get records() {
+      if (partitionIndex === 9000) file.close()
+      return partitionIndex === 0 ? new FileRecords({ file, position: 0, length: 7 }) : null
+    },
+  }))
+  const apiVersion = 4
+  const header = { apiVersion, correlationId: 1, clientId: null }
+  const frame = writeRequest(LIST_GROUPS_REQUEST, header, { statesFilter: [], typesFilter: [] })
+  const { api, reader } = readRequestStart(frame.subarray(4))
+  const handler = serveApi({
+    ...{ api, request: LIST_GROUPS_REQUEST, response: FETCH_RESPONSE, filesOf: () => [file] },
+    handle: () => ({ responses: [{ topic: 'orders', partitions }] }),
+  })
+  reader.limitElements(handler.maxElements)
+  const context = { apiVersion, connection: { lane: TURNS.lane('test') } } as RequestContext
+  const answer = await handler.handle(reader, context, 1)
+  if (typeof answer === 'string') expect.fail(answer)
+
+  const sent = Buffer.alloc(lengthOf(answer.parts))
+  fill(sent, 0, answer.parts)
+  expect(sent.readInt32BE(0)).toBe(sent.length - 4)
+  const { responses = [] } = readResponse(FETCH_RESPONSE, sent.subarray(4), apiVersion).value
+  expect(responses[0]?.partitions?.[0]?.records).toEqual(Buffer.from('records'))
+  answer.release?.()
+  expect(() => fill(sent, 0, answer.parts)).toThrow('the file is closed')
+})
