@@ -132,11 +132,14 @@ export async function withSignal<T>(work: (signal: AbortSignal) => Promise<T>): 
   const stop = new AbortController()
   const onSignal = (): void => {
     stop.abort()
+    // The next one ends the process. Not this one: the spinner's listener would do so if it found itself alone.
+    process.nextTick(release)
   }
-  process.once('SIGINT', onSignal).once('SIGTERM', onSignal)
+  const release = (): void => void process.off('SIGINT', onSignal).off('SIGTERM', onSignal)
+  process.on('SIGINT', onSignal).on('SIGTERM', onSignal)
   try {
     return await work(stop.signal)
   } finally {
-    process.off('SIGINT', onSignal).off('SIGTERM', onSignal)
+    release()
   }
 }

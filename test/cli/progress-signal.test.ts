@@ -13,3 +13,17 @@ test.each(['SIGINT', 'SIGTERM'] as const)('%s aborts the signal and ends nothing
   expect(reason).toBe(true)
   expect(process.listenerCount(name)).toBe(before)
 })
+
+test('a later listener does not find itself alone; the next signal is not caught', async () => {
+  const before = process.listenerCount('SIGINT')
+  await withSignal(async () => {
+    // The spinner's ends the process if it does.
+    let seen = 0
+    const later = (): void => void (seen = process.listenerCount('SIGINT'))
+    process.on('SIGINT', later).emit('SIGINT')
+    process.off('SIGINT', later)
+    expect(seen).toBe(before + 2)
+    await new Promise((done) => setImmediate(done))
+    expect(process.listenerCount('SIGINT')).toBe(before)
+  })
+})
