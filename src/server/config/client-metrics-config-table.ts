@@ -53,7 +53,10 @@ export function clientMetricsConfigFault(
 
 /** A name and a regular expression. Java's expressions are those of JavaScript but for rare forms. */
 function isPattern(text: string): boolean {
-  const [name = '', expression, ...rest] = text.replace(/=+$/, '').split('=')
+  const parts = text.split('=')
+  // Java's split leaves out empty parts at the end.
+  while (parts.at(-1) === '') parts.pop()
+  const [name = '', expression, ...rest] = parts
   if (expression === undefined || rest.length > 0 || !MATCHED.includes(name.trim())) return false
   try {
     new RegExp(expression.trim())

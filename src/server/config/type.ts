@@ -34,7 +34,7 @@ export interface ConfigKey {
 const INT_MAX = 0x7fffffffn
 const LONG_MAX = 0x7fffffffffffffffn
 const INTEGER = /^[+-]?\d+$/
-const DOUBLE = /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i
+const DOUBLE = /^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i
 
 /**
  * A setting's value from its text. What is refused is refused in Kafka's words, which name the setting.
@@ -68,7 +68,7 @@ function valueOf(type: ConfigType, text: string): ConfigValue | undefined {
     case 'PASSWORD':
       return text
     case 'LIST':
-      return text === '' ? [] : text.split(/\s*,\s*/)
+      return text === '' ? [] : text.split(',').map((word) => word.trim())
     case 'DOUBLE':
       return DOUBLE.test(text) ? Number(text) : undefined
     case 'SHORT':

@@ -7,6 +7,8 @@ import { inSlices } from '../network/slices.ts'
 
 /** Resources whose alterations are one change of the metadata, which copies the settings of all. */
 const ALTERED_AT_ONCE = 100
+/** Fewer, if their values are longer together. */
+const CHARS_AT_ONCE = 32_768
 
 interface Resource<Config> {
   readonly resourceType: number
@@ -93,13 +95,17 @@ export function alterResources<
 }
 
 /** The resources from one on that are altered at once. What a broker is set to may count for those after it. */
-function nextOf<Each extends { readonly resourceType: number }>(
+function nextOf<Each extends Resource<{ readonly value: string | null }>>(
   resources: readonly Each[],
   from: number,
 ): readonly Each[] {
   const some = resources.slice(from, from + ALTERED_AT_ONCE)
-  const broker = some.findIndex(({ resourceType }) => resourceType === RESOURCE_TYPES.broker)
-  return broker < 0 ? some : some.slice(0, broker + 1)
+  let chars = 0
+  const last = some.findIndex(({ resourceType, configs }) => {
+    for (const { value } of configs) chars += value?.length ?? 0
+    return resourceType === RESOURCE_TYPES.broker || chars > CHARS_AT_ONCE
+  })
+  return last < 0 ? some : some.slice(0, last + 1)
 }
 
 function targetOf(

@@ -14,6 +14,7 @@ import {
 import { LATEST_TIMESTAMP, type BatchCodecs, type Steps } from '../../storage/index.ts'
 import { errorNameOf } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler, MAX_PARTITION_ELEMENTS } from '../network/api-handler.ts'
+import { eachInSteps } from '../steps.ts'
 import { inSlices } from '../network/slices.ts'
 import type { BrokerServices } from './broker-services.ts'
 import type { Partition } from '../replicas/partition.ts'
@@ -39,13 +40,8 @@ export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
     response: LIST_OFFSETS_RESPONSE,
     maxElements: MAX_PARTITION_ELEMENTS,
     handle: (request, { apiVersion, connection, rights }) => {
-      const asked = new Map<string, number>()
-      for (const { name, partitions } of request.topics) {
-        for (const { partitionIndex } of partitions) {
-          const key = `${name}/${partitionIndex}`
-          asked.set(key, (asked.get(key) ?? 0) + 1)
-        }
-      }
+      /** How often each partition is named, by topic. */
+      const asked = new Map<string, Map<number, number>>()
       const answer = function* (
         name: string,
         wanted: ListOffsetsPartition,
@@ -53,7 +49,7 @@ export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
         if (!rights.may('describe', 'topic', name)) {
           return refused(wanted, 'TOPIC_AUTHORIZATION_FAILED')
         }
-        if (asked.get(`${name}/${wanted.partitionIndex}`) !== 1) {
+        if (asked.get(name)?.get(wanted.partitionIndex) !== 1) {
           return refused(wanted, 'INVALID_REQUEST')
         }
         const partition = replicas.partition(name, wanted.partitionIndex)
@@ -61,6 +57,14 @@ export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
         return yield* lookup(request, wanted, partition, { apiVersion, codecs: replicas.codecs })
       }
       const answerAll = function* (): Steps<ListOffsetsResponse> {
+        for (const { name, partitions } of request.topics) {
+          const counts = asked.get(name) ?? new Map<number, number>()
+          asked.set(name, counts)
+          yield* eachInSteps(partitions, ({ partitionIndex }) => {
+            counts.set(partitionIndex, (counts.get(partitionIndex) ?? 0) + 1)
+          })
+          yield
+        }
         const topics: ListOffsetsTopicResponse[] = []
         for (const { name, partitions } of request.topics) {
           const answers: ListOffsetsPartitionResponse[] = []
