@@ -11,9 +11,11 @@ const MAX_TAGS = 100
 const MAX_TEXT_BYTES = 16 * 1024 * 1024
 /** V8 hashes a string above 16,383 characters by its length alone, so a map of many takes seconds. A key may be made of two. */
 const LONG_STRING_BYTES = 8000
-const MAX_LONG_STRINGS = 128
+const MAX_LONG_STRINGS = 32
 /** Of {@link ProtocolReader.readSome}. */
 const ELEMENTS_AT_ONCE = 1000
+/** So much text counts as another element. */
+const ELEMENT_TEXT_BYTES = 256
 /** After a pause a shorter array is read again. */
 const REMEMBERED_ELEMENTS = 16
 /** Thrown through the generated readers, which know nothing of pauses. */
@@ -191,7 +193,12 @@ export class ProtocolReader extends Reader {
       )
     }
     const at = this.#take(length)
-    return this.#buffer.toString('utf8', at, at + length)
+    const text = this.#buffer.toString('utf8', at, at + length)
+    // A byte that is not UTF-8 becomes three, and no answer could name the string again.
+    if (length > MAX_STRING_BYTES / 3 && Buffer.byteLength(text) > MAX_STRING_BYTES) {
+      throw this.error(`a string of ${length} bytes is not UTF-8`)
+    }
+    return text
   }
 
   #present<T>(value: T | null): T {
@@ -261,7 +268,9 @@ export class ProtocolReader extends Reader {
       while (elements.length < count) {
         if (this.#elementsToPause <= 0) throw PAUSE
         elements.push(readElement(this, version))
-        this.#elementsToPause--
+        // Without bounds the difference is not a number.
+        const textBytes = end.textBytesLeft - this.#textBytesLeft || 0
+        this.#elementsToPause -= 1 + Math.floor(textBytes / ELEMENT_TEXT_BYTES)
         end = this.#progress()
       }
     } finally {

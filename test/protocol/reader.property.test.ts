@@ -70,3 +70,8 @@ it('a string that is read again after each pause counts once', () => {
   const bytes = bytesOf([[200_000]], 'x'.repeat(9000))
   expect(inSteps(new ProtocolReader(bytes, { maxElements: 300_000 })).pauses).toBe(199)
 })
+
+it('long strings make pauses come sooner', () => {
+  const bytes = bytesOf([Array<number>(100).fill(0)], 'x'.repeat(256 * 24))
+  expect(inSteps(new ProtocolReader(bytes, { maxElements: 1000 })).pauses).toBe(2)
+})

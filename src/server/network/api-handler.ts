@@ -94,13 +94,13 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
         throw error
       }
     }
-    return inSlices(connection, steps())
+    return inLaterTurn(connection, () => inSlices(connection, steps()))
   }
   function* readRest(reader: ProtocolReader, apiVersion: number): Steps<Request> {
     for (;;) {
-      yield
       const body = reader.readSome(request.read, apiVersion)
       if (body !== undefined) return body
+      yield
     }
   }
   const read = (
@@ -108,12 +108,11 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     context: RequestContext,
   ): Reply<Response> | Promise<Reply<Response>> => {
     const { apiVersion, connection } = context
-    const body =
-      reader.readSome(request.read, apiVersion) ??
-      inSlices(connection, readRest(reader, apiVersion))
-    return body instanceof Promise
-      ? body.then((whole: Request) => begin(whole, reader, context))
-      : begin(body, reader, context)
+    const body = reader.readSome(request.read, apiVersion)
+    if (body !== undefined) return begin(body, reader, context)
+    return inLaterTurn(connection, () => inSlices(connection, readRest(reader, apiVersion))).then(
+      (whole) => begin(whole, reader, context),
+    )
   }
   const begin = (
     body: Request,
