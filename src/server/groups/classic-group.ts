@@ -1,11 +1,10 @@
 import { strict as assert } from 'node:assert'
 import type { ErrorName } from '../../error-codes.ts'
-import { CONSUMER_PROTOCOL_SUBSCRIPTION } from '../../protocol/messages/consumer-protocol-subscription.ts'
-import { ProtocolReader } from '../../protocol/reader.ts'
 import type { JoinedMember } from './answers.ts'
 import { refusedJoin, refusedSync } from './answers.ts'
 import { RestartableTimer, type Clock } from '../clock.ts'
 import { GroupMember, sizeOfProtocols, type GroupProtocol } from './member.ts'
+import { topicsIn } from './subscribed-topics.ts'
 import { hashMapOrder, javaStringHash } from '../../bytes/java-order.ts'
 
 /**
@@ -376,23 +375,4 @@ export class ClassicGroup {
     for (const { session } of this.#members.values()) session.stop()
     for (const timer of this.pendingMembers.values()) timer.stop()
   }
-}
-
-/** Of subscriptions in the consumer protocol, whose version 0 is a prefix of all versions. */
-function topicsIn(subscriptions: readonly Buffer[]): ReadonlySet<string> | undefined {
-  const topics = new Set<string>()
-  /** What was read of the one before: members mostly say the same. */
-  let known: Buffer | undefined
-  try {
-    for (const bytes of subscriptions) {
-      if (known?.equals(bytes.subarray(0, known.length)) === true) continue
-      const reader = new ProtocolReader(bytes)
-      reader.int16()
-      for (const topic of CONSUMER_PROTOCOL_SUBSCRIPTION.read(reader, 0).topics) topics.add(topic)
-      known = bytes.subarray(0, bytes.length - reader.remaining)
-    }
-  } catch {
-    return undefined
-  }
-  return topics
 }

@@ -34,7 +34,7 @@ import {
 import { guarded, RestartableTimer, SYSTEM_CLOCK, type Clock } from '../clock.ts'
 import { awaited, undisturbed } from '../steps.ts'
 import { GroupLog, TOO_LARGE } from './log.ts'
-import { GroupMembership, type JoinRequest, type SyncRequest } from './membership.ts'
+import { hasLongName, GroupMembership, type JoinRequest, type SyncRequest } from './membership.ts'
 import {
   GroupOffsets,
   type CommitRequest,
@@ -236,7 +236,7 @@ export class GroupCoordinator {
     const known = this.#table.find(groupId)
     if (known === undefined && memberId !== '') return refuse('UNKNOWN_MEMBER_ID')
     const bytes = sizeOfProtocols(request.protocols)
-    if (bytes > MAX_METADATA_BYTES) return refuse('UNKNOWN_SERVER_ERROR')
+    if (bytes > MAX_METADATA_BYTES || hasLongName(request)) return refuse('UNKNOWN_SERVER_ERROR')
     const before = known?.type === 'classic' ? known.members.get(memberId)?.protocols : undefined
     const isLarger = bytes > sizeOfProtocols(before ?? [])
     if (isLarger && this.#table.protocolBytes + bytes > this.#maxProtocolBytes) {
@@ -265,7 +265,7 @@ export class GroupCoordinator {
   #classicGroup(groupId: string, known: Group | undefined): ClassicGroup | ErrorName {
     const tombstones = this.#table.otherTombstonesOf(groupId)
     if (known?.type === 'classic' && tombstones.length === 0) return known
-    if (known === undefined && !this.#table.hasRoom()) return 'GROUP_MAX_SIZE_REACHED'
+    if (known === undefined && !this.#table.hasRoom(groupId)) return 'GROUP_MAX_SIZE_REACHED'
     const before = known?.type === 'consumer' ? this.#table.groupTombstonesOf(groupId) : tombstones
     const group = known?.type === 'classic' ? known : new ClassicGroup(groupId, this.#clock)
     return unlessRefused<ClassicGroup | ErrorName>(

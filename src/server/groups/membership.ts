@@ -11,6 +11,7 @@ import {
   type SyncAnswer,
 } from './answers.ts'
 import { RestartableTimer, type Clock } from '../clock.ts'
+import { isLongName } from '../long-names.ts'
 import { GroupMember, type GroupProtocol } from './member.ts'
 import { assignmentsOf } from './records.ts'
 
@@ -38,6 +39,18 @@ export interface JoinRequest {
   readonly apiVersion: number
   readonly clientId: string
   readonly clientHost: string
+}
+
+/** An empty group keeps it. Kafka's own have eight characters at most. */
+const MAX_PROTOCOL_TYPE_LENGTH = 255
+
+/** Whether a join has a name that the broker refuses to keep. The id of a member is made of the others. */
+export function hasLongName(request: JoinRequest): boolean {
+  const { clientId, groupInstanceId, protocolType, protocols } = request
+  return (
+    protocolType.length > MAX_PROTOCOL_TYPE_LENGTH ||
+    [clientId, groupInstanceId, ...protocols.map(({ name }) => name)].some(isLongName)
+  )
 }
 
 export interface SyncRequest {

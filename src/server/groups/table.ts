@@ -22,6 +22,7 @@ import {
 } from './records.ts'
 import { OffsetStore, type OffsetTransaction } from '../../cluster/groups/offset-store.ts'
 import { inOneGo, type Steps } from '../../storage/index.ts'
+import { isLongName, MAX_NAME_LENGTH } from '../long-names.ts'
 import { weightOf } from './record-weight.ts'
 
 /** A group of either protocol. */
@@ -33,7 +34,7 @@ const CONSUMER_VERSION = 0
 /** Records that are read at a time: some milliseconds. */
 const RECORDS_A_SLICE = 2000
 
-/** Of all groups together: one id may have 32,767. */
+/** Of all groups together. */
 const MAX_ID_CHARS = 33_554_432
 
 /** How far a partition has been read. */
@@ -133,7 +134,12 @@ export class GroupTable {
   }
 
   /** Whether a group can be added. If not, stderr says so. */
-  hasRoom(): boolean {
+  hasRoom(groupId: string): boolean {
+    if (isLongName(groupId)) {
+      const limit = `a group whose id has more than ${MAX_NAME_LENGTH} characters is refused`
+      this.tellLimit(limit, 'give its consumers a shorter group.id')
+      return false
+    }
     if (this.#idChars >= MAX_ID_CHARS) {
       this.tellLimit(`the ids of groups have ${MAX_ID_CHARS} characters, and new ones are refused`)
       return false
@@ -199,7 +205,7 @@ export class GroupTable {
 
   /** @returns undefined if there are too many groups already */
   create(groupId: string): ClassicGroup | undefined {
-    if (!this.hasRoom()) return undefined
+    if (!this.hasRoom(groupId)) return undefined
     const group = new ClassicGroup(groupId, this.clock)
     this.#add(group)
     return group

@@ -1,13 +1,25 @@
 import { getHeapStatistics } from 'node:v8'
-import { type MetadataChange, type MetadataImage, quotaKey } from '../../cluster/metadata/image.ts'
+import {
+  type ConfigValues,
+  type MetadataChange,
+  type MetadataImage,
+  quotaKey,
+} from '../../cluster/metadata/image.ts'
 import { PolicyViolationError } from '../../errors.ts'
+import { MAX_NAME_LENGTH } from '../long-names.ts'
 
 /** Of users, of client quotas, and of groups with settings: a change copies the list of all. */
 const MAX_ENTRIES = 50_000
 /** Their values are lists of any length. */
 const MAX_SUBSCRIPTIONS = 1000
-/** Of the name of a new one, and of a salt. */
-const MAX_LENGTH = 1024
+/** Of the cluster, and of the node. Unknown ones are kept, as in Kafka; each of their records copies them all. */
+const MAX_BROKER_SETTINGS = 500
+/** Of their names and values together. */
+const MAX_BROKER_CHARS = 1024 * 1024
+/** A shorter value takes less memory than its place in a map. */
+const LONG_VALUE_CHARS = 64
+/** Of the long values of all topics, groups and subscriptions. */
+const MAX_VALUE_CHARS = 16 * 1024 * 1024
 /** An open log takes a third of it. The rest is for requests and groups, and for the collector. */
 const HEAP_BYTES_A_PARTITION = 40_000
 
@@ -41,16 +53,62 @@ export function checkLimits(image: MetadataImage, changes: readonly MetadataChan
       add('client quotas', image.clientQuotas, quotaKey(change.entity))
     } else if (change.kind === 'configure') {
       const { type, name } = change.resource
+      if (type === 'broker')
+        checkBroker(name === '' ? image.clusterConfigs : image.nodeConfigs, change.values)
       if (type === 'group') add('groups with settings', image.groupConfigs, name)
       if (type === 'client-metrics')
         add('subscriptions to metrics', image.clientMetricsConfigs, name, MAX_SUBSCRIPTIONS)
     }
   }
+  checkValues(image, changes)
+}
+
+function checkBroker(before: ConfigValues, changes: ReadonlyMap<string, string | undefined>): void {
+  let [count, chars, isLarger] = [0, 0, false]
+  for (const [name, value] of new Map([...before, ...changes])) {
+    if (value === undefined) continue
+    if (!before.has(name)) checkLength('name', name)
+    isLarger ||= value.length > (before.get(name)?.length ?? -1)
+    count++
+    chars += name.length + value.length
+  }
+  if (!isLarger || (count <= MAX_BROKER_SETTINGS && chars <= MAX_BROKER_CHARS)) return
+  throw new PolicyViolationError(
+    `the broker keeps at most ${MAX_BROKER_SETTINGS} settings with ${MAX_BROKER_CHARS} characters; delete some first`,
+  )
+}
+
+/** Looks at all settings only if a change has a long value, which few have. */
+function checkValues(image: MetadataImage, changes: readonly MetadataChange[]): void {
+  let chars = 0
+  for (const change of changes) {
+    if (change.kind === 'create-topic') chars += longChars(change.configs)
+    else if (change.kind === 'configure' && change.resource.type !== 'broker')
+      chars += longChars(change.values)
+  }
+  if (chars === 0) return
+  for (const layer of [image.topicConfigs, image.groupConfigs, image.clientMetricsConfigs]) {
+    for (const values of layer.values()) chars += longChars(values)
+  }
+  if (chars <= MAX_VALUE_CHARS) return
+  throw new PolicyViolationError(
+    `the broker keeps at most ${MAX_VALUE_CHARS} characters in long values of settings; delete some first`,
+  )
+}
+
+function longChars(values: ReadonlyMap<string, string | undefined>): number {
+  let chars = 0
+  for (const value of values.values()) {
+    if (value !== undefined && value.length > LONG_VALUE_CHARS) chars += value.length
+  }
+  return chars
 }
 
 function checkLength(what: string, { length }: { readonly length: number }): void {
-  if (length > MAX_LENGTH)
-    throw new PolicyViolationError(`a ${what} has a length of ${length}; ${MAX_LENGTH} are allowed`)
+  if (length > MAX_NAME_LENGTH)
+    throw new PolicyViolationError(
+      `a ${what} has a length of ${length}; ${MAX_NAME_LENGTH} are allowed`,
+    )
 }
 
 function checkPartitions(

@@ -5,7 +5,6 @@ import { guarded, RestartableTimer, SYSTEM_CLOCK, type Clock } from '../clock.ts
 import { TopicPatterns } from '../groups/consumer/topic-patterns.ts'
 import type { GroupCoordinator } from '../groups/coordinator.ts'
 import type { MetadataImage } from '../../cluster/metadata/image.ts'
-import type { PartitionAppends } from '../replicas/manager.ts'
 import type { ProducerIdManager } from '../replicas/producer-id-manager.ts'
 import { TransactionCompletion, type MarkerHold } from './completion.ts'
 import {
@@ -22,12 +21,18 @@ import {
   type ProducerIdAndEpoch,
   type Refused,
 } from './transitions.ts'
+import { isLongName } from '../long-names.ts'
 import { TURN_MS } from '../network/turns.ts'
 import type { Steps } from '../../storage/index.ts'
 import { mapInSteps } from '../steps.ts'
 import { listTransactions, type TransactionFilter } from './listing.ts'
 import { TransactionLog } from './log.ts'
-import { TransactionMarkers, type Marker, type WriteMarkers } from './markers.ts'
+import {
+  type MarkerAppends,
+  TransactionMarkers,
+  type Marker,
+  type WriteMarkers,
+} from './markers.ts'
 import { transactionRecord, transactionTombstone } from './records.ts'
 import { TransactionTable } from './table.ts'
 import {
@@ -41,7 +46,7 @@ import {
 /** A bound of ours; Kafka has none. An id takes some hundred bytes. */
 const MAX_TRANSACTIONAL_IDS = 200_000
 /** Another one, for the ids and the partitions of their transactions together. */
-const MAX_TRANSACTION_BYTES = 268_435_456
+const MAX_TRANSACTION_BYTES = 67_108_864
 /** Ids that are looked at in one step. */
 const IDS_AT_ONCE = 1000
 /** Many may time out together, each with a write for itself and one for each partition; clients wait meanwhile. */
@@ -50,7 +55,7 @@ const TRANSACTION_VERSION_FEATURE = 'transaction.version'
 
 export interface TransactionCoordinatorOptions {
   readonly config: BrokerConfig
-  readonly replicas: PartitionAppends
+  readonly replicas: MarkerAppends
   readonly image: () => MetadataImage
   readonly producerIds: Pick<ProducerIdManager, 'next'>
   readonly groups: Pick<GroupCoordinator, 'transactionEnded'>
@@ -198,7 +203,8 @@ export class TransactionCoordinator {
     const partition = this.#table.place(transactionalId)
     if (typeof partition === 'string') return { error: partition }
     const known = this.#table.get(partition, transactionalId)
-    if (known === undefined && this.#table.size >= this.#maxTransactionalIds) {
+    const isFull = this.#table.size >= this.#maxTransactionalIds
+    if (known === undefined && (isFull || isLongName(transactionalId))) {
       return { error: 'POLICY_VIOLATION' }
     }
     const decision = this.#deciding(() => initProducerId(known, request, this.#circumstances))

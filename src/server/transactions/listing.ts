@@ -2,8 +2,11 @@ import type { ErrorName } from '../../error-codes.ts'
 import { GroupRefusal } from '../groups/consumer/refusal.ts'
 import type { TopicPatterns } from '../groups/consumer/topic-patterns.ts'
 import type { Steps } from '../../storage/index.ts'
-import { awaited, eachInSteps, filterInSteps, mapInSteps } from '../steps.ts'
+import { awaited, filterInSteps } from '../steps.ts'
 import type { Transaction } from './transaction.ts'
+
+/** They are copied to another thread and back. */
+const IDS_AT_ONCE = 2000
 
 export interface TransactionFilter {
   /** By exact name; none given: any. Names that no state has match nothing. */
@@ -38,13 +41,18 @@ export function* listTransactions(
       (durationMs < 0n || now - startMs > durationMs),
   )
   if (idPattern === null || idPattern === '') return listed
-  const ids = yield* mapInSteps(listed, ({ transactionalId }) => transactionalId)
+  const matching: Transaction[] = []
   try {
-    const [answer] = yield* awaited(patterns.match([idPattern], ids))
-    if (answer === undefined || 'fault' in answer) return 'INVALID_REGULAR_EXPRESSION'
-    const matching = new Set<string>()
-    yield* eachInSteps(answer.topics, (id) => matching.add(id))
-    return yield* filterInSteps(listed, ({ transactionalId }) => matching.has(transactionalId))
+    // The expression is checked even if there is no id.
+    for (let from = 0; from === 0 || from < listed.length; from += IDS_AT_ONCE) {
+      const some = listed.slice(from, from + IDS_AT_ONCE)
+      const ids = some.map(({ transactionalId }) => transactionalId)
+      const [answer] = yield* awaited(patterns.match([idPattern], ids))
+      if (answer === undefined || 'fault' in answer) return 'INVALID_REGULAR_EXPRESSION'
+      const matched = new Set(answer.topics)
+      matching.push(...some.filter(({ transactionalId }) => matched.has(transactionalId)))
+    }
+    return matching
   } catch (error) {
     if (error instanceof GroupRefusal) return error.code
     throw error

@@ -3,7 +3,7 @@ import { buildEndTransactionMarker } from '../../records/batch-builder.ts'
 import type { Clock } from '../clock.ts'
 import type { GroupCoordinator } from '../groups/coordinator.ts'
 import { OFFSETS_TOPIC } from '../groups/log.ts'
-import type { PartitionAppends } from '../replicas/manager.ts'
+import type { PartitionAppends, ReplicaManager } from '../replicas/manager.ts'
 import { inTurns } from '../start/turns.ts'
 import type { Transaction } from './transaction.ts'
 import type { Outcome } from './transitions.ts'
@@ -12,6 +12,8 @@ import type { Outcome } from './transitions.ts'
 const MARKERS_AT_ONCE = 100
 /** The first record of a leader epoch waits for the disk. */
 const NEW_EPOCHS_AT_ONCE = 4
+
+export type MarkerAppends = PartitionAppends & Pick<ReplicaManager, 'producers'>
 
 type Partitions = readonly { readonly topic: string; readonly partition: number }[]
 
@@ -42,12 +44,12 @@ export type WriteMarkers = (
  * Kafka: core/server/KafkaApis.scala, handleWriteTxnMarkersRequest
  */
 export class TransactionMarkers {
-  readonly #replicas: PartitionAppends
+  readonly #replicas: MarkerAppends
   readonly #groups: Pick<GroupCoordinator, 'transactionEnded'>
   readonly #clock: Clock
 
   constructor(options: {
-    readonly replicas: PartitionAppends
+    readonly replicas: MarkerAppends
     readonly groups: Pick<GroupCoordinator, 'transactionEnded'>
     readonly clock: Clock
   }) {
@@ -81,12 +83,19 @@ export class TransactionMarkers {
     })
   }
 
-  /** @returns `NONE` when the marker is in the log */
+  /** @returns `NONE` when the marker is in the log, or is left out for the limit of producers */
   write(topic: string, partition: number, marker: Marker): ErrorName {
     const { producerId, producerEpoch, coordinatorEpoch, outcome, transactionVersion } = marker
     const target = this.#replicas.partition(topic, partition)
     if (typeof target === 'string') return target
     if (producerId < 0n || producerEpoch < 0) return 'UNKNOWN_SERVER_ERROR'
+    // It would add a producer that has written nothing here, and has nothing to end.
+    const { log } = target
+    const isNeedless =
+      target.writeFailure === undefined &&
+      !this.#replicas.producers.admits(log, producerId) &&
+      log.producerState.verification(producerId) === undefined
+    if (isNeedless) return 'NONE'
     const batch = buildEndTransactionMarker(
       { type: outcome, coordinatorEpoch },
       { producerId, producerEpoch, timestamp: BigInt(this.#clock.now()) },

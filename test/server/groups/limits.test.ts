@@ -2,7 +2,9 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { CONSUMER_PROTOCOL_SUBSCRIPTION } from '../../../src/protocol/messages/consumer-protocol-subscription.ts'
 import { ProtocolWriter } from '../../../src/protocol/writer.ts'
 import { ClassicGroup } from '../../../src/server/groups/classic-group.ts'
+import { topicsIn } from '../../../src/server/groups/subscribed-topics.ts'
 import { GroupMember } from '../../../src/server/groups/member.ts'
+import type { JoinRequest } from '../../../src/server/groups/membership.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 import { inOneGo } from '../../../src/storage/index.ts'
@@ -47,10 +49,10 @@ it('assignments count with the protocols of all members', () => {
   expect(() => groups.stable('c')).not.toThrow()
 })
 
-it('the ids of all groups together are bounded', () => {
+it('the ids of groups are bounded, each and all together', () => {
   const groups = harness()
   groups.restart({ readOnly: true })
-  const idOf = (i: number): string => String(i).padEnd(4 * 1024 * 1024)
+  const idOf = (i: number): string => String(i).padEnd(1024)
   const who = {
     memberId: '',
     groupInstanceId: null,
@@ -60,7 +62,8 @@ it('the ids of all groups together are bounded', () => {
   }
   const create = (groupId: string): unknown =>
     inOneGo(groups.coordinator.commitOffsets({ ...who, groupId, offsets: [] }))
-  for (let i = 0; i < 8; i++) expect(create(idOf(i))).toEqual([])
+  expect(create(`${idOf(0)}x`)).toBe('POLICY_VIOLATION')
+  for (let i = 0; i < 32_768; i++) create(idOf(i))
   expect(create('g')).toBe('POLICY_VIOLATION')
   inOneGo(groups.coordinator.delete(idOf(0)))
   expect(create('g')).toEqual([])
@@ -75,4 +78,83 @@ it('few large records are read in slices, too', () => {
   expect(groups.coordinator.describeConsumerGroup('g')).toBe('COORDINATOR_LOAD_IN_PROGRESS')
   groups.clock.advance(0)
   expect(groups.coordinator.describeConsumerGroup('g')).toMatchObject({ epoch: 2 })
+})
+
+const LONG = 'x'.repeat(1025)
+
+function subscription(topics: readonly string[], userData = 'own'): Buffer {
+  const writer = new ProtocolWriter().int16(0).int32(topics.length)
+  for (const topic of topics) writer.string(topic)
+  return writer.data(Buffer.from(userData)).view()
+}
+
+const names = (count: number, prefix = 't'): string[] =>
+  Array.from({ length: count }, (_, i) => `${prefix}${i}`)
+
+/** The error with which a new member is answered at once. */
+function joinError(groups: GroupHarness, says: Partial<JoinRequest>): string | undefined {
+  let error: string | undefined
+  const request: JoinRequest = {
+    ...{ groupId: 'g', memberId: '', groupInstanceId: null, protocolType: 'consumer' },
+    ...{ sessionTimeoutMs: 10_000, rebalanceTimeoutMs: 10_000, apiVersion: 3 },
+    ...{
+      clientId: 'c',
+      clientHost: '',
+      protocols: [{ name: 'range', metadata: subscription([]) }],
+    },
+    ...says,
+  }
+  inOneGo(groups.coordinator.join(request, (answer) => (error = answer.error)))
+  return error
+}
+
+it.each<[string, Partial<JoinRequest>]>([
+  ['client id', { clientId: LONG }],
+  ['instance id', { groupInstanceId: LONG }],
+  ['protocol type', { protocolType: 'x'.repeat(256) }],
+  ['protocol name', { protocols: [{ name: LONG, metadata: Buffer.alloc(0) }] }],
+])('a classic member with a long %s leaves nothing behind', (_, says) => {
+  const groups = harness()
+  expect(joinError(groups, says)).toBe('UNKNOWN_SERVER_ERROR')
+  expect(groups.coordinator.list()).toEqual([])
+})
+
+const JOINING = { rebalanceTimeoutMs: 1000, subscribedTopicNames: ['t'], topicPartitions: [] }
+
+it.each([
+  ['member id', { memberId: LONG }],
+  ['client id', { clientId: LONG }],
+  ['instance id', { instanceId: LONG }],
+  ['rack', { rackId: LONG }],
+  ['topic', { subscribedTopicNames: ['t', LONG] }],
+])('a member of a consumer group with a long %s is refused', (_, says) => {
+  expect(() => harness().heartbeat('g', 'm', 0, { ...JOINING, ...says })).toThrow(
+    'An id or a name has more than 1024 characters.',
+  )
+})
+
+it('a classic member brings no long name into a consumer group', () => {
+  const groups = harness()
+  groups.heartbeat('g', 'm', 0, JOINING)
+  expect(joinError(groups, { memberId: LONG })).toBe('UNKNOWN_MEMBER_ID')
+  const protocols = [{ name: 'range', metadata: subscription([LONG]) }]
+  expect(() => joinError(groups, { protocols })).toThrow('a name has more than 1024 characters')
+  expect(joinError(groups, {})).toBe('NONE')
+})
+
+it('the topics of a classic group are unknown if its members name too many different ones', () => {
+  const same = names(100).map((member) => subscription(names(9000), member))
+  expect(topicsIn(same)?.size).toBe(9000)
+  const own = (members: number): Buffer[] =>
+    names(members).map((member) => subscription(names(12_500, `${member}-`)))
+  expect(topicsIn(own(2))?.size).toBe(25_000)
+  expect(topicsIn(own(3))).toBeUndefined()
+  expect(topicsIn([subscription(['t', LONG])])).toEqual(new Set(['t']))
+})
+
+it('a classic group that names too many topics for one batch is not upgraded', () => {
+  const groups = harness()
+  const protocols = [{ name: 'range', metadata: subscription(names(25_001)) }]
+  joinError(groups, { protocols })
+  expect(() => groups.heartbeat('g', 'm', 0, JOINING)).toThrow('do not fit into one batch')
 })

@@ -82,7 +82,7 @@ it('a commit with a long group id is encoded only as far as a batch reaches', ()
   const append = vi.spyOn(BatchBuilder.prototype, 'append')
   onTestFinished(() => append.mockRestore())
   const steps = coordinator.commitOffsets({ ...request(1000), groupId: 'g'.repeat(32_000) })
-  expect(inOneGo(steps)).toBe('UNKNOWN_SERVER_ERROR')
+  expect(inOneGo(steps)).toBe('POLICY_VIOLATION')
   expect(append).toHaveBeenCalledTimes(33)
 })
 

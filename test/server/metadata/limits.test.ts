@@ -28,3 +28,38 @@ it('a broker refuses more partitions than it has memory for, and writes nothing'
   )
   expect(metadata.lastOffset).toBe(before)
 })
+
+it('the settings of the broker are bounded by number and length, and can always be removed', () => {
+  const settings = (count: number, value: string): Map<string, string> =>
+    new Map(Array.from({ length: count }, (_, i) => [`unknown.${i}`, value]))
+  const check = (clusterConfigs: Map<string, string>, name: string, value?: string): void =>
+    checkLimits({ ...emptyImage('', 1), clusterConfigs }, [
+      {
+        kind: 'configure',
+        resource: { type: 'broker', name: '' },
+        values: new Map([[name, value]]),
+      },
+    ])
+  expect(() => check(settings(499, '1'), 'new', '1')).not.toThrow()
+  expect(() => check(settings(500, '1'), 'new', '')).toThrow('at most 500 settings')
+  expect(() => check(settings(32, 'x'.repeat(32_767)), 'new', '1')).toThrow('1048576 characters')
+  expect(() => check(settings(600, '1'), 'unknown.1', '2')).not.toThrow()
+  expect(() => check(settings(600, '1'), 'unknown.1')).not.toThrow()
+})
+
+it('the long values of all topics are bounded together', () => {
+  const ofLength = (length: number) => new Map([['cleanup.policy', 'delete'.padEnd(length)]])
+  const topicConfigs = new Map(Array.from({ length: 1024 }, (_, i) => [`t${i}`, ofLength(16_384)]))
+  const create = (length: number): void =>
+    checkLimits({ ...emptyImage('', 1), topicConfigs }, [
+      {
+        kind: 'create-topic',
+        name: 'new',
+        topicId: '',
+        partitionCount: 1,
+        configs: ofLength(length),
+      },
+    ])
+  expect(() => create(64)).not.toThrow()
+  expect(() => create(65)).toThrow('characters in long values')
+})

@@ -1,4 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest'
+import { ProducerLimit } from '../../../src/server/replicas/producer-limit.ts'
 import { writeTransactionRecord } from '../../../src/protocol/coordinator-record.ts'
 import { ZERO_UUID } from '../../../src/protocol/reader.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
@@ -441,4 +442,24 @@ it('ids and the partitions of their transactions are bounded together', () => {
   expect(begin(made, 'c'.repeat(100))).toEqual({ error: 'POLICY_VIOLATION' })
   end(made, 'a', stateOf(made, 'a'))
   expect(add('b')).toBe('NONE')
+})
+
+it('refuses a new id that is longer than a name may be', () => {
+  const made = harness()
+  expect(begin(made, 'x'.repeat(1024))).not.toHaveProperty('error')
+  expect(begin(made, 'x'.repeat(1025))).toEqual({ error: 'POLICY_VIOLATION' })
+})
+
+it('at the limit of producers a marker is written only for one that the partition knows', () => {
+  const made = harness()
+  const producer = made.init('t')
+  made.produce('t', { ...producer, baseSequence: 0 }, ORDERS, 'x')
+  const { log } = made.partition('orders', 0)
+  const full = new ProducerLimit({ opened: new Map() }, 0)
+  made.replicas.producers.admits = (...asked) => full.admits(...asked)
+  const stranger = { producerId: 99n, producerEpoch: 0, coordinatorEpoch: 0 }
+  expect(made.coordinator.writeMarker('orders', 0, { ...stranger, outcome: 'ABORT' })).toBe('NONE')
+  expect([log.logEndOffset, log.producerState.size]).toEqual([1n, 1])
+  end(made, 't', producer)
+  expect(made.values('orders', 0, 'read_committed')).toEqual(['x'])
 })

@@ -6,6 +6,7 @@ import { refusedJoin } from '../answers.ts'
 import { CONSUMER_PROTOCOL_TYPE } from '../classic-group.ts'
 import { MEMBER_ID_VERSION, type JoinRequest, type SyncRequest } from '../membership.ts'
 import type { Steps } from '../../../storage/index.ts'
+import { isLongName } from '../../long-names.ts'
 import { sizeOfProtocols } from '../member.ts'
 import { admit, staticMemberOf, unknownMember } from './admission.ts'
 import { advance } from './advance.ts'
@@ -46,6 +47,9 @@ export class ClassicMembers {
     const { table, settings, maxProtocolBytes } = this.#membership.options
     const image = this.#membership.options.image()
     const { groupInstanceId: instanceId, protocols, rebalanceTimeoutMs, sessionTimeoutMs } = request
+    if (isLongName(request.memberId) && !group.members.has(request.memberId)) {
+      throw unknownMember(group, request.memberId)
+    }
     const isUnknown = request.memberId === ''
     const memberId = isUnknown ? randomUuid() : request.memberId
     this.#membership.checkSize(group, memberId)

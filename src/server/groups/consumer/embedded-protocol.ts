@@ -8,6 +8,7 @@ import {
 import { ProtocolReader } from '../../../protocol/reader.ts'
 import { ProtocolWriter } from '../../../protocol/writer.ts'
 import type { MetadataImage } from '../../../cluster/metadata/image.ts'
+import { isLongName, MAX_NAME_LENGTH } from '../../long-names.ts'
 import { assignmentIn } from './records.ts'
 
 /**
@@ -17,16 +18,22 @@ import { assignmentIn } from './records.ts'
  * Kafka: clients/consumer/internals/ConsumerProtocol.java
  */
 const [, NEWEST] = CONSUMER_PROTOCOL_SUBSCRIPTION.versions
+/** Topics and owned partitions of a member. */
+const MAX_ELEMENTS = 25_000
 
 interface TopicPartitions {
   readonly topicId: string
   readonly partitions: readonly number[]
 }
 
-/** @throws if the bytes are not a subscription */
+/** @throws if the bytes are not a subscription, or say more than a heartbeat may */
 export function readSubscription(metadata: Buffer): ConsumerProtocolSubscription {
-  const reader = new ProtocolReader(metadata)
-  return CONSUMER_PROTOCOL_SUBSCRIPTION.read(reader, Math.min(reader.int16(), NEWEST))
+  const reader = new ProtocolReader(metadata, { maxElements: MAX_ELEMENTS })
+  const subscription = CONSUMER_PROTOCOL_SUBSCRIPTION.read(reader, Math.min(reader.int16(), NEWEST))
+  if (isLongName(subscription.rackId) || subscription.topics.some(isLongName)) {
+    throw reader.error(`a name has more than ${MAX_NAME_LENGTH} characters`)
+  }
+  return subscription
 }
 
 /** Partitions by the ids of their topics; those of unknown topics are left out. */

@@ -1,5 +1,6 @@
 import { lookupIn, type Assignment } from '../../../assignors/assignment.ts'
 import type { ConsumerGroupHeartbeatRequest } from '../../../protocol/messages/consumer-group-heartbeat-request.ts'
+import { isLongName, MAX_NAME_LENGTH } from '../../long-names.ts'
 import { JOINING, LEAVING, LEAVING_STATIC, type ConsumerMember } from './member.ts'
 import type { Goal } from './reconciliation.ts'
 import { GroupRefusal } from './refusal.ts'
@@ -14,7 +15,7 @@ const OWN_ID_VERSION = 1
  * @throws GroupRefusal
  */
 export function checkHeartbeat(
-  request: ConsumerGroupHeartbeatRequest,
+  request: ConsumerGroupHeartbeatRequest & { readonly clientId: string },
   apiVersion: number,
   assignors: readonly string[],
 ): void {
@@ -25,6 +26,12 @@ export function checkHeartbeat(
   checkText(request.groupId, 'GroupId')
   checkText(request.instanceId, 'InstanceId')
   checkText(request.rackId, 'RackId')
+  // An id that the broker has made for a classic member is longer than that of its client.
+  const newId = memberEpoch === JOINING ? request.memberId : null
+  const { clientId, instanceId, rackId, subscribedTopicNames: topics } = request
+  if ([newId, clientId, instanceId, rackId].some(isLongName) || topics?.some(isLongName) === true) {
+    throw invalid(`An id or a name has more than ${MAX_NAME_LENGTH} characters.`)
+  }
   if (memberEpoch === JOINING) {
     if (request.rebalanceTimeoutMs === -1) {
       throw invalid('RebalanceTimeoutMs must be provided in first request.')

@@ -12,7 +12,7 @@ import { undisturbed } from '../../steps.ts'
 import type { GroupBatch } from '../log.ts'
 import { admit, staticMemberOf, unknownMember } from './admission.ts'
 import { advance } from './advance.ts'
-import { downgraded, upgraded } from './conversion.ts'
+import { isTooLargeToUpgrade, downgraded, upgraded } from './conversion.ts'
 import { ConsumerGroup } from './group.ts'
 import { HeartbeatQueue } from './heartbeat-queue.ts'
 import {
@@ -229,6 +229,7 @@ export class ConsumerMembership {
     if (known.members.size > settings.maxSize()) {
       throw refuse('the group size exceeds the consumer group maximum size')
     }
+    if (isTooLargeToUpgrade(known)) throw refuse('its members do not fit into one batch of records')
     const group = new ConsumerGroup(groupId)
     for (const record of upgraded(known, image())) {
       records.push(record)
@@ -247,7 +248,7 @@ export class ConsumerMembership {
       const reason = 'The members of all groups subscribe to too many topics by name.'
       throw new GroupRefusal('GROUP_MAX_SIZE_REACHED', reason)
     }
-    if (table.find(groupId) === undefined && !table.hasRoom()) {
+    if (table.find(groupId) === undefined && !table.hasRoom(groupId)) {
       throw new GroupRefusal('GROUP_MAX_SIZE_REACHED', 'There are too many groups.')
     }
     this.checkSize(group, memberId)

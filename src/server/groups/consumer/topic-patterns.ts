@@ -36,7 +36,8 @@ parentPort.on('message', ({ patterns, topics }) => {
 const LIMIT_MS = 5000
 /** Most need less than a hundredth of it. What takes longer goes on in another thread, where nobody in earnest waits. */
 const QUICK_MS = 100
-const MAX_LENGTH = 32_768
+/** They are keys of maps; see `long-names.ts`. */
+const MAX_LENGTH = 16_000
 /** More are refused: each may take its whole time. */
 const MAX_WAITING = 20
 const MAX_SLOW = 5

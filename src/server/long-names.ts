@@ -1,0 +1,10 @@
+/**
+ * Of a name that the broker keeps for a client. Kafka allows 32,767 bytes: thousands of such take gigabytes, and V8 hashes a string
+ * above 16,383 characters by its length alone, so that each look into a map compares them all.
+ */
+export const MAX_NAME_LENGTH = 1024
+
+/** Whether the broker refuses to keep it. */
+export function isLongName(name: string | null): boolean {
+  return name !== null && name.length > MAX_NAME_LENGTH
+}
