@@ -78,6 +78,15 @@ const ALL_OFFSETS = [
   },
 ]
 
+/** A client whose broker has both coordinators. */
+export async function connectToCoordinators(port: number): Promise<AttackClient> {
+  const client = await AttackClient.connect(port)
+  for (const keyType of [0, 1]) {
+    await client.call(FIND, 4, { key: '', keyType, coordinatorKeys: ['g'] })
+  }
+  return client
+}
+
 /** An attack by one client on a broker that has both coordinators and the topic `wide`. */
 function withTopic(
   partitions: number,
@@ -85,9 +94,7 @@ function withTopic(
 ): Attack['run'] {
   return async (port) => {
     await createTopics(port, ['wide'], partitions)
-    const client = await AttackClient.connect(port)
-    for (const keyType of [0, 1])
-      await client.call(FIND, 4, { key: '', keyType, coordinatorKeys: ['g'] })
+    const client = await connectToCoordinators(port)
     const startedAt = performance.now()
     await run(client, port)
     client.close()

@@ -19,6 +19,7 @@ import { ATTACKS_BY_CROWDS } from './crowds.ts'
 import type { LightReport } from './light.ts'
 import { ATTACKS_BY_NUMBER } from './many.ts'
 import { kafka, kafkats, type LoopReport, type Start } from './targets.ts'
+import { ATTACKS_BY_TEXTS } from './texts.ts'
 import { ATTACKS_ON_A_WIDE_TOPIC } from './wide.ts'
 
 const HELP = `npm run attack -- [OPTIONS]
@@ -39,10 +40,12 @@ const ALL = [
   ...ATTACKS_ON_A_WIDE_TOPIC,
   ...ATTACKS_BY_CROWDS,
   ...ATTACKS_ON_COORDINATORS,
+  ...ATTACKS_BY_TEXTS,
 ]
 const LIGHT = fileURLToPath(new URL('light.ts', import.meta.url))
 /** Some attacks keep a Kafka busy for minutes. */
 const MOST_MS = 90_000
+const HANG_MS = 30_000
 const MAX_TURN_MS = 50
 const MAX_STALL_MS = 100
 /** `queued.max.request.bytes` and 150 MB. */
@@ -127,7 +130,14 @@ async function measure(attack: Attack, start: Start, work: string): Promise<Resu
     await sleep(300)
     client.send('report')
     const [light] = (await once(client, 'message')) as [LightReport]
-    return { ...end, light, residentBytes: mostResidentBytes(pid), loop: await report() }
+    const residentBytes = mostResidentBytes(pid)
+    try {
+      const hangs = sleep(HANG_MS).then(() => Promise.reject(new Error('serve hangs')))
+      return { ...end, light, residentBytes, loop: await Promise.race([report(), hangs]) }
+    } catch (error) {
+      const [outcome = ''] = messageOf(error).split(':')
+      return { outcome, hasFailed: true, light, residentBytes, loop: undefined }
+    }
   } finally {
     client.kill()
     await kill()

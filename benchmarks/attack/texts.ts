@@ -1,0 +1,274 @@
+import { ALTER_CONFIGS_REQUEST } from '../../src/protocol/messages/alter-configs-request.ts'
+import { ALTER_CONFIGS_RESPONSE } from '../../src/protocol/messages/alter-configs-response.ts'
+import { API_VERSIONS_REQUEST } from '../../src/protocol/messages/api-versions-request.ts'
+import { API_VERSIONS_RESPONSE } from '../../src/protocol/messages/api-versions-response.ts'
+import { CONSUMER_GROUP_HEARTBEAT_REQUEST } from '../../src/protocol/messages/consumer-group-heartbeat-request.ts'
+import { CONSUMER_GROUP_HEARTBEAT_RESPONSE } from '../../src/protocol/messages/consumer-group-heartbeat-response.ts'
+import { DESCRIBE_GROUPS_REQUEST } from '../../src/protocol/messages/describe-groups-request.ts'
+import { DESCRIBE_GROUPS_RESPONSE } from '../../src/protocol/messages/describe-groups-response.ts'
+import { INIT_PRODUCER_ID_REQUEST } from '../../src/protocol/messages/init-producer-id-request.ts'
+import { INIT_PRODUCER_ID_RESPONSE } from '../../src/protocol/messages/init-producer-id-response.ts'
+import {
+  JOIN_GROUP_REQUEST,
+  type JoinGroupRequest,
+} from '../../src/protocol/messages/join-group-request.ts'
+import { JOIN_GROUP_RESPONSE } from '../../src/protocol/messages/join-group-response.ts'
+import { LIST_GROUPS_REQUEST } from '../../src/protocol/messages/list-groups-request.ts'
+import { LIST_GROUPS_RESPONSE } from '../../src/protocol/messages/list-groups-response.ts'
+import { LIST_TRANSACTIONS_REQUEST } from '../../src/protocol/messages/list-transactions-request.ts'
+import { LIST_TRANSACTIONS_RESPONSE } from '../../src/protocol/messages/list-transactions-response.ts'
+import { OFFSET_DELETE_REQUEST } from '../../src/protocol/messages/offset-delete-request.ts'
+import { OFFSET_DELETE_RESPONSE } from '../../src/protocol/messages/offset-delete-response.ts'
+import type { Message } from '../../src/protocol/message.ts'
+import { NO_BYTES, ProtocolReader, ZERO_UUID } from '../../src/protocol/reader.ts'
+import { ProtocolWriter } from '../../src/protocol/writer.ts'
+import { protocolMessages } from '../../test/support/protocol/messages.ts'
+import { type Attack, connectAll, FETCH, fetchOf, range } from './attacks.ts'
+import { AttackClient, frameOf } from './client.ts'
+import { connectToCoordinators } from './coordinators.ts'
+
+const CONFIGS = { request: ALTER_CONFIGS_REQUEST, response: ALTER_CONFIGS_RESPONSE }
+const VERSIONS = { request: API_VERSIONS_REQUEST, response: API_VERSIONS_RESPONSE }
+const HEARTBEAT = {
+  request: CONSUMER_GROUP_HEARTBEAT_REQUEST,
+  response: CONSUMER_GROUP_HEARTBEAT_RESPONSE,
+}
+const DESCRIBE = { request: DESCRIBE_GROUPS_REQUEST, response: DESCRIBE_GROUPS_RESPONSE }
+const INIT = { request: INIT_PRODUCER_ID_REQUEST, response: INIT_PRODUCER_ID_RESPONSE }
+const JOIN = { request: JOIN_GROUP_REQUEST, response: JOIN_GROUP_RESPONSE }
+const LIST_GROUPS = { request: LIST_GROUPS_REQUEST, response: LIST_GROUPS_RESPONSE }
+const LIST = { request: LIST_TRANSACTIONS_REQUEST, response: LIST_TRANSACTIONS_RESPONSE }
+const DELETE = { request: OFFSET_DELETE_REQUEST, response: OFFSET_DELETE_RESPONSE }
+const [TOPIC, BROKER, CLIENT_METRICS] = [2, 4, 16]
+const LONG = 32_000
+
+/** Equal but for their ends; the first character makes V8 keep two bytes for each. */
+const alike = (i: number, length = LONG): string => `Ā${String(i).padStart(length - 2, 'x')}`
+
+function joining(says: Partial<JoinGroupRequest> = {}): JoinGroupRequest {
+  return {
+    ...{ groupId: 'g', memberId: '', groupInstanceId: null, protocolType: 'consumer' },
+    ...{ sessionTimeoutMs: 60_000, rebalanceTimeoutMs: 60_000, reason: null },
+    protocols: [{ name: 'range', metadata: Buffer.alloc(10) }],
+    ...says,
+  }
+}
+
+const BEATING = {
+  ...{ groupId: 'g', memberId: 'm', memberEpoch: 0, instanceId: null, rackId: null },
+  ...{ serverAssignor: null, rebalanceTimeoutMs: 60_000, topicPartitions: [] },
+  ...{ subscribedTopicNames: ['light'], subscribedTopicRegex: null },
+}
+
+/** Undefined if the connection was closed. */
+type Answered = { readonly errorCode?: number | undefined } | undefined
+
+/** One client asks `count` times. The outcome names the error codes. */
+function repeated(
+  count: number,
+  ask: (client: AttackClient, i: number) => Promise<Answered>,
+): Attack['run'] {
+  return async (port) => {
+    const client = await connectToCoordinators(port)
+    const codes = new Set<number | string>()
+    for (const i of range(count)) codes.add((await ask(client, i))?.errorCode ?? 'closed')
+    client.close()
+    return `error codes ${[...codes].join(', ')}`
+  }
+}
+
+async function configure(
+  client: AttackClient,
+  resourceType: number,
+  resourceName: string,
+  configs: readonly (readonly [name: string, value: string])[],
+): Promise<Answered> {
+  const resource = {
+    ...{ resourceType, resourceName },
+    configs: configs.map(([name, value]) => ({ name, value })),
+  }
+  const answer = await client.call(CONFIGS, 2, { resources: [resource], validateOnly: false })
+  return answer?.responses?.[0]
+}
+
+/**
+ * A request as its codec reads it from nothing. Each array `depth` levels down has 4000 elements, those above have one, and the
+ * strings beside it are long.
+ */
+function wideRequest(message: Message<unknown>, version: number, depth: number): unknown {
+  const reader = new ProtocolReader(NO_BYTES)
+  let [level, index, widest] = [0, 0, 0]
+  const string = (): string =>
+    level === depth ? 'x'.repeat(LONG) : level < depth ? 'g' : `n${index}`
+  const array = (element: (from: ProtocolReader, of: number) => unknown): unknown[] => {
+    const count = level < depth ? 1 : level === depth ? 4000 : 0
+    widest = Math.max(widest, count)
+    level++
+    const elements = range(count).map((i) => {
+      index = i
+      return element(reader, version)
+    })
+    level--
+    return elements
+  }
+  Object.assign(reader, {
+    ...{ string, nullableString: string, array, nullableArray: array, nullable: () => null },
+    ...{ int8: () => TOPIC, int16: () => 1, uint16: () => 1, int64: () => 0n, float64: () => 1 },
+    ...{ int32: () => (level > depth ? index : 0), bool: () => false, uuid: () => ZERO_UUID },
+    ...{ data: () => NO_BYTES, nullableData: () => NO_BYTES },
+    ...{ tagCount: () => 0, skipTags: () => undefined },
+  })
+  const request = message.read(reader, version)
+  return widest > 1 ? request : undefined
+}
+
+/** Members of a classic group, each with topics of its own, begin a generation. */
+async function groupWith(
+  port: number,
+  topicsOf: (member: number) => string[],
+): Promise<AttackClient> {
+  const leader = await connectToCoordinators(port)
+  const { memberId = '' } = (await leader.call(JOIN, 3, joining())) ?? {}
+  const joins = (await connectAll(port, 20)).map((client, member) => {
+    const topics = topicsOf(member)
+    const metadata = new ProtocolWriter().int16(0).int32(topics.length)
+    for (const topic of topics) metadata.string(topic)
+    const protocols = [{ name: 'range', metadata: metadata.int32(-1).view() }]
+    return client.call(JOIN, 3, joining({ protocols }))
+  })
+  const query = { groups: ['g'], includeAuthorizedOperations: false }
+  while ((await leader.call(DESCRIBE, 4, query))?.groups?.[0]?.members?.length !== 21);
+  await leader.call(JOIN, 3, joining({ memberId }))
+  await Promise.all(joins)
+  return leader
+}
+
+/** Attacks by the length of names and values. */
+export const ATTACKS_BY_TEXTS: readonly Attack[] = [
+  {
+    name: 'every api with names of 32 KB above 4000 elements',
+    run: async (port) => {
+      const requests = [...(await protocolMessages()).values()].filter(
+        ({ type }) => type === 'request',
+      )
+      const versions = {
+        clientSoftwareName: '',
+        clientSoftwareVersion: '',
+        clusterId: null,
+        nodeId: -1,
+      }
+      const served = await (await connectToCoordinators(port)).call(VERSIONS, 0, versions)
+      let [sent, answered] = [0, 0]
+      for (const { apiKey, minVersion = 0, maxVersion = 0 } of served?.apiKeys ?? []) {
+        const message = requests.find((each) => each.apiKey === apiKey)
+        if (message === undefined) continue
+        // Old versions name topics, new ones have other arrays.
+        for (const version of new Set([Math.max(minVersion, message.versions[0]), maxVersion])) {
+          for (const depth of [0, 1, 2]) {
+            const request = wideRequest(message, version, depth)
+            if (request === undefined) continue
+            const client = await AttackClient.connect(port)
+            client.socket.write(frameOf(message, version, request))
+            sent++
+            if ((await client.receive()) !== undefined) answered++
+            client.close()
+          }
+        }
+      }
+      return `${answered} of ${sent} answered, the others closed`
+    },
+  },
+  {
+    name: 'settings of 32 KB that make regular expressions backtrack',
+    run: repeated(15, (client, i) =>
+      i % 3 === 0
+        ? configure(client, CLIENT_METRICS, 'm', [['match', `${'='.repeat(LONG)}x`]])
+        : configure(client, TOPIC, 'light', [
+            i % 3 === 1
+              ? ['cleanup.policy', `a${' '.repeat(LONG)}b`]
+              : ['min.cleanable.dirty.ratio', `${'1'.repeat(LONG)}x`],
+          ]),
+    ),
+  },
+  {
+    name: '2000 unknown settings of the broker with 8 KB each, five times',
+    run: repeated(5, (client, i) =>
+      configure(client, BROKER, '', [
+        // A request replaces all settings, and this one may not be removed.
+        ['min.insync.replicas', '1'],
+        ...range(2000).map((n) => [`u.${i}.${n}`, alike(n, 8000)] as const),
+      ]),
+    ),
+  },
+  {
+    name: '100 fetch sessions that are given 32 names of 32 KB each',
+    run: repeated(100, async (client) => {
+      const opened = await client.call(FETCH, 12, fetchOf('light', [0], { sessionEpoch: 0 }))
+      return client.call(FETCH, 12, {
+        ...fetchOf('', [], { sessionEpoch: 1 }),
+        sessionId: opened?.sessionId ?? 0,
+        topics: range(32).flatMap((i) => fetchOf(alike(i), [0]).topics),
+      })
+    }),
+  },
+  {
+    name: '2000 classic groups with a protocol type of 32 KB',
+    run: repeated(2000, (client, i) =>
+      client.call(JOIN, 3, joining({ groupId: `g${i}`, protocolType: alike(0) })),
+    ),
+  },
+  {
+    name: '2000 members of consumer groups with ids and racks of 32 KB',
+    run: repeated(2000, (client, i) => {
+      const name = alike(i)
+      const says = { groupId: `g${i}`, memberId: name, instanceId: name, rackId: name }
+      return client.call(HEARTBEAT, 1, { ...BEATING, ...says })
+    }),
+  },
+  {
+    name: 'a protocol type of 20 KB that is not UTF-8, then ListGroups',
+    run: async (port) => {
+      const client = await connectToCoordinators(port)
+      const protocolType = '~'.repeat(20_000)
+      const frame = frameOf(JOIN_GROUP_REQUEST, 3, joining({ protocolType }))
+      const at = frame.indexOf(protocolType)
+      client.socket.write(frame.fill(0xff, at, at + protocolType.length))
+      await client.receive()
+      const other = await AttackClient.connect(port)
+      const listed = await other.call(LIST_GROUPS, 4, { statesFilter: [], typesFilter: [] })
+      if (listed === undefined) throw new Error('ListGroups is not answered')
+      return `${listed.groups?.length} groups listed`
+    },
+  },
+  ...Object.entries({
+    '140,000 topics': (member: number) =>
+      range(140_000).map((n) => (member * 140_000 + n).toString(36)),
+    '60 topics of 16 KB': (member: number) => range(60).map((n) => alike(member * 60 + n, 16_400)),
+  }).map(([what, topicsOf]) => ({
+    name: `OffsetDelete and an upgrade of a classic group of 20 members with ${what} each`,
+    run: async (port: number) => {
+      const client = await groupWith(port, topicsOf)
+      const topics = [{ name: 'light', partitions: [{ partitionIndex: 0 }] }]
+      const deleted = await client.call(DELETE, 0, { groupId: 'g', topics })
+      const upgraded = await client.call(HEARTBEAT, 1, BEATING)
+      return `error codes ${deleted?.topics?.[0]?.partitions?.[0]?.errorCode}, ${upgraded?.errorCode}`
+    },
+  })),
+  {
+    name: '10,000 transactional ids of 1 KB and 32 KB, listed by a pattern',
+    run: repeated(10_001, (client, i) =>
+      i < 10_000
+        ? client.call(INIT, 4, {
+            ...{
+              transactionalId: alike(i, i % 4 === 0 ? LONG : 1024),
+              transactionTimeoutMs: 60_000,
+            },
+            ...{ producerId: -1n, producerEpoch: -1, enable2Pc: false, keepPreparedTxn: false },
+          })
+        : client.call(LIST, 2, {
+            ...{ stateFilters: [], producerIdFilters: [] },
+            ...{ durationFilter: -1n, transactionalIdPattern: 'a' },
+          }),
+    ),
+  },
+]
