@@ -19,7 +19,7 @@ import { checkListener } from '../server/security/listener-rules.ts'
 import { saltSecret } from '../server/security/salt-secret.ts'
 import { storedVerifiers } from '../server/security/stored-verifiers.ts'
 import { clientQuotas } from '../server/quotas/client-quotas.ts'
-import { FetchSessionCache } from '../server/replicas/fetch-session.ts'
+import { fetchSessionsOf } from '../server/replicas/fetch-session.ts'
 import { ReplicaManager } from '../server/replicas/manager.ts'
 import { ConfigDescriber } from '../server/topics/config-description.ts'
 import { ConfigManager } from '../server/topics/config-manager.ts'
@@ -415,9 +415,7 @@ function servicesOf(parts: {
     nodes: new ClusterNodes(() => metadata.now, parts.listenerName),
     replicas,
     topics: new TopicManager({ metadata, logs, replicas, config, controllers: parts.missing }),
-    fetchSessions: new FetchSessionCache({
-      slots: config.number('max.incremental.fetch.session.cache.slots'),
-    }),
+    fetchSessions: fetchSessionsOf(config),
     quotas: clientQuotas(config, image),
     producerIds,
     groups,

@@ -20,7 +20,7 @@ import type { BrokerServices } from './handlers/broker-services.ts'
 import { ConfigDescriber } from './topics/config-description.ts'
 import { ConfigManager } from './topics/config-manager.ts'
 import type { Connection } from './network/connection.ts'
-import { FetchSessionCache } from './replicas/fetch-session.ts'
+import { fetchSessionsOf } from './replicas/fetch-session.ts'
 import { GroupCoordinator } from './groups/coordinator.ts'
 import { apiHandlers } from './handlers/index.ts'
 import { createFirstTopics, type FirstTopic } from './first-topics.ts'
@@ -397,9 +397,7 @@ export class Broker {
         nodes: new OnlyNode(replicas, () => store.image),
         replicas,
         topics: new TopicManager({ metadata: store, logs, replicas, config }),
-        fetchSessions: new FetchSessionCache({
-          slots: config.number('max.incremental.fetch.session.cache.slots'),
-        }),
+        fetchSessions: fetchSessionsOf(config),
         quotas: clientQuotas(config, () => store.image, options.clock),
         producerIds,
         groups,
@@ -562,6 +560,7 @@ export async function listen(
     maxConnectionsPerAddress: config.number('max.connections.per.ip'),
     perAddress,
     budget,
+    maxResponseBytes: config.number('kafkats.max.queued.response.bytes'),
     unauthenticatedBudget:
       options.sasl === undefined
         ? undefined

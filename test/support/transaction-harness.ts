@@ -59,7 +59,6 @@ export class TransactionHarness {
   verification: TransactionVerification
   readonly #metadata: MetadataStore
   readonly #logs: LogManager
-  readonly #maxTransactionalIds: number | undefined
   readonly #maxTransactionBytes: number | undefined
 
   constructor(
@@ -68,7 +67,6 @@ export class TransactionHarness {
       /** Of `transaction.version`; 2 by default. */
       readonly level?: number
       readonly topics?: Readonly<Record<string, number>>
-      readonly maxTransactionalIds?: number
       readonly maxTransactionBytes?: number
     } = {},
   ) {
@@ -78,7 +76,6 @@ export class TransactionHarness {
       'transaction.state.log.num.partitions': '2',
       ...options.config,
     })
-    this.#maxTransactionalIds = options.maxTransactionalIds
     this.#maxTransactionBytes = options.maxTransactionBytes
     this.#logs = LogManager.open(this.dir, { configOf: () => ({}) })
     this.#metadata = new MemoryMetadataStore({
@@ -126,7 +123,6 @@ export class TransactionHarness {
       groups: this.groups,
       readOnly: false,
       clock: this.clock,
-      maxTransactionalIds: this.#maxTransactionalIds,
       maxTransactionBytes: this.#maxTransactionBytes,
       onFailure: (error) => this.failures.push(error),
     })

@@ -27,6 +27,7 @@ type Entry = readonly [
 ]
 
 const DYNAMIC = { isDynamic: true } as const
+const LIMIT = { check: atLeast(1) } as const
 
 /** Settings of the broker that are not defaults of topics. */
 const OWN: readonly Entry[] = [
@@ -134,6 +135,18 @@ const OWN: readonly Entry[] = [
   ['log.retention.hours', 'INT', 'log.retention.ms in hours.', { fallback: '168' }],
   ['log.roll.hours', 'INT', 'log.roll.ms in hours.', { fallback: '168' }],
   ['log.roll.jitter.hours', 'INT', 'log.roll.jitter.ms in hours.', { fallback: '0' }],
+  ['kafkats.max.request.partitions', 'INT', 'Topics and partitions that a request names.', LIMIT],
+  [
+    'kafkats.max.fetch.partitions',
+    'INT',
+    'Of all fetch sessions, and of all waiting fetches.',
+    LIMIT,
+  ],
+  ['kafkats.max.queued.response.bytes', 'LONG', 'Of responses that wait for their readers.', LIMIT],
+  ['kafkats.max.groups', 'INT', 'Groups with members or offsets.', LIMIT],
+  ['kafkats.max.group.members', 'INT', 'Members of all groups together.', LIMIT],
+  ['kafkats.max.committed.offsets', 'INT', 'Offsets of all groups together.', LIMIT],
+  ['kafkats.max.transactional.ids', 'INT', 'Transactional ids that are kept.', LIMIT],
   // Set by other means than settings here.
   ['node.id', 'INT', 'Id of this broker.', { fallback: null }],
   ['broker.id', 'INT', 'Id of this broker.', { fallback: '-1' }],

@@ -64,6 +64,14 @@ export const BROKER_DEFAULTS = {
   'allow.everyone.if.no.acl.found': 'false',
   'producer.id.expiration.ms': '86400000',
   'producer.id.expiration.check.interval.ms': '600000',
+  // Limits that Kafka does not have.
+  'kafkats.max.request.partitions': '25000',
+  'kafkats.max.fetch.partitions': '200000',
+  'kafkats.max.queued.response.bytes': '67108864',
+  'kafkats.max.groups': '200000',
+  'kafkats.max.group.members': '10000',
+  'kafkats.max.committed.offsets': '1000000',
+  'kafkats.max.transactional.ids': '200000',
 } as const
 
 export type BrokerSetting = keyof typeof BROKER_DEFAULTS

@@ -46,18 +46,12 @@ import { sizeOfProtocols } from './member.ts'
 import { groupRecord } from './records.ts'
 import { GroupTable, type Group } from './table.ts'
 
-/** Limits of kafkats; Kafka has only `group.max.size`. */
-/** Each console consumer and each test run leaves one for a week: 200,000 take some 200 MB of memory. */
-const MAX_GROUPS = 200_000
-const MAX_MEMBERS = 10_000
 /** A member's protocols together: more would not fit the group's record. */
 const MAX_METADATA_BYTES = 1_048_576
 /** The protocols and assignments of all members together. */
 const MAX_PROTOCOL_BYTES = 268_435_456
 /** What is said with all committed offsets together. */
 const MAX_METADATA_CHARS = 268_435_456
-/** Committed offsets of all groups: a million take some 400 MB of memory. */
-const MAX_OFFSETS = 1_000_000
 
 const ANYBODY = { memberId: null, memberEpoch: -1 }
 
@@ -70,14 +64,10 @@ export interface GroupCoordinatorOptions {
   /** Groups are kept in memory only; the log is read and never changed. */
   readonly readOnly: boolean
   readonly clock?: Clock | undefined
-  readonly maxGroups?: number | undefined
-  /** In all groups together. */
-  readonly maxMembers?: number | undefined
   /** Of the protocols of all members together. */
   readonly maxProtocolBytes?: number | undefined
   /** Of all committed offsets together. */
   readonly maxMetadataChars?: number | undefined
-  readonly maxOffsets?: number | undefined
   /** Called with failures of work that no client waits for. */
   readonly onFailure?: ((error: unknown) => void) | undefined
 }
@@ -124,8 +114,8 @@ export class GroupCoordinator {
     this.#table = new GroupTable({
       log: new GroupLog({ ...options, clock }),
       clock,
-      maxGroups: options.maxGroups ?? MAX_GROUPS,
-      maxMembers: options.maxMembers ?? MAX_MEMBERS,
+      maxGroups: config.number('kafkats.max.groups'),
+      maxMembers: config.number('kafkats.max.group.members'),
       onLoaded: (group) => {
         if (group.type === 'classic') this.#membership.resume(group)
         else this.#consumers.resume(group)
@@ -164,7 +154,7 @@ export class GroupCoordinator {
         level: () => metadataLevel(this.#image().features),
         metadataMaxChars: config.number('offset.metadata.max.bytes'),
         allMetadataMaxChars: options.maxMetadataChars ?? MAX_METADATA_CHARS,
-        maxOffsets: options.maxOffsets ?? MAX_OFFSETS,
+        maxOffsets: config.number('kafkats.max.committed.offsets'),
         retentionMs: config.number('offsets.retention.minutes') * 60_000,
       },
       onCommit: (group, memberId) => {

@@ -6,7 +6,7 @@ import {
   checkTransactionalCommit,
   type Committer,
 } from './offset-checks.ts'
-import type { Group, GroupTable } from './table.ts'
+import { MAKE_ROOM, type Group, type GroupTable } from './table.ts'
 import { offsetRecord, offsetTombstone } from './records.ts'
 import type {
   CommittedOffset,
@@ -232,7 +232,10 @@ export class GroupOffsets {
       return added > 0 && (freeChars -= added) < 0 ? 'OFFSET_METADATA_TOO_LARGE' : 'NONE'
     })
     if (freeOffsets < 0) {
-      table.tellLimit(`groups have committed ${maxOffsets} offsets, and new ones are refused`)
+      table.tellLimit(
+        `groups have committed ${maxOffsets} offsets, and new ones are refused`,
+        `${MAKE_ROOM}, or raise kafkats.max.committed.offsets`,
+      )
     }
     return { errors, hasRoom: freeOffsets >= 0 && freeChars >= 0 }
   }

@@ -37,6 +37,8 @@ const RECORDS_A_SLICE = 2000
 /** Of all groups together. */
 const MAX_ID_CHARS = 33_554_432
 
+export const MAKE_ROOM = 'delete some with their offsets, or lower offsets.retention.minutes'
+
 /** How far a partition has been read. */
 interface Loading {
   nextOffset: bigint | undefined
@@ -145,15 +147,15 @@ export class GroupTable {
       return false
     }
     if (this.#groups.size < this.#maxGroups) return true
-    this.tellLimit(`there are ${this.#maxGroups} groups, and new ones are refused`)
+    this.tellLimit(
+      `there are ${this.#maxGroups} groups, and new ones are refused`,
+      `${MAKE_ROOM}, or raise kafkats.max.groups`,
+    )
     return false
   }
 
   /** Clients are only told an error code: says it once where the operator looks. */
-  tellLimit(
-    limit: string,
-    hint = 'delete some with their offsets, or lower offsets.retention.minutes',
-  ): void {
+  tellLimit(limit: string, hint = MAKE_ROOM): void {
     if (this.#metLimits.has(limit)) return
     this.#metLimits.add(limit)
     this.#onFailure(new Error(`${limit}; ${hint}`))
@@ -191,7 +193,7 @@ export class GroupTable {
     }
     this.tellLimit(
       `groups have ${this.#maxMembers} members, and new ones are refused`,
-      'stop some consumers, or lower group.max.session.timeout.ms',
+      'stop some consumers, or lower group.max.session.timeout.ms, or raise kafkats.max.group.members',
     )
     return false
   }

@@ -47,8 +47,6 @@ const STORAGE_ERROR_VERSION = 6
 const MAX_WAIT_MS = 300_000
 /** About the memory that a partition of a waiting fetch takes. */
 const WAITING_PARTITION_BYTES = 512
-/** Of all fetches together, as a limit of memory. One of them may have half of what is left. */
-const MAX_WAITING_PARTITIONS = 200_000
 /** A consumer whose fetch may not wait gets its next answer after this time. */
 const POLL_MS = 500
 
@@ -155,7 +153,7 @@ function answerOrWait(
   limits: FetchLimits,
   read: FetchRead,
 ): FetchResponse | Promise<FetchResponse> {
-  const { replicas, quotas } = services
+  const { replicas, quotas, config } = services
   const { apiVersion, connection } = context
   const answer = (found: readonly ReadResult[]): FetchResponse | Promise<FetchResponse> => {
     if (follower === undefined && quotas.fetch.concerns(context)) {
@@ -181,7 +179,8 @@ function answerOrWait(
   // What waits must not keep the request alive.
   const { maxWaitMs } = request
   if (isComplete || maxWaitMs <= 0) return answerInTurn(results)
-  const room = MAX_WAITING_PARTITIONS - replicas.fetches.keyCount
+  // A limit of memory for all fetches together. One of them may have half of what is left.
+  const room = config.number('kafkats.max.fetch.partitions') - replicas.fetches.keyCount
   if (follower === undefined && parts.length > room / 2) {
     connection.mute(Math.min(maxWaitMs, POLL_MS), STEADY_CLOCK)
     return answerInTurn(results)

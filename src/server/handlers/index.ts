@@ -1,4 +1,4 @@
-import type { ApiHandler } from '../network/api-handler.ts'
+import { type ApiHandler, MAX_PARTITION_ELEMENTS } from '../network/api-handler.ts'
 import type { Authentication } from '../security/authentication.ts'
 import { addOffsetsToTxnHandler } from './add-offsets-to-txn.ts'
 import { addPartitionsToTxnHandler } from './add-partitions-to-txn.ts'
@@ -143,8 +143,12 @@ export function apiHandlers(
     updateFeaturesHandler(services),
     writeTxnMarkersHandler(services),
   ]
+  const maxElements = services.config.number('kafkats.max.request.partitions')
   const served = own
     .filter(({ writes }) => !services.readOnly || !writes)
     .map((handler) => others.find(({ api }) => api === handler.api) ?? handler)
+    .map((handler) =>
+      handler.maxElements === MAX_PARTITION_ELEMENTS ? { ...handler, maxElements } : handler,
+    )
   return served
 }

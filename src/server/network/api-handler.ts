@@ -4,6 +4,7 @@ import type { Message } from '../../protocol/message.ts'
 import type { ProtocolReader } from '../../protocol/reader.ts'
 import type { Records } from '../../protocol/writer.ts'
 import type { OpenFile, Steps } from '../../storage/index.ts'
+import { BROKER_DEFAULTS } from '../config/broker-config.ts'
 import type { Answer } from './connection.ts'
 import { FileRecords } from './file-records.ts'
 import type { RequestContext } from './request-context.ts'
@@ -20,8 +21,8 @@ export type Reply<Response> = Response | typeof NO_RESPONSE | typeof CLOSE_CONNE
 
 /** Enough for apis that name groups, members, transactions or settings. */
 const DEFAULT_MAX_ELEMENTS = 10_000
-/** Of apis that name partitions: twice what the largest request needs on a broker with 10,000 partitions. */
-export const MAX_PARTITION_ELEMENTS = 25_000
+/** Of apis that name partitions; a broker gives them its own setting instead. */
+export const MAX_PARTITION_ELEMENTS = Number(BROKER_DEFAULTS['kafkats.max.request.partitions'])
 /** Of apis that name single things. */
 export const FEW_ELEMENTS = 100
 
@@ -72,7 +73,6 @@ const ELEMENT_BYTES = 32
 /** Puts the codecs around a handler. */
 export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): ApiHandler {
   const { api, request, response, handle, endsConnection } = spec
-  const maxElements = spec.maxElements ?? DEFAULT_MAX_ELEMENTS
   const answer = (
     reply: Reply<Response>,
     context: RequestContext,
@@ -108,19 +108,21 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     context: RequestContext,
   ): Reply<Response> | Promise<Reply<Response>> => {
     const { apiVersion, connection } = context
+    const allowed = reader.elementsLeft
+    const goOn = (body: Request): Reply<Response> | Promise<Reply<Response>> =>
+      begin(body, allowed - reader.elementsLeft, context)
     const body = reader.readSome(request.read, apiVersion)
-    if (body !== undefined) return begin(body, reader, context)
+    if (body !== undefined) return goOn(body)
     return inLaterTurn(connection, () => inSlices(connection, readRest(reader, apiVersion))).then(
-      (whole) => begin(whole, reader, context),
+      goOn,
     )
   }
   const begin = (
     body: Request,
-    reader: ProtocolReader,
+    elements: number,
     context: RequestContext,
   ): Reply<Response> | Promise<Reply<Response>> => {
     const { connection } = context
-    const elements = maxElements - reader.elementsLeft
     const answered = elements > FEW_ELEMENTS ? 0 : (spec.answeredElements?.(body) ?? 0)
     if (answered <= FEW_ELEMENTS)
       return inOwnTurn(connection, elements, () => handle(body, context))
@@ -133,7 +135,7 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
   return {
     api,
     writes: spec.writes === true,
-    maxElements,
+    maxElements: spec.maxElements ?? DEFAULT_MAX_ELEMENTS,
     versions: api.advertised,
     read: (reader, apiVersion) => request.read(reader, apiVersion),
     handle: (reader, context, correlationId) => {

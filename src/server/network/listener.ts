@@ -28,6 +28,8 @@ export interface ListenerOptions {
   /** How many connections each address has; shared by listeners to which the limit applies together. */
   readonly perAddress?: Map<string, number> | undefined
   readonly budget: RequestBudget
+  /** Of all responses that wait for their readers. */
+  readonly maxResponseBytes: number
   /** The share of clients that have not authenticated; undefined if they need not. */
   readonly unauthenticatedBudget?: RequestBudget | undefined
   readonly handler: RequestHandler
@@ -39,8 +41,6 @@ export interface ListenerOptions {
 const SWEEP_MS = 1000
 /** Connections that wait to be accepted, as far as the system allows it. It resets those for which there is no room. */
 const BACKLOG = 4096
-/** Of all responses that wait for their readers. */
-const RESPONSE_BYTES = 64 * 1024 * 1024
 /** What all connections read before the budget has admitted it, */
 const READ_AHEAD_BYTES = 4 * 1024 * 1024
 /** unless each would get less than this. */
@@ -59,12 +59,13 @@ export class Listener {
   /** Sockets without a TLS session yet, by {@link peerOf}. */
   readonly #handshaking = new Map<string, Socket>()
   readonly #sweeper: NodeJS.Timeout
-  readonly #responses = new ResponseBudget(RESPONSE_BYTES)
+  readonly #responses: ResponseBudget
   #nextId = 1
   #address: Endpoint | undefined
 
   private constructor(options: ListenerOptions) {
     this.#options = options
+    this.#responses = new ResponseBudget(options.maxResponseBytes)
     this.#perAddress = options.perAddress ?? new Map<string, number>()
     const accept = (socket: Socket): void => this.#accept(socket)
     const handshakes =

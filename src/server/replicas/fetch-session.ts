@@ -1,5 +1,6 @@
 import { randomInt } from 'node:crypto'
 import { MAX_TOPIC_NAME_LENGTH } from '../../storage/index.ts'
+import type { BrokerConfig } from '../config/broker-config.ts'
 
 /** A partition of a fetch request. */
 export interface FetchTarget {
@@ -72,10 +73,6 @@ const FINAL_EPOCH = -1
 const MAX_INT32 = 0x7fffffff
 /** `min.incremental.fetch.session.eviction.ms` */
 const EVICTION_MS = 120_000
-/** Of all sessions together, as a limit of memory: about 400 bytes each. */
-const MAX_PARTITIONS = 200_000
-/** Of one session, which each of its fetches goes through: no more than a full fetch can name. */
-const MAX_OWN_PARTITIONS = 25_000
 
 interface CachedPartition {
   target: FetchTarget
@@ -115,18 +112,22 @@ class FetchSession {
 export class FetchSessionCache {
   readonly #slots: number
   readonly #maxPartitions: number
+  readonly #maxOwnPartitions: number
   readonly #now: () => number
   readonly #sessions = new Map<number, FetchSession>()
   #partitionCount = 0
 
-  /** @param options.maxPartitions of all sessions together */
   constructor(options: {
     readonly slots: number
-    readonly maxPartitions?: number
+    /** Of all sessions together, as a limit of memory: about 400 bytes each. */
+    readonly maxPartitions: number
+    /** Of one session, which each of its fetches goes through: no more than a full fetch can name. */
+    readonly maxOwnPartitions: number
     readonly now?: () => number
   }) {
     this.#slots = options.slots
-    this.#maxPartitions = options.maxPartitions ?? MAX_PARTITIONS
+    this.#maxPartitions = options.maxPartitions
+    this.#maxOwnPartitions = options.maxOwnPartitions
     this.#now = options.now ?? (() => performance.now())
   }
 
@@ -199,7 +200,7 @@ export class FetchSessionCache {
       return sessionless({ ...request, targets: [] })
     }
     const isTooLarge =
-      this.#partitionCount > this.#maxPartitions || partitions.size > MAX_OWN_PARTITIONS
+      this.#partitionCount > this.#maxPartitions || partitions.size > this.#maxOwnPartitions
     if (isTooLarge || request.targets.some(isImpossible)) {
       // The client sends a full fetch next, which gets a session if there is room.
       this.#delete(session.id)
@@ -274,6 +275,15 @@ export class FetchSessionCache {
     this.#partitionCount -= this.#sessions.get(id)?.partitions.size ?? 0
     return this.#sessions.delete(id)
   }
+}
+
+/** With the limits of a broker's settings. */
+export function fetchSessionsOf(config: BrokerConfig): FetchSessionCache {
+  return new FetchSessionCache({
+    slots: config.number('max.incremental.fetch.session.cache.slots'),
+    maxPartitions: config.number('kafkats.max.fetch.partitions'),
+    maxOwnPartitions: config.number('kafkats.max.request.partitions'),
+  })
 }
 
 function sessionless({ targets }: FetchSessionRequest): FetchContext {

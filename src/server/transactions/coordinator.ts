@@ -43,9 +43,7 @@ import {
   type Transaction,
 } from './transaction.ts'
 
-/** A bound of ours; Kafka has none. An id takes some hundred bytes. */
-const MAX_TRANSACTIONAL_IDS = 200_000
-/** Another one, for the ids and the partitions of their transactions together. */
+/** A bound of ours, for the ids and the partitions of their transactions together. */
 const MAX_TRANSACTION_BYTES = 67_108_864
 /** Ids that are looked at in one step. */
 const IDS_AT_ONCE = 1000
@@ -64,7 +62,6 @@ export interface TransactionCoordinatorOptions {
   /** How markers get into the partitions of a transaction; all of them are here unless it is given. */
   readonly writeMarkers?: WriteMarkers | undefined
   readonly clock?: Clock | undefined
-  readonly maxTransactionalIds?: number | undefined
   readonly maxTransactionBytes?: number | undefined
   /** Called with what went wrong while no client waited for an answer. */
   readonly onFailure?: ((error: unknown) => void) | undefined
@@ -86,7 +83,6 @@ export class TransactionCoordinator {
   readonly #producerIds: Pick<ProducerIdManager, 'next'>
   readonly #readOnly: boolean
   readonly #clock: Clock
-  readonly #maxTransactionalIds: number
   readonly #maxBytes: number
   readonly #markers: TransactionMarkers
   readonly #table: TransactionTable
@@ -106,7 +102,6 @@ export class TransactionCoordinator {
     this.#readOnly = options.readOnly
     this.#clock = clock
     this.#onFailure = onFailure
-    this.#maxTransactionalIds = options.maxTransactionalIds ?? MAX_TRANSACTIONAL_IDS
     this.#maxBytes = options.maxTransactionBytes ?? MAX_TRANSACTION_BYTES
     this.#markers = new TransactionMarkers({ ...options, clock })
     this.#completion = new TransactionCompletion({
@@ -203,7 +198,7 @@ export class TransactionCoordinator {
     const partition = this.#table.place(transactionalId)
     if (typeof partition === 'string') return { error: partition }
     const known = this.#table.get(partition, transactionalId)
-    const isFull = this.#table.size >= this.#maxTransactionalIds
+    const isFull = this.#table.size >= this.#config.number('kafkats.max.transactional.ids')
     if (known === undefined && (isFull || isLongName(transactionalId))) {
       return { error: 'POLICY_VIOLATION' }
     }

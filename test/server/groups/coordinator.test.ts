@@ -172,7 +172,7 @@ describe('offsets', () => {
   })
 
   it('are bounded in number', () => {
-    const groups = harness({ maxOffsets: 2 })
+    const groups = harness({ config: { 'kafkats.max.committed.offsets': '2' } })
     expect(commit(groups, 'a', 1n)).toEqual(['NONE'])
     expect(commit(groups, 'b', 1n)).toEqual(['NONE'])
     expect(commit(groups, 'b', 1n, { topic: 'other' })).toEqual(['POLICY_VIOLATION'])
@@ -397,13 +397,15 @@ describe('groups', () => {
   })
 
   it('and members are bounded', () => {
-    const groups = harness({ maxGroups: 2, maxMembers: 3 })
+    const groups = harness({
+      config: { 'kafkats.max.groups': '2', 'kafkats.max.group.members': '3' },
+    })
     groups.stable('a')
     groups.join('b')
     expect(groups.join('c')?.error).toBe('GROUP_MAX_SIZE_REACHED')
     expect(commit(groups, 'c', 1n)).toBe('POLICY_VIOLATION')
     expect(groups.failures.splice(0).map(String)).toEqual([
-      'Error: there are 2 groups, and new ones are refused; delete some with their offsets, or lower offsets.retention.minutes',
+      'Error: there are 2 groups, and new ones are refused; delete some with their offsets, or lower offsets.retention.minutes, or raise kafkats.max.groups',
     ])
     expect(groups.join('a', { apiVersion: 9 })?.error).toBe('MEMBER_ID_REQUIRED')
     expect(groups.join('a', { apiVersion: 9 })?.error).toBe('GROUP_MAX_SIZE_REACHED')
@@ -413,7 +415,7 @@ describe('groups', () => {
   })
 
   it('count the members of a group that was empty', () => {
-    const groups = harness({ maxMembers: 1 })
+    const groups = harness({ config: { 'kafkats.max.group.members': '1' } })
     const memberId = groups.stable('a')
     expect(groups.join('b')?.error).toBe('GROUP_MAX_SIZE_REACHED')
     groups.coordinator.leave('a', [{ memberId, groupInstanceId: null }])
@@ -426,7 +428,7 @@ describe('groups', () => {
   })
 
   it('are not kept out by ids that another group has asked for and never used', () => {
-    const groups = harness({ maxMembers: 3 })
+    const groups = harness({ config: { 'kafkats.max.group.members': '3' } })
     const [memberId = ''] = [1, 2, 3].map(() => groups.join('a', { apiVersion: 9 })?.memberId)
     expect(groups.join('b', { apiVersion: 9 })?.error).toBe('MEMBER_ID_REQUIRED')
     expect(groups.join('a', { apiVersion: 9, memberId })?.error).toBe('UNKNOWN_MEMBER_ID')

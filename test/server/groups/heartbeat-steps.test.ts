@@ -35,7 +35,7 @@ function atEachPause(
   const { length } = [...harness().heartbeatInSteps('g', 'b', 0, JOIN)]
   expect(length).toBeGreaterThan(5)
   for (let pause = 1; pause <= length; pause++) {
-    const groups = harness({ maxMembers })
+    const groups = harness({ config: { 'kafkats.max.group.members': String(maxMembers) } })
     const steps = groups.heartbeatInSteps('g', 'b', 0, JOIN)
     for (let i = 0; i < pause; i++) steps.next()
     check(groups, steps)

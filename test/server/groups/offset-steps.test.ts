@@ -12,7 +12,9 @@ import { GroupHarness } from '../../support/server/group-harness.ts'
 
 function harness(maxOffsets = 10_000): GroupHarness {
   const config = { 'transaction.partition.verification.enable': 'false' }
-  const groups = new GroupHarness({ config, maxOffsets })
+  const groups = new GroupHarness({
+    config: { ...config, 'kafkats.max.committed.offsets': String(maxOffsets) },
+  })
   onTestFinished(() => groups.close())
   return groups
 }

@@ -32,6 +32,7 @@ async function listen(
     maxConnections: 1000,
     maxConnectionsPerAddress: 1000,
     budget: new RequestBudget(8 * MIB),
+    maxResponseBytes: 64 * MIB,
     handler,
     ...options,
   })

@@ -369,7 +369,7 @@ describe('offsets in a transaction', () => {
 })
 
 it('more transactional ids than the bound are refused, those that are known are served', () => {
-  const made = harness({ maxTransactionalIds: 2 })
+  const made = harness({ config: { 'kafkats.max.transactional.ids': '2' } })
   made.init('a')
   made.init('b')
   expect(begin(made, 'c')).toEqual({ error: 'POLICY_VIOLATION' })

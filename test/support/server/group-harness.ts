@@ -31,11 +31,8 @@ export class GroupHarness {
   replicas: ReplicaManager
   readonly #config: BrokerConfig
   readonly #limits: {
-    readonly maxGroups: number | undefined
-    readonly maxMembers: number | undefined
     readonly maxProtocolBytes: number | undefined
     readonly maxMetadataChars: number | undefined
-    readonly maxOffsets: number | undefined
   }
   #metadata: MetadataStore
   #logs: LogManager
@@ -44,17 +41,14 @@ export class GroupHarness {
     options: {
       readonly config?: ConfigProperties
       readonly clock?: ManualClock
-      readonly maxGroups?: number
-      readonly maxMembers?: number
       readonly maxProtocolBytes?: number
       readonly maxMetadataChars?: number
-      readonly maxOffsets?: number
     } = {},
   ) {
     this.#config = new BrokerConfig({ 'offsets.topic.num.partitions': '3', ...options.config })
     this.clock = options.clock ?? new ManualClock()
-    const { maxGroups, maxMembers, maxProtocolBytes, maxMetadataChars, maxOffsets } = options
-    this.#limits = { maxGroups, maxMembers, maxProtocolBytes, maxMetadataChars, maxOffsets }
+    const { maxProtocolBytes, maxMetadataChars } = options
+    this.#limits = { maxProtocolBytes, maxMetadataChars }
     this.#logs = LogManager.open(this.dir, { configOf: () => ({}) })
     this.#metadata = new MemoryMetadataStore(emptyImage(randomUuid(), 1))
     this.replicas = new ReplicaManager(this.#logs, () => this.#metadata.image)
