@@ -45,7 +45,10 @@ export interface Attack {
 
 export const PRODUCE = { request: PRODUCE_REQUEST, response: PRODUCE_RESPONSE }
 export const FETCH = { request: FETCH_REQUEST, response: FETCH_RESPONSE }
-const QUOTAS = { request: ALTER_CLIENT_QUOTAS_REQUEST, response: ALTER_CLIENT_QUOTAS_RESPONSE }
+export const QUOTAS = {
+  request: ALTER_CLIENT_QUOTAS_REQUEST,
+  response: ALTER_CLIENT_QUOTAS_RESPONSE,
+}
 export const METADATA = { request: METADATA_REQUEST, response: METADATA_RESPONSE }
 const CREATE = { request: CREATE_TOPICS_REQUEST, response: CREATE_TOPICS_RESPONSE }
 const DESCRIBE = { request: DESCRIBE_CONFIGS_REQUEST, response: DESCRIBE_CONFIGS_RESPONSE }
@@ -71,8 +74,8 @@ export function batch(
   return built
 }
 
-function tinyRecords(count: number): Buffer {
-  const builder = new BatchBuilder({})
+function tinyRecords(count: number, compressionType: 'none' | 'zstd' = 'none'): Buffer {
+  const builder = new BatchBuilder({ compressionType })
   const now = BigInt(Date.now())
   for (let i = 0; i < count; i++) builder.append(now, { key: null, value: null })
   return builder.build() ?? Buffer.alloc(0)
@@ -354,6 +357,18 @@ export const ATTACKS: readonly Attack[] = [
       client.close()
       await sleep(COMPACTION_MS)
       return `${COMPACTION_MS / 1000} s`
+    },
+  },
+  {
+    name: 'Produce of 400 zstd batches with 9999 records without keys to a compacted topic',
+    run: async (port) => {
+      await createTopics(port, ['keyed'], 400, { 'cleanup.policy': 'compact' })
+      const client = await AttackClient.connect(port)
+      const records = tinyRecords(9999, 'zstd')
+      const partitionData = range(400).map((index) => ({ index, records }))
+      const topicData = [{ name: 'keyed', topicId: ZERO_UUID, partitionData }]
+      client.socket.write(frameOf(PRODUCE_REQUEST, 9, { ...produceTo([]), topicData }))
+      return `an answer of ${(await client.receive())?.length ?? 0} bytes`
     },
   },
   {

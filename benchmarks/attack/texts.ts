@@ -4,8 +4,12 @@ import { API_VERSIONS_REQUEST } from '../../src/protocol/messages/api-versions-r
 import { API_VERSIONS_RESPONSE } from '../../src/protocol/messages/api-versions-response.ts'
 import { CONSUMER_GROUP_HEARTBEAT_REQUEST } from '../../src/protocol/messages/consumer-group-heartbeat-request.ts'
 import { CONSUMER_GROUP_HEARTBEAT_RESPONSE } from '../../src/protocol/messages/consumer-group-heartbeat-response.ts'
+import { DESCRIBE_CLIENT_QUOTAS_REQUEST } from '../../src/protocol/messages/describe-client-quotas-request.ts'
+import { DESCRIBE_CLIENT_QUOTAS_RESPONSE } from '../../src/protocol/messages/describe-client-quotas-response.ts'
 import { DESCRIBE_GROUPS_REQUEST } from '../../src/protocol/messages/describe-groups-request.ts'
 import { DESCRIBE_GROUPS_RESPONSE } from '../../src/protocol/messages/describe-groups-response.ts'
+import { INCREMENTAL_ALTER_CONFIGS_REQUEST } from '../../src/protocol/messages/incremental-alter-configs-request.ts'
+import { INCREMENTAL_ALTER_CONFIGS_RESPONSE } from '../../src/protocol/messages/incremental-alter-configs-response.ts'
 import { INIT_PRODUCER_ID_REQUEST } from '../../src/protocol/messages/init-producer-id-request.ts'
 import { INIT_PRODUCER_ID_RESPONSE } from '../../src/protocol/messages/init-producer-id-response.ts'
 import {
@@ -23,11 +27,19 @@ import type { Message } from '../../src/protocol/message.ts'
 import { NO_BYTES, ProtocolReader, ZERO_UUID } from '../../src/protocol/reader.ts'
 import { ProtocolWriter } from '../../src/protocol/writer.ts'
 import { protocolMessages } from '../../test/support/protocol/messages.ts'
-import { type Attack, connectAll, FETCH, fetchOf, range } from './attacks.ts'
+import { type Attack, connectAll, FETCH, fetchOf, QUOTAS, range } from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
 import { connectToCoordinators } from './coordinators.ts'
 
 const CONFIGS = { request: ALTER_CONFIGS_REQUEST, response: ALTER_CONFIGS_RESPONSE }
+const INCREMENTAL = {
+  request: INCREMENTAL_ALTER_CONFIGS_REQUEST,
+  response: INCREMENTAL_ALTER_CONFIGS_RESPONSE,
+}
+const DESCRIBE_QUOTAS = {
+  request: DESCRIBE_CLIENT_QUOTAS_REQUEST,
+  response: DESCRIBE_CLIENT_QUOTAS_RESPONSE,
+}
 const VERSIONS = { request: API_VERSIONS_REQUEST, response: API_VERSIONS_RESPONSE }
 const HEARTBEAT = {
   request: CONSUMER_GROUP_HEARTBEAT_REQUEST,
@@ -191,14 +203,53 @@ export const ATTACKS_BY_TEXTS: readonly Attack[] = [
     ),
   },
   {
-    name: '2000 unknown settings of the broker with 8 KB each, five times',
+    name: '1000 unknown settings of the broker with 8 KB each, five times',
     run: repeated(5, (client, i) =>
       configure(client, BROKER, '', [
         // A request replaces all settings, and this one may not be removed.
         ['min.insync.replicas', '1'],
-        ...range(2000).map((n) => [`u.${i}.${n}`, alike(n, 8000)] as const),
+        ...range(1000).map((n) => [`u.${i}.${n}`, alike(n, 8000)] as const),
       ]),
     ),
+  },
+  {
+    name: '100 subscriptions to metrics with 60 KB of settings, and a small change of all',
+    run: async (port) => {
+      const client = await AttackClient.connect(port)
+      const match = 'client_id=a,'.repeat(2500).slice(0, -1)
+      const long = [
+        ['match', match],
+        ['metrics', match],
+      ] as const
+      for (const i of range(100)) await configure(client, CLIENT_METRICS, `m${i}`, long)
+      const configs = [{ name: 'interval.ms', configOperation: 0, value: '1000' }]
+      const resources = range(100).map((i) => ({
+        resourceType: CLIENT_METRICS,
+        resourceName: `m${i}`,
+        configs,
+      }))
+      const answer = await client.call(INCREMENTAL, 1, { resources, validateOnly: true })
+      return `${answer?.responses?.filter(({ errorCode }) => errorCode === 0).length} accepted`
+    },
+  },
+  {
+    name: 'DescribeClientQuotas of 49,000 names of 1 KB',
+    run: async (port) => {
+      const client = await AttackClient.connect(port)
+      const ops = [{ key: 'producer_byte_rate', value: 1e9, remove: false }]
+      for (const round of range(20)) {
+        const entries = range(2450).map((i) => ({
+          ...{
+            entity: [{ entityType: 'client-id', entityName: `${round}-${i}`.padEnd(980, 'x') }],
+            ops,
+          },
+        }))
+        await client.call(QUOTAS, 1, { entries, validateOnly: false })
+      }
+      const components = [{ entityType: 'client-id', matchType: 0, match: '0-0'.padEnd(980, 'x') }]
+      const answer = await client.call(DESCRIBE_QUOTAS, 1, { components, strict: false })
+      return `${answer?.entries?.length} found`
+    },
   },
   {
     name: '100 fetch sessions that are given 32 names of 32 KB each',

@@ -7,8 +7,8 @@ const MAX_STRING_BYTES = 0x7fff
 const UUID_BYTES = 16
 /** Of one struct; Kafka's have less than ten, and newer ones may have more. */
 const MAX_TAGS = 100
-/** Of all strings of a message with bounds: more than the names of 50,000 topics take. */
-const MAX_TEXT_BYTES = 16 * 1024 * 1024
+/** Of all strings of a message with bounds: more than the longest names of 25,000 topics take. */
+const MAX_TEXT_BYTES = 8 * 1024 * 1024
 /** V8 hashes a string above 16,383 characters by its length alone, so a map of many takes seconds. A key may be made of two. */
 const LONG_STRING_BYTES = 8000
 const MAX_LONG_STRINGS = 32

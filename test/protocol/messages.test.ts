@@ -147,15 +147,15 @@ describe('lengths', () => {
     expect(read(101)).toThrow('a struct has 101 tagged fields')
   })
 
-  it('of all strings of a request end at 16 MiB', () => {
+  it('of all strings of a request end at 8 MiB', () => {
     const name = 'x'.repeat(4096)
     const read = (count: number) => () => {
       const groupsNames = Array.from({ length: count }, () => name)
       const bytes = Buffer.from(hexOf(DELETE_GROUPS_REQUEST, { groupsNames }, 2), 'hex')
       return DELETE_GROUPS_REQUEST.read(new ProtocolReader(bytes, { maxElements: 10_000 }), 2)
     }
-    expect(read(4096)).not.toThrow()
-    expect(read(4097)).toThrow('the strings are too long together')
+    expect(read(2048)).not.toThrow()
+    expect(read(2049)).toThrow('the strings are too long together')
   })
 })
 

@@ -51,7 +51,7 @@ const MAX_METADATA_BYTES = 1_048_576
 /** The protocols and assignments of all members together. */
 const MAX_PROTOCOL_BYTES = 268_435_456
 /** What is said with all committed offsets together. */
-const MAX_METADATA_CHARS = 268_435_456
+const MAX_METADATA_CHARS = 67_108_864
 
 const ANYBODY = { memberId: null, memberEpoch: -1 }
 
@@ -128,6 +128,7 @@ export class GroupCoordinator {
     })
     const { image, metadataOffset = () => 0n } = options
     this.#patterns = new PatternResolver({
+      maxProtocolBytes: this.#maxProtocolBytes,
       table: this.#table,
       clock,
       image,

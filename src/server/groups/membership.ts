@@ -21,6 +21,8 @@ export const MEMBER_ID_VERSION = 4
 const SKIP_ASSIGNMENT_VERSION = 9
 /** Session timeout of a new member while its first join waits. Kafka: classicGroupNewMemberJoinTimeoutMs */
 const NEW_MEMBER_JOIN_TIMEOUT_MS = 300_000
+/** A rebalance timeout of 0 would keep the broker busy until the member's session is over. */
+const LEAST_RETRY_MS = 1000
 
 export interface MembershipSettings {
   readonly initialRebalanceDelayMs: number
@@ -287,7 +289,9 @@ export class GroupMembership {
     }
     if (!group.electJoinedLeader() && group.members.size > 0) {
       // Only static members, and none has joined: wait for them once more.
-      group.joinTimer.start(group.rebalanceTimeoutMs, () => this.#completeJoin(group))
+      group.joinTimer.start(Math.max(group.rebalanceTimeoutMs, LEAST_RETRY_MS), () =>
+        this.#completeJoin(group),
+      )
       return
     }
     group.beginGeneration()

@@ -55,7 +55,7 @@ export function alterResources<
   function* alterAll(): Generator<void, AlteredResources, void> {
     const responses: ResourceResponse[] = []
     while (responses.length < resources.length) {
-      const some = nextOf(resources, responses.length).map((resource) => {
+      const some = nextOf(services, resources, responses.length).map((resource) => {
         return { resource, decision: decide(resource) }
       })
       const written = yield* services.configs.alter(
@@ -95,15 +95,19 @@ export function alterResources<
 }
 
 /** The resources from one on that are altered at once. What a broker is set to may count for those after it. */
-function nextOf<Each extends Resource<{ readonly value: string | null }>>(
+function nextOf<Each extends Resource<{ readonly name: string; readonly value: string | null }>>(
+  { configs: stored, metadata }: BrokerServices,
   resources: readonly Each[],
   from: number,
 ): readonly Each[] {
   const some = resources.slice(from, from + ALTERED_AT_ONCE)
   let chars = 0
-  const last = some.findIndex(({ resourceType, configs }) => {
-    for (const { value } of configs) chars += value?.length ?? 0
-    return resourceType === RESOURCE_TYPES.broker || chars > CHARS_AT_ONCE
+  const last = some.findIndex((resource) => {
+    const target = targetOf(resource, metadata.image.nodeId)
+    // What it has already is checked again.
+    for (const value of 'type' in target ? stored.own(target).values() : []) chars += value.length
+    for (const { value } of resource.configs) chars += value?.length ?? 0
+    return resource.resourceType === RESOURCE_TYPES.broker || chars > CHARS_AT_ONCE
   })
   return last < 0 ? some : some.slice(0, last + 1)
 }

@@ -14,7 +14,10 @@ import {
   DESCRIBE_CLIENT_QUOTAS_REQUEST,
   type ComponentData,
 } from '../../protocol/messages/describe-client-quotas-request.ts'
-import { DESCRIBE_CLIENT_QUOTAS_RESPONSE } from '../../protocol/messages/describe-client-quotas-response.ts'
+import {
+  DESCRIBE_CLIENT_QUOTAS_RESPONSE,
+  type DescribeClientQuotasResponse,
+} from '../../protocol/messages/describe-client-quotas-response.ts'
 import {
   listedQuota,
   listedQuotas,
@@ -35,7 +38,9 @@ import {
   type QuotaEntity,
 } from '../../cluster/metadata/image.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { inSlices, mapInSlices } from '../network/slices.ts'
+import type { Steps } from '../../storage/index.ts'
+import { inSlices } from '../network/slices.ts'
+import { filterInSteps, mapInSteps } from '../steps.ts'
 import {
   apiError,
   attempted,
@@ -43,8 +48,6 @@ import {
   NO_ERROR,
   type ApiError,
 } from '../replicas/api-error.ts'
-import type { Steps } from '../../storage/index.ts'
-import { mapInSteps } from '../steps.ts'
 import type { BrokerServices } from './broker-services.ts'
 
 /** Kafka: common/requests/DescribeClientQuotasRequest.java */
@@ -140,25 +143,20 @@ export function describeClientQuotasHandler({ metadata }: BrokerServices): ApiHa
       }
       const filter = filterOf(components)
       if ('errorCode' in filter) return { throttleTimeMs: 0, ...filter, entries: null }
-      const quotas = listedQuotas([...metadata.image.clientQuotas.values()])
-      return mapInSlices(
-        connection,
-        quotas,
-        (quota) => {
-          if (!matchesQuota(quota, filter, strict)) return undefined
+      const answered = function* (): Steps<DescribeClientQuotasResponse> {
+        const quotas = yield* listedQuotas([...metadata.image.clientQuotas.values()])
+        const wanted = yield* filterInSteps(quotas, (quota) => matchesQuota(quota, filter, strict))
+        const entries = yield* mapInSteps(wanted, (quota) => {
           const { entity, values } = listedQuota(quota)
           return {
             entity: partsOf(entity),
             values: Array.from(values, ([key, value]) => ({ key, value })),
           }
-        },
-        (entries) => ({
-          throttleTimeMs: 0,
-          errorCode: ERROR_CODES.NONE,
-          errorMessage: '', // not null, as in Kafka
-          entries: entries.filter((entry) => entry !== undefined),
-        }),
-      )
+        })
+        // The message is not null, as in Kafka.
+        return { throttleTimeMs: 0, errorCode: ERROR_CODES.NONE, errorMessage: '', entries }
+      }
+      return inSlices(connection, answered())
     },
   })
 }

@@ -46,10 +46,8 @@ export function describeConfigsHandler(services: BrokerServices): ApiHandler {
         const { resourceType, resourceName, configurationKeys } = resource
         const found = fault ?? refusalOf(resource, rights) ?? describe(services, resource, facts)
         const isError = 'errorCode' in found
-        const keys = configurationKeys ?? []
-        const entries = isError
-          ? []
-          : found.filter(({ name }) => keys.length === 0 || keys.includes(name))
+        const keys = new Set(configurationKeys)
+        const entries = isError ? [] : found.filter(({ name }) => keys.size === 0 || keys.has(name))
         return {
           // Without an error Kafka sends an empty message, not null.
           ...(isError ? found : { ...NO_ERROR, errorMessage: '' }),

@@ -1,5 +1,6 @@
 import { APIS } from '../../protocol/api-keys.ts'
 import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
+import { MAX_RECORD_ERRORS } from '../../errors.ts'
 import {
   PRODUCE_REQUEST,
   type PartitionProduceData,
@@ -86,12 +87,18 @@ export function produceHandler(services: BrokerServices): ApiHandler {
     parts: readonly Part[],
   ): Reply<ProduceResponse> | Promise<Reply<ProduceResponse>> {
     const { connection } = context
+    const shorten = recordErrorLimit()
     const answer = (): Reply<ProduceResponse> | Promise<Reply<ProduceResponse>> =>
       inOwnTurn(connection, parts.length, () =>
-        mapInSlices(connection, parts, append, (left) => {
-          const slow = left.filter((work) => work !== undefined)
-          return slow.length === 0 ? settle() : inTime(slow, request.timeoutMs).then(settle)
-        }),
+        mapInSlices(
+          connection,
+          parts,
+          (part) => append(part, shorten),
+          (left) => {
+            const slow = left.filter((work) => work !== undefined)
+            return slow.length === 0 ? settle() : inTime(slow, request.timeoutMs).then(settle)
+          },
+        ),
       )
     const settle = (): Reply<ProduceResponse> | Promise<Reply<ProduceResponse>> => {
       const replicated = request.acks === -1 ? replicate(parts, request.timeoutMs) : undefined
@@ -126,7 +133,10 @@ export function produceHandler(services: BrokerServices): ApiHandler {
   }
 
   /** @returns what is left to do for a batch that takes long, or waits for the disk */
-  function append(part: Part): SlowAppend | undefined {
+  function append(
+    part: Part,
+    shorten: (result: AppendResult) => AppendResult,
+  ): SlowAppend | undefined {
     const { partition, data } = part
     if (part.result !== undefined || partition === undefined) return undefined
     const requireVerified = services.verification.isEnabled
@@ -135,14 +145,14 @@ export function produceHandler(services: BrokerServices): ApiHandler {
         ? refused('INVALID_RECORD')
         : replicas.appendFromClient(partition, data.records, { requireVerified })
     if (result instanceof Promise) {
-      const appended = result.then((late) => void (part.result = late))
+      const appended = result.then((late) => void (part.result = shorten(late)))
       appended.catch(() => undefined) // thrown when it is waited for, some turns later
       return appended
     }
-    if (typeof result !== 'function') part.result = result
+    if (typeof result !== 'function') part.result = shorten(result)
     else {
       return async (isInTime) => {
-        part.result = isInTime ? await result() : refused('REQUEST_TIMED_OUT')
+        part.result = isInTime ? shorten(await result()) : refused('REQUEST_TIMED_OUT')
       }
     }
     return undefined
@@ -182,6 +192,17 @@ function partsOf({ topicData }: ProduceRequest): readonly Part[] {
     }
   }
   return parts
+}
+
+/** The batches of a request share the errors of single records that one may have; after that each keeps its first. */
+function recordErrorLimit(): (result: AppendResult) => AppendResult {
+  let left = MAX_RECORD_ERRORS
+  return (result) => {
+    if (result.recordErrors === undefined) return result
+    const recordErrors = result.recordErrors.slice(0, Math.max(1, left))
+    left -= recordErrors.length
+    return { ...result, recordErrors }
+  }
 }
 
 /** Appends a batch that takes long; without time it is refused instead. Or an append that is under way, whatever the time. */

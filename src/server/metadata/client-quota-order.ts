@@ -1,5 +1,7 @@
 import { hashMapOrder, javaStringHash, sizedHashMapOrder } from '../../bytes/java-order.ts'
 import type { ClientQuota, QuotaEntity } from '../../cluster/metadata/image.ts'
+import type { Steps } from '../../storage/index.ts'
+import { mapInSteps } from '../steps.ts'
 
 /** Clients see quotas, and the types of an entity, in the order of the hash tables in which Kafka keeps them. */
 
@@ -19,8 +21,12 @@ export function quotaEntityHash(entity: QuotaEntity): number {
 }
 
 /** Kafka: image/ClientQuotasDelta.java, whose map is made for what was there before */
-export function listedQuotas(quotas: readonly ClientQuota[]): ClientQuota[] {
-  return sizedHashMapOrder(quotas, ({ entity }) => quotaEntityHash(entity))
+export function* listedQuotas(quotas: readonly ClientQuota[]): Steps<ClientQuota[]> {
+  const hashed = yield* mapInSteps(quotas, (quota) => ({
+    quota,
+    hash: quotaEntityHash(quota.entity),
+  }))
+  return sizedHashMapOrder(hashed, ({ hash }) => hash).map(({ quota }) => quota)
 }
 
 /** One of them. Kafka: image/ClientQuotaDelta.java */

@@ -6,6 +6,7 @@ import {
   quotaKey,
 } from '../../cluster/metadata/image.ts'
 import { PolicyViolationError } from '../../errors.ts'
+import { isServed } from '../config/broker-config.ts'
 import { MAX_NAME_LENGTH } from '../long-names.ts'
 
 /** Of users, of client quotas, and of groups with settings: a change copies the list of all. */
@@ -64,6 +65,13 @@ export function checkLimits(image: MetadataImage, changes: readonly MetadataChan
 }
 
 function checkBroker(before: ConfigValues, changes: ReadonlyMap<string, string | undefined>): void {
+  for (const [name, value = ''] of changes) {
+    // Each topic that is described repeats it.
+    if (!isServed(name) || value.length <= LONG_VALUE_CHARS || value === before.get(name)) continue
+    throw new PolicyViolationError(
+      `the value of ${name} has more than ${LONG_VALUE_CHARS} characters`,
+    )
+  }
   let [count, chars, isLarger] = [0, 0, false]
   for (const [name, value] of new Map([...before, ...changes])) {
     if (value === undefined) continue

@@ -59,6 +59,8 @@ const READ_MS = 0.1
 const GRACE_MS = 10_000
 /** and must then arrive at this rate. */
 const SLOWEST_BYTES_PER_MS = 8
+/** How long a request waits while its socket is not read, and nobody would see the client leave. */
+const UNSEEN_MS = 3000
 /** How long a client may take to close its side and to read the last answer. */
 const END_MS = 1000
 /** Why signals are aborted: one for all, because an error of its own with its stack takes most of the time in which a client is let go. */
@@ -113,7 +115,7 @@ export class Connection {
   #apiKey = 0
   readonly #pace = new Pace()
   readonly #aborted = new AbortController()
-  readonly #left = new AbortController()
+  #left = new AbortController()
 
   /** @param accepted nothing was read from it; {@link socket} takes its place */
   constructor(accepted: Socket, options: ConnectionOptions) {
@@ -154,7 +156,7 @@ export class Connection {
 
   /**
    * Aborted when the client has closed its side. Most have left then, and TCP does not tell: an answer that is waited for is worth
-   * no more waiting.
+   * no more waiting. Also if further requests have filled what is read ahead for some seconds, because a close would be behind them.
    */
   get leaving(): AbortSignal {
     return this.#left.signal
@@ -222,6 +224,17 @@ export class Connection {
     if ((isSending || isReceiving) && still > stalledMs) this.close()
     else if (!this.#busy && !isSending && still > idleMs) this.close()
     else if (this.#isTooSlow(now)) this.close()
+    else if (this.#busy && !isSending && this.socket.isPaused() && still > UNSEEN_MS)
+      this.#hurry(now)
+  }
+
+  /** Ends the waiting of the request in progress, and of no later one. */
+  #hurry(now: number): void {
+    if (this.#ended) return
+    const left = this.#left
+    this.#left = new AbortController()
+    this.#lastProgress = now
+    left.abort(GONE)
   }
 
   #isTooSlow(now: number): boolean {

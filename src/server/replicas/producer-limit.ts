@@ -24,14 +24,17 @@ export class ProducerLimit {
 
   /** Whether the log knows the producer, or there is room for it. @param producerId −1 for none */
   admits(log: Log, producerId: bigint): boolean {
-    if (producerId < 0n || log.producerState.producer(producerId) !== undefined) return true
+    if (producerId < 0n) return true
+    const known = log.producerState
+    if ((known.producer(producerId) ?? known.verification(producerId)) !== undefined) return true
     const now = performance.now()
     if (now - this.#countedAt >= COUNT_MS) {
       this.#countedAt = now
       this.#count = 0
       for (const { log: each, writeFailure } of this.#logs.opened.values()) {
         // One that is only read would be replayed for it.
-        if (writeFailure === undefined) this.#count += each.producerState.size
+        if (writeFailure !== undefined) continue
+        this.#count += each.producerState.size + each.producerState.verificationCount
       }
     }
     return this.#count < this.#most

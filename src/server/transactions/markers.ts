@@ -90,12 +90,12 @@ export class TransactionMarkers {
     if (typeof target === 'string') return target
     if (producerId < 0n || producerEpoch < 0) return 'UNKNOWN_SERVER_ERROR'
     // It would add a producer that has written nothing here, and has nothing to end.
-    const { log } = target
-    const isNeedless =
+    if (
       target.writeFailure === undefined &&
-      !this.#replicas.producers.admits(log, producerId) &&
-      log.producerState.verification(producerId) === undefined
-    if (isNeedless) return 'NONE'
+      !this.#replicas.producers.admits(target.log, producerId)
+    ) {
+      return 'NONE'
+    }
     const batch = buildEndTransactionMarker(
       { type: outcome, coordinatorEpoch },
       { producerId, producerEpoch, timestamp: BigInt(this.#clock.now()) },

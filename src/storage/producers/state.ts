@@ -121,6 +121,11 @@ export class ProducerState {
     return true
   }
 
+  /** Of producers that were verified, or refused by their coordinator, and have written nothing since. */
+  get verificationCount(): number {
+    return this.#verifications.size
+  }
+
   verification(producerId: bigint): ReturnType<Verifications['get']> {
     return this.#verifications.get(producerId)
   }

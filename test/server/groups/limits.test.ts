@@ -1,5 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { CONSUMER_PROTOCOL_SUBSCRIPTION } from '../../../src/protocol/messages/consumer-protocol-subscription.ts'
+import { randomUuid } from '../../../src/bytes/uuid.ts'
 import { ProtocolWriter } from '../../../src/protocol/writer.ts'
 import { ClassicGroup } from '../../../src/server/groups/classic-group.ts'
 import { topicsIn } from '../../../src/server/groups/subscribed-topics.ts'
@@ -157,4 +158,30 @@ it('a classic group that names too many topics for one batch is not upgraded', (
   const protocols = [{ name: 'range', metadata: subscription(names(25_001)) }]
   joinError(groups, { protocols })
   expect(() => groups.heartbeat('g', 'm', 0, JOINING)).toThrow('do not fit into one batch')
+})
+
+it('assigned partitions count with the subscriptions', () => {
+  const groups = harness({ maxProtocolBytes: 50_000 })
+  groups.createTopic('t', randomUuid(), 1000)
+  groups.heartbeat('a', 'm', 0, JOINING)
+  expect(() => groups.heartbeat('b', 'm', 0, JOINING)).toThrow('subscribe to too many topics')
+  groups.heartbeat('a', 'm', -1)
+  expect(() => groups.heartbeat('b', 'm', 0, JOINING)).not.toThrow()
+})
+
+it('a regular expression matches no more topics than there is room for', async () => {
+  const groups = harness({ maxProtocolBytes: 1000 })
+  for (const name of names(100)) groups.createTopic(name, randomUuid(), 1)
+  const says = { ...JOINING, subscribedTopicNames: [], subscribedTopicRegex: '.*' }
+  for (const step of groups.heartbeatInSteps('g', 'm', 0, says)) await step
+  await expect.poll(() => groups.failures.length).toBe(1)
+  expect(String(groups.failures[0])).toContain('regular expressions match no new ones')
+})
+
+it('a member that comes back with another instance id gives up the old one', () => {
+  const groups = harness()
+  for (const instanceId of ['old', 'new']) groups.heartbeat('g', 'm', 0, { ...JOINING, instanceId })
+  expect(groups.heartbeat('g', 'other', 0, { ...JOINING, instanceId: 'old' }).memberId).toBe(
+    'other',
+  )
 })

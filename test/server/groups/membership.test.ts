@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it, vi } from 'vitest'
 import type { ErrorName } from '../../../src/error-codes.ts'
 import { ClassicGroup } from '../../../src/server/groups/classic-group.ts'
 import type { JoinAnswer, SyncAnswer } from '../../../src/server/groups/answers.ts'
@@ -463,6 +463,15 @@ describe('static members', () => {
     expect(group.state).toBe('Stable')
     return [a, b]
   }
+
+  it('that do not join again are looked for once a second at most', () => {
+    stableStatic()
+    for (const member of group.members.values()) member.rebalanceTimeoutMs = 0
+    membership.rebalance(group)
+    const after = vi.spyOn(clock, 'after')
+    clock.advance(0)
+    expect(after.mock.calls.map(([delayMs]) => delayMs)).toEqual([1000])
+  })
 
   it('need no second join for an id', () => {
     stableStatic()

@@ -45,6 +45,7 @@ it('the settings of the broker are bounded by number and length, and can always 
   expect(() => check(settings(32, 'x'.repeat(32_767)), 'new', '1')).toThrow('1048576 characters')
   expect(() => check(settings(600, '1'), 'unknown.1', '2')).not.toThrow()
   expect(() => check(settings(600, '1'), 'unknown.1')).not.toThrow()
+  expect(() => check(new Map(), 'log.retention.ms', '1'.padStart(65, '0'))).toThrow('more than 64')
 })
 
 it('the long values of all topics are bounded together', () => {

@@ -636,3 +636,18 @@ it('the same request has other lanes as the first of a connection, and after a l
   }
   expect(lanes.map((lane) => lanes.indexOf(lane))).toEqual([0, 1, 1, 3, 1])
 })
+
+it('a request that waits is hurried if so much follows it that a close would not be seen', async () => {
+  const signals: AbortSignal[] = []
+  const listener = await listen((frame, { leaving }) => {
+    signals.push(leaving)
+    return once(leaving, 'abort').then(() => ({ parts: [framed(frame)] }))
+  })
+  const client = new Client(listener)
+  client.send('first', 'second', Buffer.alloc(200_000))
+  await expect.poll(() => [...listener.connections][0]?.socket.isPaused()).toBe(true)
+  for (const connection of listener.connections) connection.sweep(performance.now() + 3001)
+  expect(String(await client.receive())).toBe('first')
+  await expect.poll(() => signals.length).toBeGreaterThan(1)
+  expect(signals[1]).not.toBe(signals[0])
+})

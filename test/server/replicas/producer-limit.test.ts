@@ -16,3 +16,15 @@ it('counts the producers of all partitions, and refuses only new ones', async ()
   expect(admitted(2)).toEqual([-1n, 7n])
   expect(admitted(3)).toEqual([-1n, 7n, 8n])
 })
+
+it('counts producers that were only asked about', async () => {
+  const { logs } = await served({ topics: { orders: {} } })
+  const log = logs.logs.get('orders-0')?.log ?? expect.fail('no log')
+  log.startVerification({
+    producerId: 7n,
+    producerEpoch: 0,
+    baseSequence: 0,
+    supportsEpochBump: true,
+  })
+  expect([7n, 8n].filter((id) => new ProducerLimit(logs, 1).admits(log, id))).toEqual([7n])
+})

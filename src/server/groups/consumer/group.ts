@@ -22,6 +22,10 @@ import type { MemberTimers } from './timers.ts'
  */
 export type ConsumerGroupState = 'Empty' | 'Assigning' | 'Reconciling' | 'Stable'
 
+/** About the memory of an assigned topic and partition: as a target, in a member, and with its holder. */
+const TOPIC_BYTES = 400
+const PARTITION_BYTES = 56
+
 /**
  * A group of the consumer protocol (KIP-848). It changes only by its records, those that are read at the start as those that
  * are written now, so a restart finds the same group.
@@ -93,7 +97,7 @@ export class ConsumerGroup {
     return this.#topicNames
   }
 
-  /** What its members say of their subscriptions; a list that several have counts once. */
+  /** The subscriptions of its members, what they match, and what is assigned; a list that several have counts once. */
   get protocolBytes(): number {
     return (this.#protocolBytes ??= this.#countProtocolBytes())
   }
@@ -101,13 +105,14 @@ export class ConsumerGroup {
   #countProtocolBytes(): number {
     const members = this.#members.values()
     const lists = new Set(members.map(({ topicNames }) => topicNames))
-    return (
-      [...lists].reduce((sum, names) => sum + sizeOfNames(names), 0) +
-      members.reduce(
-        (sum, { classic }) => sum + sizeOfProtocols(classic?.supportedProtocols ?? []),
-        0,
-      )
-    )
+    for (const { topics } of this.#patterns.values()) lists.add(topics)
+    let bytes = 0
+    for (const names of lists) bytes += sizeOfNames(names)
+    for (const { classic, topicPattern } of members) {
+      bytes += sizeOfProtocols(classic?.supportedProtocols ?? []) + (topicPattern?.length ?? 0)
+    }
+    for (const { size } of this.#holders.values()) bytes += TOPIC_BYTES + size * PARTITION_BYTES
+    return bytes
   }
 
   /** Regular expressions with the topics that they match. */
@@ -199,7 +204,6 @@ export class ConsumerGroup {
     memberId: string,
     value: Extract<GroupRecord, { type: 'ConsumerGroupMemberMetadata' }>['value'],
   ): void {
-    this.#protocolBytes = undefined
     if (value === null) {
       this.#remove(memberId)
       return
@@ -241,6 +245,7 @@ export class ConsumerGroup {
   }
 
   #replayPattern(pattern: string, value: ResolvedPattern | null): void {
+    this.#protocolBytes = undefined
     this.#patterns.delete(pattern)
     if (value === null) return
     const { topics, version, timestamp } = value
@@ -292,8 +297,7 @@ export class ConsumerGroup {
   }
 
   #remove(memberId: string): void {
-    const { instanceId = null, topicNames = [] } = this.#members.get(memberId) ?? {}
-    this.#countNames(topicNames, [])
+    this.#countNames(this.#members.get(memberId)?.topicNames ?? [], [])
     this.#countPattern(this.#members.get(memberId), -1)
     this.#release(memberId)
     this.#members.delete(memberId)
@@ -305,15 +309,17 @@ export class ConsumerGroup {
     }
     this.timers.get(memberId)?.stop()
     this.timers.delete(memberId)
+  }
+
+  /** Nobody holds the member's partitions and instance id, unless another has taken them over. */
+  #release(memberId: string): void {
+    this.#protocolBytes = undefined
+    const member = this.#members.get(memberId)
+    if (member === undefined) return
+    const { instanceId } = member
     if (instanceId !== null && this.#staticMembers.get(instanceId) === memberId) {
       this.#staticMembers.delete(instanceId)
     }
-  }
-
-  /** Nobody holds the member's partitions, unless another has taken them over. */
-  #release(memberId: string): void {
-    const member = this.#members.get(memberId)
-    if (member === undefined) return
     for (const assignment of [member.assigned, member.revoking]) {
       for (const [topicId, partitions] of assignment) {
         const holders = this.#holders.get(topicId)

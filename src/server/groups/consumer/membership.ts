@@ -242,10 +242,15 @@ export class ConsumerMembership {
   #checkRoom(group: ConsumerGroup, request: HeartbeatRequest): void {
     const { table, maxProtocolBytes } = this.options
     const { groupId, memberId, subscribedTopicNames: names } = request
-    const bytes = names === null ? 0 : sizeOfNames(names)
-    const isLarger = bytes > sizeOfNames(group.members.get(memberId)?.topicNames ?? [])
-    if (isLarger && table.protocolBytes + bytes > maxProtocolBytes) {
-      const reason = 'The members of all groups subscribe to too many topics by name.'
+    const { topicNames = [], topicPattern = null } = group.members.get(memberId) ?? {}
+    const pattern = request.subscribedTopicRegex
+    // Even a short name may stand for thousands of partitions.
+    const known = new Set(names === null ? [] : topicNames)
+    const isMore =
+      names?.some((name) => !known.has(name)) === true ||
+      (pattern !== null && pattern !== '' && pattern !== topicPattern)
+    if (isMore && table.protocolBytes + sizeOfNames(names ?? []) > maxProtocolBytes) {
+      const reason = 'The members of all groups subscribe to too many topics.'
       throw new GroupRefusal('GROUP_MAX_SIZE_REACHED', reason)
     }
     if (table.find(groupId) === undefined && !table.hasRoom(groupId)) {

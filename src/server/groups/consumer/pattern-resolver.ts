@@ -3,7 +3,7 @@ import type { Clock } from '../../clock.ts'
 import type { MetadataImage, TopicImage } from '../../../cluster/metadata/image.ts'
 import type { GroupTable } from '../table.ts'
 import type { ConsumerGroup } from './group.ts'
-import { isSameSet, patternOf, type ConsumerMember } from './member.ts'
+import { isSameSet, patternOf, sizeOfNames, type ConsumerMember } from './member.ts'
 import { epochRecord, patternRecord, patternTombstone, type ResolvedPattern } from './records.ts'
 import { GroupRefusal } from './refusal.ts'
 import { membershipWith, metadataHashOf } from './subscriptions.ts'
@@ -26,6 +26,7 @@ export class PatternResolver {
   readonly #image: () => MetadataImage
   readonly #metadataOffset: () => bigint
   readonly #matcher: TopicPatterns
+  readonly #maxProtocolBytes: number
   readonly #onFailure: (error: unknown) => void
   /** Groups whose expressions are being searched for. */
   readonly #resolving = new Set<string>()
@@ -39,6 +40,8 @@ export class PatternResolver {
     readonly image: () => MetadataImage
     readonly metadataOffset: () => bigint
     readonly matcher: TopicPatterns
+    /** Of all groups together. */
+    readonly maxProtocolBytes: number
     readonly onFailure: (error: unknown) => void
   }) {
     this.#table = options.table
@@ -46,6 +49,7 @@ export class PatternResolver {
     this.#image = options.image
     this.#metadataOffset = options.metadataOffset
     this.#matcher = options.matcher
+    this.#maxProtocolBytes = options.maxProtocolBytes
     this.#onFailure = options.onFailure
   }
 
@@ -164,6 +168,15 @@ export class PatternResolver {
     const isChanged = [...resolved].some(
       ([pattern, { topics }]) => !isSameSet(topics, group.patterns.get(pattern)?.topics ?? []),
     )
+    let addedBytes = 0
+    for (const [pattern, { topics }] of resolved) {
+      addedBytes += sizeOfNames(topics) - sizeOfNames(group.patterns.get(pattern)?.topics ?? [])
+    }
+    if (addedBytes > 0 && this.#table.protocolBytes + addedBytes > this.#maxProtocolBytes) {
+      const limit = 'groups subscribe to too many topics, and regular expressions match no new ones'
+      this.#table.tellLimit(limit, 'stop some consumers')
+      return
+    }
     const records = Array.from(resolved, ([pattern, each]) => patternRecord(groupId, pattern, each))
     if (isChanged || hash !== group.metadataHash) {
       records.push(epochRecord(groupId, group.epoch + 1, hash))
