@@ -1,55 +1,201 @@
-import { expect, it } from 'vitest'
-import { writeRequest } from '../../src/protocol/frame.ts'
+import { describe, expect, it, vi } from 'vitest'
+import { ERROR_CODES } from '../../src/error-codes.ts'
+import { CONSUMER_GROUP_DESCRIBE_REQUEST } from '../../src/protocol/messages/consumer-group-describe-request.ts'
+import { CONSUMER_GROUP_DESCRIBE_RESPONSE } from '../../src/protocol/messages/consumer-group-describe-response.ts'
+import { DESCRIBE_CONFIGS_REQUEST } from '../../src/protocol/messages/describe-configs-request.ts'
+import { DESCRIBE_CONFIGS_RESPONSE } from '../../src/protocol/messages/describe-configs-response.ts'
+import { DESCRIBE_GROUPS_REQUEST } from '../../src/protocol/messages/describe-groups-request.ts'
+import { DESCRIBE_GROUPS_RESPONSE } from '../../src/protocol/messages/describe-groups-response.ts'
+import { DESCRIBE_PRODUCERS_REQUEST } from '../../src/protocol/messages/describe-producers-request.ts'
+import { DESCRIBE_PRODUCERS_RESPONSE } from '../../src/protocol/messages/describe-producers-response.ts'
+import { DESCRIBE_TRANSACTIONS_REQUEST } from '../../src/protocol/messages/describe-transactions-request.ts'
+import { DESCRIBE_TRANSACTIONS_RESPONSE } from '../../src/protocol/messages/describe-transactions-response.ts'
+import { FETCH_REQUEST, type FetchRequest } from '../../src/protocol/messages/fetch-request.ts'
+import { FETCH_RESPONSE } from '../../src/protocol/messages/fetch-response.ts'
 import { METADATA_REQUEST } from '../../src/protocol/messages/metadata-request.ts'
+import { METADATA_RESPONSE } from '../../src/protocol/messages/metadata-response.ts'
+import { OFFSET_FETCH_REQUEST } from '../../src/protocol/messages/offset-fetch-request.ts'
+import { OFFSET_FETCH_RESPONSE } from '../../src/protocol/messages/offset-fetch-response.ts'
 import { PRODUCE_REQUEST } from '../../src/protocol/messages/produce-request.ts'
 import { PRODUCE_RESPONSE } from '../../src/protocol/messages/produce-response.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
+import type { RawClient } from '../support/server/raw-client.ts'
 import { connected, served } from '../support/server/served.ts'
 
-it.each([
-  [undefined, 25_000],
-  ['30000', 30_000],
-  ['10', 10],
-])('with kafkats.max.request.partitions=%s a request may name %i topics', async (value, most) => {
-  const brokerConfig = value === undefined ? {} : { 'kafkats.max.request.partitions': value }
-  const client = await connected(await served({ brokerConfig }))
-  const isAnswered = async (count: number): Promise<boolean> => {
-    const header = { apiVersion: 9, correlationId: 1, clientId: null }
-    client.socket.write(
-      writeRequest(METADATA_REQUEST, header, {
-        topics: Array.from({ length: count }, () => ({ name: 'none', topicId: ZERO_UUID })),
-        allowAutoTopicCreation: false,
-        includeClusterAuthorizedOperations: false,
-        includeTopicAuthorizedOperations: false,
-      }),
-    )
-    return (await client.receive()) !== undefined
+const DESCRIBE = { request: DESCRIBE_CONFIGS_REQUEST, response: DESCRIBE_CONFIGS_RESPONSE }
+const DESCRIBE_GROUPS = { request: DESCRIBE_GROUPS_REQUEST, response: DESCRIBE_GROUPS_RESPONSE }
+const DESCRIBE_CONSUMERS = {
+  request: CONSUMER_GROUP_DESCRIBE_REQUEST,
+  response: CONSUMER_GROUP_DESCRIBE_RESPONSE,
+}
+const DESCRIBE_PRODUCERS = {
+  request: DESCRIBE_PRODUCERS_REQUEST,
+  response: DESCRIBE_PRODUCERS_RESPONSE,
+}
+const DESCRIBE_TRANSACTIONS = {
+  request: DESCRIBE_TRANSACTIONS_REQUEST,
+  response: DESCRIBE_TRANSACTIONS_RESPONSE,
+}
+const OFFSET_FETCH = { request: OFFSET_FETCH_REQUEST, response: OFFSET_FETCH_RESPONSE }
+const FETCH = { request: FETCH_REQUEST, response: FETCH_RESPONSE }
+const METADATA = { request: METADATA_REQUEST, response: METADATA_RESPONSE }
+const PRODUCE = { request: PRODUCE_REQUEST, response: PRODUCE_RESPONSE }
+
+/** Fetches partition 0 of `orders` at each offset. */
+function fetchOf(offsets: readonly bigint[], maxWaitMs: number): FetchRequest {
+  const partitions = offsets.map((fetchOffset) => ({
+    ...{ partition: 0, currentLeaderEpoch: -1, fetchOffset, lastFetchedEpoch: -1 },
+    ...{ logStartOffset: -1n, partitionMaxBytes: 1, replicaDirectoryId: ZERO_UUID },
+    highWatermark: 0x7fffffffffffffffn,
+  }))
+  return {
+    clusterId: null,
+    replicaId: -1,
+    replicaState: { replicaId: -1, replicaEpoch: -1n },
+    ...{ maxWaitMs, minBytes: 1, maxBytes: 1, isolationLevel: 0 },
+    ...{ sessionId: 0, sessionEpoch: -1, forgottenTopicsData: [], rackId: '' },
+    topics: [{ topic: 'orders', topicId: ZERO_UUID, partitions }],
   }
-  expect([await isAnswered(most), await isAnswered(most + 1)]).toEqual([true, false])
+}
+
+async function metadata(
+  client: RawClient,
+  names: readonly string[],
+): Promise<readonly (readonly [string | null, number])[]> {
+  const { topics } = await client.call(METADATA, 12, {
+    topics: names.map((name) => ({ name, topicId: ZERO_UUID })),
+    allowAutoTopicCreation: true,
+    includeClusterAuthorizedOperations: false,
+    includeTopicAuthorizedOperations: false,
+  })
+  return topics.map(({ name, errorCode }) => [name, errorCode])
+}
+
+describe('what a request names more than once', () => {
+  it('is one answer of DescribeConfigs, Metadata and Fetch', async () => {
+    const broker = await served({ topics: { orders: {} } })
+    const client = await connected(broker)
+    const { results } = await client.call(DESCRIBE, 4, {
+      resources: Array.from({ length: 1000 }, () => ({
+        ...{ resourceType: 2, resourceName: 'orders', configurationKeys: null },
+      })),
+      includeSynonyms: true,
+      includeDocumentation: true,
+    })
+    expect(results.map(({ resourceName }) => resourceName)).toEqual(['orders'])
+    expect(
+      await metadata(
+        client,
+        Array.from({ length: 1000 }, () => 'orders'),
+      ),
+    ).toEqual([['orders', 0]])
+    // The last one counts, as in Kafka.
+    const offsets = [...Array.from({ length: 1000 }, () => 99n), 0n]
+    const { responses } = await client.call(FETCH, 12, fetchOf(offsets, 0))
+    expect(responses[0]?.partitions.map(({ errorCode }) => errorCode)).toEqual([0])
+  })
 })
 
-it('a limit below 1 is refused', async () => {
-  await expect(served({ brokerConfig: { 'kafkats.max.groups': '0' } })).rejects.toThrow(
-    'Invalid value 0 for configuration kafkats.max.groups: Value must be at least 1',
-  )
+it('what may have a long answer is described once, a transaction ten times, however often it is named', async () => {
+  const broker = await served({ topics: { orders: {} } })
+  const client = await connected(broker)
+  const many = <Item>(item: Item): Item[] => Array.from({ length: 1000 }, () => item)
+  const ids = [...many('a'), 'b']
+  const { groups } = await client.call(DESCRIBE_GROUPS, 4, {
+    ...{ groups: ids, includeAuthorizedOperations: false },
+  })
+  expect(groups).toHaveLength(2)
+  const consumers = await client.call(DESCRIBE_CONSUMERS, 1, {
+    ...{ groupIds: ids, includeAuthorizedOperations: false },
+  })
+  expect(consumers.groups).toHaveLength(2)
+  const transactions = await client.call(DESCRIBE_TRANSACTIONS, 0, { transactionalIds: ids })
+  expect(transactions.transactionStates).toHaveLength(11)
+  const topic = { name: 'orders', partitionIndexes: many(0) }
+  const producers = await client.call(DESCRIBE_PRODUCERS, 0, { topics: [topic, topic] })
+  expect(producers.topics.map(({ partitions }) => partitions.length)).toEqual([1, 0])
+  const group = { groupId: 'a', memberId: null, memberEpoch: -1, topics: null }
+  const offsets = await client.call(OFFSET_FETCH, 8, {
+    ...{ groupId: '', topics: [], requireStable: false, groups: many(group) },
+  })
+  expect(offsets.groups).toHaveLength(1)
 })
 
-it('the batches of a request have 10,000 errors of records together, and then one each', async () => {
-  const topics = { keyed: { partitions: 3, config: { 'cleanup.policy': 'compact' } } }
-  const client = await connected(await served({ topics }))
-  const builder = new BatchBuilder()
-  for (let i = 0; i < 6000; i++) builder.append(BigInt(Date.now()), { key: null, value: null })
-  const records = builder.build() ?? null
-  const partitionData = [0, 1, 2].map((index) => ({ index, records }))
-  const { responses = [] } = await client.call(
-    { request: PRODUCE_REQUEST, response: PRODUCE_RESPONSE },
-    9,
-    {
-      ...{ transactionalId: null, acks: 1, timeoutMs: 1000 },
-      topicData: [{ name: 'keyed', topicId: ZERO_UUID, partitionData }],
-    },
-  )
-  const counts = responses[0]?.partitionResponses?.map(({ recordErrors }) => recordErrors?.length)
-  expect(counts).toEqual([6000, 4000, 1])
+it('Produce answers each topic in its place, repeated ones too', async () => {
+  const client = await connected(await served({ topics: { orders: {} } }))
+  const names = Array.from({ length: 3000 }, (_, i) => (i % 3 === 0 ? 'orders' : `none-${i}`))
+  const { responses } = await client.call(PRODUCE, 8, {
+    ...{ transactionalId: null, acks: 1, timeoutMs: 1000 },
+    topicData: names.map((name) => ({
+      name,
+      topicId: ZERO_UUID,
+      partitionData: [0, 1].map((index) => ({ index, records: null })),
+    })),
+  })
+  expect(responses.map(({ name }) => name)).toEqual(names)
+  for (const { name, partitionResponses } of responses) {
+    expect(partitionResponses.map(({ index, errorCode }) => [index, errorCode])).toEqual([
+      [0, ERROR_CODES[name === 'orders' ? 'INVALID_RECORD' : 'UNKNOWN_TOPIC_OR_PARTITION']],
+      [1, ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION],
+    ])
+  }
+})
+
+it('a request for too many new topics creates none of them', async () => {
+  const broker = await served({ brokerConfig: { 'num.partitions': '6000' } })
+  const client = await connected(broker)
+  expect(await metadata(client, ['a', 'b'])).toEqual([
+    ['a', ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION],
+    ['b', ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION],
+  ])
+  expect(broker.services.metadata.image.topics.size).toBe(0)
+})
+
+it('a request with more elements than its api needs ends the connection', async () => {
+  const broker = await served()
+  const client = await connected(broker)
+  const names = Array.from({ length: 25_000 }, (_, i) => `.${i}/`)
+  expect(await metadata(client, names)).toHaveLength(25_000)
+  await expect(metadata(client, [...names, 'one more'])).rejects.toThrow('closed the connection')
+  expect(await metadata(await connected(broker), ['new'])).toHaveLength(1)
+})
+
+it('a batch that unpacks to 100 MB does not hold up other clients, and has time whatever its timeout', async () => {
+  const broker = await served({ topics: { orders: {} } })
+  const [heavy, light] = [await connected(broker), await connected(broker)]
+  const builder = new BatchBuilder({ compressionType: 'gzip' })
+  builder.append(BigInt(Date.now()), { key: null, value: Buffer.alloc(100_000_000) })
+  const order: string[] = []
+  const answered = heavy
+    .call(PRODUCE, 8, {
+      ...{ transactionalId: null, acks: 1, timeoutMs: 0 },
+      topicData: [
+        {
+          name: 'orders',
+          topicId: ZERO_UUID,
+          partitionData: [{ index: 0, records: builder.build() ?? null }],
+        },
+      ],
+    })
+    .then(({ responses }) => {
+      order.push('heavy')
+      return responses[0]?.partitionResponses[0]
+    })
+  for (let i = 0; i < 5; i++) await metadata(light, ['orders'])
+  order.push('light')
+  expect(await answered).toMatchObject({ errorCode: 0, baseOffset: 0n })
+  expect(order).toEqual(['light', 'heavy'])
+})
+
+it('a fetch for which there is no room is answered instead of waiting, and the next one a little later', async () => {
+  const broker = await served({ topics: { orders: {} } })
+  const client = await connected(broker)
+  const { fetches } = broker.services.replicas
+  vi.spyOn(fetches, 'keyCount', 'get').mockReturnValue(199_999)
+  await client.call(FETCH, 12, fetchOf([0n], 60_000))
+  const startedAt = performance.now()
+  await client.call(FETCH, 12, fetchOf([0n], 60_000))
+  expect(performance.now() - startedAt).toBeGreaterThan(300)
+  expect(fetches.size).toBe(0)
 })

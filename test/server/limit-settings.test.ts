@@ -1,0 +1,55 @@
+import { expect, it } from 'vitest'
+import { writeRequest } from '../../src/protocol/frame.ts'
+import { METADATA_REQUEST } from '../../src/protocol/messages/metadata-request.ts'
+import { PRODUCE_REQUEST } from '../../src/protocol/messages/produce-request.ts'
+import { PRODUCE_RESPONSE } from '../../src/protocol/messages/produce-response.ts'
+import { ZERO_UUID } from '../../src/protocol/reader.ts'
+import { BatchBuilder } from '../../src/records/batch-builder.ts'
+import { connected, served } from '../support/server/served.ts'
+
+it.each([
+  [undefined, 25_000],
+  ['30000', 30_000],
+  ['10', 10],
+])('with kafkats.max.request.partitions=%s a request may name %i topics', async (value, most) => {
+  const brokerConfig = value === undefined ? {} : { 'kafkats.max.request.partitions': value }
+  const client = await connected(await served({ brokerConfig }))
+  const isAnswered = async (count: number): Promise<boolean> => {
+    const header = { apiVersion: 9, correlationId: 1, clientId: null }
+    client.socket.write(
+      writeRequest(METADATA_REQUEST, header, {
+        topics: Array.from({ length: count }, () => ({ name: 'none', topicId: ZERO_UUID })),
+        allowAutoTopicCreation: false,
+        includeClusterAuthorizedOperations: false,
+        includeTopicAuthorizedOperations: false,
+      }),
+    )
+    return (await client.receive()) !== undefined
+  }
+  expect([await isAnswered(most), await isAnswered(most + 1)]).toEqual([true, false])
+})
+
+it('a limit below 1 is refused', async () => {
+  await expect(served({ brokerConfig: { 'kafkats.max.groups': '0' } })).rejects.toThrow(
+    'Invalid value 0 for configuration kafkats.max.groups: Value must be at least 1',
+  )
+})
+
+it('the batches of a request have 10,000 errors of records together, and then one each', async () => {
+  const topics = { keyed: { partitions: 3, config: { 'cleanup.policy': 'compact' } } }
+  const client = await connected(await served({ topics }))
+  const builder = new BatchBuilder()
+  for (let i = 0; i < 6000; i++) builder.append(BigInt(Date.now()), { key: null, value: null })
+  const records = builder.build() ?? null
+  const partitionData = [0, 1, 2].map((index) => ({ index, records }))
+  const { responses = [] } = await client.call(
+    { request: PRODUCE_REQUEST, response: PRODUCE_RESPONSE },
+    9,
+    {
+      ...{ transactionalId: null, acks: 1, timeoutMs: 1000 },
+      topicData: [{ name: 'keyed', topicId: ZERO_UUID, partitionData }],
+    },
+  )
+  const counts = responses[0]?.partitionResponses?.map(({ recordErrors }) => recordErrors?.length)
+  expect(counts).toEqual([6000, 4000, 1])
+})
