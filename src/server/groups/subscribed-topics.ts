@@ -2,8 +2,8 @@ import { CONSUMER_PROTOCOL_SUBSCRIPTION } from '../../protocol/messages/consumer
 import { ProtocolReader } from '../../protocol/reader.ts'
 import { isLongName } from '../long-names.ts'
 
-/** What is read of a group's subscriptions, in one step. Those that equal the one before do not count. */
-const MAX_TOPICS = 25_000
+/** Of the subscriptions of classic members, what is read in one step. */
+export const MAX_TOPICS = 25_000
 const MAX_BYTES = 4 * 1024 * 1024
 /** After the version. */
 const TOPIC_COUNT_POSITION = 2
@@ -17,7 +17,7 @@ export function topicCountOf(subscription: Buffer): number {
 
 /**
  * Of subscriptions in the consumer protocol, whose version 0 is a prefix of all versions.
- * @returns undefined if one is malformed, or they say too much
+ * @returns undefined if one is malformed, or they say too much; those that equal the one before do not count
  */
 export function topicsIn(subscriptions: readonly Buffer[]): ReadonlySet<string> | undefined {
   const topics = new Set<string>()

@@ -63,7 +63,7 @@ export function fetchHandler(services: BrokerServices): ApiHandler {
     response: FETCH_RESPONSE,
     maxElements: MAX_PARTITION_ELEMENTS,
     answeredElements: ({ sessionId }) => services.fetchSessions.sizeOf(sessionId),
-    filesOf,
+    filesOf: filesIn,
     handle: (request, context) => {
       const targets = targetsOf(request)
       return inOwnTurn(context.connection, targets.length, () =>
@@ -73,7 +73,7 @@ export function fetchHandler(services: BrokerServices): ApiHandler {
   })
 }
 
-function* filesOf({ responses = [] }: FetchResponse): Iterable<OpenFile> {
+function* filesIn({ responses = [] }: FetchResponse): Iterable<OpenFile> {
   for (const { partitions = [] } of responses) {
     for (const { records } of partitions) {
       if (records instanceof FileRecords && records.sizeInBytes > 0) yield records.slice.file

@@ -9,7 +9,8 @@ import {
   type TopicImage,
 } from '../../cluster/metadata/image.ts'
 
-const RESOURCE_LAYERS = {
+/** Where an image has the settings of each type of resource. */
+export const RESOURCE_LAYERS = {
   topic: 'topicConfigs',
   'client-metrics': 'clientMetricsConfigs',
   group: 'groupConfigs',

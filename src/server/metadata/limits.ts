@@ -8,6 +8,7 @@ import {
 import { PolicyViolationError } from '../../errors.ts'
 import { isServed } from '../config/broker-config.ts'
 import { MAX_NAME_LENGTH } from '../long-names.ts'
+import { RESOURCE_LAYERS } from './apply-change.ts'
 
 /** Of users, of client quotas, and of groups with settings: a change copies the list of all. */
 const MAX_ENTRIES = 50_000
@@ -55,7 +56,7 @@ export function checkLimits(image: MetadataImage, changes: readonly MetadataChan
     } else if (change.kind === 'configure') {
       const { type, name } = change.resource
       if (type === 'broker')
-        checkBroker(name === '' ? image.clusterConfigs : image.nodeConfigs, change.values)
+        checkBrokerValues(name === '' ? image.clusterConfigs : image.nodeConfigs, change.values)
       if (type === 'group') add('groups with settings', image.groupConfigs, name)
       if (type === 'client-metrics')
         add('subscriptions to metrics', image.clientMetricsConfigs, name, MAX_SUBSCRIPTIONS)
@@ -64,7 +65,10 @@ export function checkLimits(image: MetadataImage, changes: readonly MetadataChan
   checkValues(image, changes)
 }
 
-function checkBroker(before: ConfigValues, changes: ReadonlyMap<string, string | undefined>): void {
+function checkBrokerValues(
+  before: ConfigValues,
+  changes: ReadonlyMap<string, string | undefined>,
+): void {
   for (const [name, value = ''] of changes) {
     // Each topic that is described repeats it.
     if (!isServed(name) || value.length <= LONG_VALUE_CHARS || value === before.get(name)) continue
@@ -86,17 +90,20 @@ function checkBroker(before: ConfigValues, changes: ReadonlyMap<string, string |
   )
 }
 
-/** Looks at all settings only if a change has a long value, which few have. */
+/** Looks at all settings only if changes add to the long values, which few do. */
 function checkValues(image: MetadataImage, changes: readonly MetadataChange[]): void {
   let chars = 0
   for (const change of changes) {
     if (change.kind === 'create-topic') chars += longChars(change.configs)
-    else if (change.kind === 'configure' && change.resource.type !== 'broker')
-      chars += longChars(change.values)
+    if (change.kind !== 'configure' || change.resource.type === 'broker') continue
+    const before =
+      image[RESOURCE_LAYERS[change.resource.type]].get(change.resource.name) ??
+      new Map<string, string>()
+    chars += longChars(new Map([...before, ...change.values])) - longChars(before)
   }
-  if (chars === 0) return
-  for (const layer of [image.topicConfigs, image.groupConfigs, image.clientMetricsConfigs]) {
-    for (const values of layer.values()) chars += longChars(values)
+  if (chars <= 0) return
+  for (const layer of Object.values(RESOURCE_LAYERS)) {
+    for (const values of image[layer].values()) chars += longChars(values)
   }
   if (chars <= MAX_VALUE_CHARS) return
   throw new PolicyViolationError(

@@ -7,6 +7,8 @@ import type { Transaction } from './transaction.ts'
 
 /** They are copied to another thread and back. */
 const IDS_AT_ONCE = 2000
+/** After this time no more ids are matched. */
+const LIMIT_MS = 10_000
 
 export interface TransactionFilter {
   /** By exact name; none given: any. Names that no state has match nothing. */
@@ -42,9 +44,11 @@ export function* listTransactions(
   )
   if (idPattern === null || idPattern === '') return listed
   const matching: Transaction[] = []
+  const endMs = performance.now() + LIMIT_MS
   try {
     // The expression is checked even if there is no id.
     for (let from = 0; from === 0 || from < listed.length; from += IDS_AT_ONCE) {
+      if (performance.now() > endMs) return 'INVALID_REGULAR_EXPRESSION'
       const some = listed.slice(from, from + IDS_AT_ONCE)
       const ids = some.map(({ transactionalId }) => transactionalId)
       const [answer] = yield* awaited(patterns.match([idPattern], ids))

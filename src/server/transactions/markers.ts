@@ -89,7 +89,7 @@ export class TransactionMarkers {
     const target = this.#replicas.partition(topic, partition)
     if (typeof target === 'string') return target
     if (producerId < 0n || producerEpoch < 0) return 'UNKNOWN_SERVER_ERROR'
-    // It would add a producer that has written nothing here, and has nothing to end.
+    // It would add a producer that has written nothing here, and has nothing to end. Verification keeps its late batches out.
     if (
       target.writeFailure === undefined &&
       !this.#replicas.producers.admits(target.log, producerId)

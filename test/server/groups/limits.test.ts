@@ -139,7 +139,7 @@ it('a classic member brings no long name into a consumer group', () => {
   groups.heartbeat('g', 'm', 0, JOINING)
   expect(joinError(groups, { memberId: LONG })).toBe('UNKNOWN_MEMBER_ID')
   const protocols = [{ name: 'range', metadata: subscription([LONG]) }]
-  expect(() => joinError(groups, { protocols })).toThrow('a name has more than 1024 characters')
+  expect(joinError(groups, { protocols })).toBe('UNKNOWN_SERVER_ERROR')
   expect(joinError(groups, {})).toBe('NONE')
 })
 

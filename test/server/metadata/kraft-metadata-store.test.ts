@@ -345,11 +345,14 @@ describe('a prepared change', () => {
     const second = newRoot()
     cpSync(first, second, { recursive: true })
     const [plain, prepared] = [first, second].map((root) => {
-      const store = KraftMetadataStore.open(root, { now: () => 1n })
+      let now = 1n
+      const store = KraftMetadataStore.open(root, { now: () => now })
       const change = creation(count)
       const { length } = readFileSync(logOf(root))
       if (root === second) expect([...store.prepare(change)].length).toBeGreaterThan(count / 500)
       store.apply([{ kind: 'reserve-producer-ids', nextProducerId: 1000n }])
+      // Batches that were encoded again would show it.
+      if (root === second) now = 2n
       store.apply([change])
       store.abandon()
       return readFileSync(logOf(root)).subarray(length)

@@ -63,4 +63,10 @@ it('the long values of all topics are bounded together', () => {
     ])
   expect(() => create(64)).not.toThrow()
   expect(() => create(65)).toThrow('characters in long values')
+  const shorter = {
+    kind: 'configure',
+    resource: { type: 'topic', name: 't0' },
+    values: ofLength(100),
+  } as const
+  expect(() => checkLimits({ ...emptyImage('', 1), topicConfigs }, [shorter])).not.toThrow()
 })

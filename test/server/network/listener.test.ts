@@ -645,6 +645,7 @@ it('a request that waits is hurried if so much follows it that a close would not
   })
   const client = new Client(listener)
   client.send('first', 'second', Buffer.alloc(200_000))
+  await expect.poll(() => signals.length).toBeGreaterThan(0)
   await expect.poll(() => [...listener.connections][0]?.socket.isPaused()).toBe(true)
   for (const connection of listener.connections) connection.sweep(performance.now() + 3001)
   expect(String(await client.receive())).toBe('first')

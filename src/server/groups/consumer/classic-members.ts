@@ -6,6 +6,7 @@ import { refusedJoin } from '../answers.ts'
 import { CONSUMER_PROTOCOL_TYPE } from '../classic-group.ts'
 import { MEMBER_ID_VERSION, type JoinRequest, type SyncRequest } from '../membership.ts'
 import type { Steps } from '../../../storage/index.ts'
+import { messageOf } from '../../../system-errors.ts'
 import { isLongName } from '../../long-names.ts'
 import { sizeOfProtocols } from '../member.ts'
 import { admit, staticMemberOf, unknownMember } from './admission.ts'
@@ -68,7 +69,7 @@ export class ClassicMembers {
     const claim = { memberId, epoch: undefined, instanceId, owned: [], isJoining }
     const admitted = admit(group, claim, records)
     const { member } = admitted
-    const { topics, rackId, ownedPartitions } = readSubscription(first.metadata)
+    const { topics, rackId, ownedPartitions } = subscriptionIn(first.metadata)
     yield
     const updated: ConsumerMember = {
       ...member,
@@ -232,4 +233,13 @@ function isWaiting(group: ConsumerGroup, { memberId, assigned }: ConsumerMember)
     const own = new Set(assigned.get(topicId))
     return partitions.some((partition) => !own.has(partition) && group.isHeld(topicId, partition))
   })
+}
+
+/** @throws GroupRefusal */
+function subscriptionIn(metadata: Buffer): ReturnType<typeof readSubscription> {
+  try {
+    return readSubscription(metadata)
+  } catch (error) {
+    throw new GroupRefusal('UNKNOWN_SERVER_ERROR', messageOf(error))
+  }
 }

@@ -5,7 +5,7 @@ import type { Clock } from '../../clock.ts'
 import type { MetadataImage } from '../../../cluster/metadata/image.ts'
 import { CONSUMER_PROTOCOL_TYPE, ClassicGroup } from '../classic-group.ts'
 import { GroupMember } from '../member.ts'
-import { topicCountOf } from '../subscribed-topics.ts'
+import { MAX_TOPICS, topicCountOf } from '../subscribed-topics.ts'
 import { readAssignment, readSubscription, writeAssignment } from './embedded-protocol.ts'
 import { ConsumerGroup } from './group.ts'
 import { MEMBER_STATES, newMember, topicNamesOf, type ConsumerMember } from './member.ts'
@@ -21,7 +21,6 @@ import { membershipWith, metadataHashOf } from './subscriptions.ts'
 
 /** An upgrade is one step, and one batch. With the default `max.message.bytes` that holds less. */
 const MAX_UPGRADED_BYTES = 2 * 1024 * 1024
-const MAX_UPGRADED_TOPICS = 25_000
 
 /** Reads nothing but the beginning of each subscription. */
 export function isTooLargeToUpgrade({
@@ -34,7 +33,7 @@ export function isTooLargeToUpgrade({
     const chosen = protocols.find(({ name }) => name === protocolName) ?? protocols[0]
     if (chosen !== undefined) topics += topicCountOf(chosen.metadata)
   }
-  return protocolBytes > MAX_UPGRADED_BYTES || topics > MAX_UPGRADED_TOPICS
+  return protocolBytes > MAX_UPGRADED_BYTES || topics > MAX_TOPICS
 }
 
 /**

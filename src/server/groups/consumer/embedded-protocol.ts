@@ -9,6 +9,7 @@ import { ProtocolReader } from '../../../protocol/reader.ts'
 import { ProtocolWriter } from '../../../protocol/writer.ts'
 import type { MetadataImage } from '../../../cluster/metadata/image.ts'
 import { isLongName, MAX_NAME_LENGTH } from '../../long-names.ts'
+import { MAX_TOPICS, topicCountOf } from '../subscribed-topics.ts'
 import { assignmentIn } from './records.ts'
 
 /**
@@ -18,17 +19,18 @@ import { assignmentIn } from './records.ts'
  * Kafka: clients/consumer/internals/ConsumerProtocol.java
  */
 const [, NEWEST] = CONSUMER_PROTOCOL_SUBSCRIPTION.versions
-/** Topics and owned partitions of a member. */
-const MAX_ELEMENTS = 25_000
+/** Of a member: the topics that it names, and the topics and partitions that it owns. */
+const MAX_ELEMENTS = 100_000
 
 interface TopicPartitions {
   readonly topicId: string
   readonly partitions: readonly number[]
 }
 
-/** @throws if the bytes are not a subscription, or say more than a heartbeat may */
+/** @throws MalformedMessageError if the bytes are not a subscription, or say too much */
 export function readSubscription(metadata: Buffer): ConsumerProtocolSubscription {
   const reader = new ProtocolReader(metadata, { maxElements: MAX_ELEMENTS })
+  if (topicCountOf(metadata) > MAX_TOPICS) throw reader.error('there are too many topics')
   const subscription = CONSUMER_PROTOCOL_SUBSCRIPTION.read(reader, Math.min(reader.int16(), NEWEST))
   if (isLongName(subscription.rackId) || subscription.topics.some(isLongName)) {
     throw reader.error(`a name has more than ${MAX_NAME_LENGTH} characters`)

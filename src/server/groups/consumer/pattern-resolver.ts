@@ -157,26 +157,32 @@ export class PatternResolver {
       })
   }
 
+  /** Without room for more topics, each expression matches what it did until the next search. */
+  #keepWithinLimit(group: ConsumerGroup, resolved: Map<string, ResolvedPattern>): void {
+    const before = (pattern: string): readonly string[] => group.patterns.get(pattern)?.topics ?? []
+    let addedBytes = 0
+    for (const [pattern, { topics }] of resolved) {
+      addedBytes += sizeOfNames(topics) - sizeOfNames(before(pattern))
+    }
+    if (addedBytes <= 0 || this.#table.protocolBytes + addedBytes <= this.#maxProtocolBytes) return
+    const limit = 'groups subscribe to too many topics, and regular expressions match no new ones'
+    this.#table.tellLimit(limit, 'stop some consumers')
+    for (const [pattern, each] of resolved)
+      resolved.set(pattern, { ...each, topics: before(pattern) })
+  }
+
   /** Kafka: handleRegularExpressionsResult */
   #write(groupId: string, found: ReadonlyMap<string, ResolvedPattern>): void {
     const group = this.#table.find(groupId)
     if (group?.type !== 'consumer' || this.#table.isClosed) return
     const resolved = new Map([...found].filter(([pattern]) => group.subscribersOf(pattern) > 0))
+    this.#keepWithinLimit(group, resolved)
     const topicsOf = (pattern: string): readonly string[] =>
       (resolved.get(pattern) ?? group.patterns.get(pattern))?.topics ?? []
     const hash = metadataHashOf({ ...membershipWith(group, {}), topicsOf }, this.#image())
     const isChanged = [...resolved].some(
       ([pattern, { topics }]) => !isSameSet(topics, group.patterns.get(pattern)?.topics ?? []),
     )
-    let addedBytes = 0
-    for (const [pattern, { topics }] of resolved) {
-      addedBytes += sizeOfNames(topics) - sizeOfNames(group.patterns.get(pattern)?.topics ?? [])
-    }
-    if (addedBytes > 0 && this.#table.protocolBytes + addedBytes > this.#maxProtocolBytes) {
-      const limit = 'groups subscribe to too many topics, and regular expressions match no new ones'
-      this.#table.tellLimit(limit, 'stop some consumers')
-      return
-    }
     const records = Array.from(resolved, ([pattern, each]) => patternRecord(groupId, pattern, each))
     if (isChanged || hash !== group.metadataHash) {
       records.push(epochRecord(groupId, group.epoch + 1, hash))

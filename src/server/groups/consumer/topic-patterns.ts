@@ -36,7 +36,7 @@ parentPort.on('message', ({ patterns, topics }) => {
 const LIMIT_MS = 5000
 /** Most need less than a hundredth of it. What takes longer goes on in another thread, where nobody in earnest waits. */
 const QUICK_MS = 100
-/** They are keys of maps; see `long-names.ts`. */
+/** Of a group's new expression. They are keys of maps; see `long-names.ts`. */
 const MAX_LENGTH = 16_000
 /** More are refused: each may take its whole time. */
 const MAX_WAITING = 20
@@ -58,6 +58,7 @@ export class TopicPatterns {
 
   /** Why the expression is not valid; undefined if it is. */
   async check(pattern: string): Promise<string | undefined> {
+    if (pattern.length > MAX_LENGTH) return 'it is too long'
     const [answer] = await this.match([pattern], [])
     return answer !== undefined && 'fault' in answer ? answer.fault : undefined
   }
@@ -66,19 +67,15 @@ export class TopicPatterns {
    * Which topics each expression matches. Questions are answered one after the other.
    * @throws GroupRefusal if too many wait, which says nothing about the expressions: clients ask again
    */
-  match(patterns: readonly string[], topics: readonly string[]): Promise<PatternAnswer[]> {
-    if (patterns.some(({ length }) => length > MAX_LENGTH)) return all(patterns, 'it is too long')
-    return this.#match({ patterns, topics })
-  }
-
-  async #match(question: Question): Promise<PatternAnswer[]> {
+  async match(patterns: readonly string[], topics: readonly string[]): Promise<PatternAnswer[]> {
+    const question = { patterns, topics }
     ensureRoom(this.#quick.waiting + this.#slow.waiting < MAX_WAITING)
     const limits = { limitMs: this.#limitMs, workMs: QUICK_MS }
     const answer = await this.#quick.ask(question, limits)
     if (typeof answer !== 'string') return answer
     ensureRoom(this.#slow.waiting < MAX_SLOW)
     const late = await this.#slow.ask(question, { limitMs: this.#limitMs })
-    return typeof late === 'string' ? all(question.patterns, late) : late
+    return typeof late === 'string' ? patterns.map(() => ({ fault: late })) : late
   }
 
   /** Ends the threads; a later question starts others. */
@@ -168,8 +165,4 @@ class PatternThread {
     this.#worker = undefined
     void worker?.terminate()
   }
-}
-
-function all(patterns: readonly string[], fault: string): Promise<PatternAnswer[]> {
-  return Promise.resolve(patterns.map(() => ({ fault })))
 }
