@@ -28,9 +28,16 @@ export class ClientQuotaManager {
   readonly #quotas: () => ReadonlyMap<string, ClientQuota>
   readonly #windows: Windows
   readonly #clock: Clock
-  /** Those that `#limits` come from. */
-  #known: ReadonlyMap<string, ClientQuota> | undefined
-  #limits = new QuotaLimits([], '')
+  /** What applied to the last request of each connection, and under which quotas. */
+  readonly #last = new WeakMap<
+    object,
+    {
+      readonly quotas: WeakRef<object>
+      readonly user: string
+      readonly clientId: string | null
+      readonly limit: Limit | undefined
+    }
+  >()
   /** By whose requests count together, the last one last. */
   readonly #rates = new Map<string, Rate>()
 
@@ -97,12 +104,25 @@ export class ClientQuotaManager {
   #limitOf({ session, clientId }: Requester): Limit | undefined {
     const quotas = this.#quotas()
     if (quotas.size === 0) return undefined
-    if (quotas !== this.#known) {
-      this.#known = quotas
-      this.#limits = new QuotaLimits(quotas.values(), this.#name)
-    }
-    if (this.#limits.isEmpty) return undefined
-    return this.#limits.of({ user: session.principal, clientId: clientId ?? '' })
+    if (quotas.size === 0) return undefined
+    const last = this.#last.get(session)
+    if (
+      last?.quotas.deref() === quotas &&
+      last.user === session.principal &&
+      last.clientId === clientId
+    )
+      return last.limit
+    const limit = new QuotaLimits(quotas, this.#name).of({
+      user: session.principal,
+      clientId: clientId ?? '',
+    })
+    this.#last.set(session, {
+      quotas: new WeakRef(quotas),
+      user: session.principal,
+      clientId,
+      limit,
+    })
+    return limit
   }
 
   #rateOf({ user, clientId }: Limit): Rate {

@@ -1,4 +1,4 @@
-import type { ClientQuota } from '../../cluster/metadata/image.ts'
+import { type ClientQuota, quotaKey } from '../../cluster/metadata/image.ts'
 
 /** A client as quotas see it. */
 export interface QuotaClient {
@@ -15,32 +15,30 @@ export interface Limit extends QuotaClient {
 /** A name, null for the default of all names, undefined if the entity has no such part. */
 type Name = string | null | undefined
 
-/** The values of one quota, such as `producer_byte_rate`, by user and client id. */
+/** The values of one quota, such as `producer_byte_rate`, by user and client id. It looks at no more entities than may apply. */
 export class QuotaLimits {
-  readonly #byUser = new Map<Name, Map<Name, number>>()
+  readonly #quotas: ReadonlyMap<string, ClientQuota>
+  readonly #name: string
 
-  constructor(quotas: Iterable<ClientQuota>, name: string) {
-    for (const { entity, values } of quotas) {
-      const bound = values.get(name)
-      if (bound === undefined || entity.has('ip')) continue
-      const user = entity.get('user')
-      const byClient = this.#byUser.get(user) ?? new Map<Name, number>()
-      this.#byUser.set(user, byClient.set(entity.get('client-id'), bound))
-    }
+  /** @param quotas by `quotaKey` */
+  constructor(quotas: ReadonlyMap<string, ClientQuota>, name: string) {
+    this.#quotas = quotas
+    this.#name = name
   }
 
-  get isEmpty(): boolean {
-    return this.#byUser.size === 0
+  #boundOf(user: Name, clientId: Name): number | undefined {
+    const entity = new Map<string, string | null>()
+    if (user !== undefined) entity.set('user', user)
+    if (clientId !== undefined) entity.set('client-id', clientId)
+    return this.#quotas.get(quotaKey(entity))?.values.get(this.#name)
   }
 
   /** The most specific one that applies. Kafka: core/server/ClientQuotaManager.scala, DefaultQuotaCallback */
   of({ user, clientId }: QuotaClient): Limit | undefined {
     const clients: readonly Name[] = clientId === '' ? [undefined] : [clientId, null, undefined]
     for (const userName of [user, null, undefined]) {
-      const byClient = this.#byUser.get(userName)
-      if (byClient === undefined) continue
       for (const clientName of clients) {
-        const bound = byClient.get(clientName)
+        const bound = this.#boundOf(userName, clientName)
         if (bound === undefined) continue
         return {
           user: userName === undefined ? '' : user,

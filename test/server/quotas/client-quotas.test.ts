@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { API_VERSIONS_REQUEST } from '../../../src/protocol/messages/api-versions-request.ts'
 import { API_VERSIONS_RESPONSE } from '../../../src/protocol/messages/api-versions-response.ts'
-import type { ClientQuota } from '../../../src/cluster/metadata/image.ts'
+import { type ClientQuota, quotaKey } from '../../../src/cluster/metadata/image.ts'
 import type { Broker } from '../../../src/server/index.ts'
 import { ClientQuotaManager } from '../../../src/server/quotas/client-quotas.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
@@ -109,7 +109,7 @@ test('a client that leaves while it is muted takes its timer with it', async () 
 test('any number of clients is counted in bounded memory', () => {
   const entity = new Map([['client-id', null]])
   const quota: ClientQuota = { entity, values: new Map([['producer_byte_rate', 1000]]) }
-  const quotas = new Map([['', quota]])
+  const quotas = new Map([[quotaKey(quota.entity), quota]])
   const clock = new ManualClock()
   const manager = new ClientQuotaManager({
     ...{

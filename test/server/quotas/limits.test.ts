@@ -1,11 +1,15 @@
 import { expect, it } from 'vitest'
-import type { ClientQuota } from '../../../src/cluster/metadata/image.ts'
+import { type ClientQuota, quotaKey } from '../../../src/cluster/metadata/image.ts'
 import { QuotaLimits } from '../../../src/server/quotas/limits.ts'
 
 const NAME = 'producer_byte_rate'
 
 function quota(entity: Readonly<Record<string, string | null>>, bound: number): ClientQuota {
   return { entity: new Map(Object.entries(entity)), values: new Map([[NAME, bound]]) }
+}
+
+function limitsOf(quotas: readonly ClientQuota[], name: string): QuotaLimits {
+  return new QuotaLimits(new Map(quotas.map((each) => [quotaKey(each.entity), each])), name)
 }
 
 /** From the most specific on. */
@@ -22,7 +26,7 @@ const LEVELS = [
 
 it('the most specific quota applies, and who shares it is whom it names', () => {
   const found = LEVELS.map((_, from) =>
-    new QuotaLimits(LEVELS.slice(from), NAME).of({ user: 'ada', clientId: 'shop' }),
+    limitsOf(LEVELS.slice(from), NAME).of({ user: 'ada', clientId: 'shop' }),
   )
   expect(found).toEqual([
     { user: 'ada', clientId: 'shop', bound: 1 },
@@ -37,14 +41,14 @@ it('the most specific quota applies, and who shares it is whom it names', () => 
 })
 
 it('a client without a name has the quotas of its user only', () => {
-  const limits = new QuotaLimits(LEVELS, NAME)
+  const limits = limitsOf(LEVELS, NAME)
   expect(limits.of({ user: 'ada', clientId: '' })?.bound).toBe(3)
-  expect(new QuotaLimits(LEVELS.slice(6), NAME).of({ user: 'ada', clientId: '' })).toBeUndefined()
+  expect(limitsOf(LEVELS.slice(6), NAME).of({ user: 'ada', clientId: '' })).toBeUndefined()
 })
 
 it('others have the defaults, or no limit', () => {
   const other = { user: 'bob', clientId: 'bank' }
-  expect(new QuotaLimits(LEVELS, NAME).of(other)?.bound).toBe(5)
-  expect(new QuotaLimits(LEVELS.slice(6, 7), NAME).of(other)).toBeUndefined()
-  expect(new QuotaLimits(LEVELS, 'consumer_byte_rate').isEmpty).toBe(true)
+  expect(limitsOf(LEVELS, NAME).of(other)?.bound).toBe(5)
+  expect(limitsOf(LEVELS.slice(6, 7), NAME).of(other)).toBeUndefined()
+  expect(limitsOf(LEVELS, 'consumer_byte_rate').of(other)).toBeUndefined()
 })
