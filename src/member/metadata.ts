@@ -133,6 +133,10 @@ export class ObservedMetadata implements MetadataStore {
     throw new InvalidArgumentError('only the controllers change the metadata of a cluster')
   }
 
+  change(): never {
+    return this.apply()
+  }
+
   close(): void {
     this.#isClosed = true
     void this.#observer.close()

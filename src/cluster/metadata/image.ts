@@ -1,3 +1,5 @@
+import type { Steps } from '../../storage/index.ts'
+
 /** A partition as the cluster knows it. On a single node leader, replicas and ISR are always that node. */
 export interface PartitionImage {
   /** Raised each time the partition gets a leader, so at each writable start. */
@@ -68,7 +70,7 @@ export interface MetadataImage {
   readonly nextProducerId: bigint
 }
 
-/** A change of the metadata. All of one call become durable together, before {@link MetadataStore.apply} returns. */
+/** A change of the metadata. All of one call become durable together, before anybody sees them. */
 export type MetadataChange =
   | {
       readonly kind: 'create-topic'
@@ -117,9 +119,6 @@ export type MetadataChange =
   | { readonly kind: 'reserve-producer-ids'; readonly nextProducerId: bigint }
 
 export type NewTopic = Extract<MetadataChange, { readonly kind: 'create-topic' }>
-export type MorePartitions = Extract<MetadataChange, { readonly kind: 'create-partitions' }>
-/** Changes that may have thousands of records. */
-export type NewPartitions = NewTopic | MorePartitions
 
 /** Keeps the metadata. */
 export interface MetadataStore {
@@ -132,10 +131,14 @@ export interface MetadataStore {
   readonly voterDirectoryId?: string | undefined
   /** Of the node's registration, if it is registered. */
   readonly brokerEpoch?: bigint
-  /** Does in steps what takes long in {@link apply} of this change alone, and changes nothing. */
-  prepare?(change: NewPartitions): Iterable<void>
-  /** Throws if it cannot be made durable; then nothing has changed. */
+  /** Waits for the disk itself. Throws if it cannot be made durable, or a {@link change} is under way; then nothing has changed. */
   apply(changes: readonly MetadataChange[]): MetadataImage
+  /**
+   * {@link apply} in short steps, for which other threads wait for the disk. The steps must be done to their end.
+   * @param decide called when earlier changes have ended; the image stays as it is from then until the last step
+   * @returns whether `decide` wanted a change
+   */
+  change(decide: () => readonly MetadataChange[]): Steps<boolean>
   close(): void
 }
 

@@ -8,6 +8,7 @@ import {
 import { OFFSETS_TOPIC } from '../groups/log.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { inSlices } from '../network/slices.ts'
+import type { Steps } from '../../storage/index.ts'
 import type { BrokerServices } from './broker-services.ts'
 import { fencedError } from './transaction-errors.ts'
 
@@ -32,7 +33,7 @@ export function addOffsetsToTxnHandler(services: BrokerServices): ApiHandler {
         return refused('TRANSACTIONAL_ID_AUTHORIZATION_FAILED')
       }
       if (!rights.may('read', 'group', groupId)) return refused('GROUP_AUTHORIZATION_FAILED')
-      const steps = function* (): Generator<void, AddOffsetsToTxnResponse, void> {
+      const steps = function* (): Steps<AddOffsetsToTxnResponse> {
         yield* topics.internal(OFFSETS_TOPIC)
         const error = transactions.addPartitions(transactionalId, {
           producerId,

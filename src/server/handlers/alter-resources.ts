@@ -3,6 +3,7 @@ import type { BrokerServices } from './broker-services.ts'
 import type { AlterableResource, Alteration, ConfigChanges } from '../topics/config-manager.ts'
 import { RESOURCE_TYPES } from '../config/resource.ts'
 import type { Connection } from '../network/connection.ts'
+import type { Steps } from '../../storage/index.ts'
 import { inSlices } from '../network/slices.ts'
 
 /** Resources whose alterations are one change of the metadata, which copies the settings of all. */
@@ -52,15 +53,16 @@ export function alterResources<
   }
   return inSlices(connection, alterAll())
 
-  function* alterAll(): Generator<void, AlteredResources, void> {
+  function* alterAll(): Steps<AlteredResources> {
     const responses: ResourceResponse[] = []
     while (responses.length < resources.length) {
-      const some = nextOf(services, resources, responses.length).map((resource) => {
-        return { resource, decision: decide(resource) }
+      let some: { resource: Resource<Config>; decision: Alteration | ApiError }[] = []
+      const written = yield* services.configs.alter(() => {
+        some = nextOf(services, resources, responses.length).map((resource) => {
+          return { resource, decision: decide(resource) }
+        })
+        return some.flatMap(({ decision }) => ('changes' in decision ? [decision] : []))
       })
-      const written = yield* services.configs.alter(
-        some.flatMap(({ decision }) => ('changes' in decision ? [decision] : [])),
-      )
       for (const { resource, decision } of some) {
         const { resourceType, resourceName } = resource
         const answer = 'changes' in decision ? written : decision

@@ -34,7 +34,8 @@ export interface BrokerServices {
   readonly replicas: ReplicaManager
   readonly fetchSessions: FetchSessionCache
   readonly quotas: ClientQuotas
-  readonly producerIds: Pick<ProducerIdManager, 'next'>
+  readonly producerIds: Pick<ProducerIdManager, 'next'> &
+    Partial<Pick<ProducerIdManager, 'reserve'>>
   readonly groups: GroupCoordinator
   readonly transactions: TransactionCoordinator
   /** Asked before a transactional batch is appended. */

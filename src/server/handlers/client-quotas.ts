@@ -43,7 +43,7 @@ import { inSlices } from '../network/slices.ts'
 import { filterInSteps, mapInSteps } from '../steps.ts'
 import {
   apiError,
-  attempted,
+  attemptedInSteps,
   CLUSTER_REFUSED,
   NO_ERROR,
   type ApiError,
@@ -96,12 +96,13 @@ function* altered(
   const outcomes = new Map<QuotaEntity, ApiError>()
   for (let from = 0; from < wanted.length; from += WRITTEN_AT_ONCE) {
     const some = wanted.slice(from, from + WRITTEN_AT_ONCE)
-    const changes = some.flatMap(({ key, entity, values }): MetadataChange[] => {
-      const before = metadata.image.clientQuotas.get(key)?.values
-      const changed = new Map([...values].filter(([name, value]) => before?.get(name) !== value))
-      return changed.size > 0 ? [{ kind: 'set-client-quotas', entity, values: changed }] : []
-    })
-    const written = changes.length === 0 ? NO_ERROR : attempted(() => metadata.apply(changes))
+    const decide = (): MetadataChange[] =>
+      some.flatMap(({ key, entity, values }): MetadataChange[] => {
+        const before = metadata.image.clientQuotas.get(key)?.values
+        const changed = new Map([...values].filter(([name, value]) => before?.get(name) !== value))
+        return changed.size > 0 ? [{ kind: 'set-client-quotas', entity, values: changed }] : []
+      })
+    const written = yield* attemptedInSteps(metadata.change(decide))
     for (const { entity } of some) outcomes.set(entity, written)
     yield
   }

@@ -85,13 +85,9 @@ function* add(
   // Kafka's own limit; Kafka answers UNKNOWN_SERVER_ERROR above it.
   if (added > MAX_PARTITIONS) return apiError('POLICY_VIOLATION', TOO_MANY_PARTITIONS)
   if (validateOnly) return NO_ERROR
-  const change = {
-    kind: 'create-partitions',
-    topicId: topic.topicId,
-    partitionCount: count,
-  } as const
-  yield* metadata.prepare?.(change) ?? []
+  const outcome = yield* attemptedInSteps(topics.addPartitionsInSteps(topic, count), (isAdded) =>
+    isAdded ? NO_ERROR : undefined,
+  )
   // Another request may have changed the topic meanwhile.
-  if (metadata.image.topics.get(name) !== topic) return yield* add(services, wanted, false)
-  return yield* attemptedInSteps(topics.addPartitionsInSteps(topic, change))
+  return outcome ?? (yield* add(services, wanted, false))
 }

@@ -12,7 +12,13 @@ import {
 import { METADATA_TOPIC } from '../../cluster/metadata/log.ts'
 import type { Steps } from '../../storage/index.ts'
 import { serveApi, type ApiHandler, MAX_PARTITION_ELEMENTS } from '../network/api-handler.ts'
-import { apiError, attemptedInSteps, isRefusal, type ApiError } from '../replicas/api-error.ts'
+import {
+  apiError,
+  attemptedInSteps,
+  isRefusal,
+  NO_ERROR,
+  type ApiError,
+} from '../replicas/api-error.ts'
 import type { BrokerServices } from './broker-services.ts'
 import { inSlices } from '../network/slices.ts'
 import { assignmentFault } from '../topics/replica-assignment.ts'
@@ -96,9 +102,7 @@ function plan(services: BrokerServices, topic: CreatableTopic): Plan | ApiError 
   }
   const nameFault = topicNameFault(name)
   if (nameFault !== undefined) return apiError('INVALID_TOPIC_EXCEPTION', nameFault)
-  if (metadata.image.topics.has(name)) {
-    return apiError('TOPIC_ALREADY_EXISTS', `Topic '${name}' already exists.`)
-  }
+  if (metadata.image.topics.has(name)) return existing(name)
   const collision = topics.collision(name)
   if (collision !== undefined) {
     return apiError(
@@ -123,6 +127,10 @@ function plan(services: BrokerServices, topic: CreatableTopic): Plan | ApiError 
       configs: own,
     }
   )
+}
+
+function existing(name: string): ApiError {
+  return apiError('TOPIC_ALREADY_EXISTS', `Topic '${name}' already exists.`)
 }
 
 /** What is wrong with the number of partitions and replicas, or with their assignment. */
@@ -185,20 +193,17 @@ function assignmentsFault(topic: CreatableTopic, nodeId: number): ApiError | und
 }
 
 function* created(
-  { topics, descriptions, metadata }: BrokerServices,
+  { topics, descriptions }: BrokerServices,
   name: string,
   { partitionCount, configs }: Plan,
   { validateOnly }: Pick<CreateTopicsRequest, 'validateOnly'>,
 ): Steps<CreatableTopicResult> {
   const change = newTopic(name, partitionCount, configs)
-  if (!validateOnly) yield* metadata.prepare?.(change) ?? []
-  yield* topics.finishDeletion(name)
-  // Another request may have created it since it was planned.
-  if (metadata.image.topics.has(name)) {
-    return { name, ...apiError('TOPIC_ALREADY_EXISTS', `Topic '${name}' already exists.`) }
-  }
   if (!validateOnly) {
-    const made = yield* attemptedInSteps(topics.createInSteps(change))
+    // Another request may have created it since it was planned.
+    const made = yield* attemptedInSteps(topics.createInSteps(change), (topic) =>
+      topic === undefined ? existing(name) : NO_ERROR,
+    )
     if (isRefusal(made)) return { name, ...made }
   }
   return {

@@ -13,6 +13,7 @@ import {
   apiError,
   attemptedInSteps,
   DEFAULT_MESSAGES,
+  NO_ERROR,
   type ApiError,
 } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
@@ -122,16 +123,16 @@ function* answered(
   return { responses }
 }
 
-function* deleted({ metadata, topics, logs }: BrokerServices, topic: TopicImage): Steps<ApiError> {
-  // Another request may have deleted it since it was found.
-  if (!metadata.image.topicsById.has(topic.topicId)) {
-    return apiError('UNKNOWN_TOPIC_ID', DEFAULT_MESSAGES.UNKNOWN_TOPIC_ID)
-  }
-  const steps = function* (): Steps<void> {
-    yield* topics.deleteInSteps(topic)
+function* deleted({ topics, logs }: BrokerServices, topic: TopicImage): Steps<ApiError> {
+  const steps = function* (): Steps<boolean> {
+    // Another request may have deleted it since it was found.
+    if (!(yield* topics.deleteInSteps(topic))) return false
     yield* resultOf(logs.syncRoot())
+    return true
   }
-  return yield* attemptedInSteps(steps())
+  return yield* attemptedInSteps(steps(), (isDeleted) =>
+    isDeleted ? NO_ERROR : apiError('UNKNOWN_TOPIC_ID', DEFAULT_MESSAGES.UNKNOWN_TOPIC_ID),
+  )
 }
 
 function result(name: string | null, topicId: string, error: ApiError): DeletableTopicResult {

@@ -10,6 +10,7 @@ import {
 } from '../../protocol/messages/find-coordinator-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { inSlices } from '../network/slices.ts'
+import type { Steps } from '../../storage/index.ts'
 import type { BrokerServices } from './broker-services.ts'
 import { OFFSETS_TOPIC } from '../groups/log.ts'
 import { TRANSACTIONS_TOPIC } from '../transactions/log.ts'
@@ -60,7 +61,7 @@ export function coordinatorHandler(
     key: string,
     advertised: Endpoint,
   ) => Coordinator | CoordinatorRefusal,
-  prepare: (kind: 'group' | 'transaction') => Iterable<void> = () => [],
+  prepare: (kind: 'group' | 'transaction') => Iterable<void | Promise<void>> = () => [],
 ): ApiHandler {
   const lookUp = (
     keyType: number,
@@ -83,7 +84,7 @@ export function coordinatorHandler(
     keyType: number,
     key: string,
     context: RequestContext,
-  ): Generator<void, CoordinatorAnswer, void> {
+  ): Steps<CoordinatorAnswer> {
     const found = lookUp(keyType, key, context)
     if (!('host' in found)) {
       return { ...NO_NODE, errorCode: ERROR_CODES[found[0]], errorMessage: found[1] }
@@ -95,7 +96,7 @@ export function coordinatorHandler(
   const answered = function* (
     { keyType, key: only, coordinatorKeys }: FindCoordinatorRequest,
     context: RequestContext,
-  ): Generator<void, FindCoordinatorResponse, void> {
+  ): Steps<FindCoordinatorResponse> {
     if (context.apiVersion < BATCH_VERSION) {
       return { ...(yield* answerFor(keyType, only, context)), coordinators: [] }
     }

@@ -1,12 +1,17 @@
 import { KafkatsError } from '../../errors.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
-import { INIT_PRODUCER_ID_REQUEST } from '../../protocol/messages/init-producer-id-request.ts'
+import {
+  INIT_PRODUCER_ID_REQUEST,
+  type InitProducerIdRequest,
+} from '../../protocol/messages/init-producer-id-request.ts'
 import {
   INIT_PRODUCER_ID_RESPONSE,
   type InitProducerIdResponse,
 } from '../../protocol/messages/init-producer-id-response.ts'
 import { FEW_ELEMENTS, serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { inSlices } from '../network/slices.ts'
+import type { Steps } from '../../storage/index.ts'
 import type { BrokerServices } from './broker-services.ts'
 
 /** First version in which a fenced producer is called that. */
@@ -24,7 +29,7 @@ export function initProducerIdHandler(services: BrokerServices): ApiHandler {
     request: INIT_PRODUCER_ID_REQUEST,
     response: INIT_PRODUCER_ID_RESPONSE,
     maxElements: FEW_ELEMENTS,
-    handle: (request, { apiVersion, rights }) => {
+    handle: (request, { apiVersion, connection, rights }) => {
       const { transactionalId, producerId, producerEpoch } = request
       if (readOnly) {
         return transactionalId === null || transactionalId === ''
@@ -40,31 +45,40 @@ export function initProducerIdHandler(services: BrokerServices): ApiHandler {
         rights.mayToAny('write', 'topic')
       if (!isProducer) return refused('CLUSTER_AUTHORIZATION_FAILED')
       if ((producerId === -1n) !== (producerEpoch === -1)) return refused('INVALID_REQUEST')
-      if (transactionalId === null) {
-        try {
-          return { errorCode: ERROR_CODES.NONE, producerId: producerIds.next(), producerEpoch: 0 }
-        } catch (error) {
-          // As Kafka answers when it cannot reserve a block of ids: clients ask again.
-          if (error instanceof KafkatsError) return refused('COORDINATOR_LOAD_IN_PROGRESS')
-          throw error
-        }
-      }
-      const answer = transactions.initProducerId({
-        transactionalId,
-        timeoutMs: request.transactionTimeoutMs,
-        expected: producerId === -1n ? undefined : { producerId, producerEpoch },
-      })
-      if (!('error' in answer)) {
-        const { producerId, producerEpoch } = answer
-        return { errorCode: ERROR_CODES.NONE, producerId, producerEpoch }
-      }
-      return refused(
-        answer.error === 'PRODUCER_FENCED' && apiVersion < FENCED_VERSION
-          ? 'INVALID_PRODUCER_EPOCH'
-          : answer.error,
-      )
+      return inSlices(connection, assigned(request, apiVersion))
     },
   })
+
+  function* assigned(
+    request: InitProducerIdRequest,
+    apiVersion: number,
+  ): Steps<InitProducerIdResponse> {
+    const { transactionalId, producerId, producerEpoch } = request
+    try {
+      yield* producerIds.reserve?.() ?? []
+      if (transactionalId === null) {
+        return { errorCode: ERROR_CODES.NONE, producerId: producerIds.next(), producerEpoch: 0 }
+      }
+    } catch (error) {
+      if (!(error instanceof KafkatsError)) throw error
+      // As Kafka answers when it cannot reserve a block of ids: clients ask again. A known transactional id needs none.
+      if (transactionalId === null) return refused('COORDINATOR_LOAD_IN_PROGRESS')
+    }
+    const answer = transactions.initProducerId({
+      transactionalId,
+      timeoutMs: request.transactionTimeoutMs,
+      expected: producerId === -1n ? undefined : { producerId, producerEpoch },
+    })
+    if (!('error' in answer)) {
+      const { producerId, producerEpoch } = answer
+      return { errorCode: ERROR_CODES.NONE, producerId, producerEpoch }
+    }
+    return refused(
+      answer.error === 'PRODUCER_FENCED' && apiVersion < FENCED_VERSION
+        ? 'INVALID_PRODUCER_EPOCH'
+        : answer.error,
+    )
+  }
 }
 
 function refused(error: ErrorName): InitProducerIdResponse {

@@ -25,7 +25,7 @@ import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { inSlices } from '../network/slices.ts'
 import {
   apiError,
-  attempted,
+  attemptedInSteps,
   CLUSTER_REFUSED,
   isRefusal,
   NO_ERROR,
@@ -74,7 +74,7 @@ export function alterUserScramCredentialsHandler({ metadata }: BrokerServices): 
 function* altered(
   metadata: MetadataStore,
   users: readonly (ScramCredentialDeletion | ScramCredentialUpsertion)[],
-): Generator<void, AlterUserScramCredentialsResponse, void> {
+): Steps<AlterUserScramCredentialsResponse> {
   const outcomes = new Map<string, Outcome>()
   for (const asked of users) {
     const { image } = metadata
@@ -88,7 +88,7 @@ function* altered(
   for (let from = 0; from < answers.length; from += WRITTEN_AT_ONCE) {
     const some = answers.slice(from, from + WRITTEN_AT_ONCE)
     const changes = some.flatMap(([, outcome]) => ('kind' in outcome ? [outcome] : []))
-    const written = changes.length === 0 ? NO_ERROR : attempted(() => metadata.apply(changes))
+    const written = yield* attemptedInSteps(metadata.change(() => changes))
     for (const [user, outcome] of some) {
       results.push({ user, ...('kind' in outcome ? written : outcome) })
     }

@@ -78,7 +78,7 @@ function* verify(
   { groups, replicas, topics, verification }: BrokerServices,
   request: TxnOffsetCommitRequest,
   apiVersion: number,
-): Generator<void, ErrorName | Promise<ErrorName>, void> {
+): Steps<ErrorName | Promise<ErrorName>> {
   const { groupId } = request
   if (groupId === '') return 'INVALID_GROUP_ID'
   yield* topics.internal(OFFSETS_TOPIC)

@@ -1,8 +1,13 @@
 import { APIS } from '../../protocol/api-keys.ts'
 import { UNREGISTER_BROKER_REQUEST } from '../../protocol/messages/unregister-broker-request.ts'
-import { UNREGISTER_BROKER_RESPONSE } from '../../protocol/messages/unregister-broker-response.ts'
+import {
+  UNREGISTER_BROKER_RESPONSE,
+  type UnregisterBrokerResponse,
+} from '../../protocol/messages/unregister-broker-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { apiError, attempted, type ApiError } from '../replicas/api-error.ts'
+import { apiError, attemptedInSteps, type ApiError } from '../replicas/api-error.ts'
+import { inSlices } from '../network/slices.ts'
+import type { Steps } from '../../storage/index.ts'
 import type { BrokerServices } from './broker-services.ts'
 
 /**
@@ -17,10 +22,14 @@ export function unregisterBrokerHandler({ metadata }: BrokerServices): ApiHandle
     request: UNREGISTER_BROKER_REQUEST,
     response: UNREGISTER_BROKER_RESPONSE,
     writes: true,
-    handle: ({ brokerId }) => ({ throttleTimeMs: 0, ...unregister(brokerId) }),
+    handle: ({ brokerId }, { connection }) => inSlices(connection, answered(brokerId)),
   })
 
-  function unregister(brokerId: number): ApiError {
+  function* answered(brokerId: number): Steps<UnregisterBrokerResponse> {
+    return { throttleTimeMs: 0, ...(yield* unregister(brokerId)) }
+  }
+
+  function* unregister(brokerId: number): Steps<ApiError> {
     const { nodeId, otherBrokers } = metadata.image
     if (brokerId === nodeId) {
       return apiError('INVALID_REQUEST', `Broker ID ${brokerId} is this broker, which is running`)
@@ -28,6 +37,13 @@ export function unregisterBrokerHandler({ metadata }: BrokerServices): ApiHandle
     const brokerEpoch = otherBrokers.get(brokerId)
     return brokerEpoch === undefined
       ? apiError('BROKER_ID_NOT_REGISTERED', `Broker ID ${brokerId} is not currently registered`)
-      : attempted(() => metadata.apply([{ kind: 'unregister-broker', brokerId, brokerEpoch }]))
+      : yield* attemptedInSteps(
+          metadata.change(() =>
+            // Another request may have been first.
+            metadata.image.otherBrokers.has(brokerId)
+              ? [{ kind: 'unregister-broker', brokerId, brokerEpoch }]
+              : [],
+          ),
+        )
   }
 }

@@ -1,9 +1,18 @@
 import { APIS } from '../../protocol/api-keys.ts'
-import { UPDATE_FEATURES_REQUEST } from '../../protocol/messages/update-features-request.ts'
-import { UPDATE_FEATURES_RESPONSE } from '../../protocol/messages/update-features-response.ts'
+import {
+  UPDATE_FEATURES_REQUEST,
+  type UpdateFeaturesRequest,
+} from '../../protocol/messages/update-features-request.ts'
+import {
+  UPDATE_FEATURES_RESPONSE,
+  type UpdateFeaturesResponse,
+} from '../../protocol/messages/update-features-response.ts'
 import { featureChanges } from '../metadata/feature-update.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { apiError, attempted, isRefusal, NO_ERROR } from '../replicas/api-error.ts'
+import { apiError, type ApiError, attemptedInSteps, isRefusal } from '../replicas/api-error.ts'
+import { inSlices } from '../network/slices.ts'
+import type { MetadataChange } from '../../cluster/metadata/image.ts'
+import type { Steps } from '../../storage/index.ts'
 import type { BrokerServices } from './broker-services.ts'
 
 /** The message of success, which Kafka's results have. */
@@ -18,25 +27,34 @@ export function updateFeaturesHandler({ metadata, config }: BrokerServices): Api
     request: UPDATE_FEATURES_REQUEST,
     response: UPDATE_FEATURES_RESPONSE,
     writes: true,
-    handle: ({ featureUpdates, validateOnly }, { apiVersion }) => {
-      const updates = featureUpdates.map(
-        // The `allowDowngrade` of version 0 is not looked at, as in Kafka.
-        ({ feature, maxVersionLevel: level, upgradeType }) => ({ feature, level, upgradeType }),
-      )
+    handle: (request, { apiVersion, connection }) =>
+      inSlices(connection, updated(request, apiVersion)),
+  })
+
+  function* updated(
+    { featureUpdates, validateOnly }: UpdateFeaturesRequest,
+    apiVersion: number,
+  ): Steps<UpdateFeaturesResponse> {
+    const updates = featureUpdates.map(
+      // The `allowDowngrade` of version 0 is not looked at, as in Kafka.
+      ({ feature, maxVersionLevel: level, upgradeType }) => ({ feature, level, upgradeType }),
+    )
+    let refusal: ApiError | undefined
+    const decide = (): readonly MetadataChange[] => {
       const minInsyncReplicas = config.topicDefaults['min.insync.replicas'] ?? '1'
       const changes = featureChanges(updates, metadata.image, minInsyncReplicas)
-      if (typeof changes === 'string') {
-        const message = `The update failed for all features since the following feature had an error: ${changes}`
-        return { throttleTimeMs: 0, ...apiError('INVALID_UPDATE_VERSION', message), results: [] }
-      }
-      const written =
-        validateOnly || changes.length === 0 ? NO_ERROR : attempted(() => metadata.apply(changes))
-      const hasResults = apiVersion <= RESULTS_VERSION && !isRefusal(written)
-      return {
-        throttleTimeMs: 0,
-        ...written,
-        results: hasResults ? updates.map(({ feature }) => ({ feature, ...DONE })) : [],
-      }
-    },
-  })
+      if (typeof changes !== 'string') return validateOnly ? [] : changes
+      const message = `The update failed for all features since the following feature had an error: ${changes}`
+      refusal = apiError('INVALID_UPDATE_VERSION', message)
+      return []
+    }
+    const written = yield* attemptedInSteps(metadata.change(decide))
+    const outcome = refusal ?? written
+    const hasResults = apiVersion <= RESULTS_VERSION && !isRefusal(outcome)
+    return {
+      throttleTimeMs: 0,
+      ...outcome,
+      results: hasResults ? updates.map(({ feature }) => ({ feature, ...DONE })) : [],
+    }
+  }
 }

@@ -1,6 +1,8 @@
+import { strict as assert } from 'node:assert'
 import { join } from 'node:path'
 import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts'
 import { randomUuid } from '../../bytes/uuid.ts'
+import { StorageIoError } from '../../errors.ts'
 import { OFFSET_POSITION } from '../../records/layout.ts'
 import {
   diskFileSystem,
@@ -10,6 +12,7 @@ import {
   Log,
   type LogOptions,
   META_PROPERTIES_NAME,
+  type Steps,
   writeMetaProperties,
 } from '../../storage/index.ts'
 import { applyChange, Copies, emptyImage } from './apply-change.ts'
@@ -25,13 +28,7 @@ import {
 import type { FolderTopics } from './folder-image.ts'
 import { leaderChangeBatch, metadataBatch } from '../../cluster/metadata/kraft-control.ts'
 import { MAX_METADATA_BATCH_BYTES } from '../../cluster/metadata/file.ts'
-import type {
-  MetadataChange,
-  MetadataImage,
-  MetadataStore,
-  NewPartitions,
-  TopicImage,
-} from '../../cluster/metadata/image.ts'
+import type { MetadataChange, MetadataImage } from '../../cluster/metadata/image.ts'
 import {
   imageOfLog,
   METADATA_FOLDER,
@@ -44,7 +41,8 @@ import {
   MetadataState,
   RESOURCE_TYPES,
 } from '../../cluster/metadata/state.ts'
-import { BOOTSTRAP_TRANSACTION, type MetadataWrite, RECORDS_A_STEP, writeOf } from './write.ts'
+import { BOOTSTRAP_TRANSACTION, RECORDS_A_STEP, writeOf } from './write.ts'
+import type { FallibleStore } from './reopening-metadata-store.ts'
 import { planMetadata, type MetadataPlanOptions } from './plan.ts'
 import { QUORUM_STATE_NAME, writeQuorumState } from '../../cluster/metadata/quorum-state.ts'
 import {
@@ -68,12 +66,8 @@ export interface KraftMetadataStoreOptions extends MetadataPlanOptions {
 /** The name of the transactions of this broker. */
 const OWN_TRANSACTION = 'kafkats'
 
-/** The records of a change, and what they depend on. */
-interface PreparedChange {
-  readonly node: OwnNode
-  readonly topic: TopicImage | undefined
-  readonly write: MetadataWrite
-}
+/** Who waits for the disk: the caller, or other threads between its steps. */
+type Syncs = 'at once' | 'aside'
 
 /**
  * Keeps the metadata of a cluster of one node in a KRaft metadata log: a Kafka of the same node id that is started on the
@@ -82,23 +76,29 @@ interface PreparedChange {
  *
  * Kafka: raft/KafkaRaftClient.java, controller/QuorumController.java
  */
-export class KraftMetadataStore implements MetadataStore {
+export class KraftMetadataStore implements FallibleStore {
+  readonly #fs: FileSystem
   readonly #log: Log
   readonly #epoch: number
   readonly #now: () => bigint
-  readonly #prepared = new WeakMap<MetadataChange, PreparedChange>()
   #node: OwnNode
   #image: MetadataImage
   #brokerConfigs: ReadonlyMap<string, ReadonlyMap<string, string>> = new Map()
+  /** Of the write that is under way, once it has appended one. */
+  #lastBatch: { readonly isInTransaction: boolean } | undefined
+  /** Of the image, while a change is under way. */
+  #lastOffset: bigint | undefined
   #isClosed = false
 
   private constructor(params: {
+    readonly fs: FileSystem
     readonly log: Log
     readonly epoch: number
     readonly now: () => bigint
     readonly node: OwnNode
     readonly image: MetadataImage
   }) {
+    this.#fs = params.fs
     this.#log = params.log
     this.#epoch = params.epoch
     this.#now = params.now
@@ -133,7 +133,7 @@ export class KraftMetadataStore implements MetadataStore {
       })
       const node = { ...identity, brokerEpoch: -1n, level }
       const image = emptyImage(identity.clusterId, nodeId)
-      const store = new KraftMetadataStore({ log, epoch, now, node, image })
+      const store = new KraftMetadataStore({ fs, log, epoch, now, node, image })
       store.#beginEpoch()
       if (found?.hasOpenTransaction === true) store.#abortTransaction()
       if (bootstrap !== undefined) {
@@ -188,73 +188,69 @@ export class KraftMetadataStore implements MetadataStore {
   }
 
   get lastOffset(): bigint {
-    return this.#log.logEndOffset - 1n
-  }
-
-  *prepare(change: NewPartitions): Generator<void, void, void> {
-    const node = this.#node
-    const topic = topicOf(this.#image, change)
-    const records = recordsOfChange(change, this.#image, node)
-    const values: Buffer[] = []
-    for (let from = 0; from < records.length; from += RECORDS_A_STEP) {
-      yield
-      values.push(...encodeOwnRecords(records.slice(from, from + RECORDS_A_STEP), node.level))
-    }
-    const write = yield* this.#writeOf(values, OWN_TRANSACTION)
-    this.#prepared.set(change, { node, topic, write })
-  }
-
-  /** Undefined unless it is one change whose records are still those that were prepared. */
-  #preparedFor([change, other]: readonly MetadataChange[]): MetadataWrite | undefined {
-    if (change === undefined || other !== undefined) return undefined
-    const prepared = this.#prepared.get(change)
-    const isCurrent =
-      prepared?.node === this.#node && prepared.topic === topicOf(this.#image, change)
-    return isCurrent ? prepared.write : undefined
+    return this.#lastOffset ?? this.#log.logEndOffset - 1n
   }
 
   apply(changes: readonly MetadataChange[]): MetadataImage {
-    const prepared = this.#preparedFor(changes)
+    inOneGo(this.#apply(changes, 'at once'))
+    return this.#image
+  }
+
+  applyInSteps(changes: readonly MetadataChange[]): Steps<void> {
+    return this.#apply(changes, 'aside')
+  }
+
+  *#apply(changes: readonly MetadataChange[], syncs: Syncs): Steps<void> {
     let next = this.#image
     const copies = new Copies()
     const records: MetadataRecord[] = []
     for (const change of changes) {
-      if (prepared === undefined) {
-        for (const record of recordsOfChange(change, next, this.#node)) records.push(record)
-      }
+      for (const record of recordsOfChange(change, next, this.#node)) records.push(record)
       next = applyChange(next, change, copies)
+      yield
     }
-    if (prepared !== undefined) {
-      this.#carryOut(prepared)
-      return (this.#image = next)
+    if (records.length === 0) return
+    const brokerConfigs = this.#brokerConfigsAfter(records)
+    const values: Buffer[] = []
+    for (let from = 0; from < records.length; from += RECORDS_A_STEP) {
+      values.push(...encodeOwnRecords(records.slice(from, from + RECORDS_A_STEP), this.#node.level))
+      yield
     }
-    if (records.length === 0) return this.#image
-    const state = new MetadataState()
-    for (const [name, values] of this.#brokerConfigs) state.brokerConfigs.set(name, new Map(values))
-    let hasBrokerConfigs = false
-    for (const record of records) {
-      if (record.type !== 'ConfigRecord') continue
-      if (record.value.resourceType !== RESOURCE_TYPES.broker) continue
-      hasBrokerConfigs = true
-      state.replay(record)
+    this.#lastOffset = this.lastOffset
+    try {
+      yield* this.#writeInSteps(values, OWN_TRANSACTION, syncs)
+    } finally {
+      this.#lastOffset = undefined
     }
-    this.#write(encodeOwnRecords(records, this.#node.level), OWN_TRANSACTION)
-    if (hasBrokerConfigs) {
-      this.#brokerConfigs = state.brokerConfigs
-      const brokerConfigs = effectiveBrokerConfigs(state.brokerConfigs, next.nodeId)
-      next = { ...next, brokerConfigs }
+    if (brokerConfigs !== undefined) {
+      this.#brokerConfigs = brokerConfigs
+      next = { ...next, brokerConfigs: effectiveBrokerConfigs(brokerConfigs, next.nodeId) }
     }
     const level = next.features.get(METADATA_VERSION_FEATURE) ?? this.#node.level
     if (level !== this.#node.level) this.#node = { ...this.#node, level }
     this.#image = next
-    return next
   }
 
-  /** Records that the node is gone, as a broker does when it stops, and closes the log. */
+  /** Undefined if no record changes them. */
+  #brokerConfigsAfter(
+    records: readonly MetadataRecord[],
+  ): MetadataState['brokerConfigs'] | undefined {
+    const own = records.filter(
+      ({ type, value }) => type === 'ConfigRecord' && value.resourceType === RESOURCE_TYPES.broker,
+    )
+    if (own.length === 0) return undefined
+    const state = new MetadataState()
+    for (const [name, values] of this.#brokerConfigs) state.brokerConfigs.set(name, new Map(values))
+    for (const record of own) state.replay(record)
+    return state.brokerConfigs
+  }
+
+  /** Records that the node is gone, as a broker does when it stops, and closes the log. A change that is under way counts if all of it is written. */
   close(): void {
     if (this.#isClosed) return
     this.#isClosed = true
     try {
+      this.#endWrite()
       this.#write([this.#fenced(1)], OWN_TRANSACTION)
       this.#log.close()
     } catch (error) {
@@ -356,34 +352,54 @@ export class KraftMetadataStore implements MetadataStore {
 
   /** Appends records so that they count all or not at all. */
   #write(values: readonly Buffer[], transaction: string): void {
-    this.#carryOut(inOneGo(this.#writeOf(values, transaction)))
+    inOneGo(this.#writeInSteps(values, transaction, 'at once'))
   }
 
-  #writeOf(values: readonly Buffer[], transaction: string): Generator<void, MetadataWrite, void> {
-    const { level } = this.#node
-    return writeOf(values, { transaction, level, epoch: this.#epoch, timestamp: this.#now() })
-  }
-
-  #carryOut({ batches, isTransaction }: MetadataWrite): void {
-    const { logEndOffset } = this.#log
+  *#writeInSteps(values: readonly Buffer[], transaction: string, syncs: Syncs): Steps<void> {
+    const options = { transaction, level: this.#node.level, epoch: this.#epoch }
+    const { batches, isTransaction } = yield* writeOf(values, {
+      ...options,
+      timestamp: this.#now(),
+    })
+    const log = this.#log
     try {
-      for (const batch of batches) {
-        batch.writeBigInt64BE(this.#log.logEndOffset, OFFSET_POSITION)
-        this.#appendBatch(batch)
+      for (const [i, batch] of batches.entries()) {
+        batch.writeBigInt64BE(log.logEndOffset, OFFSET_POSITION)
+        log.appendAsFollower(batch)
+        this.#lastBatch = { isInTransaction: isTransaction && i < batches.length - 1 }
+        yield* this.#sync(batch, syncs)
+        log.ensureInPlace()
       }
+      this.#lastBatch = undefined
     } catch (error) {
-      // What is written next must not become part of a transaction that never ends.
-      if (isTransaction && this.#log.logEndOffset > logEndOffset) this.#endBrokenTransaction()
+      try {
+        this.#endWrite()
+      } catch {
+        log.abandon() // refuses everything from now on; the next opening aborts the transaction
+      }
       throw error
     }
   }
 
-  #endBrokenTransaction(): void {
+  /** Makes the last batch durable, or cuts it off: after a failed sync it can still be read, but may never reach the disk. */
+  *#sync(batch: Buffer, syncs: Syncs): Steps<void> {
+    const { logPath, size } = this.#log.segments.at(-1) ?? assert.fail('a log has a segment')
     try {
-      this.#abortTransaction()
-    } catch {
-      this.#log.abandon() // refuses everything from now on; the next opening aborts the transaction
+      if (syncs === 'aside') yield* this.#log.flushInSteps()
+      else this.#log.flush()
+    } catch (error) {
+      if (error instanceof StorageIoError) cutOff(this.#fs, logPath, size - batch.length)
+      throw error
     }
+  }
+
+  /** What is written next must not follow a batch that is not durable, nor become part of a transaction that never ends. */
+  #endWrite(): void {
+    const last = this.#lastBatch
+    this.#lastBatch = undefined
+    if (last === undefined) return
+    this.#log.flush()
+    if (last.isInTransaction) this.#abortTransaction()
   }
 
   #append(values: readonly Buffer[]): void {
@@ -409,9 +425,18 @@ const [CLUSTER_MIN_ISR] = configRecords(
   new Map([['min.insync.replicas', '1']]),
 ) as [MetadataRecord]
 
-/** The topic that gets more partitions by a change. */
-function topicOf(image: MetadataImage, change: MetadataChange): TopicImage | undefined {
-  return change.kind === 'create-partitions' ? image.topicsById.get(change.topicId) : undefined
+function cutOff(fs: FileSystem, path: string, size: number): void {
+  try {
+    const file = fs.open(path, 'read-write')
+    try {
+      file.truncate(size)
+    } finally {
+      file.close()
+    }
+  } catch (error) {
+    // The caller reports the first failure.
+    if (!(error instanceof StorageIoError)) throw error
+  }
 }
 
 /** A log whose first batch never became durable has not lived in its epoch. */
@@ -438,6 +463,8 @@ function openLog(
     },
     now: options.now,
     lock: options.lock,
+    // Who waits for a sync learns of its failure.
+    aside: { run: (job) => job(), onFailure: () => undefined },
   })
   try {
     // The names of a new log and its folder must be as durable as the entry for it in `quorum-state`.

@@ -1,5 +1,6 @@
 import { applyChange, Copies } from './apply-change.ts'
 import type { MetadataChange, MetadataImage, MetadataStore } from '../../cluster/metadata/image.ts'
+import type { Steps } from '../../storage/index.ts'
 
 /** Metadata that lives as long as the process: for a read-only mount. */
 export class MemoryMetadataStore implements MetadataStore {
@@ -17,6 +18,13 @@ export class MemoryMetadataStore implements MetadataStore {
     const copies = new Copies()
     for (const change of changes) this.#image = applyChange(this.#image, change, copies)
     return this.#image
+  }
+
+  *change(decide: () => readonly MetadataChange[]): Steps<boolean> {
+    yield
+    const changes = decide()
+    this.apply(changes)
+    return changes.length > 0
   }
 
   close(): void {

@@ -1,15 +1,14 @@
 import { StorageIoError } from '../../errors.ts'
-import type {
-  MetadataChange,
-  MetadataImage,
-  MetadataStore,
-  NewPartitions,
-} from '../../cluster/metadata/image.ts'
+import type { MetadataChange, MetadataImage, MetadataStore } from '../../cluster/metadata/image.ts'
+import type { Steps } from '../../storage/index.ts'
+import { Lock } from '../steps.ts'
 import { checkLimits } from './limits.ts'
 
 /** A store that a failed write can leave unusable. */
-export interface FallibleStore extends MetadataStore {
+export interface FallibleStore extends Omit<MetadataStore, 'change'> {
   readonly isOpen: boolean
+  /** {@link apply} in steps. No other change may begin before they end. */
+  applyInSteps(changes: readonly MetadataChange[]): Steps<void>
   abandon(): void
 }
 
@@ -28,6 +27,7 @@ export interface StoreOpening {
 export class ReopeningMetadataStore implements MetadataStore {
   readonly #open: StoreOpening['open']
   readonly #isThere: () => boolean
+  readonly #changing = new Lock()
   #store: FallibleStore | undefined
   #image: MetadataImage
   #isClosed = false
@@ -83,17 +83,28 @@ export class ReopeningMetadataStore implements MetadataStore {
     return this.#store?.brokerEpoch ?? -1n
   }
 
-  prepare(change: NewPartitions): Iterable<void> {
-    return this.#store?.prepare?.(change) ?? []
-  }
-
   apply(changes: readonly MetadataChange[]): MetadataImage {
+    if (this.#changing.isHeld)
+      throw new StorageIoError('another change of the metadata waits for the disk')
     checkLimits(this.image, changes)
     return this.reopen().apply(changes)
   }
 
+  change(decide: () => readonly MetadataChange[]): Steps<boolean> {
+    return this.#changing.hold(this.#change(decide))
+  }
+
+  *#change(decide: () => readonly MetadataChange[]): Steps<boolean> {
+    const changes = decide()
+    if (changes.length === 0) return false
+    checkLimits(this.image, changes)
+    yield* this.reopen().applyInSteps(changes)
+    return true
+  }
+
   /** {@link reopen} that may fail. */
   retry(): void {
+    if (this.#changing.isHeld) return
     try {
       this.reopen()
     } catch (error) {
@@ -102,7 +113,7 @@ export class ReopeningMetadataStore implements MetadataStore {
   }
 
   /** Opens the log again if it failed. @throws StorageIoError if it fails again */
-  reopen(): MetadataStore {
+  reopen(): FallibleStore {
     if (this.#isClosed) throw new StorageIoError('the metadata log is closed')
     if (this.#store?.isOpen === true) return this.#store
     if (this.#store !== undefined) {

@@ -25,21 +25,17 @@ export function errorNameOf(error: unknown): ErrorName {
   return error.kafkaError ?? 'UNKNOWN_SERVER_ERROR'
 }
 
-/** Runs work that may fail on disk. @returns the failure, as the answer to this part of the request */
-export function attempted(work: () => void): ApiError {
+/**
+ * Does work that may fail on disk.
+ * @param outcomeOf the answer to work that did not fail
+ * @returns the failure, as the answer to this part of the request
+ */
+export function* attemptedInSteps<Result, Outcome = ApiError>(
+  steps: Steps<Result>,
+  outcomeOf: (result: Result) => Outcome | ApiError = () => NO_ERROR,
+): Steps<Outcome | ApiError> {
   try {
-    work()
-    return NO_ERROR
-  } catch (error) {
-    return apiError(errorNameOf(error), messageOf(error))
-  }
-}
-
-/** {@link attempted} for work in steps. */
-export function* attemptedInSteps(steps: Steps<unknown>): Steps<ApiError> {
-  try {
-    yield* steps
-    return NO_ERROR
+    return outcomeOf(yield* steps)
   } catch (error) {
     return apiError(errorNameOf(error), messageOf(error))
   }

@@ -1,4 +1,5 @@
-import type { MetadataStore } from '../../cluster/metadata/image.ts'
+import type { MetadataChange, MetadataStore } from '../../cluster/metadata/image.ts'
+import type { Steps } from '../../storage/index.ts'
 
 /** Kafka: server-common/ProducerIdsBlock.PRODUCER_ID_BLOCK_SIZE */
 const BLOCK_SIZE = 1000n
@@ -18,15 +19,31 @@ export class ProducerIdManager {
     this.#metadata = metadata
   }
 
+  /** Makes sure that {@link next} need not wait for the disk. Throws if a block cannot be reserved. */
+  *reserve(): Steps<void> {
+    if (this.#next < this.#blockEnd) return
+    const isNew = yield* this.#metadata.change(() => this.#changes())
+    if (isNew) this.#takeBlock()
+  }
+
   /** Throws if a block cannot be reserved. */
   next(): bigint {
     if (this.#next === this.#blockEnd) {
-      const first = this.#metadata.image.nextProducerId
-      const nextProducerId = first + BLOCK_SIZE
-      this.#metadata.apply([{ kind: 'reserve-producer-ids', nextProducerId }])
-      this.#next = first
-      this.#blockEnd = nextProducerId
+      this.#metadata.apply(this.#changes())
+      this.#takeBlock()
     }
     return this.#next++
+  }
+
+  /** None while ids are left. */
+  #changes(): readonly MetadataChange[] {
+    if (this.#next < this.#blockEnd) return []
+    const nextProducerId = this.#metadata.image.nextProducerId + BLOCK_SIZE
+    return [{ kind: 'reserve-producer-ids', nextProducerId }]
+  }
+
+  #takeBlock(): void {
+    this.#blockEnd = this.#metadata.image.nextProducerId
+    this.#next = this.#blockEnd - BLOCK_SIZE
   }
 }

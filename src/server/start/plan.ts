@@ -28,6 +28,7 @@ import {
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { createFirstTopics, type FirstTopic } from '../first-topics.ts'
 import { adoptFolders, type FolderTopics } from '../metadata/folder-image.ts'
+import { ReopeningMetadataStore } from '../metadata/reopening-metadata-store.ts'
 import { KraftMetadataStore } from '../metadata/kraft-metadata-store.ts'
 import { METADATA_FOLDER, type MetadataLog, readMetadataLog } from '../../cluster/metadata/log.ts'
 import { type MetadataPlan, planMetadata } from '../metadata/plan.ts'
@@ -231,9 +232,13 @@ function planTopics(
   try {
     const losses = metadataLoss(metadata, logs.root, fs)
     const replicas = new ReplicaManager(logs, () => metadata.image)
-    const manager = new TopicManager({ metadata, logs, replicas, config })
+    const store = ReopeningMetadataStore.open(
+      { open: () => metadata, isThere: () => true },
+      undefined,
+    )
+    const manager = new TopicManager({ metadata: store, logs, replicas, config })
     const strays = manager.reconcile()
-    createFirstTopics({ topics: manager, metadata, config, readOnly: false }, topics)
+    createFirstTopics({ topics: manager, metadata: store, config, readOnly: false }, topics)
     return { losses, strays }
   } finally {
     metadata.abandon()

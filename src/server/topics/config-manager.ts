@@ -1,6 +1,12 @@
 import { InvalidConfigError } from '../../errors.ts'
-import type { BrokerLogs } from '../../storage/index.ts'
-import { apiError, attempted, isRefusal, NO_ERROR, type ApiError } from '../replicas/api-error.ts'
+import type { BrokerLogs, Steps } from '../../storage/index.ts'
+import {
+  apiError,
+  attemptedInSteps,
+  isRefusal,
+  NO_ERROR,
+  type ApiError,
+} from '../replicas/api-error.ts'
 import { BROKER_CONFIGS } from '../config/broker-config-table.ts'
 import { isBrokerSetting, type BrokerConfig } from '../config/broker-config.ts'
 import { clientMetricsConfigFault } from '../config/client-metrics-config-table.ts'
@@ -91,19 +97,20 @@ export class ConfigManager {
   }
 
   /**
-   * Applies alterations that were {@link check}ed in the same turn of the event loop: all of them at once, then one step
-   * for each topic that follows them.
+   * Applies alterations: all of them at once, then one step for each topic that follows them.
+   * @param decide {@link check}s them, when no other change of the metadata can come between
    * @returns the error if they could not be written; none of them counts then
    */
-  *alter(alterations: readonly Alteration[]): Generator<void, ApiError, void> {
-    if (alterations.length === 0) return NO_ERROR
-    const written = attempted(() => {
-      this.#metadata.apply(
-        alterations.map(({ resource, changes }) => ({
-          ...{ kind: 'configure', resource, values: changes },
-        })),
-      )
-    })
+  *alter(decide: () => readonly Alteration[]): Steps<ApiError> {
+    let alterations: readonly Alteration[] = []
+    const written = yield* attemptedInSteps(
+      this.#metadata.change(() => {
+        alterations = decide()
+        return alterations.map(({ resource, changes }) => {
+          return { kind: 'configure', resource, values: changes }
+        })
+      }),
+    )
     if (isRefusal(written)) return written
     for (const { resource } of alterations) {
       const { type, name } = resource

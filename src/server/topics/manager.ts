@@ -1,6 +1,6 @@
 import { internalTopic, type InternalTopic } from './internal-topics.ts'
 import { randomUuid } from '../../bytes/uuid.ts'
-import { StorageIoError } from '../../errors.ts'
+import { InvalidArgumentError, StorageIoError } from '../../errors.ts'
 import {
   type ConfigProperties,
   inOneGo,
@@ -13,11 +13,12 @@ import {
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { isMissing, reconcileFolders, type StrayFolder } from './folders.ts'
 import type { RequestContext } from '../network/request-context.ts'
+import { Lock } from '../steps.ts'
 import { MetricNames } from './metric-names.ts'
 import type {
   ConfigValues,
+  MetadataChange,
   MetadataStore,
-  MorePartitions,
   NewTopic,
   TopicImage,
 } from '../../cluster/metadata/image.ts'
@@ -30,8 +31,8 @@ const DELETED_AT_ONCE = 50
 const UNSYNCED_AT_ONCE = 64
 
 /**
- * When new partitions are durable: `at once`; or through other threads, for which the steps wait (`awaited`), or which the first
- * record does (`later`). Only steps that are `awaited` have to be waited for.
+ * When a change is durable: `at once`; or through other threads, for which the steps wait (`awaited`). With `later` the steps wait for the
+ * metadata, and the first record of a partition for its files.
  */
 type Durability = 'at once' | 'awaited' | 'later'
 
@@ -57,8 +58,8 @@ export class TopicManager {
   readonly controllers: TopicControllers | undefined
   /** What is left to do for deleted topics, by name. */
   readonly #deletions = new Map<string, Generator<void, void, void>>()
-  /** What is left to do for topics of the coordinators, by name. */
-  readonly #creations = new Map<InternalTopic, Steps<void>>()
+  /** Held while a topic of the coordinators is made. */
+  readonly #creations = new Map<InternalTopic, Lock>()
   /** Called for each deleted topic; does its work in steps. */
   onDelete: (topic: TopicImage) => Iterable<void> = () => []
 
@@ -79,27 +80,50 @@ export class TopicManager {
 
   /** The caller has checked that the name is valid and free. Returns when the folders exist. */
   create(name: string, partitionCount: number, configs: ConfigValues): TopicImage {
-    return inOneGo(this.createInSteps(newTopic(name, partitionCount, configs), 'at once'))
+    const topic = inOneGo(this.createInSteps(newTopic(name, partitionCount, configs), 'at once'))
+    if (topic === undefined) throw new InvalidArgumentError(`there is a topic ${name} already`)
+    return topic
   }
 
   /**
    * {@link create} with a step for each partition. Until a partition is there, requests for it get an error after which clients
    * try again.
+   * @returns undefined if another topic has got the name
    */
-  *createInSteps(change: NewTopic, durability: Durability = 'awaited'): Steps<TopicImage> {
+  *createInSteps(
+    change: NewTopic,
+    durability: Durability = 'awaited',
+  ): Steps<TopicImage | undefined> {
     const { name, partitionCount } = change
-    inOneGo(this.finishDeletion(name))
-    const image = this.#metadata.apply([change])
-    const topic = image.topics.get(name)
+    const isTaken = (): boolean => this.#metadata.image.topics.has(name)
+    const isFree = (): boolean => !isTaken() && !this.#deletions.has(name)
+    do {
+      if (isTaken()) return undefined
+      yield* this.#finishDeletion(name)
+    } while (!(yield* this.#change(change, isFree, durability)))
+    const topic = this.#metadata.image.topics.get(name)
     if (topic === undefined) throw new Error(`the topic ${name} is not in the metadata`)
     this.#names.add(name)
     try {
       yield* this.#makeLogs(topic, 0, partitionCount, durability)
     } catch (error) {
-      this.#takeBack(topic)
+      yield* this.#takeBack(topic, durability)
       throw error
     }
     return topic
+  }
+
+  /** @returns false if the change is not wanted any more when it is its turn */
+  *#change(
+    change: MetadataChange,
+    isWanted: () => boolean,
+    durability: Durability,
+  ): Steps<boolean> {
+    if (durability !== 'at once')
+      return yield* this.#metadata.change(() => (isWanted() ? [change] : []))
+    if (!isWanted()) return false
+    this.#metadata.apply([change])
+    return true
   }
 
   /** Ends early if the topic is deleted meanwhile. */
@@ -138,44 +162,31 @@ export class TopicManager {
   }
 
   /** Creates a topic with the broker's defaults, as auto-creation does: {@link createInSteps}. */
-  createByDefault(name: string): Steps<TopicImage> {
+  createByDefault(name: string): Steps<TopicImage | undefined> {
     return this.createInSteps(newTopic(name, this.#config.number('num.partitions')))
   }
 
   /**
-   * Creates a topic of a coordinator's records if it is missing, a partition at a time; all who need it meanwhile share the steps. In a
+   * Creates a topic of a coordinator's records if it is missing, a partition at a time; all who need it meanwhile wait for its end. In a
    * cluster it is there some time later.
    */
-  *internal(name: InternalTopic): Generator<void, void, void> {
-    for (;;) {
-      let steps = this.#creations.get(name)
-      if (steps === undefined) {
-        if (this.#metadata.image.topics.has(name)) return
-        if (this.controllers !== undefined) {
-          this.controllers.create([name])
-          return
-        }
-        steps = this.#createInternal(name)
-        this.#creations.set(name, steps)
-      }
-      while (steps.next().done !== true) yield
-    }
+  *internal(name: InternalTopic): Steps<void> {
+    const lock = this.#creations.get(name) ?? new Lock()
+    this.#creations.set(name, lock)
+    if (lock.isHeld || !this.#metadata.image.topics.has(name))
+      yield* lock.hold(this.#createInternal(name))
   }
 
   *#createInternal(name: InternalTopic): Steps<void> {
+    if (this.controllers !== undefined) return this.controllers.create([name])
     const { partitionCount, configs } = internalTopic(name, this.#config)
-    try {
-      yield* this.createInSteps(newTopic(name, partitionCount, configs), 'later')
-    } finally {
-      this.#creations.delete(name)
-    }
+    yield* this.createInSteps(newTopic(name, partitionCount, configs), 'later')
   }
 
   /** Half a topic would be worse than none. */
-  #takeBack(topic: TopicImage): void {
-    if (!this.#exists(topic)) return
+  *#takeBack(topic: TopicImage, durability: Durability): Steps<void> {
     try {
-      this.delete(topic)
+      yield* this.deleteInSteps(topic, durability)
     } catch {
       // The caller reports why the topic could not be created; the next start finishes the removal.
     }
@@ -183,31 +194,38 @@ export class TopicManager {
 
   /** {@link deleteInSteps} without a pause. */
   delete(topic: TopicImage): void {
-    inOneGo(this.deleteInSteps(topic))
+    inOneGo(this.deleteInSteps(topic, 'at once'))
   }
 
   /**
-   * The topic is deleted with its metadata, which is the first step; a folder that cannot be renamed is an error, and stray at the
+   * The topic is deleted with its metadata, which comes first; a folder that cannot be renamed is an error, and stray at the
    * next start. So is one whose new name a power loss takes: `syncRoot` of the logs makes the names durable.
+   * @returns false if it was deleted by somebody else
    */
-  *deleteInSteps(topic: TopicImage): Generator<void, void, void> {
+  *deleteInSteps(topic: TopicImage, durability: Durability = 'awaited'): Steps<boolean> {
     const change = { kind: 'delete-topic', topicId: topic.topicId } as const
+    // It may get partitions while it waits for its turn.
+    const isThere = (): boolean => {
+      topic = this.#metadata.image.topicsById.get(topic.topicId) ?? topic
+      return this.#exists(topic)
+    }
     try {
-      this.#metadata.apply([change])
+      if (!(yield* this.#change(change, isThere, durability))) return false
     } catch (error) {
       if (!isOutOfSpace(error)) throw error
       // What the client wants to be rid of makes the space for the record that says so.
       this.#emptyLogs(topic)
-      this.#metadata.apply([change])
+      if (!(yield* this.#change(change, isThere, durability))) return false
     }
     this.#names.delete(topic.name)
     const rest = this.#deleteRest(topic)
     this.#deletions.set(topic.name, rest)
     yield* rest
+    return true
   }
 
   /** Does what another request has left to do for a deleted topic, before a new one gets its name. */
-  *finishDeletion(name: string): Generator<void, void, void> {
+  *#finishDeletion(name: string): Generator<void, void, void> {
     yield* this.#deletions.get(name) ?? []
   }
 
@@ -226,8 +244,11 @@ export class TopicManager {
     try {
       yield* this.#deleteLogs(topic, { sync: false })
     } finally {
-      yield* this.onDelete(topic)
-      this.#deletions.delete(topic.name)
+      try {
+        yield* this.onDelete(topic)
+      } finally {
+        this.#deletions.delete(topic.name)
+      }
     }
   }
 
@@ -260,18 +281,24 @@ export class TopicManager {
 
   /** @param partitionCount the new total, above the old one */
   addPartitions(topic: TopicImage, partitionCount: number): void {
-    const change = { kind: 'create-partitions', topicId: topic.topicId, partitionCount } as const
-    inOneGo(this.addPartitionsInSteps(topic, change, 'at once'))
+    inOneGo(this.addPartitionsInSteps(topic, partitionCount, 'at once'))
   }
 
-  /** {@link addPartitions} with a step for each. */
+  /**
+   * {@link addPartitions} with a step for each.
+   * @returns false if another change of the topic came first
+   */
   *addPartitionsInSteps(
     topic: TopicImage,
-    change: MorePartitions,
+    partitionCount: number,
     durability: Durability = 'awaited',
-  ): Steps<void> {
-    this.#metadata.apply([change])
-    yield* this.#makeLogs(topic, topic.partitions.length, change.partitionCount, durability)
+  ): Steps<boolean> {
+    const { topicId } = topic
+    const change = { kind: 'create-partitions', topicId, partitionCount } as const
+    const isUnchanged = (): boolean => this.#metadata.image.topicsById.get(topicId) === topic
+    if (!(yield* this.#change(change, isUnchanged, durability))) return false
+    yield* this.#makeLogs(topic, topic.partitions.length, partitionCount, durability)
+    return true
   }
 
   /** {@link reconcileFolders} */

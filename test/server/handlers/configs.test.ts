@@ -421,7 +421,7 @@ it.each([0, 1, 2])('AlterConfigs replaces what is set, as version %d', async (ve
 
 it('settings of many resources are altered together, and one that is refused keeps no other from it', async () => {
   const broker = await served()
-  const apply = vi.spyOn(broker.services.metadata, 'apply')
+  const change = vi.spyOn(broker.services.metadata, 'change')
   const client = await connected(broker)
   const names = Array.from({ length: 250 }, (_, i) => (i === 7 ? '' : `group-${i}`))
   const changes: Change[] = [['consumer.session.timeout.ms', SET, '50000']]
@@ -434,7 +434,7 @@ it('settings of many resources are altered together, and one that is refused kee
   expect(refused.map(({ resourceName }) => resourceName)).toEqual([''])
   const altered = [...broker.services.metadata.image.groupConfigs.keys()]
   expect(altered).toEqual(names.filter((name) => name !== ''))
-  expect(apply).toHaveBeenCalledTimes(3)
+  expect(change).toHaveBeenCalledTimes(3)
 })
 
 it('ListConfigResources lists the resources with settings', async () => {

@@ -58,7 +58,8 @@ it('a mount does not lead the metadata log', async () => {
 it('the quotas of many clients are written in several batches, each with its outcome', async () => {
   const own = await served()
   const { metadata } = own.services
-  vi.spyOn(metadata, 'apply').mockImplementationOnce(() => {
+  vi.spyOn(metadata, 'change').mockImplementationOnce(function* () {
+    yield
     throw new InvalidArgumentError('the first batch fails')
   })
   const entries = Array.from({ length: 1100 }, (_, i) => ({

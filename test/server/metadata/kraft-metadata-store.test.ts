@@ -18,7 +18,7 @@ import { KraftMetadataStore } from '../../../src/server/metadata/kraft-metadata-
 import { encodeMetadataRecord } from '../../../src/cluster/metadata/record-version.ts'
 import { readMetadataImage } from '../../../src/cluster/metadata/read-metadata-image.ts'
 import { randomUuid } from '../../../src/bytes/uuid.ts'
-import { inOneGo, Log } from '../../../src/storage/index.ts'
+import { Log } from '../../../src/storage/index.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
@@ -333,43 +333,22 @@ describe('a broker', () => {
   })
 })
 
-describe('a prepared change', () => {
+it.each([3, 10_000])('%i partitions that are made in steps have the same bytes', async (count) => {
+  const first = rootWithTopic()
+  const second = newRoot()
+  cpSync(first, second, { recursive: true })
   const topicId = randomUuid()
-  const creation = (partitionCount: number) =>
-    ({ kind: 'create-topic', name: 'wide', topicId, partitionCount, configs: NONE }) as const
-  const more = (partitionCount: number) =>
-    ({ kind: 'create-partitions', topicId, partitionCount }) as const
-
-  it.each([3, 10_000])('of %i partitions has the bytes of one that was not prepared', (count) => {
-    const first = rootWithTopic()
-    const second = newRoot()
-    cpSync(first, second, { recursive: true })
-    const [plain, prepared] = [first, second].map((root) => {
-      let now = 1n
-      const store = KraftMetadataStore.open(root, { now: () => now })
-      const change = creation(count)
-      const { length } = readFileSync(logOf(root))
-      if (root === second) expect([...store.prepare(change)].length).toBeGreaterThan(count / 500)
-      store.apply([{ kind: 'reserve-producer-ids', nextProducerId: 1000n }])
-      // Batches that were encoded again would show it.
-      if (root === second) now = 2n
-      store.apply([change])
-      store.abandon()
-      return readFileSync(logOf(root)).subarray(length)
-    })
-    expect(prepared).toEqual(plain)
-  })
-
-  it('is encoded anew if its topic has changed since', () => {
-    const root = newRoot()
-    const store = KraftMetadataStore.open(root)
-    store.apply([creation(2)])
-    const change = more(5)
-    inOneGo(store.prepare(change))
-    store.apply([more(4)])
-    const { lastOffset } = store
-    store.apply([change])
-    expect(store.lastOffset - lastOffset).toBe(1n)
-    store.close()
-  })
+  const changes = [
+    { kind: 'create-topic', name: 'wide', topicId, partitionCount: count, configs: NONE },
+  ] as const
+  const written: Buffer[] = []
+  for (const root of [first, second]) {
+    const store = KraftMetadataStore.open(root, { now: () => 1n })
+    const { length } = readFileSync(logOf(root))
+    if (root === first) store.apply(changes)
+    else for (const step of store.applyInSteps(changes)) await step
+    store.abandon()
+    written.push(readFileSync(logOf(root)).subarray(length))
+  }
+  expect(written[1]).toEqual(written[0])
 })

@@ -1,17 +1,19 @@
-import { expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { randomUuid } from '../../../src/bytes/uuid.ts'
 import type { MetadataChange } from '../../../src/cluster/metadata/image.ts'
 import { StorageIoError } from '../../../src/errors.ts'
 import { KraftMetadataStore } from '../../../src/server/metadata/kraft-metadata-store.ts'
 import { ReopeningMetadataStore } from '../../../src/server/metadata/reopening-metadata-store.ts'
+import type { Steps } from '../../../src/storage/index.ts'
+import { HeldSyncs } from '../../storage/aside/held-syncs.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
 
 const ROOT = '/data'
 const LOCK = { owner: { pid: 1, host: 'test', startTime: '0' }, isAlive: () => false }
 
-function creationOf(name: string): MetadataChange[] {
+function creationOf(name: string, partitionCount = 1): MetadataChange[] {
   const topicId = randomUuid()
-  return [{ kind: 'create-topic', name, topicId, partitionCount: 1, configs: new Map() }]
+  return [{ kind: 'create-topic', name, topicId, partitionCount, configs: new Map() }]
 }
 
 it('metadata is served while its log cannot be written, and changes when it can', () => {
@@ -39,4 +41,81 @@ it('metadata is served while its log cannot be written, and changes when it can'
   second.apply(creationOf('b'))
   expect([...second.image.topics.keys()]).toEqual(expect.arrayContaining(['a', 'b']))
   second.close()
+})
+
+describe('a change in steps', () => {
+  const openOn = (fs: FaultFileSystem | HeldSyncs): KraftMetadataStore =>
+    KraftMetadataStore.open(ROOT, { fs, now: () => 1_767_225_600_000n, lock: LOCK })
+
+  function held(): { store: ReopeningMetadataStore; disk: FaultFileSystem; syncs: HeldSyncs } {
+    const disk = new FaultFileSystem()
+    disk.makeDirectory(ROOT)
+    const syncs = new HeldSyncs(disk)
+    const opening = { open: () => openOn(syncs), isThere: () => true }
+    const store = ReopeningMetadataStore.open(opening, undefined)
+    syncs.onLoop.length = 0
+    return { store, disk, syncs }
+  }
+
+  /** @returns the error, if there is one */
+  async function outcomeOf(steps: Steps<unknown>): Promise<unknown> {
+    try {
+      for (const step of steps) await step
+      return 'done'
+    } catch (error) {
+      return error
+    }
+  }
+
+  const topicsAfterPowerLoss = (disk: FaultFileSystem): string[] => [
+    ...openOn(disk.powerLoss({ data: 'none', names: 'none', seed: 0 })).image.topics.keys(),
+  ]
+
+  it('is seen when it is durable, and the next one is decided then', async () => {
+    const { store, disk, syncs } = held()
+    const { lastOffset } = store
+    const seen: string[][] = []
+    const outcomes = ['a', 'b', 'c'].map((name) =>
+      outcomeOf(
+        store.change(() => {
+          seen.push([...store.image.topics.keys()])
+          return creationOf(name)
+        }),
+      ),
+    )
+    await syncs.release(0)
+    expect([store.image.topics.size, store.lastOffset, seen]).toEqual([0, lastOffset, [[]]])
+    expect(() => store.apply(creationOf('d'))).toThrow('another change')
+    await syncs.release()
+    expect(await Promise.all(outcomes)).toEqual(['done', 'done', 'done'])
+    expect(seen).toEqual([[], ['a'], ['a', 'b']])
+    expect(syncs.onLoop).toEqual([])
+    expect(topicsAfterPowerLoss(disk)).toEqual(['a', 'b', 'c'])
+  })
+
+  it('whose sync fails leaves nothing in the log, and does not stop the next', async () => {
+    const { store, disk, syncs } = held()
+    let count = 0
+    disk.failWhen((operation) => operation === 'sync' && ++count === 1)
+    const outcomes = ['a', 'b'].map((name) => outcomeOf(store.change(() => creationOf(name))))
+    await syncs.release()
+    expect(await Promise.all(outcomes)).toEqual([expect.any(StorageIoError), 'done'])
+    expect(topicsAfterPowerLoss(disk)).toEqual(['b'])
+  })
+
+  it.each([
+    { partitions: 1, topics: ['a'] },
+    { partitions: 10_000, topics: [] },
+  ])(
+    'of $partitions partitions counts whole or not after a stop',
+    async ({ partitions, topics }) => {
+      const { store, disk, syncs } = held()
+      const outcome = outcomeOf(store.change(() => creationOf('a', partitions)))
+      await syncs.release(0)
+      store.close()
+      await syncs.release()
+      expect(await outcome).toBeInstanceOf(Error)
+      expect(topicsAfterPowerLoss(disk)).toEqual(topics)
+    },
+  )
 })

@@ -2,17 +2,30 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { expect, it, vi } from 'vitest'
 import { newTopic } from '../../../src/server/topics/manager.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
-import { inOneGo } from '../../../src/storage/index.ts'
+import type { Steps } from '../../../src/storage/index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { served } from '../../support/server/served.ts'
 
 const FOUR = { 'offsets.topic.num.partitions': '4' }
 
+/** Does steps until there are no more, or it `isFarEnough`. */
+async function run<Result>(
+  steps: Steps<Result>,
+  isFarEnough = () => false,
+): Promise<Result | undefined> {
+  while (!isFarEnough()) {
+    const step = steps.next()
+    if (step.done === true) return step.value
+    await step.value
+  }
+  return undefined
+}
+
 it('makes a partition at a time, and no more once the topic is deleted', async () => {
   const { topics, metadata, logs } = (await served()).services
   const steps = topics.createInSteps(newTopic('orders', 5))
-  steps.next()
+  await run(steps, () => logs.logs.size > 0)
   steps.next()
   expect([...logs.logs.keys()]).toEqual(['orders-0', 'orders-1'])
   const orders = metadata.image.topics.get('orders')
@@ -24,17 +37,33 @@ it('makes a partition at a time, and no more once the topic is deleted', async (
   expect(logs.logs.size).toBe(2)
 })
 
-it('makes a topic of a coordinator in steps, which all who need it share', async () => {
+it('makes a topic of a coordinator once, and all who need it wait for its end', async () => {
   const { topics, logs } = (await served({ brokerConfig: FOUR })).services
+  const create = vi.spyOn(logs, 'create')
   const first = topics.internal('__consumer_offsets')
-  const second = topics.internal('__consumer_offsets')
-  for (const [i, steps] of [first, second, first, second].entries()) {
-    expect(steps.next().done).toBe(false)
-    expect(logs.logs.size).toBe(i + 1)
-  }
-  expect([first.next().done, second.next().done]).toEqual([true, true])
+  await run(first, () => logs.logs.size > 0)
+  expect(logs.logs.size).toBe(1)
+  const second = run(topics.internal('__consumer_offsets')).then(() => logs.logs.size)
+  await run(first)
+  expect(await second).toBe(4)
   expect(topics.internal('__consumer_offsets').next().done).toBe(true)
-  expect(logs.logs.size).toBe(4)
+  expect(create).toHaveBeenCalledTimes(4)
+})
+
+it('lets the first of several requests at once create, widen or delete a topic', async () => {
+  const { topics, metadata, logs } = (await served()).services
+  const twice = <Result>(steps: () => Steps<Result>) => Promise.all([run(steps()), run(steps())])
+  const [orders = expect.fail('no topic'), other] = await twice(() =>
+    topics.createInSteps(newTopic('orders', 2)),
+  )
+  expect(other).toBeUndefined()
+  const widened = twice(() => topics.addPartitionsInSteps(orders, 3))
+  const deleted = twice(() => topics.deleteInSteps(orders))
+  expect([await widened, await deleted]).toEqual([
+    [true, false],
+    [true, false],
+  ])
+  expect([metadata.image.topics.size, logs.logs.size]).toEqual([0, 0])
 })
 
 it('makes a topic of a coordinator for the next who needs it, if that failed', async () => {
@@ -44,9 +73,9 @@ it('makes a topic of a coordinator for the next who needs it, if that failed', a
   const create = vi.spyOn(logs, 'create').mockImplementationOnce(() => {
     throw new Error('no space')
   })
-  expect(() => first.next()).toThrow('no space')
+  await expect(run(first)).rejects.toThrow('no space')
   expect(metadata.image.topics.size).toBe(0)
-  inOneGo(second)
+  await run(second)
   expect(create).toHaveBeenCalledTimes(5)
   expect(logs.logs.size).toBe(4)
 })
@@ -54,8 +83,7 @@ it('makes a topic of a coordinator for the next who needs it, if that failed', a
 it('deletes some partitions at a time, and all before a new topic gets the name', async () => {
   const { topics, metadata, logs } = (await served()).services
   const steps = topics.deleteInSteps(topics.create('orders', 120, new Map()))
-  steps.next()
-  expect(metadata.image.topics.has('orders')).toBe(false)
+  await run(steps, () => !metadata.image.topics.has('orders'))
   expect(logs.logs.size).toBe(70)
   topics.create('orders', 2, new Map())
   expect([...logs.logs.keys()]).toEqual(['orders-0', 'orders-1'])
@@ -66,8 +94,11 @@ it('deletes some partitions at a time, and all before a new topic gets the name'
 it('a stop finishes the deletion of a topic', async () => {
   const dir = temporaryFolder()
   const broker = await served({ dir })
-  const { topics } = broker.services
-  topics.deleteInSteps(topics.create('orders', 120, new Map())).next()
+  const { topics, logs } = broker.services
+  await run(
+    topics.deleteInSteps(topics.create('orders', 120, new Map())),
+    () => logs.logs.size < 120,
+  )
   await broker.close()
   expect(readdirSync(dir).filter((name) => /^orders-\d+$/.test(name))).toEqual([])
 })
