@@ -1,5 +1,4 @@
 import { type Api, APIS } from '../protocol/api-keys.ts'
-import { ProtocolReader } from '../protocol/reader.ts'
 import { OFFSETS_TOPIC } from '../server/groups/log.ts'
 import type { BrokerServices } from '../server/handlers/broker-services.ts'
 import type { ApiHandler } from '../server/network/api-handler.ts'
@@ -58,12 +57,12 @@ export function answeredWhenReplicated(
     return {
       ...handler,
       handle: async (reader, context, correlationId) => {
-        const body = reader.bytes(reader.remaining)
-        const again = (): ProtocolReader =>
-          new ProtocolReader(body, { maxElements: handler.maxElements })
-        const request = handler.read(again(), context.apiVersion) as CoordinatorRequest
-        const before = partitionsOf(api, request)
-        const answer = await handler.handle(again(), context, correlationId)
+        let request: CoordinatorRequest = {}
+        let before: readonly Partition[] = []
+        const answer = await handler.handle(reader, context, correlationId, (body) => {
+          request = body as CoordinatorRequest
+          before = partitionsOf(api, request)
+        })
         const after = partitionsOf(api, request)
         const isCoordinator = before.every(({ partition, leaderEpoch }) =>
           after.some((now) => now.partition === partition && now.leaderEpoch === leaderEpoch),

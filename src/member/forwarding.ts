@@ -46,6 +46,7 @@ export function forwardingHandlers(link: ControllerLink): ApiHandler[] {
     api,
     writes: false,
     maxElements: 0,
+    namesPartitions: false,
     versions: [api.advertised[0], lastVersion(api)],
     read: () => undefined,
     handle: async (reader, context, correlationId): Promise<Answer> => {

@@ -9,7 +9,7 @@ import {
   ADD_PARTITIONS_TO_TXN_RESPONSE,
   type AddPartitionsToTxnTopicResult,
 } from '../../protocol/messages/add-partitions-to-txn-response.ts'
-import { MAX_PARTITION_ELEMENTS, serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { mapInSlices } from '../network/slices.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { isInternalTopic } from '../replicas/partition.ts'
@@ -72,7 +72,7 @@ export function addPartitionsToTxnHandler({ metadata, transactions }: BrokerServ
     api: APIS.AddPartitionsToTxn,
     request: ADD_PARTITIONS_TO_TXN_REQUEST,
     response: ADD_PARTITIONS_TO_TXN_RESPONSE,
-    maxElements: MAX_PARTITION_ELEMENTS,
+    namesPartitions: true,
     writes: true,
     handle: (request, context) => {
       if (context.apiVersion >= BATCH_VERSION) {

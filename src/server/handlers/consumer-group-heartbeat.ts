@@ -9,7 +9,7 @@ import { clientHost } from '../groups/client-host.ts'
 import type { HeartbeatAnswer } from '../groups/consumer/membership.ts'
 import { topicPartitionsOf } from '../groups/consumer/records.ts'
 import { GroupRefusal } from '../groups/consumer/refusal.ts'
-import { MAX_PARTITION_ELEMENTS, serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { inSlices } from '../network/slices.ts'
 import type { BrokerServices } from './broker-services.ts'
 
@@ -19,7 +19,7 @@ export function consumerGroupHeartbeatHandler({ groups }: BrokerServices): ApiHa
     api: APIS.ConsumerGroupHeartbeat,
     request: CONSUMER_GROUP_HEARTBEAT_REQUEST,
     response: CONSUMER_GROUP_HEARTBEAT_RESPONSE,
-    maxElements: MAX_PARTITION_ELEMENTS,
+    namesPartitions: true,
     handle: (request, { apiVersion, clientId, connection, rights }) => {
       const maySee = (topic: string): boolean => rights.may('describe', 'topic', topic)
       if (!rights.may('read', 'group', request.groupId)) {

@@ -10,7 +10,7 @@ import {
 } from '../../protocol/messages/create-partitions-response.ts'
 import type { Steps } from '../../storage/index.ts'
 import { apiError, attemptedInSteps, NO_ERROR, type ApiError } from '../replicas/api-error.ts'
-import { serveApi, type ApiHandler, MAX_PARTITION_ELEMENTS } from '../network/api-handler.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { inSlices } from '../network/slices.ts'
 import type { BrokerServices } from './broker-services.ts'
 import { assignmentFault } from '../topics/replica-assignment.ts'
@@ -26,7 +26,7 @@ export function createPartitionsHandler(services: BrokerServices): ApiHandler {
     api: APIS.CreatePartitions,
     request: CREATE_PARTITIONS_REQUEST,
     response: CREATE_PARTITIONS_RESPONSE,
-    maxElements: MAX_PARTITION_ELEMENTS,
+    namesPartitions: true,
     writes: true,
     handle: ({ topics, validateOnly }, { connection }) => {
       const wanted = new Map<string, CreatePartitionsTopic | undefined>()

@@ -11,7 +11,7 @@ import {
 } from '../../protocol/messages/create-topics-response.ts'
 import { METADATA_TOPIC } from '../../cluster/metadata/log.ts'
 import type { Steps } from '../../storage/index.ts'
-import { serveApi, type ApiHandler, MAX_PARTITION_ELEMENTS } from '../network/api-handler.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import {
   apiError,
   attemptedInSteps,
@@ -46,7 +46,7 @@ export function createTopicsHandler(services: BrokerServices): ApiHandler {
     api: APIS.CreateTopics,
     request: CREATE_TOPICS_REQUEST,
     response: CREATE_TOPICS_RESPONSE,
-    maxElements: MAX_PARTITION_ELEMENTS,
+    namesPartitions: true,
     writes: true,
     handle: (request, { connection }) => inSlices(connection, answered(services, request)),
   })

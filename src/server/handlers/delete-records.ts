@@ -10,7 +10,7 @@ import {
   type DeleteRecordsResponse,
 } from '../../protocol/messages/delete-records-response.ts'
 import { errorNameOf } from '../replicas/api-error.ts'
-import { serveApi, type ApiHandler, MAX_PARTITION_ELEMENTS } from '../network/api-handler.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { mapPartitionsInSlices } from '../network/slices.ts'
 import type { BrokerServices } from './broker-services.ts'
 import {
@@ -59,7 +59,7 @@ export function deleteRecordsHandler({ metadata, replicas }: BrokerServices): Ap
     api: APIS.DeleteRecords,
     request: DELETE_RECORDS_REQUEST,
     response: DELETE_RECORDS_RESPONSE,
-    maxElements: MAX_PARTITION_ELEMENTS,
+    namesPartitions: true,
     writes: true,
     handle: ({ topics, timeoutMs }, { connection, rights }) => {
       const answer = (

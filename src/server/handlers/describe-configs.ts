@@ -15,7 +15,7 @@ import {
   NO_ERROR,
   type ApiError,
 } from '../replicas/api-error.ts'
-import { serveApi, type ApiHandler, MAX_PARTITION_ELEMENTS } from '../network/api-handler.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { BrokerServices } from './broker-services.ts'
 import type { BrokerFacts, ConfigDescription } from '../topics/config-description.ts'
 import { RESOURCE_TYPES } from '../config/resource.ts'
@@ -35,7 +35,7 @@ export function describeConfigsHandler(services: BrokerServices): ApiHandler {
     api: APIS.DescribeConfigs,
     request: DESCRIBE_CONFIGS_REQUEST,
     response: DESCRIBE_CONFIGS_RESPONSE,
-    maxElements: MAX_PARTITION_ELEMENTS,
+    namesPartitions: true,
     handle: (request, { apiVersion, advertised, connection, rights }) => {
       const facts = factsOf(services, advertised)
       // One of an unknown type is a fault of the whole request.

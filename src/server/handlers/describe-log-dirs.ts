@@ -12,7 +12,7 @@ import {
   type DescribeLogDirsResult,
   type DescribeLogDirsTopic,
 } from '../../protocol/messages/describe-log-dirs-response.ts'
-import { serveApi, type ApiHandler, MAX_PARTITION_ELEMENTS } from '../network/api-handler.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { ManagedLog, Steps } from '../../storage/index.ts'
 import type { BrokerServices } from './broker-services.ts'
 import { openRest } from '../start/turns.ts'
@@ -28,7 +28,7 @@ export function describeLogDirsHandler({ logs }: BrokerServices): ApiHandler {
     api: APIS.DescribeLogDirs,
     request: DESCRIBE_LOG_DIRS_REQUEST,
     response: DESCRIBE_LOG_DIRS_RESPONSE,
-    maxElements: MAX_PARTITION_ELEMENTS,
+    namesPartitions: true,
     handle: async (request, { apiVersion, connection, rights }) => {
       if (!rights.may('describe', 'cluster')) {
         const errorCode = ERROR_CODES.CLUSTER_AUTHORIZATION_FAILED

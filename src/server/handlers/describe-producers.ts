@@ -12,7 +12,7 @@ import {
 } from '../../protocol/messages/describe-producers-response.ts'
 import type { ProducerStateEntry, Steps } from '../../storage/index.ts'
 import { apiError, DEFAULT_MESSAGES, NO_ERROR, type ApiError } from '../replicas/api-error.ts'
-import { serveApi, type ApiHandler, MAX_PARTITION_ELEMENTS } from '../network/api-handler.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { partitionsWithoutRepetitions } from '../network/repetitions.ts'
 import { inSlices } from '../network/slices.ts'
 import type { Rights } from '../security/authorizer.ts'
@@ -52,7 +52,7 @@ export function describeProducersHandler({ metadata, replicas }: BrokerServices)
     api: APIS.DescribeProducers,
     request: DESCRIBE_PRODUCERS_REQUEST,
     response: DESCRIBE_PRODUCERS_RESPONSE,
-    maxElements: MAX_PARTITION_ELEMENTS,
+    namesPartitions: true,
     handle: ({ topics }, { connection, rights }) =>
       inSlices(connection, describe(partitionsWithoutRepetitions(topics), rights)),
   })

@@ -10,7 +10,7 @@ import {
   type DescribeTopicPartitionsResponseTopic,
 } from '../../protocol/messages/describe-topic-partitions-response.ts'
 import { isValidTopicName } from '../../storage/index.ts'
-import { serveApi, type ApiHandler, MAX_PARTITION_ELEMENTS } from '../network/api-handler.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { authorizedOperations, type Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from './broker-services.ts'
 import type { TopicImage } from '../../cluster/metadata/image.ts'
@@ -31,7 +31,7 @@ export function describeTopicPartitionsHandler(services: BrokerServices): ApiHan
     api: APIS.DescribeTopicPartitions,
     request: DESCRIBE_TOPIC_PARTITIONS_REQUEST,
     response: DESCRIBE_TOPIC_PARTITIONS_RESPONSE,
-    maxElements: MAX_PARTITION_ELEMENTS,
+    namesPartitions: true,
     handle: (request, context) => inSlices(context.connection, answer(request, context)),
   })
 

@@ -3,7 +3,7 @@ import { ERROR_CODES } from '../../error-codes.ts'
 import { ELECT_LEADERS_REQUEST } from '../../protocol/messages/elect-leaders-request.ts'
 import { ELECT_LEADERS_RESPONSE } from '../../protocol/messages/elect-leaders-response.ts'
 import { apiError, DEFAULT_MESSAGES, type ApiError } from '../replicas/api-error.ts'
-import { serveApi, type ApiHandler, MAX_PARTITION_ELEMENTS } from '../network/api-handler.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { shortenedName } from '../topics/names.ts'
 import type { BrokerServices } from './broker-services.ts'
 
@@ -29,7 +29,7 @@ export function electLeadersHandler({ metadata }: BrokerServices): ApiHandler {
     api: APIS.ElectLeaders,
     request: ELECT_LEADERS_REQUEST,
     response: ELECT_LEADERS_RESPONSE,
-    maxElements: MAX_PARTITION_ELEMENTS,
+    namesPartitions: true,
     writes: true,
     handle: ({ topicPartitions, electionType }, { apiVersion }) => {
       const hasType = apiVersion >= ELECTION_TYPE_VERSION

@@ -12,7 +12,7 @@ import { NO_BYTES } from '../../protocol/reader.ts'
 import { ProtocolWriter } from '../../protocol/writer.ts'
 import type { Isolation, OpenFile } from '../../storage/index.ts'
 import { STEADY_CLOCK } from '../clock.ts'
-import { serveApi, type ApiHandler, MAX_PARTITION_ELEMENTS } from '../network/api-handler.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { BrokerServices } from './broker-services.ts'
 import {
   DelayedFetch,
@@ -61,7 +61,8 @@ export function fetchHandler(services: BrokerServices): ApiHandler {
     api: APIS.Fetch,
     request: FETCH_REQUEST,
     response: FETCH_RESPONSE,
-    maxElements: MAX_PARTITION_ELEMENTS,
+    namesPartitions: true,
+    waitsForOthers: true,
     answeredElements: ({ sessionId }) => services.fetchSessions.sizeOf(sessionId),
     filesOf: filesIn,
     handle: (request, context) => {

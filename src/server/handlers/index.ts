@@ -1,4 +1,4 @@
-import { type ApiHandler, MAX_PARTITION_ELEMENTS } from '../network/api-handler.ts'
+import type { ApiHandler } from '../network/api-handler.ts'
 import type { Authentication } from '../security/authentication.ts'
 import { addOffsetsToTxnHandler } from './add-offsets-to-txn.ts'
 import { addPartitionsToTxnHandler } from './add-partitions-to-txn.ts'
@@ -23,6 +23,7 @@ import { apiVersionsHandler } from './api-versions.ts'
 import type { BrokerServices } from './broker-services.ts'
 import { consumerGroupDescribeHandler } from './consumer-group-describe.ts'
 import { consumerGroupHeartbeatHandler } from './consumer-group-heartbeat.ts'
+import { afterCoordinatorLog } from './coordinator-logs.ts'
 import { createPartitionsHandler } from './create-partitions.ts'
 import { createTopicsHandler } from './create-topics.ts'
 import { deleteGroupsHandler } from './delete-groups.ts'
@@ -146,9 +147,8 @@ export function apiHandlers(
   const maxElements = services.config.number('kafkats.max.request.partitions')
   const served = own
     .filter(({ writes }) => !services.readOnly || !writes)
+    .map((handler) => afterCoordinatorLog(handler, services))
     .map((handler) => others.find(({ api }) => api === handler.api) ?? handler)
-    .map((handler) =>
-      handler.maxElements === MAX_PARTITION_ELEMENTS ? { ...handler, maxElements } : handler,
-    )
+    .map((handler) => (handler.namesPartitions ? { ...handler, maxElements } : handler))
   return served
 }

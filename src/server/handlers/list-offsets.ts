@@ -13,7 +13,7 @@ import {
 } from '../../protocol/messages/list-offsets-response.ts'
 import { LATEST_TIMESTAMP, type BatchCodecs, type Steps } from '../../storage/index.ts'
 import { errorNameOf } from '../replicas/api-error.ts'
-import { serveApi, type ApiHandler, MAX_PARTITION_ELEMENTS } from '../network/api-handler.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { eachInSteps } from '../steps.ts'
 import { inSlices } from '../network/slices.ts'
 import type { BrokerServices } from './broker-services.ts'
@@ -38,7 +38,7 @@ export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
     api: APIS.ListOffsets,
     request: LIST_OFFSETS_REQUEST,
     response: LIST_OFFSETS_RESPONSE,
-    maxElements: MAX_PARTITION_ELEMENTS,
+    namesPartitions: true,
     handle: (request, { apiVersion, connection, rights }) => {
       /** How often each partition is named, by topic. */
       const asked = new Map<string, Map<number, number>>()

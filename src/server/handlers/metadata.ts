@@ -13,7 +13,7 @@ import {
 import { ZERO_UUID } from '../../protocol/reader.ts'
 import { isValidTopicName } from '../../storage/index.ts'
 import { errorNameOf } from '../replicas/api-error.ts'
-import { serveApi, type ApiHandler, MAX_PARTITION_ELEMENTS } from '../network/api-handler.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { inSlices, MANY_ELEMENTS } from '../network/slices.ts'
 import { authorizedOperations, clusterOperations, type Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from './broker-services.ts'
@@ -39,7 +39,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
     api: APIS.Metadata,
     request: METADATA_REQUEST,
     response: METADATA_RESPONSE,
-    maxElements: MAX_PARTITION_ELEMENTS,
+    namesPartitions: true,
     answeredElements: ({ topics: wanted }) => {
       const { image } = metadata
       const found = wanted?.map(({ name, topicId }) =>

@@ -1,7 +1,7 @@
 import { APIS } from '../../protocol/api-keys.ts'
 import { OFFSET_COMMIT_REQUEST } from '../../protocol/messages/offset-commit-request.ts'
 import { OFFSET_COMMIT_RESPONSE } from '../../protocol/messages/offset-commit-response.ts'
-import { serveApi, type ApiHandler, MAX_PARTITION_ELEMENTS } from '../network/api-handler.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { inSlices } from '../network/slices.ts'
 import type { BrokerServices } from './broker-services.ts'
 import { commitKnown } from './committed-topics.ts'
@@ -15,7 +15,7 @@ export function offsetCommitHandler({ groups, metadata }: BrokerServices): ApiHa
     api: APIS.OffsetCommit,
     request: OFFSET_COMMIT_REQUEST,
     response: OFFSET_COMMIT_RESPONSE,
-    maxElements: MAX_PARTITION_ELEMENTS,
+    namesPartitions: true,
     handle: (request, { apiVersion, connection, rights }) => {
       const { groupId, memberId, groupInstanceId, topics } = request
       const isAllowed = rights.may('read', 'group', groupId)

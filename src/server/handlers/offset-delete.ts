@@ -8,7 +8,7 @@ import {
   OFFSET_DELETE_RESPONSE,
   type OffsetDeleteResponse,
 } from '../../protocol/messages/offset-delete-response.ts'
-import { serveApi, type ApiHandler, MAX_PARTITION_ELEMENTS } from '../network/api-handler.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { inSlices } from '../network/slices.ts'
 import type { Steps } from '../../storage/index.ts'
 import type { Rights } from '../security/authorizer.ts'
@@ -20,7 +20,7 @@ export function offsetDeleteHandler({ groups, metadata }: BrokerServices): ApiHa
     api: APIS.OffsetDelete,
     request: OFFSET_DELETE_REQUEST,
     response: OFFSET_DELETE_RESPONSE,
-    maxElements: MAX_PARTITION_ELEMENTS,
+    namesPartitions: true,
     handle: (request, { connection, rights }) => inSlices(connection, answer(request, rights)),
   })
 

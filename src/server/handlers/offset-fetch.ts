@@ -13,7 +13,7 @@ import {
   type OffsetFetchResponsePartition,
   type OffsetFetchResponseTopic,
 } from '../../protocol/messages/offset-fetch-response.ts'
-import { serveApi, type ApiHandler, MAX_PARTITION_ELEMENTS } from '../network/api-handler.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { partitionsWithoutRepetitions, withoutRepetitions } from '../network/repetitions.ts'
 import { inSlices } from '../network/slices.ts'
 import type { Rights } from '../security/authorizer.ts'
@@ -121,7 +121,7 @@ export function offsetFetchHandler({ groups, metadata }: BrokerServices): ApiHan
     api: APIS.OffsetFetch,
     request: OFFSET_FETCH_REQUEST,
     response: OFFSET_FETCH_RESPONSE,
-    maxElements: MAX_PARTITION_ELEMENTS,
+    namesPartitions: true,
     handle: (request, context) => inSlices(context.connection, answer(request, context)),
   })
 

@@ -8,7 +8,7 @@ import {
   OFFSET_FOR_LEADER_EPOCH_RESPONSE,
   type EpochEndOffset,
 } from '../../protocol/messages/offset-for-leader-epoch-response.ts'
-import { serveApi, type ApiHandler, MAX_PARTITION_ELEMENTS } from '../network/api-handler.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { mapPartitionsInSlices } from '../network/slices.ts'
 import type { BrokerServices } from './broker-services.ts'
 import { checkLeaderEpoch, endOffsetForEpoch } from '../replicas/manager.ts'
@@ -32,7 +32,7 @@ export function offsetForLeaderEpochHandler({ replicas }: BrokerServices): ApiHa
     api: APIS.OffsetForLeaderEpoch,
     request: OFFSET_FOR_LEADER_EPOCH_REQUEST,
     response: OFFSET_FOR_LEADER_EPOCH_RESPONSE,
-    maxElements: MAX_PARTITION_ELEMENTS,
+    namesPartitions: true,
     handle: ({ topics }, { connection, rights }) => {
       // Replicas ask for it, and consumers after a change of the leader.
       const seesAll = rights.may('clusterAction', 'cluster')

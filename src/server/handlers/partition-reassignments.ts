@@ -8,7 +8,7 @@ import { ALTER_PARTITION_REASSIGNMENTS_RESPONSE } from '../../protocol/messages/
 import { LIST_PARTITION_REASSIGNMENTS_REQUEST } from '../../protocol/messages/list-partition-reassignments-request.ts'
 import { LIST_PARTITION_REASSIGNMENTS_RESPONSE } from '../../protocol/messages/list-partition-reassignments-response.ts'
 import { apiError, NO_ERROR, type ApiError } from '../replicas/api-error.ts'
-import { MAX_PARTITION_ELEMENTS, serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { BrokerServices } from './broker-services.ts'
 import { assignmentFault } from '../topics/replica-assignment.ts'
 import { shortenedName } from '../topics/names.ts'
@@ -55,7 +55,7 @@ export function alterPartitionReassignmentsHandler({ metadata }: BrokerServices)
     api: APIS.AlterPartitionReassignments,
     request: ALTER_PARTITION_REASSIGNMENTS_REQUEST,
     response: ALTER_PARTITION_REASSIGNMENTS_RESPONSE,
-    maxElements: MAX_PARTITION_ELEMENTS,
+    namesPartitions: true,
     writes: true,
     handle: ({ topics, allowReplicationFactorChange }, { apiVersion }) => ({
       throttleTimeMs: 0,

@@ -18,7 +18,6 @@ import {
   serveApi,
   type ApiHandler,
   type Reply,
-  MAX_PARTITION_ELEMENTS,
 } from '../network/api-handler.ts'
 import { endpointsOf } from '../nodes.ts'
 import type { BrokerServices } from './broker-services.ts'
@@ -69,7 +68,8 @@ export function produceHandler(services: BrokerServices): ApiHandler {
     api: APIS.Produce,
     request: PRODUCE_REQUEST,
     response: PRODUCE_RESPONSE,
-    maxElements: MAX_PARTITION_ELEMENTS,
+    namesPartitions: true,
+    waitsForOthers: true,
     handle: (request, context) => {
       const parts = partsOf(request)
       return mapInSlices(

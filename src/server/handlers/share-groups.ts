@@ -14,7 +14,7 @@ import { SHARE_GROUP_DESCRIBE_REQUEST } from '../../protocol/messages/share-grou
 import { SHARE_GROUP_DESCRIBE_RESPONSE } from '../../protocol/messages/share-group-describe-response.ts'
 import { SHARE_GROUP_HEARTBEAT_REQUEST } from '../../protocol/messages/share-group-heartbeat-request.ts'
 import { SHARE_GROUP_HEARTBEAT_RESPONSE } from '../../protocol/messages/share-group-heartbeat-response.ts'
-import { MAX_PARTITION_ELEMENTS, serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 
 const REFUSED = { throttleTimeMs: 0, errorCode: ERROR_CODES.UNSUPPORTED_VERSION } as const
 const MESSAGE = 'The version of API is not supported.'
@@ -54,21 +54,21 @@ export function shareGroupHandlers(): readonly ApiHandler[] {
       api: APIS.ShareFetch,
       request: SHARE_FETCH_REQUEST,
       response: SHARE_FETCH_RESPONSE,
-      maxElements: MAX_PARTITION_ELEMENTS,
+      namesPartitions: true,
       handle: () => ({ ...REFUSED, acquisitionLockTimeoutMs: 0, responses: [], nodeEndpoints: [] }),
     }),
     serveApi({
       api: APIS.ShareAcknowledge,
       request: SHARE_ACKNOWLEDGE_REQUEST,
       response: SHARE_ACKNOWLEDGE_RESPONSE,
-      maxElements: MAX_PARTITION_ELEMENTS,
+      namesPartitions: true,
       handle: () => ({ ...REFUSED, responses: [], nodeEndpoints: [] }),
     }),
     serveApi({
       api: APIS.DescribeShareGroupOffsets,
       request: DESCRIBE_SHARE_GROUP_OFFSETS_REQUEST,
       response: DESCRIBE_SHARE_GROUP_OFFSETS_RESPONSE,
-      maxElements: MAX_PARTITION_ELEMENTS,
+      namesPartitions: true,
       handle: ({ groups }) => ({
         throttleTimeMs: 0,
         groups: groups.map(({ groupId }) => ({
@@ -82,7 +82,7 @@ export function shareGroupHandlers(): readonly ApiHandler[] {
       api: APIS.AlterShareGroupOffsets,
       request: ALTER_SHARE_GROUP_OFFSETS_REQUEST,
       response: ALTER_SHARE_GROUP_OFFSETS_RESPONSE,
-      maxElements: MAX_PARTITION_ELEMENTS,
+      namesPartitions: true,
       handle: () => ({ ...REFUSED, errorMessage: MESSAGE, responses: [] }),
     }),
     serveApi({

@@ -10,7 +10,7 @@ import {
 } from '../../protocol/messages/txn-offset-commit-response.ts'
 import { OFFSETS_TOPIC } from '../groups/log.ts'
 import type { OffsetToCommit } from '../groups/offsets.ts'
-import { MAX_PARTITION_ELEMENTS, serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { coordinatorError } from '../replicas/coordinator-append.ts'
 import { inSlices } from '../network/slices.ts'
 import type { Rights } from '../security/authorizer.ts'
@@ -39,7 +39,7 @@ export function txnOffsetCommitHandler(services: BrokerServices): ApiHandler {
     api: APIS.TxnOffsetCommit,
     request: TXN_OFFSET_COMMIT_REQUEST,
     response: TXN_OFFSET_COMMIT_RESPONSE,
-    maxElements: MAX_PARTITION_ELEMENTS,
+    namesPartitions: true,
     writes: true,
     handle: (request, { apiVersion, connection, rights }) => {
       const byId = apiVersion >= TOPIC_ID_VERSION

@@ -6,12 +6,15 @@ import {
 } from '../../protocol/messages/write-txn-markers-request.ts'
 import {
   type WritableTxnMarkerPartitionResult,
+  type WritableTxnMarkerTopicResult,
   WRITE_TXN_MARKERS_RESPONSE,
   type WriteTxnMarkersResponse,
 } from '../../protocol/messages/write-txn-markers-response.ts'
-import { MAX_PARTITION_ELEMENTS, serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { mapPartitionsInSlices } from '../network/slices.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { resultOf, type Steps } from '../../storage/index.ts'
+import { inSlices } from '../network/slices.ts'
 import { type ReplicatedAppend, whenReplicated } from '../replicas/delayed-produce.ts'
+import { MARKER_BYTES } from '../transactions/markers.ts'
 import type { BrokerServices } from './broker-services.ts'
 
 /** `request.timeout.ms` of the brokers that coordinate transactions. */
@@ -28,7 +31,7 @@ export function writeTxnMarkersHandler({ transactions, replicas }: BrokerService
     api: APIS.WriteTxnMarkers,
     request: WRITE_TXN_MARKERS_REQUEST,
     response: WRITE_TXN_MARKERS_RESPONSE,
-    maxElements: MAX_PARTITION_ELEMENTS,
+    namesPartitions: true,
     writes: true,
     handle: ({ markers }, { connection, rights }) => {
       const isAllowed = rights.may('alter', 'cluster') || rights.may('clusterAction', 'cluster')
@@ -53,31 +56,28 @@ export function writeTxnMarkersHandler({ transactions, replicas }: BrokerService
         }
         return answer
       }
-      const topics = markers.flatMap((marker) =>
-        marker.topics.map(({ name, partitionIndexes: partitions }) => ({
-          ...{ marker, name, partitions },
-        })),
-      )
-      return mapPartitionsInSlices(
-        connection,
-        topics,
-        (index, { marker, name }) => write(marker, name, index),
-        (answers) => {
-          const next = answers.values()
-          const response: WriteTxnMarkersResponse = {
-            markers: markers.map(({ producerId, topics }) => ({
-              producerId,
-              topics: topics.map(({ name }) => ({ name, partitions: next.next().value ?? [] })),
-            })),
+      const answered = function* (): Steps<WriteTxnMarkersResponse> {
+        const results: WriteTxnMarkersResponse['markers'][number][] = []
+        for (const marker of markers) {
+          const topics: WritableTxnMarkerTopicResult[] = []
+          for (const { name, partitionIndexes } of marker.topics) {
+            const partitions: WritableTxnMarkerPartitionResult[] = []
+            for (const index of partitionIndexes) {
+              yield isAllowed ? replicas.prepareAppend(name, index, MARKER_BYTES) : undefined
+              partitions.push(write(marker, name, index))
+            }
+            topics.push({ name, partitions })
           }
-          if (followed.length === 0) return response
-          return whenReplicated(replicas, followed, REPLICATION_MS).then((errors) => {
-            const codeOf = (error: ErrorName = 'UNKNOWN_SERVER_ERROR'): number => ERROR_CODES[error]
-            for (const [i, place] of places.entries()) place.errorCode = codeOf(errors[i])
-            return response
-          })
-        },
-      )
+          results.push({ producerId: marker.producerId, topics })
+        }
+        if (followed.length > 0) {
+          const errors = yield* resultOf(whenReplicated(replicas, followed, REPLICATION_MS))
+          const codeOf = (error: ErrorName = 'UNKNOWN_SERVER_ERROR'): number => ERROR_CODES[error]
+          for (const [i, place] of places.entries()) place.errorCode = codeOf(errors[i])
+        }
+        return { markers: results }
+      }
+      return inSlices(connection, answered())
     },
   })
 

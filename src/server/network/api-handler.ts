@@ -4,7 +4,6 @@ import type { Message } from '../../protocol/message.ts'
 import type { ProtocolReader } from '../../protocol/reader.ts'
 import type { Records } from '../../protocol/writer.ts'
 import type { OpenFile, Steps } from '../../storage/index.ts'
-import { BROKER_DEFAULTS } from '../config/broker-config.ts'
 import type { Answer } from './connection.ts'
 import { FileRecords } from './file-records.ts'
 import type { RequestContext } from './request-context.ts'
@@ -21,8 +20,8 @@ export type Reply<Response> = Response | typeof NO_RESPONSE | typeof CLOSE_CONNE
 
 /** Enough for apis that name groups, members, transactions or settings. */
 const DEFAULT_MAX_ELEMENTS = 10_000
-/** Of apis that name partitions; a broker gives them its own setting instead. */
-export const MAX_PARTITION_ELEMENTS = Number(BROKER_DEFAULTS['kafkats.max.request.partitions'])
+/** Of the requests of an api that are being handled. Beyond it no more begin: each keeps what was decoded until it is answered. */
+const ELEMENTS_UNDER_WAY = 100_000
 /** Of apis that name single things. */
 export const FEW_ELEMENTS = 100
 
@@ -35,6 +34,10 @@ export interface ApiSpec<Request, Response> {
   readonly writes?: boolean
   /** Elements of all arrays of one request together; {@link DEFAULT_MAX_ELEMENTS} by default. */
   readonly maxElements?: number
+  /** A broker allows it `kafkats.max.request.partitions` elements. */
+  readonly namesPartitions?: boolean
+  /** Its requests wait for other clients or brokers, and count their memory themselves. */
+  readonly waitsForOthers?: boolean
   /** What the answer has many of, if the request does not show it. */
   readonly answeredElements?: (request: Request) => number
   /** The files from which a response is sent. */
@@ -55,17 +58,25 @@ export interface ApiHandler {
   readonly writes: boolean
   /** A request with more elements in its arrays is malformed. */
   readonly maxElements: number
+  /** See {@link ApiSpec.namesPartitions}. */
+  readonly namesPartitions: boolean
   /** First and last version that ApiVersions lists, both included; Produce starts at 0, which is not served. */
   readonly versions: readonly [first: number, last: number]
   /** Decodes the request's body, for interceptors. */
   readonly read: (reader: ProtocolReader, apiVersion: number) => unknown
-  /** `correlationId` goes into the response's header. The reader is at the start of the body. */
+  /**
+   * `correlationId` goes into the response's header. The reader is at the start of the body.
+   * @param onRequest sees the decoded body; it is handled when that has ended
+   */
   readonly handle: (
     reader: ProtocolReader,
     context: RequestContext,
     correlationId: number,
+    onRequest?: RequestHook,
   ) => Answer | Promise<Answer>
 }
+
+type RequestHook = (body: unknown) => Promise<void> | void
 
 /** About what a request takes to name an element. */
 const ELEMENT_BYTES = 32
@@ -103,14 +114,31 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
       yield
     }
   }
+  let elementsUnderWay = 0
   const read = (
     reader: ProtocolReader,
     context: RequestContext,
+    onRequest: RequestHook | undefined,
   ): Reply<Response> | Promise<Reply<Response>> => {
     const { apiVersion, connection } = context
     const allowed = reader.elementsLeft
-    const goOn = (body: Request): Reply<Response> | Promise<Reply<Response>> =>
-      begin(body, allowed - reader.elementsLeft, context)
+    const goOn = (body: Request): Reply<Response> | Promise<Reply<Response>> => {
+      const { lane } = connection
+      const elements = allowed - reader.elementsLeft
+      const before = onRequest?.(body)
+      const reply =
+        before === undefined
+          ? begin(body, elements, context)
+          : before.then(() => inLaterTurn(connection, () => begin(body, elements, context)))
+      const isCounted = elements > FEW_ELEMENTS && spec.waitsForOthers !== true
+      if (!isCounted || !(reply instanceof Promise)) return reply
+      elementsUnderWay += elements
+      const openLane = elementsUnderWay > ELEMENTS_UNDER_WAY ? lane.stop() : undefined
+      return reply.finally(() => {
+        elementsUnderWay -= elements
+        openLane?.()
+      })
+    }
     const body = reader.readSome(request.read, apiVersion)
     if (body !== undefined) return goOn(body)
     return inLaterTurn(connection, () => inSlices(connection, readRest(reader, apiVersion))).then(
@@ -136,10 +164,11 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     api,
     writes: spec.writes === true,
     maxElements: spec.maxElements ?? DEFAULT_MAX_ELEMENTS,
+    namesPartitions: spec.namesPartitions === true,
     versions: api.advertised,
     read: (reader, apiVersion) => request.read(reader, apiVersion),
-    handle: (reader, context, correlationId) => {
-      const reply = read(reader, context)
+    handle: (reader, context, correlationId, onRequest) => {
+      const reply = read(reader, context, onRequest)
       if (!(reply instanceof Promise)) return answer(reply, context, correlationId)
       // One event may end the waiting of thousands.
       return reply.then((settled) =>

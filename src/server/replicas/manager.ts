@@ -213,6 +213,13 @@ export class ReplicaManager {
     )
   }
 
+  /** `Log.prepareAppend` of a partition, before an {@link append} of up to `bytes`; undefined, too, if it takes no records here. */
+  prepareAppend(topic: string, partition: number, bytes: number): Promise<void> | undefined {
+    const found = this.partition(topic, partition)
+    if (typeof found === 'string' || found.writeFailure !== undefined) return undefined
+    return found.log.prepareAppend(found.leaderEpoch, bytes, () => this.#isLed(found))
+  }
+
   /**
    * {@link append} for a client. If the batch takes long to check nothing is appended yet, and the returned function does it
    * with the help of another thread. A promise stands for an append that has its place in the partition's order, and waits for the disk.

@@ -3,6 +3,8 @@ import type { BrokerLogs, Log } from '../../storage/index.ts'
 
 /** A producer takes a quarter of it in each of its partitions. */
 const HEAP_BYTES_A_PRODUCER = 2000
+/** Their table grows in one step, and their snapshot is one write. */
+const MOST_OF_A_PARTITION = 350_000
 /** To count them takes a look at every log. */
 const COUNT_MS = 1000
 
@@ -27,6 +29,7 @@ export class ProducerLimit {
     if (producerId < 0n) return true
     const known = log.producerState
     if ((known.producer(producerId) ?? known.verification(producerId)) !== undefined) return true
+    if (known.size + known.verificationCount >= MOST_OF_A_PARTITION) return false
     const now = performance.now()
     if (now - this.#countedAt >= COUNT_MS) {
       this.#countedAt = now

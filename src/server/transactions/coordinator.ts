@@ -36,6 +36,7 @@ import {
 import { transactionRecord, transactionTombstone } from './records.ts'
 import { TransactionTable } from './table.ts'
 import {
+  eachPartition,
   type ClientTransactionVersion,
   partitionCount,
   sizeOfTransaction,
@@ -353,6 +354,14 @@ export class TransactionCoordinator {
     if (refusal !== undefined) return refusal
     const all = yield* mapInSteps(this.#table.loaded(), ([, transaction]) => transaction)
     return yield* listTransactions(all, filter, this.#now, this.#patterns)
+  }
+
+  /** Resolves when an open transaction can be completed in the step that ends it; undefined if there is nothing to wait for. */
+  prepareMarkers(transactionalId: string): Promise<unknown> | undefined {
+    const known = this.#table.get(this.partitionFor(transactionalId) ?? -1, transactionalId)
+    return known?.state === 'Ongoing'
+      ? this.#markers.prepare(eachPartition(known.partitions))
+      : undefined
   }
 
   /** A marker that a client asks for, whatever the coordinator knows of the transaction. */

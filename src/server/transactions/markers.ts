@@ -4,16 +4,17 @@ import type { Clock } from '../clock.ts'
 import type { GroupCoordinator } from '../groups/coordinator.ts'
 import { OFFSETS_TOPIC } from '../groups/log.ts'
 import type { PartitionAppends, ReplicaManager } from '../replicas/manager.ts'
-import { inTurns } from '../start/turns.ts'
+import type { Steps } from '../../storage/index.ts'
+import { stepsInTurns } from '../start/turns.ts'
 import type { Transaction } from './transaction.ts'
 import type { Outcome } from './transitions.ts'
 
 /** Each takes a write. */
 const MARKERS_AT_ONCE = 100
-/** The first record of a leader epoch waits for the disk. */
-const NEW_EPOCHS_AT_ONCE = 4
+/** Of a batch with a marker. */
+export const MARKER_BYTES = 78
 
-export type MarkerAppends = PartitionAppends & Pick<ReplicaManager, 'producers'>
+export type MarkerAppends = PartitionAppends & Pick<ReplicaManager, 'producers' | 'prepareAppend'>
 
 type Partitions = readonly { readonly topic: string; readonly partition: number }[]
 
@@ -60,27 +61,30 @@ export class TransactionMarkers {
 
   /** Those that take long follow in later turns, and clients meet CONCURRENT_TRANSACTIONS until then. */
   writeAll(partitions: Partitions, marker: Marker): ReturnType<WriteMarkers> {
+    const replicas = this.#replicas
     const write = ({ topic, partition }: Partitions[number]): ErrorName =>
       this.write(topic, partition, marker)
-    if (this.#areQuick(partitions)) return partitions.map(write)
+    if (partitions.length <= MARKERS_AT_ONCE && this.prepare(partitions) === undefined) {
+      return partitions.map(write)
+    }
     const answers: ErrorName[] = []
-    const rest = partitions.values()
-    return inTurns(() => {
-      const { value } = rest.next()
-      if (value !== undefined) answers.push(write(value))
-      return value !== undefined
-    }).then(() => answers)
+    const steps = function* (): Steps<void> {
+      for (const each of partitions) {
+        yield replicas.prepareAppend(each.topic, each.partition, MARKER_BYTES)
+        answers.push(write(each))
+      }
+    }
+    return stepsInTurns(steps(), () => false).then(() => answers)
   }
 
-  #areQuick(partitions: Partitions): boolean {
-    if (partitions.length > MARKERS_AT_ONCE) return false
-    let newEpochs = 0
-    return partitions.every(({ topic, partition }) => {
-      const target = this.#replicas.partition(topic, partition)
-      if (typeof target === 'string') return true
-      if (target.log.leaderEpochs.latestEpoch !== target.leaderEpoch) newEpochs++
-      return newEpochs <= NEW_EPOCHS_AT_ONCE
-    })
+  /** Resolves when {@link writeAll} need not wait for the disk; undefined if that is so now, or they are too many for one step. */
+  prepare(partitions: Iterable<Partitions[number]>): Promise<unknown> | undefined {
+    const few: Partitions[number][] = []
+    for (const each of partitions) if (few.push(each) > MARKERS_AT_ONCE) return undefined
+    const waits = few.flatMap(
+      ({ topic, partition }) => this.#replicas.prepareAppend(topic, partition, MARKER_BYTES) ?? [],
+    )
+    return waits.length === 0 ? undefined : Promise.all(waits)
   }
 
   /** @returns `NONE` when the marker is in the log, or is left out for the limit of producers */

@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { KafkatsError, RecordListTooLargeError } from '../../errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { nothingAppended, type AppendInfo } from '../append/info.ts'
@@ -92,10 +93,45 @@ export async function appendInLine(
     for (let isPrepared = false; ; isPrepared = true) {
       const appended = attempt(isPrepared)
       if (appended !== undefined) return appended
-      await backlog.prepareRoll()
+      await prepareRoll(state, backlog)
     }
   })
   return info
+}
+
+/** See `Log.prepareAppend`. */
+export function prepareAppend(
+  state: LogState,
+  leaderEpoch: number,
+  bytes: number,
+  isWanted: () => boolean,
+): Promise<void> | undefined {
+  const { backlog, local, leaderEpochs, config } = state
+  if (backlog === undefined || !state.isOpen) return undefined
+  const isNewEpoch = (): boolean => leaderEpoch > (leaderEpochs.latestEpoch ?? -1)
+  // A flushed segment that is made ready for a roll takes no more records, and this append may fit.
+  const mayRoll = (): boolean =>
+    local.recoveryPoint < state.logEndOffset &&
+    shouldRoll(local, {
+      appendBytes: Math.min(bytes, config.maxMessageBytes),
+      maxTimestamp: state.context.now(),
+      lastOffset: state.logEndOffset,
+    })
+  if (state.waitingAppends.end === undefined && !isNewEpoch() && !mayRoll()) return undefined
+  const prepare = async (): Promise<void> => {
+    if (!isWanted()) return
+    state.ensureWritable()
+    if (isNewEpoch()) await backlog.beginEpoch(leaderEpoch)
+    if (mayRoll()) await prepareRoll(state, backlog)
+  }
+  // The append meets the same failure, and reports it.
+  return state.waitingAppends.join(prepare).catch(() => undefined)
+}
+
+async function prepareRoll(state: LogState, backlog: Backlog): Promise<void> {
+  const snapshot = state.producerState.prepareSnapshot()
+  while (snapshot.next().done !== true) await nextTurn()
+  await backlog.prepareRoll()
 }
 
 /**

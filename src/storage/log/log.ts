@@ -20,12 +20,7 @@ import {
   type LeaderAppendParams,
 } from '../append/plan.ts'
 import { Cleaner, type CleanParams, type CleanResult } from '../cleaner/cleaner.ts'
-import {
-  collectAbortedTxns,
-  fetch,
-  type FetchData,
-  type OffsetMetadata,
-} from '../segments/fetch.ts'
+import { collectAbortedTxns, fetch, type FetchData } from '../segments/fetch.ts'
 import { parsePartitionFolder } from '../files/names.ts'
 import type { EpochEndOffset, LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import {
@@ -34,6 +29,7 @@ import {
   appendAndFlush,
   appendInLine,
   hasToWait,
+  prepareAppend,
   type AppendOutcome,
 } from './append.ts'
 import type { LogConfig } from '../config/log-config.ts'
@@ -42,13 +38,7 @@ import { resultOf, type BatchCodecs } from '../segments/unpacking.ts'
 import { iterateBatches } from './iteration.ts'
 import type { LoadFinding } from '../opening/loader.ts'
 import { openLog, type OpenedLog } from '../opening/opener.ts'
-import type {
-  Isolation,
-  IterateOptions,
-  LogAppend,
-  LogOptions,
-  ReadOptions,
-} from '../opening/options.ts'
+import type { IterateOptions, LogAppend, LogOptions, ReadOptions } from '../opening/options.ts'
 import { flush, roll } from './roll.ts'
 import { deleteOldSegments, incrementLogStartOffset, prepareDeletion } from './start.ts'
 import { LogState } from './state.ts'
@@ -208,6 +198,19 @@ export class Log {
     // Thousands may wait, so one that has grown is unpacked again and not kept.
     const source = plan !== undefined && plan.bytes.length > bytes.length ? bytes : undefined
     return this.#carryOut(plan, options, beforeAppend, source)
+  }
+
+  /**
+   * With `LogOptions.aside`, lets other threads sync what an {@link appendAsLeader} of up to `bytes` would wait for: a new leader epoch, or
+   * the segment before a roll. Never rejects; undefined if there is nothing to wait for.
+   * @param isWanted asked when earlier appends have had their turn
+   */
+  prepareAppend(
+    leaderEpoch: number,
+    bytes: number,
+    isWanted: () => boolean,
+  ): Promise<void> | undefined {
+    return prepareAppend(this.#state, leaderEpoch, bytes, isWanted)
   }
 
   #carryOut(
@@ -415,19 +418,10 @@ export class Log {
       startOffset,
       maxBytes: options.maxBytes ?? 1024 * 1024,
       minOneMessage: options.minOneMessage ?? true,
-      upperBound: this.#upperBound(isolation),
+      upperBound: state.upperBound(isolation),
       logEndOffset: state.local.logEnd,
       includeAbortedTxns: isolation === 'read_committed',
     })
-  }
-
-  #upperBound(isolation: Isolation): OffsetMetadata {
-    const { local } = this.#state
-    if (isolation === 'log_end') return local.logEnd
-    const highWatermark = this.#state.locateHighWatermark()
-    if (isolation === 'read_uncommitted') return highWatermark
-    const { lastStableOffset } = this
-    return lastStableOffset < highWatermark.offset ? local.locate(lastStableOffset) : highWatermark
   }
 
   /**
@@ -440,7 +434,7 @@ export class Log {
   batches(options: IterateOptions = {}): Generator<Batch, void, void> {
     this.#state.ensureOpen()
     const { endOffset } = options
-    const bound = this.#isolationEnd(options.isolation ?? 'log_end')
+    const bound = this.#state.isolationEnd(options.isolation ?? 'log_end')
     return iterateBatches({
       segments: this.#state.local.segments,
       startOffset: options.startOffset ?? this.logStartOffset,
@@ -449,12 +443,6 @@ export class Log {
       logEndOffset: this.logEndOffset,
       committedOnly: options.isolation === 'read_committed',
     })
-  }
-
-  /** Undefined: everything in the files, even after damage that hides the log end. */
-  #isolationEnd(isolation: Isolation): bigint | undefined {
-    if (isolation === 'log_end') return undefined
-    return isolation === 'read_committed' ? this.lastStableOffset : this.highWatermark
   }
 
   /** Aborted transactions that reach into startOffset (included) .. upperBound (excluded). */
@@ -578,7 +566,7 @@ export class Log {
 
   /** Forgets producers that have not written for `producer.id.expiration.ms` and have no open transaction. */
   removeExpiredProducers(): void {
-    this.producerState.removeExpiredProducers()
+    inOneGo(this.producerState.removeExpiredProducers())
   }
 
   /**

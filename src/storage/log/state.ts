@@ -6,7 +6,7 @@ import type { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import { LocalLog } from '../segments/local-log.ts'
 import type { LogConfig } from '../config/log-config.ts'
 import type { OpenedLog } from '../opening/opener.ts'
-import type { LogOptions } from '../opening/options.ts'
+import type { Isolation, LogOptions } from '../opening/options.ts'
 import type { PartitionLock } from '../locks/partition-lock.ts'
 import type { ProducerState } from '../producers/state.ts'
 import { rebuildProducerState } from '../opening/producer-state-loader.ts'
@@ -148,6 +148,22 @@ export class LogState {
       }
     }
     return this.#highWatermark
+  }
+
+  /** Where a read ends, with its place. */
+  upperBound(isolation: Isolation): OffsetMetadata {
+    const { local } = this
+    if (isolation === 'log_end') return local.logEnd
+    const highWatermark = this.locateHighWatermark()
+    if (isolation === 'read_uncommitted') return highWatermark
+    const { lastStableOffset } = this
+    return lastStableOffset < highWatermark.offset ? local.locate(lastStableOffset) : highWatermark
+  }
+
+  /** Where a walk ends. Undefined: everything in the files, even after damage that hides the log end. */
+  isolationEnd(isolation: Isolation): bigint | undefined {
+    if (isolation === 'log_end') return undefined
+    return isolation === 'read_committed' ? this.lastStableOffset : this.highWatermark
   }
 
   /** The high watermark may not stay above a log end that came down, and if it was the end it stays the end. */

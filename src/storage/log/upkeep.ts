@@ -49,7 +49,7 @@ export class Upkeep {
   }
 
   removeExpiredProducers(): Steps<void> {
-    return this.#forEach((log) => void log.removeExpiredProducers())
+    return this.#forEach((log) => log.producerState.removeExpiredProducers())
   }
 
   /** A log that failed before was reported then. */

@@ -2,6 +2,7 @@ import { crc32c } from '../../bytes/checksum.ts'
 import { Reader } from '../../bytes/reader.ts'
 import { CorruptSnapshotError } from '../../errors.ts'
 import type { FileSystem } from '../files/file-system.ts'
+import { inOneGo } from '../segments/in-one-go.ts'
 
 /**
  * A `.snapshot` file: what the log knows of its producers below the offset in the file's name. Big-endian.
@@ -38,6 +39,8 @@ const CRC_POSITION = 2
 const ENTRIES_POSITION = 6
 /** Where the checksum begins, and the count before the entries. */
 const HEADER_BYTES = 10
+
+export const PRODUCERS_A_STEP = 2000
 
 /** More than twenty million producers. */
 const MAX_SNAPSHOT_BYTES = 1 << 30
@@ -88,12 +91,20 @@ export type ProducerSnapshotEntries = Iterable<ProducerSnapshotEntry> & { readon
 
 /** The bytes of a snapshot with the entries in the order given. */
 export function encodeProducerSnapshot(entries: ProducerSnapshotEntries): Buffer {
+  return inOneGo(encodeSnapshotInSteps(entries))
+}
+
+/** {@link encodeProducerSnapshot} with a pause after each {@link PRODUCERS_A_STEP}. */
+export function* encodeSnapshotInSteps(
+  entries: ProducerSnapshotEntries,
+): Generator<void, Buffer, void> {
   const bytes = Buffer.allocUnsafe(HEADER_BYTES + entries.length * SNAPSHOT_ENTRY_BYTES)
   // Writes an int64 in a fraction of the time that a Buffer takes.
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
   view.setInt16(0, SNAPSHOT_VERSION)
   view.setInt32(ENTRIES_POSITION, entries.length)
   let at = HEADER_BYTES
+  let count = 0
   for (const entry of entries) {
     view.setBigInt64(at, entry.producerId)
     view.setInt16(at + 8, entry.producerEpoch)
@@ -104,6 +115,7 @@ export function encodeProducerSnapshot(entries: ProducerSnapshotEntries): Buffer
     view.setInt32(at + 34, entry.coordinatorEpoch)
     view.setBigInt64(at + 38, entry.currentTxnFirstOffset)
     at += SNAPSHOT_ENTRY_BYTES
+    if (++count % PRODUCERS_A_STEP === 0) yield
   }
   bytes.writeUInt32BE(crc32c(bytes.subarray(ENTRIES_POSITION)), CRC_POSITION)
   return bytes
@@ -117,19 +129,20 @@ export function readSnapshotFile(fileSystem: FileSystem, path: string): Producer
 /**
  * Writes a snapshot in place; a snapshot torn by a crash fails its checksum, and an older one or the log replaces it.
  * An existing file is emptied first (Kafka does not, and leaves the tail of a longer one in place).
+ * @param entries or their bytes
  * @param options.sync return when it is on the disk
  */
 export function writeSnapshotFile(
   fileSystem: FileSystem,
   path: string,
-  entries: ProducerSnapshotEntries,
+  entries: ProducerSnapshotEntries | Buffer,
   options: { readonly sync: boolean } = { sync: true },
 ): void {
   const file = fileSystem.open(path, 'create')
   try {
     // ext4 begins to write a file out when it is closed after a truncation, and the caller waits for that.
     if (file.size() > 0) file.truncate(0)
-    file.write(encodeProducerSnapshot(entries), 0)
+    file.write(Buffer.isBuffer(entries) ? entries : encodeProducerSnapshot(entries), 0)
     if (options.sync) file.sync()
   } finally {
     file.close()

@@ -5,7 +5,14 @@ import { DELETED_SUFFIX, offsetOfFileName, snapshotFileName } from '../files/nam
 import type { FileSystem } from '../files/file-system.ts'
 import { JavaLongHashMap } from './java-long-hash-map.ts'
 import { ProducerAppendInfo, type AppendOrigin, type CompletedTxn } from './append-info.ts'
-import { readSnapshotFile, writeSnapshotFile, type ProducerSnapshotEntry } from './snapshot.ts'
+import {
+  encodeSnapshotInSteps,
+  PRODUCERS_A_STEP,
+  readSnapshotFile,
+  writeSnapshotFile,
+  type ProducerSnapshotEntries,
+  type ProducerSnapshotEntry,
+} from './snapshot.ts'
 import { ProducerStateEntry } from './state-entry.ts'
 import { Verifications, type VerificationRequest } from './verification.ts'
 
@@ -36,12 +43,16 @@ export interface ProducerStateOptions {
 export class ProducerState {
   readonly #options: ProducerStateOptions
   readonly #producers = new JavaLongHashMap<ProducerStateEntry>()
-  /** By first offset. */
+  /** By first offset, oldest first. */
   readonly #ongoing = new Map<bigint, Txn>()
+  /** No open transaction begins above it. */
+  #newestStart = -1n
   readonly #unreplicated = new Map<bigint, Txn>()
   readonly #verifications = new Verifications()
   /** Paths by offset. A name that Kafka's loader takes may have another form than the one it is written with. */
   #snapshots: Map<bigint, string>
+  /** See {@link prepareSnapshot}. Each change of the producers drops it. */
+  #prepared: { bytes?: Buffer } | undefined
   #mapEndOffset = 0n
   #lastSnapshotOffset = 0n
 
@@ -75,14 +86,12 @@ export class ProducerState {
 
   /** Open transactions by first offset, oldest first. */
   ongoingTransactions(): readonly { readonly producerId: bigint; readonly firstOffset: bigint }[] {
-    return sortedByFirstOffset(this.#ongoing)
+    return [...this.#ongoing.values()]
   }
 
   /** First offset of the oldest transaction that is open, or ended above the high watermark. */
   get firstUnstableOffset(): bigint | undefined {
-    let first: bigint | undefined
-    for (const offset of this.#ongoing.keys())
-      if (first === undefined || offset < first) first = offset
+    let [first] = this.#ongoing.keys()
     for (const offset of this.#unreplicated.keys()) {
       if (first === undefined || offset < first) first = offset
     }
@@ -140,15 +149,29 @@ export class ProducerState {
 
   /** Makes true what an append has gathered. */
   update(info: ProducerAppendInfo): void {
+    this.#prepared = undefined
     const current = this.#producers.get(info.producerId)
     if (current === undefined) this.#producers.put(info.producerId, info.entry)
     else current.update(info.entry)
-    for (const txn of info.startedTransactions) this.#ongoing.set(txn.firstOffset, { ...txn })
+    for (const txn of info.startedTransactions) {
+      this.#ongoing.set(txn.firstOffset, { ...txn })
+      if (txn.firstOffset < this.#newestStart) this.#sortOngoing()
+      else this.#newestStart = txn.firstOffset
+    }
+  }
+
+  #sortOngoing(): void {
+    const sorted = [...this.#ongoing.values()].sort((a, b) =>
+      a.firstOffset < b.firstOffset ? -1 : 1,
+    )
+    this.#ongoing.clear()
+    for (const txn of sorted) this.#ongoing.set(txn.firstOffset, txn)
+    this.#newestStart = sorted.at(-1)?.firstOffset ?? -1n
   }
 
   /** The last stable offset right after a transaction's end, as its index entry states it. */
   lastStableOffset(completed: CompletedTxn): bigint {
-    for (const txn of sortedByFirstOffset(this.#ongoing)) {
+    for (const txn of this.#ongoing.values()) {
       if (txn.producerId !== completed.producerId) return txn.firstOffset
     }
     return completed.lastOffset + 1n
@@ -180,10 +203,17 @@ export class ProducerState {
     this.#lastSnapshotOffset = this.latestSnapshotOffset ?? logStartOffset
   }
 
-  removeExpiredProducers(): void {
+  /** A step for each {@link PRODUCERS_A_STEP}. What changes meanwhile may hide some until the next time. */
+  *removeExpiredProducers(): Generator<void, void, void> {
     const now = this.#options.now()
+    let count = 0
     for (const entry of this.#producers.values()) {
-      if (this.#isExpired(entry, now)) this.#producers.delete(entry.producerId)
+      const { producerId } = entry
+      if (this.#isExpired(entry, now) && this.#producers.get(producerId) === entry) {
+        this.#producers.delete(producerId)
+        this.#prepared = undefined
+      }
+      if (++count % PRODUCERS_A_STEP === 0) yield
     }
     this.#verifications.expire(now - this.#options.producerIdExpirationMs)
   }
@@ -221,15 +251,33 @@ export class ProducerState {
     if (this.#mapEndOffset <= this.#lastSnapshotOffset) return undefined
     const path = join(this.#options.dir, snapshotFileName(this.#mapEndOffset))
     if (this.#options.readOnly !== true) {
-      const entries = {
-        length: this.#producers.size,
-        [Symbol.iterator]: () => this.#snapshotEntries(),
-      }
+      const entries = this.#prepared?.bytes ?? this.#allEntries()
+      this.#prepared = undefined
       writeSnapshotFile(this.#options.fs, path, entries, options)
       this.#snapshots.set(this.#mapEndOffset, path)
     }
     this.#lastSnapshotOffset = this.#mapEndOffset
     return path
+  }
+
+  /** Encodes in steps what {@link takeSnapshot} writes. It is in vain if a producer changes before that. */
+  *prepareSnapshot(): Generator<void, void, void> {
+    if (this.#producers.size < PRODUCERS_A_STEP || this.#prepared !== undefined) return
+    const prepared: { bytes?: Buffer } = {}
+    this.#prepared = prepared
+    const steps = encodeSnapshotInSteps(this.#allEntries())
+    while (this.#prepared === prepared) {
+      const step = steps.next()
+      if (step.done === true) {
+        prepared.bytes = step.value
+        return
+      }
+      yield
+    }
+  }
+
+  #allEntries(): ProducerSnapshotEntries {
+    return { length: this.#producers.size, [Symbol.iterator]: () => this.#snapshotEntries() }
   }
 
   *#snapshotEntries(): Generator<ProducerSnapshotEntry, void, void> {
@@ -331,6 +379,7 @@ export class ProducerState {
             this.#ongoing.set(firstOffset, { producerId: entry.producerId, firstOffset })
           }
         }
+        this.#sortOngoing()
         this.#lastSnapshotOffset = offset
         this.#mapEndOffset = offset
         return
@@ -345,6 +394,7 @@ export class ProducerState {
   }
 
   #clear(): void {
+    this.#prepared = undefined
     this.#producers.clear()
     this.#ongoing.clear()
     this.#unreplicated.clear()
@@ -368,8 +418,4 @@ export class ProducerState {
     }
     return found
   }
-}
-
-function sortedByFirstOffset(txns: ReadonlyMap<bigint, Txn>): readonly Txn[] {
-  return [...txns.values()].sort((a, b) => (a.firstOffset < b.firstOffset ? -1 : 1))
 }

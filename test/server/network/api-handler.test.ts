@@ -1,5 +1,7 @@
 import { join } from 'node:path'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, it } from 'vitest'
+import { APIS } from '../../../src/protocol/api-keys.ts'
 import { readRequestStart, readResponse, writeRequest } from '../../../src/protocol/frame.ts'
 import { LIST_GROUPS_REQUEST } from '../../../src/protocol/messages/list-groups-request.ts'
 import { FETCH_RESPONSE } from '../../../src/protocol/messages/fetch-response.ts'
@@ -43,4 +45,40 @@ it('a file that is closed while a long answer is written is sent all the same', 
   expect(responses[0]?.partitions?.[0]?.records).toEqual(Buffer.from('records'))
   answer.release?.()
   expect(() => fill(sent, 0, answer.parts)).toThrow('the file is closed')
+})
+
+it('no more requests begin while those that wait have 100,000 elements', async () => {
+  const apiVersion = 4
+  const header = { apiVersion, correlationId: 1, clientId: null }
+  const statesFilter = Array.from({ length: 9000 }, () => 'Empty')
+  const frame = writeRequest(LIST_GROUPS_REQUEST, header, { statesFilter, typesFilter: [] })
+  const waiting: (() => void)[] = []
+  const handler = serveApi({
+    ...{ api: APIS.ListGroups, request: LIST_GROUPS_REQUEST, response: FETCH_RESPONSE },
+    handle: () =>
+      new Promise<{ responses: [] }>((done) => waiting.push(() => done({ responses: [] }))),
+  })
+  const lane = TURNS.lane('elements')
+  const context = { apiVersion, connection: { lane } } as RequestContext
+  const answers = Array.from({ length: 40 }, async () => {
+    const { reader } = readRequestStart(frame.subarray(4))
+    reader.limitElements(handler.maxElements)
+    return new Promise((done) => lane.enter(() => done(handler.handle(reader, context, 1))))
+  })
+  const idle = async (): Promise<void> => {
+    do await nextTurn()
+    while (lane.isReady)
+  }
+  let answered = 0
+  while (answered < answers.length) {
+    await idle()
+    // Twelve exceed it, and four more may be half decoded by then.
+    expect(waiting.length).toBeLessThanOrEqual(16)
+    expect(waiting.length).toBeGreaterThan(0)
+    for (const answer of waiting.splice(0)) {
+      answer()
+      answered++
+    }
+  }
+  await Promise.all(answers)
 })

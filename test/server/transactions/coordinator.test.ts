@@ -239,26 +239,18 @@ describe('markers that cannot be written', () => {
   })
 
   it.each([
-    { count: 100, unused: 4, state: 'CompleteCommit' },
-    { count: 101, unused: 0, state: 'PrepareCommit' },
-    { count: 5, unused: 5, state: 'PrepareCommit' },
-  ])(
-    'of $count partitions, $unused of which begin an epoch, leave the state $state in this turn',
-    async ({ count, unused, state }) => {
-      const made = harness({ topics: { orders: count } })
-      const other = { producerId: 99n, producerEpoch: 0, coordinatorEpoch: 0 }
-      for (let i = unused; i < count; i++) {
-        made.coordinator.writeMarker('orders', i, { ...other, outcome: 'ABORT' })
-      }
-      const producer = made.init('t')
-      const partitions = new Map([['orders', new Set(Array(count).keys())]])
-      made.coordinator.addPartitions('t', { ...producer, partitions, clientVersion: 0 })
-      expect(end(made, 't', producer, 'COMMIT', 0)).not.toHaveProperty('error')
-      expect(stateOf(made, 't').state).toBe(state)
-      await expect.poll(() => stateOf(made, 't').state).toBe('CompleteCommit')
-      expect(made.partition('orders', count - 1).log.logEndOffset).toBe(unused === count ? 1n : 2n)
-    },
-  )
+    { count: 100, state: 'CompleteCommit' },
+    { count: 101, state: 'PrepareCommit' },
+  ])('of $count partitions leave the state $state in this turn', async ({ count, state }) => {
+    const made = harness({ topics: { orders: count } })
+    const producer = made.init('t')
+    const partitions = new Map([['orders', new Set(Array(count).keys())]])
+    made.coordinator.addPartitions('t', { ...producer, partitions, clientVersion: 0 })
+    expect(end(made, 't', producer, 'COMMIT', 0)).not.toHaveProperty('error')
+    expect(stateOf(made, 't').state).toBe(state)
+    await expect.poll(() => stateOf(made, 't').state).toBe('CompleteCommit')
+    expect(made.partition('orders', count - 1).log.logEndOffset).toBe(1n)
+  })
 
   it('are abandoned for a producer that the log has fenced, until the next start', () => {
     const made = harness()

@@ -44,7 +44,7 @@ describe('a test can make', () => {
     expect(opened.broker.timeOutTransaction('nobody')).toBe(false)
     expect(opened.broker.timeOutTransaction(ID)).toBe(true)
     expect(opened.broker.timeOutTransaction(ID)).toBe(false)
-    expect(await stateOf(opened)).toBe('CompleteAbort')
+    await expect.poll(() => stateOf(opened)).toBe('CompleteAbort')
     expect(await commit(opened)).toMatchObject({ errorCode: 48 })
   })
 
@@ -56,6 +56,6 @@ describe('a test can make', () => {
     await opened.broker.close()
     const next = { ...opened, broker: await served({ dir }) }
     const client = await connected(next.broker)
-    expect(await stateOf({ ...next, client })).toBe('CompleteCommit')
+    await expect.poll(() => stateOf({ ...next, client })).toBe('CompleteCommit')
   })
 })

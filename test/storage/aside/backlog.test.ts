@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { LogClosedError, StorageIoError } from '../../../src/errors.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import type { ConfigProperties, Steps } from '../../../src/storage/index.ts'
@@ -181,4 +181,46 @@ it('who no longer leads begins no epoch', async () => {
   })
   await Promise.all([expect(appending).rejects.toThrow('deposed'), syncs.release()])
   expect(log.leaderEpochs.isEmpty).toBe(true)
+})
+
+it('appends that were prepared leave the same files, without a sync on the event loop', async () => {
+  let now = 0n
+  const { log, disk, syncs } = heldLog({}, { now: () => now })
+  const plain = heldLog({}, { aside: undefined })
+  const waits: boolean[] = []
+  for (let i = 0; i < 5; i++) {
+    now = BigInt(1000 + i * 10)
+    const prepared = log.prepareAppend(0, 100, () => true)
+    waits.push(prepared !== undefined)
+    await Promise.all([prepared, syncs.release()])
+    for (const each of [log, plain.log]) each.appendAsLeader(batch(i))
+  }
+  await syncs.release()
+  expect(waits).toEqual([true, false, true, false, true])
+  expect(syncs.onLoop).toEqual([])
+  expect(disk.contents()).toEqual(plain.disk.contents())
+})
+
+it.each([
+  { isDisturbed: false, encoded: 0 },
+  { isDisturbed: true, encoded: 5001 },
+])('the snapshot of many producers is encoded before the roll: %o', ({ isDisturbed, encoded }) => {
+  const [prepared, plain] = [true, false].map((prepares) => {
+    const { log, disk } = heldLog({ 'segment.index.bytes': '10000' }, { aside: undefined })
+    const appendOf = (producerId: bigint): void => {
+      const builder = new BatchBuilder({ producerId, producerEpoch: 0, baseSequence: 0 })
+      builder.append(1000n, { key: null, value: null })
+      log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
+    }
+    for (let id = 0n; id < 5000n; id++) appendOf(id)
+    if (prepares) expect([...log.producerState.prepareSnapshot()]).toHaveLength(2)
+    if (isDisturbed) appendOf(5000n)
+    const written = vi.spyOn(DataView.prototype, 'setInt16')
+    log.roll()
+    // One call is for the version.
+    if (prepares) expect(Math.max(0, written.mock.calls.length - 1)).toBe(encoded)
+    written.mockRestore()
+    return disk.contents()
+  })
+  expect(prepared).toEqual(plain)
 })

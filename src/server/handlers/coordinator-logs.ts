@@ -1,0 +1,60 @@
+import { type Api, APIS } from '../../protocol/api-keys.ts'
+import { OFFSETS_TOPIC } from '../groups/log.ts'
+import type { ApiHandler } from '../network/api-handler.ts'
+import { TRANSACTIONS_TOPIC } from '../transactions/log.ts'
+import type { BrokerServices } from './broker-services.ts'
+
+/** By api: the topic to which its coordinator appends. */
+const TOPICS: ReadonlyMap<Api, string> = new Map<Api, string>([
+  [APIS.ConsumerGroupHeartbeat, OFFSETS_TOPIC],
+  [APIS.JoinGroup, OFFSETS_TOPIC],
+  [APIS.LeaveGroup, OFFSETS_TOPIC],
+  [APIS.OffsetCommit, OFFSETS_TOPIC],
+  [APIS.OffsetDelete, OFFSETS_TOPIC],
+  [APIS.SyncGroup, OFFSETS_TOPIC],
+  [APIS.TxnOffsetCommit, OFFSETS_TOPIC],
+  [APIS.AddOffsetsToTxn, TRANSACTIONS_TOPIC],
+  [APIS.AddPartitionsToTxn, TRANSACTIONS_TOPIC],
+  [APIS.EndTxn, TRANSACTIONS_TOPIC],
+  [APIS.InitProducerId, TRANSACTIONS_TOPIC],
+])
+/** They may end a transaction. */
+const ENDING: ReadonlySet<Api> = new Set([APIS.EndTxn, APIS.InitProducerId])
+/** About what the records of a request take at most, for each of its bytes. */
+const RECORD_BYTES_A_BYTE = 8
+
+/** How these requests name a group or a transactional id. */
+interface Named {
+  readonly groupId?: string
+  readonly transactionalId?: string | null
+  readonly v3AndBelowTransactionalId?: string
+}
+
+/**
+ * The same handler, but its requests wait until the coordinator's log can take their records without a sync. A coordinator decides and
+ * appends in one step, in which the event loop would wait for the disk at a new leader epoch or segment.
+ */
+export function afterCoordinatorLog(
+  handler: ApiHandler,
+  { groups, replicas, transactions, readOnly }: BrokerServices,
+): ApiHandler {
+  const topic = TOPICS.get(handler.api)
+  if (topic === undefined || readOnly) return handler
+  const [coordinator, idOf] =
+    topic === OFFSETS_TOPIC
+      ? [groups, (named: Named) => named.groupId]
+      : [transactions, (named: Named) => named.transactionalId ?? named.v3AndBelowTransactionalId]
+  return {
+    ...handler,
+    handle: (reader, context, correlationId, onRequest) =>
+      handler.handle(reader, context, correlationId, (body) => {
+        const id = idOf(body as Named) ?? ''
+        const partition = id === '' ? undefined : coordinator.partitionFor(id)
+        const bytes = RECORD_BYTES_A_BYTE * context.requestBytes
+        const own = replicas.prepareAppend(topic, partition ?? -1, bytes)
+        const markers = ENDING.has(handler.api) ? transactions.prepareMarkers(id) : undefined
+        if (own === undefined && markers === undefined) return onRequest?.(body)
+        return Promise.all([own, markers]).then(() => onRequest?.(body))
+      }),
+  }
+}
