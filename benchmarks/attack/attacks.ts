@@ -1,24 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { gzipSync } from 'node:zlib'
 import { crc32c } from '../../src/bytes/checksum.ts'
-import { ALTER_CLIENT_QUOTAS_REQUEST } from '../../src/protocol/messages/alter-client-quotas-request.ts'
-import { ALTER_CLIENT_QUOTAS_RESPONSE } from '../../src/protocol/messages/alter-client-quotas-response.ts'
-import { CREATE_TOPICS_REQUEST } from '../../src/protocol/messages/create-topics-request.ts'
-import { CREATE_TOPICS_RESPONSE } from '../../src/protocol/messages/create-topics-response.ts'
-import { DESCRIBE_CONFIGS_REQUEST } from '../../src/protocol/messages/describe-configs-request.ts'
-import { DESCRIBE_CONFIGS_RESPONSE } from '../../src/protocol/messages/describe-configs-response.ts'
 import { FETCH_REQUEST, type FetchRequest } from '../../src/protocol/messages/fetch-request.ts'
-import { FETCH_RESPONSE } from '../../src/protocol/messages/fetch-response.ts'
 import { LIST_GROUPS_REQUEST } from '../../src/protocol/messages/list-groups-request.ts'
-import { LIST_OFFSETS_REQUEST } from '../../src/protocol/messages/list-offsets-request.ts'
-import { LIST_OFFSETS_RESPONSE } from '../../src/protocol/messages/list-offsets-response.ts'
-import { METADATA_REQUEST } from '../../src/protocol/messages/metadata-request.ts'
-import { METADATA_RESPONSE } from '../../src/protocol/messages/metadata-response.ts'
 import {
   PRODUCE_REQUEST,
   type ProduceRequest,
 } from '../../src/protocol/messages/produce-request.ts'
-import { PRODUCE_RESPONSE } from '../../src/protocol/messages/produce-response.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import {
@@ -28,6 +16,15 @@ import {
   SIZE_POSITION,
 } from '../../src/records/layout.ts'
 import { AttackClient, frameOf } from './client.ts'
+import {
+  ALTER_CLIENT_QUOTAS,
+  CREATE_TOPICS,
+  DESCRIBE_CONFIGS,
+  FETCH,
+  LIST_OFFSETS,
+  METADATA,
+  PRODUCE,
+} from './exchanges.ts'
 
 /** What an attack found, in a few words. */
 export type Outcome = string
@@ -43,16 +40,6 @@ export interface Attack {
   readonly run: (port: number) => Promise<Outcome>
 }
 
-export const PRODUCE = { request: PRODUCE_REQUEST, response: PRODUCE_RESPONSE }
-export const FETCH = { request: FETCH_REQUEST, response: FETCH_RESPONSE }
-export const QUOTAS = {
-  request: ALTER_CLIENT_QUOTAS_REQUEST,
-  response: ALTER_CLIENT_QUOTAS_RESPONSE,
-}
-export const METADATA = { request: METADATA_REQUEST, response: METADATA_RESPONSE }
-const CREATE = { request: CREATE_TOPICS_REQUEST, response: CREATE_TOPICS_RESPONSE }
-const DESCRIBE = { request: DESCRIBE_CONFIGS_REQUEST, response: DESCRIBE_CONFIGS_RESPONSE }
-const LIST_OFFSETS = { request: LIST_OFFSETS_REQUEST, response: LIST_OFFSETS_RESPONSE }
 const STEP_BYTES = 50_000
 /** A few turns of the cleaner. */
 const COMPACTION_MS = 5000
@@ -126,7 +113,7 @@ export async function createTopics(
   configs: Readonly<Record<string, string>> = {},
 ): Promise<void> {
   const client = await AttackClient.connect(port)
-  await client.call(CREATE, 5, {
+  await client.call(CREATE_TOPICS, 5, {
     topics: topics.map((name) => ({
       ...{ name, numPartitions: partitions, replicationFactor: 1, assignments: [] },
       configs: Object.entries(configs).map(([key, value]) => ({ name: key, value })),
@@ -252,7 +239,7 @@ export const ATTACKS: readonly Attack[] = [
     run: async (port) => {
       await createTopics(port, ['described'])
       const client = await AttackClient.connect(port)
-      const answer = await client.call(DESCRIBE, 4, {
+      const answer = await client.call(DESCRIBE_CONFIGS, 4, {
         resources: range(ELEMENTS).map(() => ({
           ...{ resourceType: 2, resourceName: 'described', configurationKeys: null },
         })),
@@ -447,7 +434,7 @@ export const ATTACKS: readonly Attack[] = [
     run: async (port) => {
       const client = await AttackClient.connect(port)
       for (const round of range(3)) {
-        await client.call(QUOTAS, 1, {
+        await client.call(ALTER_CLIENT_QUOTAS, 1, {
           entries: range(3000).map((i) => ({
             entity: [{ entityType: 'client-id', entityName: `${round}-${i}` }],
             ops: [{ key: 'producer_byte_rate', value: 1e9, remove: false }],

@@ -1,62 +1,28 @@
 import { strict as assert } from 'node:assert'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ERROR_CODES } from '../../src/error-codes.ts'
-import { ADD_PARTITIONS_TO_TXN_REQUEST } from '../../src/protocol/messages/add-partitions-to-txn-request.ts'
-import { ADD_PARTITIONS_TO_TXN_RESPONSE } from '../../src/protocol/messages/add-partitions-to-txn-response.ts'
-import { ALTER_USER_SCRAM_CREDENTIALS_REQUEST } from '../../src/protocol/messages/alter-user-scram-credentials-request.ts'
-import { ALTER_USER_SCRAM_CREDENTIALS_RESPONSE } from '../../src/protocol/messages/alter-user-scram-credentials-response.ts'
-import { CONSUMER_GROUP_HEARTBEAT_REQUEST } from '../../src/protocol/messages/consumer-group-heartbeat-request.ts'
-import { CONSUMER_GROUP_HEARTBEAT_RESPONSE } from '../../src/protocol/messages/consumer-group-heartbeat-response.ts'
-import { DELETE_GROUPS_REQUEST } from '../../src/protocol/messages/delete-groups-request.ts'
-import { DELETE_GROUPS_RESPONSE } from '../../src/protocol/messages/delete-groups-response.ts'
-import { DESCRIBE_USER_SCRAM_CREDENTIALS_REQUEST } from '../../src/protocol/messages/describe-user-scram-credentials-request.ts'
-import { DESCRIBE_USER_SCRAM_CREDENTIALS_RESPONSE } from '../../src/protocol/messages/describe-user-scram-credentials-response.ts'
-import { END_TXN_REQUEST } from '../../src/protocol/messages/end-txn-request.ts'
-import { END_TXN_RESPONSE } from '../../src/protocol/messages/end-txn-response.ts'
-import { FIND_COORDINATOR_REQUEST } from '../../src/protocol/messages/find-coordinator-request.ts'
-import { FIND_COORDINATOR_RESPONSE } from '../../src/protocol/messages/find-coordinator-response.ts'
 import { INIT_PRODUCER_ID_REQUEST } from '../../src/protocol/messages/init-producer-id-request.ts'
-import { INIT_PRODUCER_ID_RESPONSE } from '../../src/protocol/messages/init-producer-id-response.ts'
-import { JOIN_GROUP_REQUEST } from '../../src/protocol/messages/join-group-request.ts'
-import { JOIN_GROUP_RESPONSE } from '../../src/protocol/messages/join-group-response.ts'
-import { LIST_GROUPS_REQUEST } from '../../src/protocol/messages/list-groups-request.ts'
-import { LIST_GROUPS_RESPONSE } from '../../src/protocol/messages/list-groups-response.ts'
-import { LIST_TRANSACTIONS_REQUEST } from '../../src/protocol/messages/list-transactions-request.ts'
-import { LIST_TRANSACTIONS_RESPONSE } from '../../src/protocol/messages/list-transactions-response.ts'
 import { OFFSET_COMMIT_REQUEST } from '../../src/protocol/messages/offset-commit-request.ts'
-import { OFFSET_COMMIT_RESPONSE } from '../../src/protocol/messages/offset-commit-response.ts'
-import { OFFSET_FETCH_REQUEST } from '../../src/protocol/messages/offset-fetch-request.ts'
-import { OFFSET_FETCH_RESPONSE } from '../../src/protocol/messages/offset-fetch-response.ts'
-import { TXN_OFFSET_COMMIT_REQUEST } from '../../src/protocol/messages/txn-offset-commit-request.ts'
-import { TXN_OFFSET_COMMIT_RESPONSE } from '../../src/protocol/messages/txn-offset-commit-response.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
 import { ProtocolWriter } from '../../src/protocol/writer.ts'
 import { type Attack, connectAll, createTopics, range } from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
-
-const ADD = { request: ADD_PARTITIONS_TO_TXN_REQUEST, response: ADD_PARTITIONS_TO_TXN_RESPONSE }
-const USERS = {
-  request: ALTER_USER_SCRAM_CREDENTIALS_REQUEST,
-  response: ALTER_USER_SCRAM_CREDENTIALS_RESPONSE,
-}
-const HEARTBEAT = {
-  request: CONSUMER_GROUP_HEARTBEAT_REQUEST,
-  response: CONSUMER_GROUP_HEARTBEAT_RESPONSE,
-}
-const DELETE = { request: DELETE_GROUPS_REQUEST, response: DELETE_GROUPS_RESPONSE }
-const DESCRIBE_USERS = {
-  request: DESCRIBE_USER_SCRAM_CREDENTIALS_REQUEST,
-  response: DESCRIBE_USER_SCRAM_CREDENTIALS_RESPONSE,
-}
-const END = { request: END_TXN_REQUEST, response: END_TXN_RESPONSE }
-const FIND = { request: FIND_COORDINATOR_REQUEST, response: FIND_COORDINATOR_RESPONSE }
-const INIT = { request: INIT_PRODUCER_ID_REQUEST, response: INIT_PRODUCER_ID_RESPONSE }
-const JOIN = { request: JOIN_GROUP_REQUEST, response: JOIN_GROUP_RESPONSE }
-const LIST_GROUPS = { request: LIST_GROUPS_REQUEST, response: LIST_GROUPS_RESPONSE }
-const LIST = { request: LIST_TRANSACTIONS_REQUEST, response: LIST_TRANSACTIONS_RESPONSE }
-const COMMIT = { request: OFFSET_COMMIT_REQUEST, response: OFFSET_COMMIT_RESPONSE }
-const OFFSETS = { request: OFFSET_FETCH_REQUEST, response: OFFSET_FETCH_RESPONSE }
-const TXN_COMMIT = { request: TXN_OFFSET_COMMIT_REQUEST, response: TXN_OFFSET_COMMIT_RESPONSE }
+import {
+  ADD_PARTITIONS_TO_TXN,
+  ALTER_USER_SCRAM_CREDENTIALS,
+  CONSUMER_GROUP_HEARTBEAT,
+  DELETE_GROUPS,
+  DESCRIBE_USER_SCRAM_CREDENTIALS,
+  END_TXN,
+  FIND_COORDINATOR,
+  INIT_PRODUCER_ID,
+  JOIN_GROUP,
+  LIST_GROUPS,
+  LIST_TRANSACTIONS,
+  OFFSET_COMMIT,
+  OFFSET_FETCH,
+  TXN_OFFSET_COMMIT,
+} from './exchanges.ts'
 
 const PARTITIONS = 10_000
 /** Who commits without being a member. */
@@ -82,7 +48,7 @@ const ALL_OFFSETS = [
 export async function connectToCoordinators(port: number): Promise<AttackClient> {
   const client = await AttackClient.connect(port)
   for (const keyType of [0, 1]) {
-    await client.call(FIND, 4, { key: '', keyType, coordinatorKeys: ['g'] })
+    await client.call(FIND_COORDINATOR, 4, { key: '', keyType, coordinatorKeys: ['g'] })
   }
   return client
 }
@@ -121,10 +87,13 @@ async function joinInTurn(
     ...{ subscribedTopicNames: ['wide'], subscribedTopicRegex: null },
   }
   for (const member of range(members)) {
-    const answer = await client.call(HEARTBEAT, 1, { ...joining, memberId: `member-${member}` })
+    const answer = await client.call(CONSUMER_GROUP_HEARTBEAT, 1, {
+      ...joining,
+      memberId: `member-${member}`,
+    })
     assert.equal(answer?.memberEpoch, member + 1)
   }
-  const first = await client.call(HEARTBEAT, 1, {
+  const first = await client.call(CONSUMER_GROUP_HEARTBEAT, 1, {
     ...joining,
     memberId: 'member-0',
     memberEpoch: 1,
@@ -143,14 +112,14 @@ async function inTransaction(
   }) => Promise<void>,
 ): Promise<void> {
   const transactionalId = 'large'
-  const begun = await client.call(INIT, 4, { ...NEW_PRODUCER, transactionalId })
+  const begun = await client.call(INIT_PRODUCER_ID, 4, { ...NEW_PRODUCER, transactionalId })
   const { producerId = -1n, producerEpoch = -1 } = begun ?? {}
   const producer = { transactionalId, producerId, producerEpoch }
   await work(producer)
-  const ended = await client.call(END, 5, { ...producer, committed: true })
+  const ended = await client.call(END_TXN, 5, { ...producer, committed: true })
   assert.equal(ended?.errorCode, ERROR_CODES.NONE)
   for (;;) {
-    const listed = await client.call(LIST, 2, ALL_TRANSACTIONS)
+    const listed = await client.call(LIST_TRANSACTIONS, 2, ALL_TRANSACTIONS)
     const state = listed?.transactionStates[0]?.transactionState
     if (state === 'CompleteCommit') return
     assert.equal(state, 'PrepareCommit')
@@ -159,7 +128,7 @@ async function inTransaction(
 }
 
 async function committedCount(client: AttackClient, groupId: string): Promise<number> {
-  const answer = await client.call(OFFSETS, 7, {
+  const answer = await client.call(OFFSET_FETCH, 7, {
     groupId,
     topics: null,
     groups: [],
@@ -211,11 +180,13 @@ export const ATTACKS_ON_COORDINATORS: readonly Attack[] = [
       const clients = await connectAll(port, 200)
       const memberIds: string[] = []
       for (const client of clients) {
-        memberIds.push((await client.call(JOIN, 9, { ...joining, memberId: '' }))?.memberId ?? '')
+        memberIds.push(
+          (await client.call(JOIN_GROUP, 9, { ...joining, memberId: '' }))?.memberId ?? '',
+        )
       }
       const join = async (i: number): Promise<number | undefined> =>
-        (await clients[i]?.call(JOIN, 9, { ...joining, memberId: memberIds[i] ?? '' }))?.members
-          .length
+        (await clients[i]?.call(JOIN_GROUP, 9, { ...joining, memberId: memberIds[i] ?? '' }))
+          ?.members.length
       assert.equal(await join(0), 1)
       // The second generation waits for all that have an id, and for its leader.
       const others = range(199).map((i) => join(i + 1))
@@ -231,7 +202,7 @@ export const ATTACKS_ON_COORDINATORS: readonly Attack[] = [
     run: withTopic(PARTITIONS, async (client) => {
       await inTransaction(client, async (producer) => {
         for (const i of range(20)) {
-          const answer = await client.call(TXN_COMMIT, 5, {
+          const answer = await client.call(TXN_OFFSET_COMMIT, 5, {
             ...producer,
             ...OUTSIDER,
             groupId: `g-${i}`,
@@ -247,7 +218,7 @@ export const ATTACKS_ON_COORDINATORS: readonly Attack[] = [
     name: 'a transaction of 10,000 partitions',
     run: withTopic(PARTITIONS, (client) =>
       inTransaction(client, async (producer) => {
-        const answer = await client.call(ADD, 3, {
+        const answer = await client.call(ADD_PARTITIONS_TO_TXN, 3, {
           transactions: [],
           v3AndBelowTransactionalId: producer.transactionalId,
           v3AndBelowProducerId: producer.producerId,
@@ -265,7 +236,7 @@ export const ATTACKS_ON_COORDINATORS: readonly Attack[] = [
   {
     name: 'OffsetCommit, OffsetFetch and DeleteGroups of a group with 10,000 offsets',
     run: withTopic(PARTITIONS, async (client) => {
-      const answer = await client.call(COMMIT, 8, {
+      const answer = await client.call(OFFSET_COMMIT, 8, {
         ...OUTSIDER,
         groupId: 'g',
         retentionTimeMs: -1n,
@@ -273,7 +244,7 @@ export const ATTACKS_ON_COORDINATORS: readonly Attack[] = [
       })
       assertAccepted(answer?.topics[0]?.partitions, PARTITIONS)
       assert.equal(await committedCount(client, 'g'), PARTITIONS)
-      assertAccepted((await client.call(DELETE, 2, { groupsNames: ['g'] }))?.results, 1)
+      assertAccepted((await client.call(DELETE_GROUPS, 2, { groupsNames: ['g'] }))?.results, 1)
       assert.equal(await committedCount(client, 'g'), 0)
     }),
   },
@@ -301,7 +272,7 @@ export const ATTACKS_ON_COORDINATORS: readonly Attack[] = [
       await sendMany(client, 100_000, (i) =>
         frameOf(INIT_PRODUCER_ID_REQUEST, 4, { ...NEW_PRODUCER, transactionalId: `id-${i}` }),
       )
-      const listed = await client.call(LIST, 2, ALL_TRANSACTIONS)
+      const listed = await client.call(LIST_TRANSACTIONS, 2, ALL_TRANSACTIONS)
       assert.equal(listed?.transactionStates.length, 100_000)
     }),
   },
@@ -316,7 +287,7 @@ export const ATTACKS_ON_COORDINATORS: readonly Attack[] = [
           partitions: [{ ...OFFSET, partitionIndex: PARTITIONS - 1 }],
         },
       ]
-      const answer = await client.call(COMMIT, 8, {
+      const answer = await client.call(OFFSET_COMMIT, 8, {
         ...OUTSIDER,
         groupId: 'g',
         retentionTimeMs: -1n,
@@ -336,9 +307,12 @@ export const ATTACKS_ON_COORDINATORS: readonly Attack[] = [
           iterations: 4096,
           ...secret,
         }))
-        await client.call(USERS, 0, { deletions: [], upsertions })
+        await client.call(ALTER_USER_SCRAM_CREDENTIALS, 0, { deletions: [], upsertions })
       }
-      assertAccepted((await client.call(DESCRIBE_USERS, 0, { users: null }))?.results, 45_000)
+      assertAccepted(
+        (await client.call(DESCRIBE_USER_SCRAM_CREDENTIALS, 0, { users: null }))?.results,
+        45_000,
+      )
     }),
   },
 ]

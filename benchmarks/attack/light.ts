@@ -4,8 +4,9 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
-import { batch, FETCH, fetchOf, METADATA, PRODUCE, produceTo } from './attacks.ts'
+import { batch, fetchOf, produceTo } from './attacks.ts'
 import { AttackClient } from './client.ts'
+import { FETCH, METADATA, PRODUCE } from './exchanges.ts'
 
 /** How long its requests took. */
 export interface LightReport {

@@ -2,57 +2,28 @@ import { once } from 'node:events'
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect as connectTls } from 'node:tls'
-import { ADD_PARTITIONS_TO_TXN_REQUEST } from '../../src/protocol/messages/add-partitions-to-txn-request.ts'
-import { ADD_PARTITIONS_TO_TXN_RESPONSE } from '../../src/protocol/messages/add-partitions-to-txn-response.ts'
-import { ALTER_USER_SCRAM_CREDENTIALS_REQUEST } from '../../src/protocol/messages/alter-user-scram-credentials-request.ts'
-import { ALTER_USER_SCRAM_CREDENTIALS_RESPONSE } from '../../src/protocol/messages/alter-user-scram-credentials-response.ts'
-import { CONSUMER_GROUP_HEARTBEAT_REQUEST } from '../../src/protocol/messages/consumer-group-heartbeat-request.ts'
-import { CONSUMER_GROUP_HEARTBEAT_RESPONSE } from '../../src/protocol/messages/consumer-group-heartbeat-response.ts'
 import { DESCRIBE_CONFIGS_REQUEST } from '../../src/protocol/messages/describe-configs-request.ts'
-import { DELETE_TOPICS_REQUEST } from '../../src/protocol/messages/delete-topics-request.ts'
-import { DELETE_TOPICS_RESPONSE } from '../../src/protocol/messages/delete-topics-response.ts'
-import { FIND_COORDINATOR_REQUEST } from '../../src/protocol/messages/find-coordinator-request.ts'
-import { FIND_COORDINATOR_RESPONSE } from '../../src/protocol/messages/find-coordinator-response.ts'
-import { INCREMENTAL_ALTER_CONFIGS_REQUEST } from '../../src/protocol/messages/incremental-alter-configs-request.ts'
-import { INCREMENTAL_ALTER_CONFIGS_RESPONSE } from '../../src/protocol/messages/incremental-alter-configs-response.ts'
-import { INIT_PRODUCER_ID_REQUEST } from '../../src/protocol/messages/init-producer-id-request.ts'
-import { INIT_PRODUCER_ID_RESPONSE } from '../../src/protocol/messages/init-producer-id-response.ts'
-import { JOIN_GROUP_REQUEST } from '../../src/protocol/messages/join-group-request.ts'
-import { JOIN_GROUP_RESPONSE } from '../../src/protocol/messages/join-group-response.ts'
 import { LIST_GROUPS_REQUEST } from '../../src/protocol/messages/list-groups-request.ts'
-import { LIST_TRANSACTIONS_REQUEST } from '../../src/protocol/messages/list-transactions-request.ts'
-import { LIST_TRANSACTIONS_RESPONSE } from '../../src/protocol/messages/list-transactions-response.ts'
 import { METADATA_REQUEST } from '../../src/protocol/messages/metadata-request.ts'
-import { OFFSET_COMMIT_REQUEST } from '../../src/protocol/messages/offset-commit-request.ts'
-import { OFFSET_COMMIT_RESPONSE } from '../../src/protocol/messages/offset-commit-response.ts'
 import { OFFSET_FETCH_REQUEST } from '../../src/protocol/messages/offset-fetch-request.ts'
 import { PRODUCE_REQUEST } from '../../src/protocol/messages/produce-request.ts'
-import { SYNC_GROUP_REQUEST } from '../../src/protocol/messages/sync-group-request.ts'
-import { SYNC_GROUP_RESPONSE } from '../../src/protocol/messages/sync-group-response.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
 import { batch, createTopics, produceTo, range, type Attack } from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
+import {
+  ADD_PARTITIONS_TO_TXN,
+  ALTER_USER_SCRAM_CREDENTIALS,
+  CONSUMER_GROUP_HEARTBEAT,
+  DELETE_TOPICS,
+  FIND_COORDINATOR,
+  INCREMENTAL_ALTER_CONFIGS,
+  INIT_PRODUCER_ID,
+  JOIN_GROUP,
+  LIST_TRANSACTIONS,
+  OFFSET_COMMIT,
+  SYNC_GROUP,
+} from './exchanges.ts'
 
-const FIND = { request: FIND_COORDINATOR_REQUEST, response: FIND_COORDINATOR_RESPONSE }
-const HEARTBEAT = {
-  request: CONSUMER_GROUP_HEARTBEAT_REQUEST,
-  response: CONSUMER_GROUP_HEARTBEAT_RESPONSE,
-}
-const DELETE = { request: DELETE_TOPICS_REQUEST, response: DELETE_TOPICS_RESPONSE }
-const CONFIGS = {
-  request: INCREMENTAL_ALTER_CONFIGS_REQUEST,
-  response: INCREMENTAL_ALTER_CONFIGS_RESPONSE,
-}
-const COMMIT = { request: OFFSET_COMMIT_REQUEST, response: OFFSET_COMMIT_RESPONSE }
-const USERS = {
-  request: ALTER_USER_SCRAM_CREDENTIALS_REQUEST,
-  response: ALTER_USER_SCRAM_CREDENTIALS_RESPONSE,
-}
-const JOIN = { request: JOIN_GROUP_REQUEST, response: JOIN_GROUP_RESPONSE }
-const SYNC = { request: SYNC_GROUP_REQUEST, response: SYNC_GROUP_RESPONSE }
-const INIT = { request: INIT_PRODUCER_ID_REQUEST, response: INIT_PRODUCER_ID_RESPONSE }
-const ADD = { request: ADD_PARTITIONS_TO_TXN_REQUEST, response: ADD_PARTITIONS_TO_TXN_RESPONSE }
-const LIST = { request: LIST_TRANSACTIONS_REQUEST, response: LIST_TRANSACTIONS_RESPONSE }
 const TOPIC = 2
 const BROKER = 4
 const GROUP = 32
@@ -60,7 +31,7 @@ const GROUP = 32
 /** A client whose broker coordinates groups. */
 async function connectMember(port: number): Promise<AttackClient> {
   const client = await AttackClient.connect(port)
-  await client.call(FIND, 4, { key: '', keyType: 0, coordinatorKeys: ['g'] })
+  await client.call(FIND_COORDINATOR, 4, { key: '', keyType: 0, coordinatorKeys: ['g'] })
   return client
 }
 
@@ -69,7 +40,7 @@ async function join(port: number, namesOf: (member: number) => readonly string[]
   const startedAt = performance.now()
   const codes = new Set<number | undefined>()
   for (const member of range(100)) {
-    const answer = await client.call(HEARTBEAT, 0, {
+    const answer = await client.call(CONSUMER_GROUP_HEARTBEAT, 0, {
       ...{ groupId: 'g', memberId: '', memberEpoch: 0, instanceId: null, rackId: null },
       ...{ rebalanceTimeoutMs: 60_000, serverAssignor: null, topicPartitions: [] },
       ...{ subscribedTopicNames: namesOf(member), subscribedTopicRegex: null },
@@ -101,7 +72,7 @@ async function commitOffsets(
     ...{ partitionIndex, committedOffset: 1n, committedLeaderEpoch: -1, committedMetadata: '' },
   }))
   for (const group of range(count.groups)) {
-    await client.call(COMMIT, 8, {
+    await client.call(OFFSET_COMMIT, 8, {
       ...{ groupId: `g-${group}`, generationIdOrMemberEpoch: -1, memberId: '' },
       ...{ groupInstanceId: null, retentionTimeMs: -1n },
       topics: [{ name: 'committed', topicId: ZERO_UUID, partitions }],
@@ -113,7 +84,7 @@ async function commitOffsets(
 async function deleteTopics(port: number, topicNames: readonly string[]): Promise<string> {
   const client = await AttackClient.connect(port)
   const startedAt = performance.now()
-  await client.call(DELETE, 5, { topics: [], topicNames, timeoutMs: 60_000 })
+  await client.call(DELETE_TOPICS, 5, { topics: [], topicNames, timeoutMs: 60_000 })
   client.close()
   return `deleted in ${(performance.now() - startedAt).toFixed(0)} ms`
 }
@@ -143,7 +114,7 @@ async function restartTogether(port: number, count: number): Promise<string> {
     clients.map(async (client) => {
       let memberId = ''
       for (;;) {
-        const joined = await client.call(JOIN, 9, {
+        const joined = await client.call(JOIN_GROUP, 9, {
           ...{ ...who, memberId, protocols, reason: null },
           ...{ sessionTimeoutMs: 45_000, rebalanceTimeoutMs: 300_000 },
         })
@@ -155,7 +126,7 @@ async function restartTogether(port: number, count: number): Promise<string> {
         const assignments = members.map((member) => ({
           ...{ memberId: member.memberId, assignment: Buffer.alloc(200) },
         }))
-        const synced = await client.call(SYNC, 5, {
+        const synced = await client.call(SYNC_GROUP, 5, {
           ...{ ...who, memberId, generationId, protocolName, assignments },
         })
         // Who fell silent in an earlier one would keep the others waiting until its session is over.
@@ -171,16 +142,16 @@ async function restartTogether(port: number, count: number): Promise<string> {
 async function timeOutTogether(port: number, count: number): Promise<string> {
   await createTopics(port, ['transactional'], 1000)
   const client = await AttackClient.connect(port)
-  await client.call(FIND, 4, { key: '', keyType: 1, coordinatorKeys: ['id-0'] })
+  await client.call(FIND_COORDINATOR, 4, { key: '', keyType: 1, coordinatorKeys: ['id-0'] })
   for (const i of range(count)) {
     const transactionalId = `id-${i}`
     const begin = {
       ...{ transactionalId, transactionTimeoutMs: 5000, producerId: -1n, producerEpoch: -1 },
       ...{ enable2Pc: false, keepPreparedTxn: false },
     }
-    const producer = await client.call(INIT, 4, begin)
+    const producer = await client.call(INIT_PRODUCER_ID, 4, begin)
     const partitions = range(100).map((partition) => (partition + i) % 1000)
-    await client.call(ADD, 3, {
+    await client.call(ADD_PARTITIONS_TO_TXN, 3, {
       transactions: [],
       v3AndBelowTransactionalId: transactionalId,
       v3AndBelowProducerId: producer?.producerId ?? -1n,
@@ -191,7 +162,10 @@ async function timeOutTogether(port: number, count: number): Promise<string> {
   const open = { stateFilters: ['Ongoing'], producerIdFilters: [], durationFilter: -1n }
   const startedAt = performance.now()
   for (;;) {
-    const listed = await client.call(LIST, 2, { ...open, transactionalIdPattern: null })
+    const listed = await client.call(LIST_TRANSACTIONS, 2, {
+      ...open,
+      transactionalIdPattern: null,
+    })
     if (listed?.transactionStates.length === 0) break
     await sleep(100)
   }
@@ -330,7 +304,7 @@ export const ATTACKS_BY_NUMBER: readonly Attack[] = [
       await createMany(port, 4000)
       const client = await AttackClient.connect(port)
       const configs = [{ name: 'log.retention.ms', configOperation: 0, value: '500000' }]
-      const answer = await client.call(CONFIGS, 1, {
+      const answer = await client.call(INCREMENTAL_ALTER_CONFIGS, 1, {
         resources: [{ resourceType: BROKER, resourceName: '', configs }],
         validateOnly: false,
       })
@@ -344,7 +318,7 @@ export const ATTACKS_BY_NUMBER: readonly Attack[] = [
       const client = await AttackClient.connect(port)
       const startedAt = performance.now()
       const configs = [{ name: 'consumer.session.timeout.ms', configOperation: 0, value: '50000' }]
-      const answer = await client.call(CONFIGS, 1, {
+      const answer = await client.call(INCREMENTAL_ALTER_CONFIGS, 1, {
         resources: range(4900).map((i) => ({
           ...{ resourceType: GROUP, resourceName: `group-${i}`, configs },
         })),
@@ -361,7 +335,7 @@ export const ATTACKS_BY_NUMBER: readonly Attack[] = [
     run: async (port) => {
       const client = await AttackClient.connect(port)
       const secret = { salt: Buffer.alloc(16, 1), saltedPassword: Buffer.alloc(32, 2) }
-      const answer = await client.call(USERS, 0, {
+      const answer = await client.call(ALTER_USER_SCRAM_CREDENTIALS, 0, {
         deletions: [],
         upsertions: range(9000).map((i) => ({
           ...{ name: `user-${i}`, mechanism: 1, iterations: 4096, ...secret },

@@ -16,9 +16,9 @@ export class Profile {
   }
 
   /** A turn has just ended. */
-  add({ turnMs, delayMs }) {
+  add({ turnMs, delayMs, cpuMs }) {
     const endUs = Number(process.hrtime.bigint()) / 1000
-    this.#turns.push({ turnMs, delayMs, startUs: endUs - delayMs * 1000, endUs })
+    this.#turns.push({ turnMs, delayMs, cpuMs, startUs: endUs - delayMs * 1000, endUs })
   }
 
   /** A tree of calls for each of the longest turns since the last call. */
@@ -26,12 +26,15 @@ export class Profile {
     let profile
     this.#session.post('Profiler.stop', (_, result) => (profile = result.profile))
     this.#session.post('Profiler.start')
-    const turns = this.#turns.splice(0).sort((a, b) => b.delayMs - a.delayMs)
+    const turns = this.#turns.splice(0).sort((a, b) => b.turnMs - a.turnMs)
     return turns.slice(0, SHOWN_TURNS).flatMap((turn) => linesOf(profile, turn))
   }
 }
 
-function linesOf({ nodes, samples, timeDeltas, startTime }, { turnMs, delayMs, startUs, endUs }) {
+function linesOf(
+  { nodes, samples, timeDeltas, startTime },
+  { turnMs, delayMs, cpuMs, startUs, endUs },
+) {
   const byId = new Map(nodes.map((node) => [node.id, node]))
   const parents = new Map(nodes.flatMap(({ id, children = [] }) => children.map((c) => [c, id])))
   const ms = new Map()
@@ -44,7 +47,9 @@ function linesOf({ nodes, samples, timeDeltas, startTime }, { turnMs, delayMs, s
       ms.set(id, (ms.get(id) ?? 0) + spentMs)
     }
   }
-  const lines = [`a turn of ${delayMs.toFixed(0)} ms, CPU time ${turnMs.toFixed(0)} ms`]
+  const lines = [
+    `a turn of ${turnMs.toFixed(0)} ms, CPU time ${cpuMs.toFixed(0)} ms, delay ${delayMs.toFixed(0)} ms`,
+  ]
   const shownIn = ({ children = [] }) =>
     children.filter((id) => ms.get(id) > SHOWN_SHARE * delayMs).map((id) => byId.get(id))
   const show = (first, indent) => {

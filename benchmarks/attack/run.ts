@@ -13,14 +13,11 @@ import { parseArgs } from 'node:util'
 import { messageOf } from '../../src/system-errors.ts'
 import { classPath } from '../../test/support/kafka/oracle.ts'
 import { kafkaInstallation, memoryOf } from '../serve/brokers.ts'
-import { ATTACKS, type Attack } from './attacks.ts'
-import { ATTACKS_ON_COORDINATORS } from './coordinators.ts'
-import { ATTACKS_BY_CROWDS } from './crowds.ts'
+import { ALL_ATTACKS } from './all.ts'
+import type { AttackEnd } from './attacker.ts'
+import type { Attack } from './attacks.ts'
 import type { LightReport } from './light.ts'
-import { ATTACKS_BY_NUMBER } from './many.ts'
 import { kafka, kafkats, type LoopReport, type Start } from './targets.ts'
-import { ATTACKS_BY_TEXTS } from './texts.ts'
-import { ATTACKS_ON_A_WIDE_TOPIC } from './wide.ts'
 
 const HELP = `npm run attack -- [OPTIONS]
 
@@ -31,17 +28,11 @@ const HELP = `npm run attack -- [OPTIONS]
   --kafka       attack a Kafka 4.1 instead, without logins and TLS; needs what
                 \`npm run test:interop\` needs
 
-The exit status is 1 if kafkats misses a limit; such figures are bold: 50 ms of
-CPU time for a turn, 100 ms for a delay or a light request, 418 MB of memory.
+The exit status is 1 if kafkats misses a limit; such figures are bold: 50 ms for
+a turn, 100 ms for a delay or a light request, 418 MB of memory. A turn is a
+delay of the event loop without the time in which it had no core.
 `
-const ALL = [
-  ...ATTACKS,
-  ...ATTACKS_BY_NUMBER,
-  ...ATTACKS_ON_A_WIDE_TOPIC,
-  ...ATTACKS_BY_CROWDS,
-  ...ATTACKS_ON_COORDINATORS,
-  ...ATTACKS_BY_TEXTS,
-]
+const ATTACKER = fileURLToPath(new URL('attacker.ts', import.meta.url))
 const LIGHT = fileURLToPath(new URL('light.ts', import.meta.url))
 /** Some attacks keep a Kafka busy for minutes. */
 const MOST_MS = 90_000
@@ -50,7 +41,7 @@ const MAX_TURN_MS = 50
 const MAX_STALL_MS = 100
 /** `queued.max.request.bytes` and 150 MB. */
 const MAX_RESIDENT_MB = 268 + 150
-const HEAD = `| attack | longest turn of the loop, CPU time | longest delay of the loop | light client, longest wait | 99th percentile | most resident | outcome |
+const HEAD = `| attack | longest turn of the loop | longest delay of the loop | light client, longest wait | 99th percentile | most resident | outcome |
 | --- | ---: | ---: | ---: | ---: | ---: | --- |`
 
 interface Result {
@@ -71,7 +62,7 @@ const { values } = parseArgs({
     help: { type: 'boolean', default: false },
   },
 })
-const attacks = ALL.filter(({ name }) => values.only.some((text) => name.includes(text)))
+const attacks = ALL_ATTACKS.filter(({ name }) => values.only.some((text) => name.includes(text)))
 if (values.help) {
   process.stdout.write(HELP)
 } else if (values.list) {
@@ -90,7 +81,7 @@ if (values.help) {
   const { devBundle } = (await import(script.href)) as { readonly devBundle: () => string }
   await measureAll(attacks, kafkats(values.build ?? devBundle(), values))
 }
-// An attack that was given up may still wait.
+// The timers of time limits still run.
 process.exit()
 
 async function inFolder<T>(work: (folder: string) => Promise<T>): Promise<T> {
@@ -119,13 +110,16 @@ async function measure(attack: Attack, start: Start, work: string): Promise<Resu
   const { port, pid, report, kill } = await start(attack, work)
   const flags = (['sasl', 'tls'] as const).filter((name) => attack[name]).map((name) => `--${name}`)
   const client = fork(LIGHT, [String(port), ...flags], { execArgv: ['--import', 'tsx'] })
+  const attacker = fork(ATTACKER, [attack.name], { execArgv: ['--import', 'tsx'] })
   try {
-    await once(client, 'message', { signal: AbortSignal.timeout(MOST_MS) })
+    const signal = AbortSignal.timeout(MOST_MS)
+    await Promise.all([client, attacker].map((child) => once(child, 'message', { signal })))
     await report()
+    attacker.send(port)
     const end = await Promise.race([
-      attack.run(port).then((outcome) => ({ outcome, hasFailed: false })),
+      once(attacker, 'message').then(([sent]) => sent as AttackEnd),
       sleep(MOST_MS, { outcome: `not over after ${MOST_MS / 1000} s`, hasFailed: true }),
-    ]).catch((error: unknown) => ({ outcome: `failed: ${messageOf(error)}`, hasFailed: true }))
+    ])
     // Clients that leave are work, too.
     await sleep(300)
     client.send('report')
@@ -140,6 +134,7 @@ async function measure(attack: Attack, start: Start, work: string): Promise<Resu
     }
   } finally {
     client.kill()
+    attacker.kill()
     await kill()
   }
 }

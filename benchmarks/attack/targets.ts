@@ -11,7 +11,7 @@ const METER = new URL('meter.js', import.meta.url).href
 
 /** The longest turn of the event loop. */
 export interface LoopReport {
-  /** CPU time of the loop's thread: other processes and the disk do not add to it. */
+  /** A delay without the time in which the loop's thread waited for a core. Its waits for the disk count. */
   readonly turnMs: number
   readonly delayMs: number
   /** What the longest turns did, as lines. */

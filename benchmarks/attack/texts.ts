@@ -1,56 +1,30 @@
-import { ALTER_CONFIGS_REQUEST } from '../../src/protocol/messages/alter-configs-request.ts'
-import { ALTER_CONFIGS_RESPONSE } from '../../src/protocol/messages/alter-configs-response.ts'
-import { API_VERSIONS_REQUEST } from '../../src/protocol/messages/api-versions-request.ts'
-import { API_VERSIONS_RESPONSE } from '../../src/protocol/messages/api-versions-response.ts'
-import { CONSUMER_GROUP_HEARTBEAT_REQUEST } from '../../src/protocol/messages/consumer-group-heartbeat-request.ts'
-import { CONSUMER_GROUP_HEARTBEAT_RESPONSE } from '../../src/protocol/messages/consumer-group-heartbeat-response.ts'
-import { DESCRIBE_CLIENT_QUOTAS_REQUEST } from '../../src/protocol/messages/describe-client-quotas-request.ts'
-import { DESCRIBE_CLIENT_QUOTAS_RESPONSE } from '../../src/protocol/messages/describe-client-quotas-response.ts'
-import { DESCRIBE_GROUPS_REQUEST } from '../../src/protocol/messages/describe-groups-request.ts'
-import { DESCRIBE_GROUPS_RESPONSE } from '../../src/protocol/messages/describe-groups-response.ts'
-import { INCREMENTAL_ALTER_CONFIGS_REQUEST } from '../../src/protocol/messages/incremental-alter-configs-request.ts'
-import { INCREMENTAL_ALTER_CONFIGS_RESPONSE } from '../../src/protocol/messages/incremental-alter-configs-response.ts'
-import { INIT_PRODUCER_ID_REQUEST } from '../../src/protocol/messages/init-producer-id-request.ts'
-import { INIT_PRODUCER_ID_RESPONSE } from '../../src/protocol/messages/init-producer-id-response.ts'
 import {
   JOIN_GROUP_REQUEST,
   type JoinGroupRequest,
 } from '../../src/protocol/messages/join-group-request.ts'
-import { JOIN_GROUP_RESPONSE } from '../../src/protocol/messages/join-group-response.ts'
-import { LIST_GROUPS_REQUEST } from '../../src/protocol/messages/list-groups-request.ts'
-import { LIST_GROUPS_RESPONSE } from '../../src/protocol/messages/list-groups-response.ts'
-import { LIST_TRANSACTIONS_REQUEST } from '../../src/protocol/messages/list-transactions-request.ts'
-import { LIST_TRANSACTIONS_RESPONSE } from '../../src/protocol/messages/list-transactions-response.ts'
-import { OFFSET_DELETE_REQUEST } from '../../src/protocol/messages/offset-delete-request.ts'
-import { OFFSET_DELETE_RESPONSE } from '../../src/protocol/messages/offset-delete-response.ts'
 import type { Message } from '../../src/protocol/message.ts'
 import { NO_BYTES, ProtocolReader, ZERO_UUID } from '../../src/protocol/reader.ts'
 import { ProtocolWriter } from '../../src/protocol/writer.ts'
 import { protocolMessages } from '../../test/support/protocol/messages.ts'
-import { type Attack, connectAll, FETCH, fetchOf, QUOTAS, range } from './attacks.ts'
+import { type Attack, connectAll, fetchOf, range } from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
 import { connectToCoordinators } from './coordinators.ts'
+import {
+  ALTER_CLIENT_QUOTAS,
+  ALTER_CONFIGS,
+  API_VERSIONS,
+  CONSUMER_GROUP_HEARTBEAT,
+  DESCRIBE_CLIENT_QUOTAS,
+  DESCRIBE_GROUPS,
+  FETCH,
+  INCREMENTAL_ALTER_CONFIGS,
+  INIT_PRODUCER_ID,
+  JOIN_GROUP,
+  LIST_GROUPS,
+  LIST_TRANSACTIONS,
+  OFFSET_DELETE,
+} from './exchanges.ts'
 
-const CONFIGS = { request: ALTER_CONFIGS_REQUEST, response: ALTER_CONFIGS_RESPONSE }
-const INCREMENTAL = {
-  request: INCREMENTAL_ALTER_CONFIGS_REQUEST,
-  response: INCREMENTAL_ALTER_CONFIGS_RESPONSE,
-}
-const DESCRIBE_QUOTAS = {
-  request: DESCRIBE_CLIENT_QUOTAS_REQUEST,
-  response: DESCRIBE_CLIENT_QUOTAS_RESPONSE,
-}
-const VERSIONS = { request: API_VERSIONS_REQUEST, response: API_VERSIONS_RESPONSE }
-const HEARTBEAT = {
-  request: CONSUMER_GROUP_HEARTBEAT_REQUEST,
-  response: CONSUMER_GROUP_HEARTBEAT_RESPONSE,
-}
-const DESCRIBE = { request: DESCRIBE_GROUPS_REQUEST, response: DESCRIBE_GROUPS_RESPONSE }
-const INIT = { request: INIT_PRODUCER_ID_REQUEST, response: INIT_PRODUCER_ID_RESPONSE }
-const JOIN = { request: JOIN_GROUP_REQUEST, response: JOIN_GROUP_RESPONSE }
-const LIST_GROUPS = { request: LIST_GROUPS_REQUEST, response: LIST_GROUPS_RESPONSE }
-const LIST = { request: LIST_TRANSACTIONS_REQUEST, response: LIST_TRANSACTIONS_RESPONSE }
-const DELETE = { request: OFFSET_DELETE_REQUEST, response: OFFSET_DELETE_RESPONSE }
 const [TOPIC, BROKER, CLIENT_METRICS] = [2, 4, 16]
 const LONG = 32_000
 
@@ -99,7 +73,7 @@ async function configure(
     ...{ resourceType, resourceName },
     configs: configs.map(([name, value]) => ({ name, value })),
   }
-  const answer = await client.call(CONFIGS, 2, { resources: [resource], validateOnly: false })
+  const answer = await client.call(ALTER_CONFIGS, 2, { resources: [resource], validateOnly: false })
   return answer?.responses?.[0]
 }
 
@@ -140,17 +114,17 @@ async function groupWith(
   topicsOf: (member: number) => string[],
 ): Promise<AttackClient> {
   const leader = await connectToCoordinators(port)
-  const { memberId = '' } = (await leader.call(JOIN, 3, joining())) ?? {}
+  const { memberId = '' } = (await leader.call(JOIN_GROUP, 3, joining())) ?? {}
   const joins = (await connectAll(port, 20)).map((client, member) => {
     const topics = topicsOf(member)
     const metadata = new ProtocolWriter().int16(0).int32(topics.length)
     for (const topic of topics) metadata.string(topic)
     const protocols = [{ name: 'range', metadata: metadata.int32(-1).view() }]
-    return client.call(JOIN, 3, joining({ protocols }))
+    return client.call(JOIN_GROUP, 3, joining({ protocols }))
   })
   const query = { groups: ['g'], includeAuthorizedOperations: false }
-  while ((await leader.call(DESCRIBE, 4, query))?.groups?.[0]?.members?.length !== 21);
-  await leader.call(JOIN, 3, joining({ memberId }))
+  while ((await leader.call(DESCRIBE_GROUPS, 4, query))?.groups?.[0]?.members?.length !== 21);
+  await leader.call(JOIN_GROUP, 3, joining({ memberId }))
   await Promise.all(joins)
   return leader
 }
@@ -169,7 +143,7 @@ export const ATTACKS_BY_TEXTS: readonly Attack[] = [
         clusterId: null,
         nodeId: -1,
       }
-      const served = await (await connectToCoordinators(port)).call(VERSIONS, 0, versions)
+      const served = await (await connectToCoordinators(port)).call(API_VERSIONS, 0, versions)
       let [sent, answered] = [0, 0]
       for (const { apiKey, minVersion = 0, maxVersion = 0 } of served?.apiKeys ?? []) {
         const message = requests.find((each) => each.apiKey === apiKey)
@@ -228,7 +202,10 @@ export const ATTACKS_BY_TEXTS: readonly Attack[] = [
         resourceName: `m${i}`,
         configs,
       }))
-      const answer = await client.call(INCREMENTAL, 1, { resources, validateOnly: true })
+      const answer = await client.call(INCREMENTAL_ALTER_CONFIGS, 1, {
+        resources,
+        validateOnly: true,
+      })
       return `${answer?.responses?.filter(({ errorCode }) => errorCode === 0).length} accepted`
     },
   },
@@ -244,10 +221,10 @@ export const ATTACKS_BY_TEXTS: readonly Attack[] = [
             ops,
           },
         }))
-        await client.call(QUOTAS, 1, { entries, validateOnly: false })
+        await client.call(ALTER_CLIENT_QUOTAS, 1, { entries, validateOnly: false })
       }
       const components = [{ entityType: 'client-id', matchType: 0, match: '0-0'.padEnd(980, 'x') }]
-      const answer = await client.call(DESCRIBE_QUOTAS, 1, { components, strict: false })
+      const answer = await client.call(DESCRIBE_CLIENT_QUOTAS, 1, { components, strict: false })
       return `${answer?.entries?.length} found`
     },
   },
@@ -265,7 +242,7 @@ export const ATTACKS_BY_TEXTS: readonly Attack[] = [
   {
     name: '2000 classic groups with a protocol type of 32 KB',
     run: repeated(2000, (client, i) =>
-      client.call(JOIN, 3, joining({ groupId: `g${i}`, protocolType: alike(0) })),
+      client.call(JOIN_GROUP, 3, joining({ groupId: `g${i}`, protocolType: alike(0) })),
     ),
   },
   {
@@ -273,7 +250,7 @@ export const ATTACKS_BY_TEXTS: readonly Attack[] = [
     run: repeated(2000, (client, i) => {
       const name = alike(i)
       const says = { groupId: `g${i}`, memberId: name, instanceId: name, rackId: name }
-      return client.call(HEARTBEAT, 1, { ...BEATING, ...says })
+      return client.call(CONSUMER_GROUP_HEARTBEAT, 1, { ...BEATING, ...says })
     }),
   },
   {
@@ -300,8 +277,8 @@ export const ATTACKS_BY_TEXTS: readonly Attack[] = [
     run: async (port: number) => {
       const client = await groupWith(port, topicsOf)
       const topics = [{ name: 'light', partitions: [{ partitionIndex: 0 }] }]
-      const deleted = await client.call(DELETE, 0, { groupId: 'g', topics })
-      const upgraded = await client.call(HEARTBEAT, 1, BEATING)
+      const deleted = await client.call(OFFSET_DELETE, 0, { groupId: 'g', topics })
+      const upgraded = await client.call(CONSUMER_GROUP_HEARTBEAT, 1, BEATING)
       return `error codes ${deleted?.topics?.[0]?.partitions?.[0]?.errorCode}, ${upgraded?.errorCode}`
     },
   })),
@@ -309,14 +286,14 @@ export const ATTACKS_BY_TEXTS: readonly Attack[] = [
     name: '10,000 transactional ids of 1 KB and 32 KB, listed by a pattern',
     run: repeated(10_001, (client, i) =>
       i < 10_000
-        ? client.call(INIT, 4, {
+        ? client.call(INIT_PRODUCER_ID, 4, {
             ...{
               transactionalId: alike(i, i % 4 === 0 ? LONG : 1024),
               transactionTimeoutMs: 60_000,
             },
             ...{ producerId: -1n, producerEpoch: -1, enable2Pc: false, keepPreparedTxn: false },
           })
-        : client.call(LIST, 2, {
+        : client.call(LIST_TRANSACTIONS, 2, {
             ...{ stateFilters: [], producerIdFilters: [] },
             ...{ durationFilter: -1n, transactionalIdPattern: 'a' },
           }),

@@ -2,8 +2,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { FETCH_REQUEST } from '../../src/protocol/messages/fetch-request.ts'
 import { METADATA_REQUEST } from '../../src/protocol/messages/metadata-request.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
-import { type Attack, connectAll, createTopics, FETCH, fetchOf, fill, range } from './attacks.ts'
+import { type Attack, connectAll, createTopics, fetchOf, fill, range } from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
+import { FETCH } from './exchanges.ts'
 
 const PARTITIONS = 10_000
 

@@ -1,0 +1,17 @@
+import { ATTACKS } from './attacks.ts'
+import { ATTACKS_ON_COORDINATORS } from './coordinators.ts'
+import { ATTACKS_BY_CROWDS } from './crowds.ts'
+import { ATTACKS_ON_THE_DISK } from './disk.ts'
+import { ATTACKS_BY_NUMBER } from './many.ts'
+import { ATTACKS_BY_TEXTS } from './texts.ts'
+import { ATTACKS_ON_A_WIDE_TOPIC } from './wide.ts'
+
+export const ALL_ATTACKS = [
+  ...ATTACKS,
+  ...ATTACKS_BY_NUMBER,
+  ...ATTACKS_ON_A_WIDE_TOPIC,
+  ...ATTACKS_BY_CROWDS,
+  ...ATTACKS_ON_COORDINATORS,
+  ...ATTACKS_BY_TEXTS,
+  ...ATTACKS_ON_THE_DISK,
+]

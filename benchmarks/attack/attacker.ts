@@ -1,0 +1,29 @@
+/**
+ * Carries out one attack in a process of its own, at the port that its parent sends. It has the lowest priority: a real attacker does not
+ * take the broker's cores.
+ */
+import { once } from 'node:events'
+import { readdirSync } from 'node:fs'
+import { constants, setPriority } from 'node:os'
+import { messageOf } from '../../src/system-errors.ts'
+import { ALL_ATTACKS } from './all.ts'
+
+export interface AttackEnd {
+  readonly outcome: string
+  readonly hasFailed: boolean
+}
+
+const attack = ALL_ATTACKS.find(({ name }) => name === process.argv[2])
+if (attack === undefined) throw new Error(`there is no attack ${process.argv[2]}`)
+process.on('disconnect', () => process.exit())
+process.send?.('ready')
+const [port] = (await once(process, 'message')) as [number]
+// On Linux each thread has its own.
+for (const thread of readdirSync('/proc/self/task')) {
+  setPriority(Number(thread), constants.priority.PRIORITY_LOW)
+}
+const end = await attack.run(port).then(
+  (outcome) => ({ outcome, hasFailed: false }),
+  (error: unknown) => ({ outcome: `failed: ${messageOf(error)}`, hasFailed: true }),
+)
+process.send?.(end satisfies AttackEnd)
