@@ -8,6 +8,8 @@ import {
   quotaKey,
   type TopicImage,
 } from '../../cluster/metadata/image.ts'
+import type { Steps } from '../../storage/index.ts'
+import { eachInSteps } from '../steps.ts'
 
 /** Where an image has the settings of each type of resource. */
 export const RESOURCE_LAYERS = {
@@ -38,16 +40,46 @@ export function emptyImage(clusterId: string, nodeId: number): MetadataImage {
   }
 }
 
+type AnyMap = ReadonlyMap<unknown, unknown>
+
 /** Copies of an image's maps for a list of changes: each is made once, and then changed in place until the list is done. */
 export class Copies {
-  readonly #own = new Set<unknown>()
+  /** By their originals, and by themselves. */
+  readonly #own = new Map<AnyMap, AnyMap>()
 
   of<Key, Value>(map: ReadonlyMap<Key, Value>): Map<Key, Value> {
-    if (this.#own.has(map)) return map as Map<Key, Value>
-    const copy = new Map(map)
-    this.#own.add(copy)
+    return (this.#own.get(map) ?? this.#keep(map, new Map(map))) as Map<Key, Value>
+  }
+
+  /** Makes in steps the copies that a change will need: a map may have 50,000 entries. */
+  *prepare(image: MetadataImage, change: MetadataChange): Steps<void> {
+    for (const map of mapsOf(image, change)) {
+      if (this.#own.has(map)) continue
+      const copy = new Map<unknown, unknown>()
+      yield* eachInSteps(map, ([key, value]) => copy.set(key, value))
+      this.#keep(map, copy)
+    }
+  }
+
+  #keep(map: AnyMap, copy: AnyMap): AnyMap {
+    this.#own.set(map, copy).set(copy, copy)
     return copy
   }
+}
+
+/** The large maps that a change alters. */
+function mapsOf(image: MetadataImage, change: MetadataChange): readonly AnyMap[] {
+  const { topics, topicsById, topicConfigs } = image
+  if (change.kind === 'set-client-quotas') return [image.clientQuotas]
+  if (change.kind === 'set-scram-credential') return [image.scramCredentials]
+  if (change.kind === 'configure') {
+    const { type } = change.resource
+    return type === 'broker' ? [] : [image[RESOURCE_LAYERS[type]]]
+  }
+  const hasConfigs =
+    change.kind === 'delete-topic' || (change.kind === 'create-topic' && change.configs.size > 0)
+  if (hasConfigs) return [topics, topicsById, topicConfigs]
+  return 'topicId' in change ? [topics, topicsById] : []
 }
 
 /**
@@ -79,7 +111,7 @@ export function applyChange(
         leaderEpoch: change.leaderEpoch,
         partitionEpoch: 0,
       })
-      return withTopic(image, { ...topic, partitions })
+      return withTopic(image, { ...topic, partitions }, copies)
     }
     case 'delete-topic': {
       const { name, topicId } = topicOf(image, change.topicId)

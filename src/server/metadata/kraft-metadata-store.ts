@@ -206,6 +206,7 @@ export class KraftMetadataStore implements FallibleStore {
     const records: MetadataRecord[] = []
     for (const change of changes) {
       for (const record of recordsOfChange(change, next, this.#node)) records.push(record)
+      yield* copies.prepare(next, change)
       next = applyChange(next, change, copies)
       yield
     }

@@ -39,6 +39,7 @@ export interface ListenerOptions {
 }
 
 const SWEEP_MS = 1000
+const SWEPT_AT_ONCE = 200
 /** Connections that wait to be accepted, as far as the system allows it. It resets those for which there is no room. */
 const BACKLOG = 4096
 /** What all connections read before the budget has admitted it, */
@@ -186,9 +187,12 @@ export class Listener {
     return Math.min(CHUNK_BYTES, Math.max(MIN_READ_AHEAD_BYTES, share))
   }
 
-  #sweep(): void {
+  #sweep(connections = [...this.#connections]): void {
     const now = performance.now()
-    for (const connection of this.#connections) connection.sweep(now)
+    for (const connection of connections.splice(-SWEPT_AT_ONCE)) {
+      if (!connection.isClosed) connection.sweep(now)
+    }
+    if (connections.length > 0) return TURNS.lane('sweep').wait(() => this.#sweep(connections))
     this.#responses.sweep(now)
   }
 }

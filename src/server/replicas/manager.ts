@@ -75,7 +75,7 @@ type AppendOptions = Pick<LogAppend, 'origin' | 'requireVerified' | 'transaction
 const QUICK_BYTES = 64 * 1024
 const QUICK_DECOMPRESSED_BYTES = 1024 * 1024
 /** A batch of more records, too: to check one takes up to 0.7 µs, and to write it anew 2 µs. */
-const QUICK_RECORDS = 10_000
+const QUICK_RECORDS = 4000
 
 /** Nothing was appended, because another node leads by now. */
 class NoLongerLed extends Error {}

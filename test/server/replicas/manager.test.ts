@@ -31,9 +31,9 @@ describe('a batch of a client', () => {
     const quick = { isSlow: false, errorCode: 0 }
     const slow = { isSlow: true, errorCode: 0 }
     const large = { valueBytes: 100_000 }
-    expect(await outcomes('kept', batchOf(10_000))).toEqual({ ...quick, baseOffset: 0n })
-    expect(await outcomes('kept', batchOf(10_001))).toEqual({ ...slow, baseOffset: 10_000n })
-    expect(await outcomes('kept', batchOf(1, large))).toEqual({ ...quick, baseOffset: 20_001n })
+    expect(await outcomes('kept', batchOf(4000))).toEqual({ ...quick, baseOffset: 0n })
+    expect(await outcomes('kept', batchOf(4001))).toEqual({ ...slow, baseOffset: 4000n })
+    expect(await outcomes('kept', batchOf(1, large))).toEqual({ ...quick, baseOffset: 8001n })
     expect(await outcomes('packed', batchOf(1))).toEqual({ ...quick, baseOffset: 0n })
     expect(await outcomes('packed', batchOf(1, large))).toEqual({ ...slow, baseOffset: 1n })
     const packed = batchOf(10_001, { codec: 'gzip' })
