@@ -13,7 +13,7 @@ import {
   produceTo,
   range,
 } from './attacks.ts'
-import { type AttackClient, frameOf } from './client.ts'
+import { AttackClient, frameOf } from './client.ts'
 
 /** Consumers of one partition whose fetches wait. */
 async function waiting(port: number, count: number): Promise<AttackClient[]> {
@@ -85,6 +85,25 @@ export const ATTACKS_BY_CROWDS: readonly Attack[] = [
       const topicData = [{ name: 'none', topicId: ZERO_UUID, partitionData }]
       const frame = frameOf(PRODUCE_REQUEST, 9, { ...produceTo([]), topicData })
       return neverRead(port, 300, frame, 8000)
+    },
+  },
+  {
+    name: 'one producer of 1 MB batches, five at a time, as fast as it can',
+    run: async (port) => {
+      await createTopics(port, ['heavy'])
+      const client = await AttackClient.connect(port)
+      const frame = frameOf(
+        PRODUCE_REQUEST,
+        9,
+        produceTo([{ name: 'heavy', records: batch(1_000_000) }]),
+      )
+      const startedAt = performance.now()
+      for (let sent = 0; sent < 4000 + 5; sent++) {
+        if (sent >= 5 && (await client.receive()) === undefined)
+          throw new Error('the producer was closed')
+        if (sent < 4000) client.socket.write(frame)
+      }
+      return `${(4_000_000 / (performance.now() - startedAt)).toFixed(0)} MB/s`
     },
   },
   {
