@@ -1,10 +1,10 @@
 /**
- * Carries out one attack in a process of its own, at the port that its parent sends. It has the lowest priority: a real attacker does not
+ * Carries out one attack in a process of its own, at the port that its parent sends. It has a low priority: a real attacker does not
  * take the broker's cores.
  */
 import { once } from 'node:events'
 import { readdirSync } from 'node:fs'
-import { constants, setPriority } from 'node:os'
+import { constants, getPriority, setPriority } from 'node:os'
 import { messageOf } from '../../src/system-errors.ts'
 import { ALL_ATTACKS } from './all.ts'
 
@@ -18,9 +18,11 @@ if (attack === undefined) throw new Error(`there is no attack ${process.argv[2]}
 process.on('disconnect', () => process.exit())
 process.send?.('ready')
 const [port] = (await once(process, 'message')) as [number]
+const { PRIORITY_LOW } = constants.priority
+const priority = Math.min(PRIORITY_LOW, getPriority() + PRIORITY_LOW)
 // On Linux each thread has its own.
 for (const thread of readdirSync('/proc/self/task')) {
-  setPriority(Number(thread), constants.priority.PRIORITY_LOW)
+  setPriority(Number(thread), priority)
 }
 const end = await attack.run(port).then(
   (outcome) => ({ outcome, hasFailed: false }),
