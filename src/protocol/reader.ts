@@ -62,6 +62,7 @@ export class ProtocolReader extends Reader {
   readonly #buffer: Buffer
   readonly #context: { name: string }
   #elementsLeft = Infinity
+  #elementLimit = { maxElements: Infinity, setting: '' }
   #textBytesLeft = Infinity
   #longStringsLeft = Infinity
   #flexible = false
@@ -90,8 +91,12 @@ export class ProtocolReader extends Reader {
     if (options.maxElements !== undefined) this.limitElements(options.maxElements)
   }
 
-  /** Replaces `maxElements` by a bound on the elements that are read from here on, and bounds the strings. */
-  limitElements(maxElements: number): void {
+  /**
+   * Replaces `maxElements` by a bound on the elements that are read from here on, and bounds the strings.
+   * @param setting what raises it, for the error
+   */
+  limitElements(maxElements: number, setting = 'the limit'): void {
+    this.#elementLimit = { maxElements, setting }
     this.#elementsLeft = maxElements
     this.#textBytesLeft = MAX_TEXT_BYTES
     this.#longStringsLeft = MAX_LONG_STRINGS
@@ -243,7 +248,10 @@ export class ProtocolReader extends Reader {
       throw this.error(`an array has ${count} elements, but ${this.remaining} bytes are left`)
     }
     this.#elementsLeft -= count
-    if (this.#elementsLeft < 0) throw this.error('the arrays have too many elements')
+    if (this.#elementsLeft < 0) {
+      const { maxElements, setting } = this.#elementLimit
+      throw this.error(`the arrays have too many elements: ${setting} is ${maxElements}`)
+    }
     if (count >= REMEMBERED_ELEMENTS && this.#elementsToPause !== Infinity) {
       return this.#longArray(count, readElement, version)
     }

@@ -13,7 +13,9 @@ it.each([
   ['10', 10],
 ])('with kafkats.max.request.partitions=%s a request may name %i topics', async (value, most) => {
   const brokerConfig = value === undefined ? {} : { 'kafkats.max.request.partitions': value }
-  const client = await connected(await served({ brokerConfig }))
+  const failures: string[] = []
+  const onFailure = (error: unknown): void => void failures.push(String(error))
+  const client = await connected(await served({ brokerConfig, onFailure }))
   const isAnswered = async (count: number): Promise<boolean> => {
     const header = { apiVersion: 9, correlationId: 1, clientId: null }
     client.socket.write(
@@ -27,6 +29,7 @@ it.each([
     return (await client.receive()) !== undefined
   }
   expect([await isAnswered(most), await isAnswered(most + 1)]).toEqual([true, false])
+  expect(failures).toEqual([expect.stringContaining(`kafkats.max.request.partitions is ${most}`)])
 })
 
 it('a limit below 1 is refused', async () => {

@@ -84,7 +84,10 @@ export class RequestDispatcher {
         ALL_RIGHTS,
       advertised,
     }
-    reader.limitElements(handler.maxElements)
+    reader.limitElements(
+      handler.maxElements,
+      handler.namesPartitions ? 'kafkats.max.request.partitions' : undefined,
+    )
     const admitted = this.#gate?.admit(context) ?? 'pass'
     if (admitted !== 'pass') return admitted
     if (this.#interceptors?.concern(api.key) === true) {
