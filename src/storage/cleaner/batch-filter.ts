@@ -5,7 +5,7 @@ import { encodeAttributes } from '../../records/record-batch.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import type { LogRecord } from '../../records/record.ts'
 import type { Steps } from '../segments/in-one-go.ts'
-import { BYTES_A_STEP, resultOf, unpack, type BatchCodecs } from '../segments/unpacking.ts'
+import { BYTES_A_STEP, resultOf, withUnpacked, type BatchCodecs } from '../segments/unpacking.ts'
 
 /** The fate of a batch: it is removed whole, it is removed if no record is left, or its header stays in any case. */
 export type BatchRetention = 'delete' | 'delete-empty' | 'retain-empty'
@@ -39,13 +39,31 @@ export function* filterBatch(
   filter: BatchFilter,
   codecs?: BatchCodecs,
 ): Steps<Buffer | undefined> {
-  const { retention, containsMarkerForEmptyTxn } = filter.checkBatch(batch)
-  if (retention === 'delete') return undefined
+  const verdict = filter.checkBatch(batch)
+  if (verdict.retention === 'delete') return undefined
+  return yield* withUnpacked(batch, codecs, (options) =>
+    filterRecords(batch, options, { filter, verdict, codecs }),
+  )
+}
+
+function* filterRecords(
+  batch: Batch,
+  options: ReadRecordsOptions,
+  {
+    filter,
+    verdict,
+    codecs,
+  }: {
+    readonly filter: BatchFilter
+    readonly verdict: ReturnType<BatchFilter['checkBatch']>
+    readonly codecs: BatchCodecs | undefined
+  },
+): Steps<Buffer | undefined> {
+  const { retention, containsMarkerForEmptyTxn } = verdict
   /** Whether each record stays. A batch may unpack to millions, so the records themselves are read again. */
   const stays: boolean[] = []
   let retainedCount = 0
   let containsTombstones = false
-  const options = yield* unpack(batch, codecs)
   for (const record of batch.records(options)) {
     const isRetained = filter.retainsRecord(batch, record)
     stays.push(isRetained)

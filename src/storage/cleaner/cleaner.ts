@@ -18,7 +18,7 @@ import type { ProducerState } from '../producers/state.ts'
 import { createCleanedSegment, replaceSegments, setSegmentModified } from '../segments/files.ts'
 import type { Steps } from '../segments/in-one-go.ts'
 import type { LogSegment } from '../segments/segment.ts'
-import { unpack, type BatchCodecs } from '../segments/unpacking.ts'
+import { withUnpacked, type BatchCodecs } from '../segments/unpacking.ts'
 import { abortedTxnAt, type AbortedTxn } from '../segments/txn-index.ts'
 
 export interface CleanParams {
@@ -141,14 +141,18 @@ export class Cleaner {
         yield
         if (batch.isControl) transactions.onControlBatch(batch)
         else if (!transactions.onDataBatch(batch)) {
-          let records = 0
-          const options = yield* unpack(batch, this.#params.codecs)
-          for (const { key, offset } of batch.records(options)) {
-            if (++records % RECORDS_A_STEP === 0) yield
-            if (key === null || offset < firstDirtyOffset) continue
-            if (map.size >= limit) return true
-            map.put(key, offset)
-          }
+          const whole = batch
+          const isFull = yield* withUnpacked(batch, this.#params.codecs, function* (options) {
+            let records = 0
+            for (const { key, offset } of whole.records(options)) {
+              if (++records % RECORDS_A_STEP === 0) yield
+              if (key === null || offset < firstDirtyOffset) continue
+              if (map.size >= limit) return true
+              map.put(key, offset)
+            }
+            return false
+          })
+          if (isFull) return true
         }
         if (batch.lastOffset >= firstDirtyOffset) map.latestOffset = batch.lastOffset
       }

@@ -1,7 +1,9 @@
+import type { Batch } from '../../records/batch.ts'
+import type { LogRecord } from '../../records/record.ts'
 import type { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import { inOneGo, type Steps } from './in-one-go.ts'
 import type { LogSegment } from './segment.ts'
-import { unpack, type BatchCodecs } from './unpacking.ts'
+import { withUnpacked, type BatchCodecs } from './unpacking.ts'
 
 /** The targets of `Log.offsetForTimestamp` that are not times. */
 export const LATEST_TIMESTAMP = -1n
@@ -115,20 +117,33 @@ function* findOffsetInSteps(
         continue
       }
       const leaderEpoch = knownEpoch(batch.partitionLeaderEpoch)
-      let count = 0
-      const whole = scanner.whole(batch)
-      for (const record of whole.records(yield* unpack(whole, codecs))) {
-        if (record.timestamp >= timestamp && record.offset >= startOffset) {
-          return { timestamp: record.timestamp, offset: record.offset, leaderEpoch }
-        }
-        if (++count % READ_A_STEP === 0) yield
-      }
+      const found = yield* findRecord(
+        scanner.whole(batch),
+        codecs,
+        (record) => record.timestamp >= timestamp && record.offset >= startOffset,
+      )
+      if (found !== undefined) return { ...found, leaderEpoch }
     }
     return undefined
   } finally {
     scanner.close()
     release?.()
   }
+}
+
+function findRecord(
+  batch: Batch,
+  codecs: BatchCodecs | undefined,
+  isWanted: (record: LogRecord) => boolean,
+): Steps<Pick<LogRecord, 'timestamp' | 'offset'> | undefined> {
+  return withUnpacked(batch, codecs, function* (options) {
+    let count = 0
+    for (const record of batch.records(options)) {
+      if (isWanted(record)) return { timestamp: record.timestamp, offset: record.offset }
+      if (++count % READ_A_STEP === 0) yield
+    }
+    return undefined
+  })
 }
 
 /** The first record that has the segment's largest timestamp. */
@@ -143,13 +158,12 @@ function* findMaxTimestamp(
       if (batch.maxTimestamp !== timestamp) continue
       if (batch.magic === 0) return undefined
       const leaderEpoch = knownEpoch(batch.partitionLeaderEpoch)
-      let count = 0
-      const whole = scanner.whole(batch)
-      for (const record of whole.records(yield* unpack(whole, codecs))) {
-        if (record.timestamp === timestamp) return { timestamp, offset: record.offset, leaderEpoch }
-        if (++count % READ_A_STEP === 0) yield
-      }
-      return undefined
+      const found = yield* findRecord(
+        scanner.whole(batch),
+        codecs,
+        (record) => record.timestamp === timestamp,
+      )
+      return found && { ...found, leaderEpoch }
     }
     return undefined
   } finally {

@@ -1,3 +1,4 @@
+import { MessageChannel } from 'node:worker_threads'
 import { DecompressedTooLargeError, type Place } from '../../errors.ts'
 import type { Batch, ReadRecordsOptions } from '../../records/batch.ts'
 import type { CompressionType } from '../../records/compression.ts'
@@ -7,6 +8,7 @@ import type { Steps } from './in-one-go.ts'
 /** Compresses and decompresses in another thread. Both reject with what `compress` and `decompress` throw. */
 export interface BatchCodecs {
   compress(type: CompressionType, bytes: Buffer): Promise<Buffer>
+  /** The result shares its memory with nothing. */
   decompress(type: CompressionType, bytes: Buffer, place: Place): Promise<Buffer>
 }
 
@@ -14,23 +16,45 @@ export interface BatchCodecs {
 export const BYTES_A_STEP = 4 * 1024 * 1024
 
 /**
- * Decompresses a batch, for as many readings of its records as there will be. With `codecs` one that becomes large is left to
- * them.
+ * Decompresses a batch, for as many readings of its records as `use` makes. With `codecs` one that becomes large is left to them.
+ * @param use keeps no record beyond its end
  */
-export function* unpack(batch: Batch, codecs: BatchCodecs | undefined): Steps<ReadRecordsOptions> {
+export function* withUnpacked<Result>(
+  batch: Batch,
+  codecs: BatchCodecs | undefined,
+  use: (options: ReadRecordsOptions) => Steps<Result>,
+): Steps<Result> {
   if (!(batch instanceof RecordBatch) || batch.compressionType === 'none' || batch.count === 0) {
-    return {}
+    return yield* use({})
   }
-  if (codecs === undefined) return { payload: batch.payload() }
-  try {
-    return { payload: batch.payload({ maxDecompressedBytes: BYTES_A_STEP }) }
-  } catch (error) {
-    if (!(error instanceof DecompressedTooLargeError)) throw error
-  }
+  if (codecs === undefined) return yield* use({ payload: batch.payload() })
+  const small = smallPayload(batch)
+  if (small !== undefined) return yield* use({ payload: small })
   const { compressionType, place } = batch
-  return {
-    payload: yield* resultOf(codecs.decompress(compressionType, batch.compressedPayload(), place)),
+  const payload = yield* resultOf(
+    codecs.decompress(compressionType, batch.compressedPayload(), place),
+  )
+  try {
+    return yield* use({ payload })
+  } finally {
+    free(payload)
   }
+}
+
+function smallPayload(batch: RecordBatch): Buffer | undefined {
+  try {
+    return batch.payload({ maxDecompressedBytes: BYTES_A_STEP })
+  } catch (error) {
+    if (error instanceof DecompressedTooLargeError) return undefined
+    throw error
+  }
+}
+
+/** The collector would let several of 100 MB wait. What is sent to a closed port is freed at once. */
+function free({ buffer }: Buffer): void {
+  const { port1 } = new MessageChannel()
+  port1.close()
+  port1.postMessage(null, [buffer as ArrayBuffer])
 }
 
 /** Waits for a promise between two steps. Throws what it rejects with. */

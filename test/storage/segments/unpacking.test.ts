@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, describe, expect, test } from 'vitest'
+import { afterAll, describe, expect, test, vi } from 'vitest'
 import { KafkatsError, StorageIoError } from '../../../src/errors.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import type { CompressionType } from '../../../src/records/compression.ts'
@@ -69,6 +69,16 @@ describe.each(['gzip', 'snappy', 'lz4', 'zstd'] as const)('a large batch of %s',
     expect(waits).toBe(4)
     for (const log of [direct, beside]) log.close()
     expect(filesOf(beside.dir)).toEqual(filesOf(direct.dir))
+  })
+
+  test('takes no memory when its reading has ended', async () => {
+    const log = openLog(codec)
+    const decompress = vi.spyOn(thread, 'decompress')
+    await finish(log.offsetForTimestampInSteps(NOW + 1n, thread))
+    const payloads = decompress.mock.settledResults.map(({ value }) => value as Buffer)
+    decompress.mockRestore()
+    expect(payloads.map(({ length }) => length)).toEqual([0])
+    log.close()
   })
 
   test('is searched for a time beside the event loop', async () => {
