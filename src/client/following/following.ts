@@ -232,7 +232,13 @@ export class Following {
         copy.outOfRange(range)
       } else if (answer.errorCode !== ERROR_CODES.NONE) {
         throw refusal(errorName(answer.errorCode), `the leader returns no records of ${name}`)
-      } else bytes = copy.take(answer)
+      } else {
+        const isWanted = (): boolean => !this.#isStopped && this.#isAt(followed, before)
+        const prepared = copy.prepare(answer, isWanted)
+        if (prepared !== undefined) await prepared
+        if (!isWanted()) return 0
+        bytes = copy.take(answer)
+      }
     } catch (error) {
       if (!isOfFetch(error)) throw error
       this.#failed(followed, error)

@@ -1,6 +1,7 @@
 import { CorruptBatchError } from '../../errors.ts'
 import type { PartitionData } from '../../protocol/messages/fetch-response.ts'
 import { batchesIn } from '../../records/batches.ts'
+import { MAX_TIMESTAMP_POSITION, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import { followerTruncation, type Log } from '../../storage/index.ts'
 import type { CopyEnd } from './replica-fetch.ts'
 
@@ -56,6 +57,14 @@ export class PartitionCopy {
     const lastFetchedEpoch = log.leaderEpochs.latestEpoch ?? -1
     const { logEndOffset: fetchOffset, logStartOffset } = log
     return { topicId, partition, leaderEpoch, fetchOffset, lastFetchedEpoch, logStartOffset }
+  }
+
+  /** `Log.prepareAppend` before {@link take}: a full segment may have a gigabyte to sync. */
+  prepare({ records }: PartitionData, isWanted: () => boolean): Promise<void> | undefined {
+    if (!Buffer.isBuffer(records) || records.length < RECORD_BATCH_OVERHEAD) return undefined
+    // Of the first batch. What is damaged is refused later.
+    const timestamp = records.readBigInt64BE(MAX_TIMESTAMP_POSITION)
+    return this.log.prepareAppend({ bytes: records.length, timestamp, isWanted })
   }
 
   /**

@@ -217,7 +217,13 @@ export class ReplicaManager {
   prepareAppend(topic: string, partition: number, bytes: number): Promise<void> | undefined {
     const found = this.partition(topic, partition)
     if (typeof found === 'string' || found.writeFailure !== undefined) return undefined
-    return found.log.prepareAppend(found.leaderEpoch, bytes, () => this.#isLed(found))
+    const { log, leaderEpoch } = found
+    const isWanted = (): boolean => this.#isLed(found)
+    return log.prepareAppend({
+      bytes: Math.min(bytes, log.config.maxMessageBytes),
+      leaderEpoch,
+      isWanted,
+    })
   }
 
   /**

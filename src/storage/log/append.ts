@@ -99,22 +99,32 @@ export async function appendInLine(
   return info
 }
 
+/** An append that will follow. */
+export interface ExpectedAppend {
+  /** At most. */
+  readonly bytes: number
+  /** Undefined if its batches have their own. */
+  readonly leaderEpoch?: number
+  /** Of its last record; now by default. */
+  readonly timestamp?: bigint
+  /** Asked when earlier appends have had their turn. */
+  readonly isWanted: () => boolean
+}
+
 /** See `Log.prepareAppend`. */
 export function prepareAppend(
   state: LogState,
-  leaderEpoch: number,
-  bytes: number,
-  isWanted: () => boolean,
+  { bytes, leaderEpoch = -1, timestamp, isWanted }: ExpectedAppend,
 ): Promise<void> | undefined {
-  const { backlog, local, leaderEpochs, config } = state
+  const { backlog, local, leaderEpochs } = state
   if (backlog === undefined || !state.isOpen) return undefined
   const isNewEpoch = (): boolean => leaderEpoch > (leaderEpochs.latestEpoch ?? -1)
   // A flushed segment that is made ready for a roll takes no more records, and this append may fit.
   const mayRoll = (): boolean =>
     local.recoveryPoint < state.logEndOffset &&
     shouldRoll(local, {
-      appendBytes: Math.min(bytes, config.maxMessageBytes),
-      maxTimestamp: state.context.now(),
+      appendBytes: bytes,
+      maxTimestamp: timestamp ?? state.context.now(),
       lastOffset: state.logEndOffset,
     })
   if (state.waitingAppends.end === undefined && !isNewEpoch() && !mayRoll()) return undefined

@@ -31,6 +31,7 @@ import {
   hasToWait,
   prepareAppend,
   type AppendOutcome,
+  type ExpectedAppend,
 } from './append.ts'
 import type { LogConfig } from '../config/log-config.ts'
 import { inOneGo, type Steps } from '../segments/in-one-go.ts'
@@ -201,16 +202,11 @@ export class Log {
   }
 
   /**
-   * With `LogOptions.aside`, lets other threads sync what an {@link appendAsLeader} of up to `bytes` would wait for: a new leader epoch, or
-   * the segment before a roll. Never rejects; undefined if there is nothing to wait for.
-   * @param isWanted asked when earlier appends have had their turn
+   * With `LogOptions.aside`, lets other threads sync what an append that cannot wait would wait for: a new leader epoch, or the segment
+   * before a roll. Never rejects; undefined if there is nothing to wait for.
    */
-  prepareAppend(
-    leaderEpoch: number,
-    bytes: number,
-    isWanted: () => boolean,
-  ): Promise<void> | undefined {
-    return prepareAppend(this.#state, leaderEpoch, bytes, isWanted)
+  prepareAppend(expected: ExpectedAppend): Promise<void> | undefined {
+    return prepareAppend(this.#state, expected)
   }
 
   #carryOut(

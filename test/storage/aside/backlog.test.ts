@@ -190,7 +190,7 @@ it('appends that were prepared leave the same files, without a sync on the event
   const waits: boolean[] = []
   for (let i = 0; i < 5; i++) {
     now = BigInt(1000 + i * 10)
-    const prepared = log.prepareAppend(0, 100, () => true)
+    const prepared = log.prepareAppend({ leaderEpoch: 0, bytes: 100, isWanted: () => true })
     waits.push(prepared !== undefined)
     await Promise.all([prepared, syncs.release()])
     for (const each of [log, plain.log]) each.appendAsLeader(batch(i))

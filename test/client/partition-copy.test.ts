@@ -1,0 +1,22 @@
+import { expect, it } from 'vitest'
+import { PartitionCopy } from '../../src/client/following/partition-copy.ts'
+import { batch, heldLog } from '../storage/aside/held-syncs.ts'
+
+it('other threads sync a full segment before the copy begins the next', async () => {
+  const { log, syncs } = heldLog()
+  const copy = new PartitionCopy({ topic: 'orders', partition: 0, topicId: '', log })
+  copy.leaderEpoch = 0
+  const waits: boolean[] = []
+  for (const i of [0, 1, 2]) {
+    const records = batch(i)
+    records.writeBigInt64BE(BigInt(i), 0)
+    records.writeInt32BE(0, 12) // the leader epoch
+    const answer = { partitionIndex: 0, errorCode: 0, highWatermark: 0n, records }
+    const prepared = copy.prepare(answer, () => true)
+    waits.push(prepared !== undefined)
+    await Promise.all([prepared, syncs.release()])
+    copy.take(answer)
+  }
+  expect([waits, log.segments.length]).toEqual([[false, false, true], 2])
+  expect(syncs.onLoop.filter((name) => name.endsWith('.log'))).toEqual([])
+})
