@@ -14,6 +14,7 @@ import { DescriptorPool } from '../files/descriptor-pool.ts'
 import { diskFileSystem } from '../files/disk.ts'
 import { syncFolderAside, type FileSystem } from '../files/file-system.ts'
 import { descriptorShares } from '../files/open-file-limit.ts'
+import { pathIn } from '../files/path-in.ts'
 import { tryRemoveTree } from '../files/remove-tree.ts'
 import { parseLogConfig, type ConfigProperties } from '../config/log-config.ts'
 import { DeletedFolders, putAside, type RemovalOptions } from './deleted-folders.ts'
@@ -241,9 +242,9 @@ export class LogManager {
   create({ topic, partition }: TopicPartition, topicId: string, how: Creation = {}): ManagedLog {
     const name = partitionFolderName(topic, partition)
     if (this.#closing !== undefined) throw new LogClosedError(`${this.root} is being closed`)
-    if (this.#logs.has(name) || this.#fs.exists(join(this.root, name))) {
+    if (this.#logs.has(name) || this.#fs.exists(pathIn(this.root, name))) {
       throw new InvalidArgumentError(`the partition ${name} is there already`, {
-        file: join(this.root, name),
+        file: pathIn(this.root, name),
       })
     }
     try {
@@ -258,7 +259,7 @@ export class LogManager {
       return inOneGo(this.#open({ topic, partition }, { cleanShutdown: true, ...id }))
     } catch (error) {
       // Its remains would obstruct the next attempt.
-      tryRemoveTree(this.#fs, join(this.root, name))
+      tryRemoveTree(this.#fs, pathIn(this.root, name))
       throw error
     }
   }
@@ -289,7 +290,7 @@ export class LogManager {
       ? parseLogConfig(this.#options.configOf(partition.topic))
       : this.#logs.get(name)?.log.config
     this.forget(partition)
-    if (!isKnown || !this.#fs.exists(join(this.root, name))) return false
+    if (!isKnown || !this.#fs.exists(pathIn(this.root, name))) return false
     const aside = putAside(this.#fs, this.root, name, DELETE_FOLDER_SUFFIX)
     this.#deleted.add(aside, this.#now() + (config?.fileDeleteDelayMs ?? 0n))
     return true
@@ -455,7 +456,7 @@ export class LogManager {
     // A log that ends below its start would be emptied.
     if (logStarts.has(name) || (wasClean && recoveryPoint === undefined)) return false
     const unflushed = wasClean ? undefined : { recoveryPoint: recoveryPoint ?? 0n, soundLogs }
-    return this.#waiting.accept(ahead, join(this.root, name), partition, unflushed)
+    return this.#waiting.accept(ahead, pathIn(this.root, name), partition, unflushed)
   }
 
   /** Opens a log of {@link logs} that has waited for that. */
@@ -471,7 +472,7 @@ export class LogManager {
       if (this.#fs.syncLater(open)) return
     } catch (error) {
       if (error instanceof ChangeRefused) throw error
-      this.#offline.set(name, { ...partition, dir: join(this.root, name), error })
+      this.#offline.set(name, { ...partition, dir: pathIn(this.root, name), error })
     }
     const failure = this.#offline.get(name)?.error ?? this.#logs.get(name)?.writeFailure
     this.#options.onLateFailure?.(name, failure)
@@ -483,7 +484,7 @@ export class LogManager {
     const log = this.#logs.get(name)?.log
     this.#logs.delete(name)
     this.#waiting.delete(name)
-    this.#offline.set(name, { topic, partition, dir: join(this.root, name), error })
+    this.#offline.set(name, { topic, partition, dir: pathIn(this.root, name), error })
     log?.abandon()
   }
 
@@ -555,7 +556,7 @@ export class LogManager {
   ): Steps<ManagedLog> {
     const { configOf, readOnly, fs, now, areReplicas } = this.#options
     const name = partitionFolderName(topic, partition)
-    const dir = join(this.root, name)
+    const dir = pathIn(this.root, name)
     const highWatermark = this.#before.highWatermarks.get(name)
     const changesBefore = this.#configChanges
     const log = yield* openAsLeft(dir, {

@@ -1,7 +1,7 @@
-import { join } from 'node:path'
 import { NotAPartitionError } from '../../errors.ts'
 import { type FileSystem, isFolder } from '../files/file-system.ts'
 import { parsePartitionFolder, type PartitionFolder } from '../files/names.ts'
+import { pathIn } from '../files/path-in.ts'
 
 /** Log directories that belong to the broker, not to a topic. */
 const OWN_TOPICS: readonly string[] = ['__cluster_metadata']
@@ -25,7 +25,7 @@ export function* rootFolders(
   for (const name of fs.list(root)) {
     const folder = parsePartitionFolder(name)
     if (folder === undefined) continue
-    const dir = join(root, name)
+    const dir = pathIn(root, name)
     const isLive = folder.suffix === undefined
     const isLink = fs.stat(dir)?.isSymbolicLink === true
     if (isLink && isLive && !followsLinks) {

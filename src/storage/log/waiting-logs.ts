@@ -1,4 +1,4 @@
-import { basename, join } from 'node:path'
+import { basename } from 'node:path'
 import { MAX_INT64 } from '../../bytes/limits.ts'
 import { KafkatsError } from '../../errors.ts'
 import { readPartitionMetadata } from '../checkpoints/partition-metadata.ts'
@@ -13,6 +13,7 @@ import {
   SNAPSHOT_SUFFIX,
   TIME_INDEX_SUFFIX,
 } from '../files/names.ts'
+import { pathIn } from '../files/path-in.ts'
 import { isIntact, type UnflushedLog } from '../opening/intact-log.ts'
 import type { IdentifiedPartition, TopicPartition } from './managed-log.ts'
 
@@ -42,7 +43,7 @@ export class WaitingLogs extends Map<string, IdentifiedPartition> {
       const producers = snapshot === undefined ? undefined : fs.stat(`${dir}/${snapshot}`)
       if ((producers?.size ?? 0) > MAX_SNAPSHOT_BYTES) return false
       if (unflushed !== undefined && !isIntact(fs, dir, { names, ...unflushed })) return false
-      const { topicId } = readPartitionMetadata(fs, join(dir, PARTITION_METADATA_NAME))
+      const { topicId } = readPartitionMetadata(fs, pathIn(dir, PARTITION_METADATA_NAME))
       this.set(name, { topic, partition, topicId })
       return true
     } catch (error) {

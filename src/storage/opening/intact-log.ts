@@ -1,8 +1,8 @@
-import { join } from 'node:path'
 import { MAX_INT32 } from '../../bytes/limits.ts'
 import { CorruptBatchError, InvalidRecordError } from '../../errors.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { LOG_SUFFIX, logFileName, offsetOfFileName } from '../files/names.ts'
+import { pathIn } from '../files/path-in.ts'
 import { BatchScanner } from '../segments/batch-scanner.ts'
 import { ensureValid } from '../segments/recovery.ts'
 import type { SoundLogs } from '../segments/sound-logs.ts'
@@ -34,7 +34,7 @@ export function isIntact(fs: FileSystem, dir: string, log: UnflushedLog): boolea
   if (unflushed.length > MAX_SEGMENTS) return false
   const left = { batches: MAX_BATCHES }
   return unflushed.every((base) => {
-    const path = join(dir, logFileName(base))
+    const path = pathIn(dir, logFileName(base))
     const file = fs.open(path, 'read')
     const scanner = new BatchScanner(file, { read: 'headers' })
     try {

@@ -1,4 +1,3 @@
-import { join } from 'node:path'
 import {
   CorruptIndexError,
   InvalidOffsetError,
@@ -19,6 +18,7 @@ import {
   offsetOfFileName,
   timeIndexFileName,
 } from '../files/names.ts'
+import { pathIn } from '../files/path-in.ts'
 import type { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import type { ProducerState } from '../producers/state.ts'
 import { foreignName } from './foreign-names.ts'
@@ -134,7 +134,7 @@ export class LogLoader {
 
   #remove(name: string, why: string): void {
     const { fs, dir } = this.#params.context
-    const path = join(dir, name)
+    const path = pathIn(dir, name)
     const size = fs.stat(path)?.size ?? 0
     fs.remove(path)
     this.#report(path, why, size)
@@ -147,7 +147,7 @@ export class LogLoader {
       .list(dir)
       .filter((name) => suffixes.some((suffix) => name.endsWith(suffix)))
       .filter((name) => offsetOfFileName(name) !== undefined || name.endsWith(DELETED_SUFFIX))
-      .filter((name) => fs.stat(join(dir, name))?.isFile === true)
+      .filter((name) => fs.stat(pathIn(dir, name))?.isFile === true)
   }
 
   /** Removes what is doomed or unfinished; returns the names of the `.swap` files that count. */
@@ -183,7 +183,7 @@ export class LogLoader {
       }
     }
     for (const name of this.#files([SWAP_SUFFIX])) {
-      const path = join(context.dir, name)
+      const path = pathIn(context.dir, name)
       context.fs.rename(path, path.slice(0, -SWAP_SUFFIX.length))
       this.#report(path, 'its compaction was finished by renaming it')
     }
@@ -221,11 +221,11 @@ export class LogLoader {
       if (
         [OFFSET_INDEX_SUFFIX, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX].some((s) => name.endsWith(s))
       ) {
-        if (!fs.exists(join(dir, logFileName(baseOffset)))) {
+        if (!fs.exists(pathIn(dir, logFileName(baseOffset)))) {
           this.#remove(name, 'it has no log file')
         }
       } else if (name.endsWith(LOG_SUFFIX)) {
-        const timeIndexIsNew = !fs.exists(join(dir, timeIndexFileName(baseOffset)))
+        const timeIndexIsNew = !fs.exists(pathIn(dir, timeIndexFileName(baseOffset)))
         const segment = LogSegment.open(context, baseOffset)
         this.#loading = segment
         try {

@@ -1,4 +1,4 @@
-import { basename, join } from 'node:path'
+import { basename } from 'node:path'
 import { CorruptBatchError, InvalidArgumentError, NotAPartitionError } from '../../errors.ts'
 import { DEFAULT_KAFKA_VERSION, engineRulesOf } from '../config/kafka-version.ts'
 import {
@@ -8,6 +8,7 @@ import {
   offsetOfFileName,
   parsePartitionFolder,
 } from '../files/names.ts'
+import { pathIn } from '../files/path-in.ts'
 import { diskFileSystem } from '../files/disk.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { OpeningFileSystem } from '../files/opening-file-system.ts'
@@ -102,13 +103,13 @@ function newProducerState(context: SegmentContext, options: LogOptions): Produce
 function* openForWriting(context: SegmentContext, options: LogOptions): Steps<OpenedLog> {
   const { fs, dir } = context
   // One that is there is that of a writer who did not know of the data root, or a dead one's.
-  const needsLock = options.rootIsLocked !== true || fs.exists(join(dir, PARTITION_LOCK_NAME))
+  const needsLock = options.rootIsLocked !== true || fs.exists(pathIn(dir, PARTITION_LOCK_NAME))
   const lock = needsLock ? PartitionLock.acquire(fs, dir, options.lock) : undefined
   const segments = new LogSegments()
   try {
     const hadCleanShutdown =
       options.cleanShutdown ?? (lock?.tookOver !== true && wasClosedCleanly(fs, dir))
-    const leaderEpochs = LeaderEpochs.open(fs, join(dir, LEADER_EPOCH_CHECKPOINT_NAME))
+    const leaderEpochs = LeaderEpochs.open(fs, pathIn(dir, LEADER_EPOCH_CHECKPOINT_NAME))
     const producerState = newProducerState(context, options)
     const loaded = yield* new LogLoader({
       context,
@@ -124,7 +125,7 @@ function* openForWriting(context: SegmentContext, options: LogOptions): Steps<Op
     locateFirstUnstable(segments, producerState, loaded)
     const topicId =
       options.knownTopicId ??
-      initializeTopicId(fs, join(dir, PARTITION_METADATA_NAME), options.topicId)
+      initializeTopicId(fs, pathIn(dir, PARTITION_METADATA_NAME), options.topicId)
     const state = { leaderEpochs, producerState, producerStateIsLoaded: true }
     const isAsClosed = hadCleanShutdown && loaded.findings.length === 0
     return { context, segments, ...state, lock, ...loaded, topicId, isAsClosed }
@@ -195,7 +196,7 @@ function openReadOnly(context: SegmentContext, options: LogOptions): OpenedLog {
   const lastBatch =
     logEndOffset > last.baseOffset ? last.translateOffset(logEndOffset - 1n) : undefined
   const checkpoint = options.logStartOffset ?? 0n
-  const metadata = join(dir, PARTITION_METADATA_NAME)
+  const metadata = pathIn(dir, PARTITION_METADATA_NAME)
   return {
     context,
     segments,
@@ -218,7 +219,7 @@ function openReadOnly(context: SegmentContext, options: LogOptions): OpenedLog {
 
 /** The epochs of the checkpoint; of the batches if it cannot be read. */
 function readLeaderEpochs({ fs, dir }: SegmentContext, segments: LogSegments): LeaderEpochs {
-  const path = join(dir, LEADER_EPOCH_CHECKPOINT_NAME)
+  const path = pathIn(dir, LEADER_EPOCH_CHECKPOINT_NAME)
   const read = (): LeaderEpochs => LeaderEpochs.read(fs, path)
   if (damageOf(fs, path, read) === undefined) return read()
   const epochs = new LeaderEpochs()

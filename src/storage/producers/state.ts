@@ -1,7 +1,7 @@
 import { CorruptSnapshotError, ProducerFencedError, UnsupportedVersionError } from '../../errors.ts'
 import { NO_SEQUENCE, type Batch } from '../../records/batch.ts'
-import { join } from 'node:path'
 import { DELETED_SUFFIX, offsetOfFileName, snapshotFileName } from '../files/names.ts'
+import { pathIn } from '../files/path-in.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { JavaLongHashMap } from './java-long-hash-map.ts'
 import { ProducerAppendInfo, type AppendOrigin, type CompletedTxn } from './append-info.ts'
@@ -249,7 +249,7 @@ export class ProducerState {
   /** Writes a snapshot named after `mapEndOffset` unless one as new was written or loaded; returns its path. */
   takeSnapshot(options: { readonly sync: boolean } = { sync: true }): string | undefined {
     if (this.#mapEndOffset <= this.#lastSnapshotOffset) return undefined
-    const path = join(this.#options.dir, snapshotFileName(this.#mapEndOffset))
+    const path = pathIn(this.#options.dir, snapshotFileName(this.#mapEndOffset))
     if (this.#options.readOnly !== true) {
       const entries = this.#prepared?.bytes ?? this.#allEntries()
       this.#prepared = undefined
@@ -414,7 +414,7 @@ export class ProducerState {
     for (const name of fs.list(dir)) {
       if (!name.endsWith('.snapshot') || name.endsWith(DELETED_SUFFIX)) continue
       const offset = offsetOfFileName(name)
-      if (offset !== undefined) found.set(offset, join(dir, name))
+      if (offset !== undefined) found.set(offset, pathIn(dir, name))
     }
     return found
   }

@@ -1,4 +1,3 @@
-import { join } from 'node:path'
 import { CorruptIndexError } from '../../errors.ts'
 import {
   offsetIndexFileName,
@@ -6,6 +5,7 @@ import {
   txnIndexFileName,
   type FileSuffix,
 } from '../files/names.ts'
+import { pathIn } from '../files/path-in.ts'
 import { OffsetIndex } from './offset-index.ts'
 import type { SegmentContext } from './context.ts'
 import { TIME_INDEX_ENTRY_BYTES, TimeIndex } from './time-index.ts'
@@ -64,7 +64,7 @@ export class SegmentIndexes {
   }
 
   #path(name: (baseOffset: bigint, suffix: FileSuffix) => string): string {
-    return join(this.#context.dir, name(this.#baseOffset, this.#suffix))
+    return pathIn(this.#context.dir, name(this.#baseOffset, this.#suffix))
   }
 
   /** Throws CorruptIndexError if the files are missing or cannot belong to this segment. */

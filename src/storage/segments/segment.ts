@@ -1,4 +1,3 @@
-import { join } from 'node:path'
 import {
   CorruptBatchError,
   CorruptIndexError,
@@ -20,6 +19,7 @@ import {
   txnIndexFileName,
   type FileSuffix,
 } from '../files/names.ts'
+import { pathIn } from '../files/path-in.ts'
 import type { OpenFile } from '../files/file-system.ts'
 import type { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import { LogFile } from './log-file.ts'
@@ -105,7 +105,7 @@ export class LogSegment {
     options: { readonly suffix?: FileSuffix; readonly preallocate?: boolean } = {},
   ): LogSegment {
     const suffix = options.suffix ?? ''
-    const path = join(context.dir, logFileName(baseOffset, suffix))
+    const path = pathIn(context.dir, logFileName(baseOffset, suffix))
     const log = LogFile.open(context, path, options.preallocate === true)
     return new LogSegment(context, baseOffset, suffix, log)
   }
@@ -142,7 +142,7 @@ export class LogSegment {
   }
 
   #path(name: (baseOffset: bigint, suffix: FileSuffix) => string, suffix = this.#suffix): string {
-    return join(this.#context.dir, name(this.baseOffset, suffix))
+    return pathIn(this.#context.dir, name(this.baseOffset, suffix))
   }
 
   /** Whether `offset` can be stored relative to this segment's base. */
