@@ -74,7 +74,7 @@ export class Log {
   readonly topicId: string | undefined
   /** Of the folder. */
   readonly #name: string
-  readonly #options: LogOptions
+  readonly #maxDecompressedBytes: number | undefined
   readonly #state: LogState
 
   private constructor(opened: OpenedLog, options: LogOptions) {
@@ -87,7 +87,7 @@ export class Log {
     this.partition = folder?.partition ?? -1
     this.loadFindings = opened.findings
     this.topicId = opened.topicId
-    this.#options = options
+    this.#maxDecompressedBytes = options.maxDecompressedBytes
     this.#state = new LogState(opened, options)
   }
 
@@ -259,7 +259,7 @@ export class Log {
       leaderEpoch: this.#epochOf(options),
       logEndOffset,
       now: this.#state.context.now(),
-      maxDecompressedBytes: options.maxDecompressedBytes ?? this.#options.maxDecompressedBytes,
+      maxDecompressedBytes: options.maxDecompressedBytes ?? this.#maxDecompressedBytes,
       topicPartition: this.#name,
     }
   }

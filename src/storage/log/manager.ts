@@ -466,9 +466,9 @@ export class LogManager {
     if (partition === undefined || this.#closing !== undefined) return
     this.#waiting.delete(name)
     try {
-      const known = { ...this.#before.optionsOf(name), knownTopicId: partition.topicId }
+      const known = { knownTopicId: partition.topicId, ...this.#before.optionsOf(name) }
       // After a power loss the same recovery follows. Only what takes bytes from a log needs its order on the disk.
-      const open = (): boolean => inOneGo(this.#tryOpen(partition, { ...known, refusesLoss: true }))
+      const open = (): boolean => inOneGo(this.#tryOpen(partition, { refusesLoss: true, ...known }))
       if (this.#fs.syncLater(open)) return
     } catch (error) {
       if (error instanceof ChangeRefused) throw error
@@ -496,7 +496,7 @@ export class LogManager {
   *#tryOpen({ topic, partition }: TopicPartition, options: LogOptions): Steps<boolean> {
     const name = partitionFolderName(topic, partition)
     try {
-      yield* this.#open({ topic, partition }, { ...options, create: false })
+      yield* this.#open({ topic, partition }, { create: false, ...options })
       this.#offline.delete(name)
       return true
     } catch (error) {

@@ -45,11 +45,11 @@ export function openIndexFile(
   entryBytes: number,
   options: IndexOptions,
 ): OpenedIndex {
-  const { writable, maxIndexBytes = DEFAULT_MAX_INDEX_BYTES } = options
+  const { baseOffset, writable, maxIndexBytes = DEFAULT_MAX_INDEX_BYTES } = options
   const exists = fileSystem.exists(path)
-  const opened = { ...options, maxIndexBytes, fileSystem, path, isNew: !exists }
-  if (!writable) return { ...opened, file: exists ? fileSystem.open(path, 'read') : undefined }
-  if (exists) return { ...opened, file: fileSystem.open(path, 'read-write') }
+  const opened = { baseOffset, writable, maxIndexBytes, fileSystem, path, isNew: !exists }
+  if (!writable) return { file: exists ? fileSystem.open(path, 'read') : undefined, ...opened }
+  if (exists) return { file: fileSystem.open(path, 'read-write'), ...opened }
   if (maxIndexBytes < entryBytes) {
     throw new InvalidConfigError(
       `segment.index.bytes is ${maxIndexBytes}, less than one entry of ${entryBytes} bytes`,
@@ -63,7 +63,7 @@ export function openIndexFile(
     file.close()
     throw error
   }
-  return { ...opened, file }
+  return { file, ...opened }
 }
 
 /** Bytes of the file from `start` on that are in memory. */

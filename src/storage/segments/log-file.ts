@@ -121,7 +121,7 @@ export class LogFile {
     from: { readonly start: number; readonly name: string },
     visit: (batch: Batch, position: number, scanner: BatchScanner) => 'stop' | undefined,
   ): number {
-    const scanner = this.scanner({ ...from, read: 'headers' })
+    const scanner = this.scanner({ read: 'headers', ...from })
     try {
       for (;;) {
         const { position } = scanner

@@ -279,7 +279,7 @@ export class LogSegment {
     readonly end?: number
     readonly read: 'whole' | 'headers'
   }): BatchScanner {
-    return this.#log.scanner({ ...options, name: this.logPath })
+    return this.#log.scanner({ name: this.logPath, ...options })
   }
 
   /** The first batch whose last offset is at or above `offset`, undefined if the segment has none. */
