@@ -3,6 +3,7 @@ import {
   replaceFileAside,
   syncAside,
   type FileSystem,
+  type FolderEntries,
   type OpenDisk,
   type OpenFile,
   type OpenMode,
@@ -88,7 +89,7 @@ export class DescriptorPool extends ForwardingFileSystem {
     return this.#withDescriptor(() => super.list(dir))
   }
 
-  override entries(dir: string): ReadonlyMap<string, boolean> | undefined {
+  override entries(dir: string): FolderEntries | undefined {
     return this.#withDescriptor(() => super.entries(dir))
   }
 

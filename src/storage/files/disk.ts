@@ -4,7 +4,13 @@ import { dirname } from 'node:path'
 import { getSystemErrorName, promisify } from 'node:util'
 import { StorageIoError } from '../../errors.ts'
 import { linuxCalls } from '../../linux.ts'
-import { readWhole, type FileSystem, type OpenFile, type OpenMode } from './file-system.ts'
+import {
+  readWhole,
+  type FileSystem,
+  type FolderEntries,
+  type OpenFile,
+  type OpenMode,
+} from './file-system.ts'
 import { leaveToFolderOwner } from './folder-owner.ts'
 import { writeBuffers } from './gathered-writes.ts'
 import { attempt, osErrorCode, storageIoError } from './io-errors.ts'
@@ -174,6 +180,23 @@ function kindOf(stats: fs.Stats): string {
   return 'a device'
 }
 
+function kindOfEntry(entry: fs.Dirent): 'file' | 'folder' | 'other' {
+  if (entry.isFile()) return 'file'
+  return entry.isDirectory() ? 'folder' : 'other'
+}
+
+function entries(dir: string): FolderEntries | undefined {
+  try {
+    const found = fs.readdirSync(dir, { withFileTypes: true })
+    found.sort((a, b) => (a.name < b.name ? -1 : 1))
+    return new Map(found.map((entry) => [entry.name, kindOfEntry(entry)]))
+  } catch (error) {
+    // Where a listing does not tell what a name is, Node examines each, and one may be gone by then.
+    if (osErrorCode(error) === 'ENOENT') return undefined
+    throw error
+  }
+}
+
 function requireRegularFile(action: string, path: string, stats: fs.Stats): void {
   if (stats.isFile()) return
   throw new StorageIoError(`cannot ${action} ${path}: it is ${kindOf(stats)}, not a regular file`, {
@@ -264,12 +287,7 @@ export const diskFileSystem: FileSystem = {
 
   list: (dir) => attempt('list', dir, () => fs.readdirSync(dir).sort()),
 
-  entries: (dir) =>
-    attempt('list', dir, () => {
-      const entries = fs.readdirSync(dir, { withFileTypes: true })
-      entries.sort((a, b) => (a.name < b.name ? -1 : 1))
-      return new Map(entries.map((entry) => [entry.name, entry.isFile()]))
-    }),
+  entries: (dir) => attempt('list', dir, () => entries(dir)),
 
   makeDirectory(dir) {
     attempt('create folder', dir, () => {

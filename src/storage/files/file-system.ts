@@ -27,8 +27,8 @@ export interface FileSystem {
   readFile(path: string, maxBytes: number): Buffer
   /** Names in a folder, sorted by code unit; `.` and `..` are left out. */
   list(dir: string): string[]
-  /** The same, and whether each is a regular file; undefined if that takes a call for each. */
-  readonly entries?: ((dir: string) => ReadonlyMap<string, boolean> | undefined) | undefined
+  /** The same, and what each is; undefined if that takes a call for each. */
+  readonly entries?: ((dir: string) => FolderEntries | undefined) | undefined
   /** Creates a folder and its parents; an existing one is not an error. */
   makeDirectory(dir: string): void
   /** Atomic on one file system; replaces a file at `to`. */
@@ -49,6 +49,9 @@ export interface FileSystem {
   /** Opens the disk that holds a file or folder; undefined if the system cannot sync a whole disk and tell of failures. */
   readonly openDisk?: ((path: string) => OpenDisk | undefined) | undefined
 }
+
+/** By name: a regular file, a folder, or what only {@link FileSystem.stat} tells, such as a link. */
+export type FolderEntries = ReadonlyMap<string, 'file' | 'folder' | 'other'>
 
 /** The caller closes it. */
 export interface OpenDisk {
@@ -190,6 +193,11 @@ export function readWhole(file: OpenFile, path: string, maxBytes: number): Buffe
   } finally {
     file.close()
   }
+}
+
+/** {@link FileSystem.entries} of any file system. */
+export function entriesOf(fs: FileSystem, dir: string): FolderEntries {
+  return fs.entries?.(dir) ?? new Map(fs.list(dir).map((name) => [name, 'other']))
 }
 
 /** Whether there is a folder at the path, or a link to one. */

@@ -1,4 +1,11 @@
-import type { FileStat, FileSystem, OpenDisk, OpenFile, OpenMode } from './file-system.ts'
+import type {
+  FileStat,
+  FileSystem,
+  FolderEntries,
+  OpenDisk,
+  OpenFile,
+  OpenMode,
+} from './file-system.ts'
 
 /** Another file system, every call of which is passed on. A subclass overrides what it needs. */
 export class ForwardingFileSystem implements FileSystem {
@@ -28,7 +35,7 @@ export class ForwardingFileSystem implements FileSystem {
     return this.below.list(dir)
   }
 
-  entries(dir: string): ReadonlyMap<string, boolean> | undefined {
+  entries(dir: string): FolderEntries | undefined {
     return this.below.entries?.(dir)
   }
 

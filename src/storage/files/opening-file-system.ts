@@ -1,5 +1,12 @@
 import { join, sep } from 'node:path'
-import type { FileStat, FileSystem, OpenFile, OpenMode } from './file-system.ts'
+import {
+  entriesOf,
+  type FileStat,
+  type FileSystem,
+  type FolderEntries,
+  type OpenFile,
+  type OpenMode,
+} from './file-system.ts'
 import { ForwardingFileSystem } from './forwarding.ts'
 
 /**
@@ -13,8 +20,7 @@ export class OpeningFileSystem extends ForwardingFileSystem {
   readonly #prefix: string
   /** Undefined once the opening has succeeded. */
   #files: OpenFile[] | undefined = []
-  /** The names in the folder, and which are known to be regular files. */
-  #listed: ReadonlyMap<string, boolean> | undefined
+  #listed: FolderEntries | undefined
   readonly #examined = new Map<string, FileStat | undefined>()
   /** Files that were opened for writing: their sizes change without a call here. */
   readonly #writable = new Set<string>()
@@ -50,9 +56,8 @@ export class OpeningFileSystem extends ForwardingFileSystem {
     this.#examined.clear()
   }
 
-  #names(): ReadonlyMap<string, boolean> {
-    return (this.#listed ??=
-      super.entries(this.#dir) ?? new Map(super.list(this.#dir).map((name) => [name, false])))
+  #names(): FolderEntries {
+    return (this.#listed ??= entriesOf(this.below, this.#dir))
   }
 
   /** Undefined for a path that is not in the folder. */
@@ -65,6 +70,10 @@ export class OpeningFileSystem extends ForwardingFileSystem {
   override list(dir: string): string[] {
     if (this.#files === undefined || dir !== this.#dir) return super.list(dir)
     return [...this.#names().keys()]
+  }
+
+  override entries(dir: string): FolderEntries | undefined {
+    return this.#files === undefined || dir !== this.#dir ? super.entries(dir) : this.#names()
   }
 
   override exists(path: string): boolean {
@@ -80,7 +89,7 @@ export class OpeningFileSystem extends ForwardingFileSystem {
     if (name !== undefined && !this.#names().has(name)) return undefined
     if (this.#writable.has(path)) return super.stat(path)
     if (!this.#examined.has(path)) {
-      const isFile = name !== undefined && this.#names().get(name) === true
+      const isFile = name !== undefined && this.#names().get(name) === 'file'
       this.#examined.set(path, isFile ? new ListedFile(() => super.stat(path)) : super.stat(path))
     }
     return this.#examined.get(path)

@@ -1,5 +1,12 @@
 import { basename } from 'node:path'
-import type { FileStat, FileSystem, OpenFile, OpenMode } from '../files/file-system.ts'
+import {
+  entriesOf,
+  type FileStat,
+  type FileSystem,
+  type FolderEntries,
+  type OpenFile,
+  type OpenMode,
+} from '../files/file-system.ts'
 import { ForwardingFile, ForwardingFileSystem } from '../files/forwarding.ts'
 import { PARTITION_LOCK_NAME } from './partition-lock.ts'
 
@@ -23,6 +30,8 @@ export class UntouchedFileSystem extends ForwardingFileSystem {
   readonly #seen = new Map<string, string>()
   /** The names in folders. */
   readonly #listed = new Map<string, string>()
+  /** The same with what each is. */
+  readonly #entries = new Map<string, FolderEntries>()
   #isUntouched = true
   #hasRefused = false
 
@@ -40,6 +49,7 @@ export class UntouchedFileSystem extends ForwardingFileSystem {
     this.#isUntouched = false
     this.#seen.clear()
     this.#listed.clear()
+    this.#entries.clear()
   }
 
   /** The first path that differs from what was read here; undefined if all is the same. */
@@ -52,6 +62,9 @@ export class UntouchedFileSystem extends ForwardingFileSystem {
     }
     for (const [dir, names] of this.#listed) {
       if (this.#namesIn(dir) !== names) return dir
+    }
+    for (const [dir, entries] of this.#entries) {
+      if (shownEntries(entriesOf(this.below, dir)) !== shownEntries(entries)) return dir
     }
     return undefined
   }
@@ -85,10 +98,10 @@ export class UntouchedFileSystem extends ForwardingFileSystem {
     return names
   }
 
-  override entries(dir: string): ReadonlyMap<string, boolean> | undefined {
+  override entries(dir: string): FolderEntries | undefined {
     const entries = this.below.entries?.(dir)
-    if (entries !== undefined && this.#isUntouched && !this.#listed.has(dir)) {
-      this.#listed.set(dir, withoutLocks([...entries.keys()]))
+    if (entries !== undefined && this.#isUntouched && !this.#entries.has(dir)) {
+      this.#entries.set(dir, entries)
     }
     return entries
   }
@@ -186,6 +199,10 @@ class UntouchedFile extends ForwardingFile {
 function shown(stat: FileStat | undefined): string {
   if (stat === undefined) return ABSENT
   return stat.isDirectory ? FOLDER : `${stat.size} ${stat.mtimeMs} ${stat.inode}`
+}
+
+function shownEntries(entries: FolderEntries): string {
+  return withoutLocks(Array.from(entries, ([name, kind]) => `${name} ${kind}`))
 }
 
 function isLock(name: string): boolean {

@@ -1,5 +1,5 @@
 import { NotAPartitionError } from '../../errors.ts'
-import { type FileSystem, isFolder } from '../files/file-system.ts'
+import { entriesOf, type FileSystem, isFolder } from '../files/file-system.ts'
 import { parsePartitionFolder, type PartitionFolder } from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'
 
@@ -22,17 +22,18 @@ export function* rootFolders(
   root: string,
   followsLinks: boolean,
 ): Generator<RootFolder, void, void> {
-  for (const name of fs.list(root)) {
+  for (const [name, kind] of entriesOf(fs, root)) {
     const folder = parsePartitionFolder(name)
     if (folder === undefined) continue
     const dir = pathIn(root, name)
     const isLive = folder.suffix === undefined
-    const isLink = fs.stat(dir)?.isSymbolicLink === true
+    const stat = kind === 'other' ? fs.stat(dir) : undefined
+    const isLink = stat?.isSymbolicLink === true
+    const isOwnFolder = kind === 'folder' || stat?.isDirectory === true
     if (isLink && isLive && !followsLinks) {
       yield { name, ...folder, refusal: linkError(dir) }
     } else if (
-      (isLive || !isLink) &&
-      isFolder(fs, dir) &&
+      (isOwnFolder || (isLink && isLive && isFolder(fs, dir))) &&
       !(isLive && OWN_TOPICS.includes(folder.topic))
     ) {
       yield { name, ...folder, refusal: undefined }

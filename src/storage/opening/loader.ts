@@ -18,6 +18,7 @@ import {
   offsetOfFileName,
   timeIndexFileName,
 } from '../files/names.ts'
+import { entriesOf } from '../files/file-system.ts'
 import { pathIn } from '../files/path-in.ts'
 import type { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import type { ProducerState } from '../producers/state.ts'
@@ -143,11 +144,11 @@ export class LogLoader {
   /** Names of the regular files of a log that are in the folder now, sorted; those that end in one of `suffixes`. */
   #files(suffixes: readonly string[] = ['']): readonly string[] {
     const { fs, dir } = this.#params.context
-    return fs
-      .list(dir)
+    const entries = entriesOf(fs, dir)
+    return [...entries.keys()]
       .filter((name) => suffixes.some((suffix) => name.endsWith(suffix)))
       .filter((name) => offsetOfFileName(name) !== undefined || name.endsWith(DELETED_SUFFIX))
-      .filter((name) => fs.stat(pathIn(dir, name))?.isFile === true)
+      .filter((name) => entries.get(name) === 'file' || fs.stat(pathIn(dir, name))?.isFile === true)
   }
 
   /** Removes what is doomed or unfinished; returns the names of the `.swap` files that count. */

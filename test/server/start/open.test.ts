@@ -1,4 +1,13 @@
-import { appendFileSync, cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  appendFileSync,
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -89,6 +98,13 @@ describe('a root that another process writes to after the plan', () => {
       (root) => writeFileSync(join(root, 'keyed-0', '00000000000000009999.log'), ''),
     ],
     ['a partition is gone', (root) => rmSync(join(root, 'keyed-1'), { recursive: true })],
+    [
+      'a link has taken the place of a partition',
+      (root) => {
+        renameSync(join(root, 'keyed-1'), join(root, '../keyed-1'))
+        symlinkSync(join(root, '../keyed-1'), join(root, 'keyed-1'))
+      },
+    ],
     ['the marker is gone', (root) => rmSync(join(root, MARKER))],
     [
       'the metadata log grew',
