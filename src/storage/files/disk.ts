@@ -6,6 +6,7 @@ import { StorageIoError } from '../../errors.ts'
 import { linuxCalls } from '../../linux.ts'
 import {
   readWhole,
+  type EntryKind,
   type FileSystem,
   type FolderEntries,
   type OpenFile,
@@ -180,7 +181,7 @@ function kindOf(stats: fs.Stats): string {
   return 'a device'
 }
 
-function kindOfEntry(entry: fs.Dirent): 'file' | 'folder' | 'other' {
+function kindOfEntry(entry: fs.Dirent): EntryKind {
   if (entry.isFile()) return 'file'
   return entry.isDirectory() ? 'folder' : 'other'
 }

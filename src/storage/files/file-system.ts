@@ -50,8 +50,11 @@ export interface FileSystem {
   readonly openDisk?: ((path: string) => OpenDisk | undefined) | undefined
 }
 
-/** By name: a regular file, a folder, or what only {@link FileSystem.stat} tells, such as a link. */
-export type FolderEntries = ReadonlyMap<string, 'file' | 'folder' | 'other'>
+/** A regular file, a folder, or what only {@link FileSystem.stat} tells, such as a link. */
+export type EntryKind = 'file' | 'folder' | 'other'
+
+/** By name. */
+export type FolderEntries = ReadonlyMap<string, EntryKind>
 
 /** The caller closes it. */
 export interface OpenDisk {

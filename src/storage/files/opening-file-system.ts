@@ -1,6 +1,7 @@
 import { join, sep } from 'node:path'
 import {
   entriesOf,
+  type EntryKind,
   type FileStat,
   type FileSystem,
   type FolderEntries,
@@ -12,7 +13,8 @@ import { ForwardingFileSystem } from './forwarding.ts'
 /**
  * Another file system during the opening of a log. It remembers every file that it opens, so that an opening that fails
  * leaves none of them open, wherever it failed. And it asks for the folder and each file once, until something is changed: the
- * steps of an opening ask for the same again and again, and nobody else changes the folder meanwhile.
+ * steps of an opening ask for the same again and again, and nobody else changes the folder meanwhile. A file that is made or removed,
+ * as each recovery does with a snapshot, does not make it list the folder again.
  */
 export class OpeningFileSystem extends ForwardingFileSystem {
   readonly #dir: string
@@ -20,7 +22,7 @@ export class OpeningFileSystem extends ForwardingFileSystem {
   readonly #prefix: string
   /** Undefined once the opening has succeeded. */
   #files: OpenFile[] | undefined = []
-  #listed: FolderEntries | undefined
+  #listed: Map<string, EntryKind> | undefined
   readonly #examined = new Map<string, FileStat | undefined>()
   /** Files that were opened for writing: their sizes change without a call here. */
   readonly #writable = new Set<string>()
@@ -57,7 +59,7 @@ export class OpeningFileSystem extends ForwardingFileSystem {
   }
 
   #names(): FolderEntries {
-    return (this.#listed ??= entriesOf(this.below, this.#dir))
+    return (this.#listed ??= new Map(entriesOf(this.below, this.#dir)))
   }
 
   /** Undefined for a path that is not in the folder. */
@@ -96,12 +98,25 @@ export class OpeningFileSystem extends ForwardingFileSystem {
   }
 
   override open(path: string, mode: OpenMode): OpenFile {
-    if (mode !== 'read' && this.#files !== undefined) {
-      this.#writable.add(path)
-      const name = this.#nameOf(path)
-      if (name !== undefined && this.#listed?.has(name) === true) this.#examined.delete(path)
-      else this.#forget()
+    if (mode === 'read' || this.#files === undefined) return this.#open(path, mode)
+    this.#writable.add(path)
+    const name = this.#nameOf(path)
+    const listed = this.#listed
+    if (name !== undefined && listed?.has(name) === true) {
+      this.#examined.delete(path)
+      return this.#open(path, mode)
     }
+    this.#forget()
+    const file = this.#open(path, mode)
+    if (name !== undefined && listed !== undefined) {
+      this.#listed = new Map(
+        [...listed, [name, 'file'] as const].sort(([a], [b]) => (a < b ? -1 : 1)),
+      )
+    }
+    return file
+  }
+
+  #open(path: string, mode: OpenMode): OpenFile {
     const file = super.open(path, mode)
     this.#files?.push(file)
     return file
@@ -119,8 +134,13 @@ export class OpeningFileSystem extends ForwardingFileSystem {
   }
 
   override remove(path: string): void {
+    const name = this.#nameOf(path)
+    const listed = this.#listed
     this.#forget()
     super.remove(path)
+    if (name === undefined) return
+    listed?.delete(name)
+    this.#listed = listed
   }
 
   override removeDirectory(dir: string): void {

@@ -67,6 +67,27 @@ test.each<[string, (fs: OpeningFileSystem, a: string, b: string) => void, string
   expect(fs.list(dir)).toEqual(names)
 })
 
+test('a file that it makes or removes costs no second listing', () => {
+  const { fs, dir, a, b, calls } = watched()
+  fs.list(dir)
+  fs.open(b, 'create').close()
+  fs.remove(a)
+  expect(fs.list(dir)).toEqual(['b'])
+  fs.open(a, 'create-new').close()
+  expect(fs.list(dir)).toEqual(['a', 'b'])
+  expect(calls).toEqual(['list'])
+})
+
+test('believes nothing of a change that failed', () => {
+  const { fs, dir, b } = watched()
+  mkdirSync(join(dir, 'c'))
+  fs.list(dir)
+  expect(() => fs.open(b, 'read-write')).toThrow(/ENOENT/)
+  expect(fs.list(dir)).toEqual(['a', 'c'])
+  expect(() => fs.remove(join(dir, 'c'))).toThrow(/cannot remove/)
+  expect(fs.list(dir)).toEqual(['a', 'c'])
+})
+
 test('sees what is written to a file that it opened', () => {
   const { fs, a, b } = watched()
   expect(fs.stat(a)?.size).toBe(3)
