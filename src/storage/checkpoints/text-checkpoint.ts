@@ -21,6 +21,8 @@ const MAX_CHECKPOINT_BYTES = 256 * 1024 * 1024
 /** Characters of a damaged line that an error quotes. */
 const MAX_QUOTED = 80
 
+const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
+
 /** A checkpoint has something else where a number should be. A broker does without such a file of offsets. */
 export class CheckpointNumberError extends CorruptCheckpointError {}
 
@@ -134,7 +136,7 @@ export function writeCheckpoint(
 /** Text of a small file; bytes that are not UTF-8 are an error, as for Kafka. */
 export function decodeUtf8(bytes: Uint8Array, fail: (message: string) => Error): string {
   try {
-    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes)
+    return UTF8.decode(bytes)
   } catch {
     throw fail('the file is not UTF-8 text')
   }
@@ -156,18 +158,19 @@ function fieldsOf(line: string): string[] {
 
 /** A decimal int32, or undefined. */
 export function parseInt32(text: string): number | undefined {
-  const value = parseInteger(text, 31n)
+  if (/^\d{1,9}$/.test(text)) return Number(text)
+  const value = parseInteger(text, 32)
   return value === undefined ? undefined : Number(value)
 }
 
 /** A decimal int64, or undefined. */
 export function parseInt64(text: string): bigint | undefined {
-  return parseInteger(text, 63n)
+  return parseInteger(text, 64)
 }
 
-function parseInteger(text: string, bits: bigint): bigint | undefined {
+function parseInteger(text: string, bits: number): bigint | undefined {
   // Far more digits than any int64 has are not worth converting.
   if (!/^[+-]?\d{1,40}$/.test(text)) return undefined
   const value = BigInt(text.startsWith('+') ? text.slice(1) : text)
-  return value >= -(1n << bits) && value < 1n << bits ? value : undefined
+  return BigInt.asIntN(bits, value) === value ? value : undefined
 }

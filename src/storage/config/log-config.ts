@@ -94,16 +94,17 @@ const WITHOUT_EFFECT = new Set([
   'remote.copy.lag.bytes',
 ])
 
-/** Of most topics. */
-let defaults: LogConfig | undefined
+/** What was read last: logs that are opened one after the other mostly have the same settings. */
+let last: { readonly text: string; readonly config: LogConfig } | undefined
 
 /**
  * Reads settings; what is not named has Kafka's default.
  * Throws InvalidConfigError for an unknown name or a value out of range.
  */
 export function parseLogConfig(properties: ConfigProperties = {}): LogConfig {
-  if (Object.keys(properties).length > 0) return parse(properties)
-  return (defaults ??= parse({}))
+  const text = JSON.stringify(properties)
+  if (last?.text !== text) last = { text, config: parse(properties) }
+  return last.config
 }
 
 function parse(properties: ConfigProperties): LogConfig {

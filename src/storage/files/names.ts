@@ -104,10 +104,8 @@ export function kraftSnapshotFileName(
  * with `Long.parseLong`. Undefined if there is none, or it does not fit an int64. {@link parseFileName} is the strict form.
  */
 export function offsetOfFileName(name: string): bigint | undefined {
-  const parts = /^(?<sign>[+-]?)(?<digits>\d+)\./.exec(name)?.groups
-  if (parts === undefined) return undefined
-  const digits = BigInt(parts['digits'] ?? '')
-  const offset = parts['sign'] === '-' ? -digits : digits
+  if (!/^[+-]?\d+\./.test(name)) return undefined
+  const offset = BigInt(name.slice(0, name.indexOf('.')))
   return BigInt.asIntN(64, offset) === offset ? offset : undefined
 }
 
@@ -153,10 +151,12 @@ export function parsePartitionFolder(name: string): PartitionFolder | undefined 
   // A topic may be called "to-delete", but then its folder is "to-delete-0".
   if (suffix !== undefined && !/^\S+-\S+\.\S+-(?:delete|stray|future)$/.test(name)) return undefined
   const bare = suffix === undefined ? name : name.slice(0, name.lastIndexOf('.'))
-  const parts = /^(?<topic>.+)-(?<partition>\+?\d+)$/s.exec(bare)?.groups
-  const topic = parts?.['topic']
-  const partition = Number(parts?.['partition'])
-  if (topic === undefined || !(partition <= MAX_INT32)) return undefined
+  const dash = bare.lastIndexOf('-')
+  const number = bare.slice(dash + 1)
+  if (dash < 1 || !/^\+?\d+$/.test(number)) return undefined
+  const topic = bare.slice(0, dash)
+  const partition = Number(number)
+  if (partition > MAX_INT32) return undefined
   return suffix === undefined ? { topic, partition } : { topic, partition, suffix }
 }
 
