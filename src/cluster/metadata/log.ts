@@ -115,6 +115,14 @@ export function readMetadataLog(
   }
 }
 
+/**
+ * Brings the state of a log that was read to where the log ends now. A transaction that was open must have been aborted since.
+ * @throws KafkatsError as {@link readMetadataLog}
+ */
+export function replayAppended(fs: FileSystem, { dir, state, endOffset }: MetadataLog): void {
+  readSegments(fs, dir, segmentBases(fs, dir), endOffset, new MetadataReplay({ hint: HINT, state }))
+}
+
 /** The image of a log's contents. Throws CorruptBatchError if a topic lacks one of its partitions. */
 export function imageOfLog(log: MetadataLog, clusterId: string, nodeId: number): MetadataImage {
   try {

@@ -9,7 +9,7 @@ import { MetadataState } from './state.ts'
 
 /** Feeds the batches of a metadata log or a snapshot into a {@link MetadataState}, transactions as a whole. */
 export class MetadataReplay {
-  readonly state = new MetadataState()
+  readonly state: MetadataState
   /** Of the last batch, 0 before the first. */
   lastEpoch = 0
   /** Ids; empty if no record has named them. */
@@ -23,8 +23,16 @@ export class MetadataReplay {
   /**
    * @param options.hint what to do about a record that cannot be replayed
    * @param options.skipsUnusable leave such records out
+   * @param options.state of the batches before the first that is added
    */
-  constructor(options: { readonly hint?: string; readonly skipsUnusable?: boolean } = {}) {
+  constructor(
+    options: {
+      readonly hint?: string
+      readonly skipsUnusable?: boolean
+      readonly state?: MetadataState
+    } = {},
+  ) {
+    this.state = options.state ?? new MetadataState()
     this.#hint = options.hint
     this.#skipsUnusable = options.skipsUnusable === true
   }

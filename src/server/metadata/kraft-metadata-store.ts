@@ -34,6 +34,7 @@ import {
   METADATA_FOLDER,
   METADATA_TOPIC_ID,
   readMetadataLog,
+  replayAppended,
   type MetadataLog,
 } from '../../cluster/metadata/log.ts'
 import {
@@ -150,9 +151,11 @@ export class KraftMetadataStore implements FallibleStore {
         )
       }
       store.#lead(state, bootstrap !== undefined)
-      if (options.isTrial === true && found !== undefined && bootstrap === undefined) {
+      if (found === undefined || bootstrap !== undefined) store.#readBack(fs, root)
+      else {
+        if (options.isTrial !== true) replayAppended(fs, found)
         store.#take(found)
-      } else store.#readBack(fs, root)
+      }
       return store
     } catch (error) {
       log.abandon()

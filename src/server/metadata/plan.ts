@@ -46,7 +46,7 @@ export interface MetadataPlan {
 
 export interface MetadataPlanOptions {
   readonly fs?: FileSystem | undefined
-  /** What `readMetadataLog` has returned for the root, which has not changed since. */
+  /** What `readMetadataLog` has returned for the root, which has not changed since. An opening that is no trial uses it up. */
   readonly known?: { readonly log: MetadataLog | undefined } | undefined
   /** Of a new folder, 1 by default; another folder must belong to it. */
   readonly nodeId?: number | undefined

@@ -14,11 +14,12 @@ import { batchesIn } from '../../../src/records/batches.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { Broker } from '../../../src/server/broker.ts'
 import { metadataBatch, snapshotBytes } from '../../../src/cluster/metadata/kraft-control.ts'
+import { readMetadataLog } from '../../../src/cluster/metadata/log.ts'
 import { KraftMetadataStore } from '../../../src/server/metadata/kraft-metadata-store.ts'
 import { encodeMetadataRecord } from '../../../src/cluster/metadata/record-version.ts'
 import { readMetadataImage } from '../../../src/cluster/metadata/read-metadata-image.ts'
 import { randomUuid } from '../../../src/bytes/uuid.ts'
-import { Log } from '../../../src/storage/index.ts'
+import { diskFileSystem, Log, OverlayFileSystem } from '../../../src/storage/index.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
@@ -181,6 +182,7 @@ describe('transactions', () => {
     expect(readMetadataImage(root)?.topics.has('half')).toBe(false)
     const store = KraftMetadataStore.open(root)
     expect(store.image.topics.has('half')).toBe(false)
+    expect(store.image).toEqual(readMetadataImage(root))
     store.close()
     expect([...(readMetadataImage(root)?.topics.keys() ?? [])]).toEqual(['orders'])
   })
@@ -197,6 +199,24 @@ describe('transactions', () => {
     expect(Math.max(...counts)).toBe(10_000)
     expect(counts.filter((count) => count > 1000)).toEqual([10_000, 10_000, 5003])
     expect(readMetadataImage(root)?.topics.get('wide')?.partitions.length).toBe(25_000)
+  })
+
+  it('give a new leader epoch to more partitions than a batch holds, once for each opening', () => {
+    const root = newRoot()
+    const first = KraftMetadataStore.open(root)
+    const topicId = randomUuid()
+    first.apply([
+      { kind: 'create-topic', name: 'wide', topicId, partitionCount: 10_001, configs: NONE },
+    ])
+    first.close()
+    const known = { log: readMetadataLog(diskFileSystem, root) }
+    const fs = new OverlayFileSystem(diskFileSystem)
+    KraftMetadataStore.open(root, { fs, known, isTrial: true }).abandon()
+    const store = KraftMetadataStore.open(root, { known })
+    store.close()
+    const partitions = store.image.topics.get('wide')?.partitions ?? []
+    expect(new Set(partitions.map(({ leaderEpoch }) => leaderEpoch))).toEqual(new Set([1]))
+    expect(store.image).toEqual(readMetadataImage(root))
   })
 })
 
