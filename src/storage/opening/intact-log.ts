@@ -36,7 +36,7 @@ export function isIntact(fs: FileSystem, dir: string, log: UnflushedLog): boolea
   return unflushed.every((base) => {
     const path = pathIn(dir, logFileName(base))
     const file = fs.open(path, 'read')
-    const scanner = new BatchScanner(file, { read: 'headers' })
+    const scanner = new BatchScanner(file, { end: file.openedSize ?? file.size(), read: 'headers' })
     try {
       if (!hasOnlyPlainBatches(scanner, base, left)) return false
       soundLogs.learn(path, scanner.end, scanner.end)

@@ -58,11 +58,12 @@ export class SoundLogs {
 
   /** All batches of the log at `path`, of `size` bytes, are intact up to byte `soundTo`, at which it may be cut. */
   learn(path: string, size: number, soundTo: number): void {
-    const kept = this.#kept.get(keyOf(path, size))
-    for (const each of [size, soundTo]) {
-      this.#soundTo.set(keyOf(path, each), soundTo)
-      if (kept !== undefined) this.#kept.set(keyOf(path, each), kept)
-    }
+    const key = keyOf(path, size)
+    this.#soundTo.set(key, soundTo)
+    if (soundTo === size) return
+    const kept = this.#kept.get(key)
+    this.#soundTo.set(keyOf(path, soundTo), soundTo)
+    if (kept !== undefined) this.#kept.set(keyOf(path, soundTo), kept)
   }
 
   /** All of the log at `path`, of `size` bytes, is intact, and without producers. */
