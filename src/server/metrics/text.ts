@@ -17,12 +17,14 @@ export function* metricLines(metrics: Iterable<Metric>): Generator<string, void,
   for (const { name, help, type, samples } of metrics) {
     yield `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`
     for (const { labels = {}, value } of samples) {
-      const pairs = Object.entries(labels).map(([label, text]) => `${label}="${escaped(text)}"`)
-      yield `${name}${pairs.length === 0 ? '' : `{${pairs.join(',')}}`} ${value}\n`
+      let pairs = ''
+      for (const label in labels) pairs += `,${label}="${escaped(labels[label] ?? '')}"`
+      yield `${name}${pairs === '' ? '' : `{${pairs.slice(1)}}`} ${value}\n`
     }
   }
 }
 
 function escaped(text: string | number): string {
-  return String(text).replaceAll('\\', '\\\\').replaceAll('\n', '\\n').replaceAll('"', '\\"')
+  if (typeof text === 'number' || !/[\\\n"]/.test(text)) return String(text)
+  return text.replaceAll('\\', '\\\\').replaceAll('\n', '\\n').replaceAll('"', '\\"')
 }
