@@ -106,16 +106,13 @@ export function planStart(root: string, options: StartPlanOptions): StartPlan {
   if (!acceptLoss) ensureOwnMetadata(root, disk, metadata)
   const soundLogs = new SoundLogs()
   ensureLogStarts(root, disk)
-  const ends = new Map([
-    ...readRootCheckpoint(disk, root, REPLICATION_OFFSET_CHECKPOINT_NAME),
-    ...readRootCheckpoint(disk, root, RECOVERY_POINT_CHECKPOINT_NAME),
-  ])
   const opened = openAsClosed(root, options)
   if (opened !== undefined) {
     const { offline, waiting } = opened
-    const shortened = shortenedLogs(opened, ends)
+    const shortened = opened.opened.size === 0 ? [] : shortenedLogs(opened, notedEnds(root, disk))
     return { losses: [], shortened, strays: [], soundLogs, offline, waiting, opened }
   }
+  const ends = notedEnds(root, disk)
   const fs = new OverlayFileSystem(disk)
   const logs = LogManager.open(root, {
     ...options.logs,
@@ -202,6 +199,14 @@ function openAsClosed(root: string, options: StartPlanOptions): LogManager | und
     if (!isAsClosed) logs.abandon()
   }
   return isAsClosed ? logs : undefined
+}
+
+/** How far the logs reached according to the checkpoints, by the name of the partition. */
+function notedEnds(root: string, disk: UntouchedFileSystem): ReadonlyMap<string, bigint> {
+  return new Map([
+    ...readRootCheckpoint(disk, root, REPLICATION_OFFSET_CHECKPOINT_NAME),
+    ...readRootCheckpoint(disk, root, RECOVERY_POINT_CHECKPOINT_NAME),
+  ])
 }
 
 function nameOf({ topic, partition }: TopicPartition): string {
