@@ -96,9 +96,14 @@ async function inFolder<T>(work: (folder: string) => Promise<T>): Promise<T> {
 async function measureAll(chosen: readonly Attack[], start: Start): Promise<void> {
   console.log(HEAD)
   for (const attack of chosen) {
-    const result = await inFolder((work) => measure(attack, start, work))
-    console.log(`| ${[attack.name, ...cellsOf(result)].join(' | ')} |`)
-    for (const line of result.loop?.profile ?? []) console.error(line)
+    const cells = await inFolder((work) => measure(attack, start, work)).then(
+      (result) => {
+        for (const line of result.loop?.profile ?? []) console.error(line)
+        return cellsOf(result)
+      },
+      (error: unknown) => [...'–'.repeat(5), judged(`not begun: ${messageOf(error)}`, true)],
+    )
+    console.log(`| ${[attack.name, ...cells].join(' | ')} |`)
   }
 }
 

@@ -3,10 +3,14 @@ import { once } from 'node:events'
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { makeCertificate } from '../../test/support/server/certificate.ts'
 import { type Installation, RunningBroker } from '../serve/brokers.ts'
 import type { Attack } from './attacks.ts'
+import { AttackClient } from './client.ts'
+import { FIND_COORDINATOR } from './exchanges.ts'
 
+const LOADING_MS = 2000
 const METER = new URL('meter.js', import.meta.url).href
 
 /** The longest turn of the event loop. */
@@ -75,6 +79,7 @@ export function kafka(installation: Installation): Start {
     const dir = join(work, 'root')
     if (!existsSync(dir)) installation.prepare(dir)
     const broker = await RunningBroker.start(installation, dir)
+    await untilCoordinating(broker.port)
     return {
       port: broker.port,
       pid: broker.pid ?? 0,
@@ -82,4 +87,19 @@ export function kafka(installation: Installation): Start {
       kill: () => broker.end('SIGKILL'),
     }
   }
+}
+
+/** A Kafka makes the topics of its coordinators after the first question, and loads them some time later. */
+async function untilCoordinating(port: number): Promise<void> {
+  const client = await AttackClient.connect(port)
+  for (const keyType of [0, 1]) {
+    const query = { key: '', keyType, coordinatorKeys: ['g'] }
+    while (!client.isClosed) {
+      const answer = await client.call(FIND_COORDINATOR, 4, query)
+      if (answer?.coordinators[0]?.errorCode === 0) break
+      await sleep(100)
+    }
+  }
+  client.close()
+  await sleep(LOADING_MS)
 }
