@@ -8,6 +8,7 @@ import {
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { partitionKey } from '../replicas/partition.ts'
 import type { BrokerServices } from './broker-services.ts'
+import { int32Key } from '../../bytes/safe-key.ts'
 
 /** Longest name of a folder, with the suffix that a partition has while it moves. */
 const MAX_FOLDER_NAME = 255
@@ -41,12 +42,12 @@ export function alterReplicaLogDirsHandler({ logs, replicas }: BrokerServices): 
     handle: ({ dirs }, { rights }) => {
       const isAllowed = rights.may('alter', 'cluster')
       // A partition that is named twice goes to the directory that is named last.
-      const wanted = new Map<string, Map<number, string>>()
+      const wanted = new Map<string, Map<number, [partition: number, dir: string]>>()
       for (const { path, topics } of dirs) {
         for (const { name, partitions } of topics) {
-          const own = wanted.get(name) ?? new Map<number, string>()
+          const own = wanted.get(name) ?? new Map<number, [number, string]>()
           wanted.set(name, own)
-          for (const partition of partitions) own.set(partition, path)
+          for (const partition of partitions) own.set(int32Key(partition), [partition, path])
         }
       }
       return {
@@ -54,7 +55,7 @@ export function alterReplicaLogDirsHandler({ logs, replicas }: BrokerServices): 
         results: Array.from(wanted, ([topicName, partitions]) => ({
           topicName,
           partitions: Array.from(
-            partitions,
+            partitions.values(),
             ([partitionIndex, dir]): AlterReplicaLogDirPartitionResult => ({
               partitionIndex,
               errorCode:

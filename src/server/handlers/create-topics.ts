@@ -24,6 +24,7 @@ import { inSlices } from '../network/slices.ts'
 import { assignmentFault } from '../topics/replica-assignment.ts'
 import { newTopic } from '../topics/manager.ts'
 import { topicNameFault } from '../topics/names.ts'
+import { int32Key } from '../../bytes/safe-key.ts'
 
 /** Partitions of all topics of one request. */
 export const MAX_PARTITIONS = 10_000
@@ -177,15 +178,15 @@ function assignmentsFault(topic: CreatableTopic, nodeId: number): ApiError | und
   }
   const seen = new Set<number>()
   for (const { partitionIndex, brokerIds } of topic.assignments) {
-    if (seen.has(partitionIndex)) {
+    if (seen.has(int32Key(partitionIndex))) {
       return refused(`Found multiple manual partition assignments for partition ${partitionIndex}`)
     }
     const fault = assignmentFault(brokerIds, nodeId)
     if (fault !== undefined) return refused(fault)
-    seen.add(partitionIndex)
+    seen.add(int32Key(partitionIndex))
   }
   for (let i = 0; i < seen.size; i++) {
-    if (!seen.has(i)) {
+    if (!seen.has(int32Key(i))) {
       return refused('partitions should be a consecutive 0-based integer sequence')
     }
   }

@@ -18,6 +18,7 @@ import type { BrokerServices } from './broker-services.ts'
 import { openRest } from '../start/turns.ts'
 import { inSlices } from '../network/slices.ts'
 import { eachInSteps } from '../steps.ts'
+import { int32Key } from '../../bytes/safe-key.ts'
 
 /** First version with the size of the disk. */
 const DISK_VERSION = 4
@@ -47,7 +48,7 @@ export function describeLogDirsHandler({ logs }: BrokerServices): ApiHandler {
     yield* eachInSteps(topics ?? [], ({ topic, partitions }) => {
       const indexes = wanted.get(topic) ?? new Set()
       wanted.set(topic, indexes)
-      for (const partition of partitions) indexes.add(partition)
+      for (const partition of partitions) indexes.add(int32Key(partition))
     })
     const results: DescribeLogDirsResult[] = []
     for (const { path, logs: here, failure } of logs.directories) {
@@ -72,7 +73,7 @@ function* topicsIn(
     // It may have been deleted in a pause.
     if (managed === undefined) return
     const { topic, partition, log } = managed
-    if (wanted !== undefined && wanted.get(topic)?.has(partition) !== true) return
+    if (wanted !== undefined && wanted.get(topic)?.has(int32Key(partition)) !== true) return
     const partitions = topics.get(topic) ?? []
     topics.set(topic, partitions)
     partitions.push({

@@ -10,7 +10,7 @@ import {
   type ProducerState,
   type TopicResponse,
 } from '../../protocol/messages/describe-producers-response.ts'
-import type { ProducerStateEntry, Steps } from '../../storage/index.ts'
+import type { Log, ProducerStateEntry, Steps } from '../../storage/index.ts'
 import { apiError, DEFAULT_MESSAGES, NO_ERROR, type ApiError } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { partitionsWithoutRepetitions } from '../network/repetitions.ts'
@@ -18,8 +18,7 @@ import { inSlices } from '../network/slices.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from './broker-services.ts'
 import { shortenedName, topicNameFault } from '../topics/names.ts'
-
-const PRODUCERS_A_STEP = 1000
+import { mapInSteps, undisturbed } from '../steps.ts'
 
 /**
  * The producers that partitions know, and their open transactions.
@@ -41,12 +40,12 @@ export function describeProducersHandler({ metadata, replicas }: BrokerServices)
     topic: string,
     partitionIndex: number,
     rights: Rights,
-  ): ApiError | readonly ProducerStateEntry[] => {
+  ): ApiError | Log['producerState'] => {
     const error = topicError(topic, rights)
     if (error !== undefined) return error
     const partition = replicas.partition(topic, partitionIndex)
     if (typeof partition === 'string') return apiError(partition)
-    return [...partition.log.producerState.producers()]
+    return partition.log.producerState
   }
   return serveApi({
     api: APIS.DescribeProducers,
@@ -67,13 +66,14 @@ export function describeProducersHandler({ metadata, replicas }: BrokerServices)
       const partitions: PartitionResponse[] = []
       for (const partitionIndex of partitionIndexes) {
         const known = knownTo(name, partitionIndex, rights)
-        const activeProducers: ProducerState[] = []
-        const [error, producers] = 'errorCode' in known ? [known, []] : [NO_ERROR, known]
-        for (const producer of producers) {
-          activeProducers.push(stateOf(producer))
-          if (activeProducers.length % PRODUCERS_A_STEP === 0) yield
+        if ('errorCode' in known) partitions.push({ partitionIndex, ...known, activeProducers: [] })
+        else {
+          const activeProducers = yield* undisturbed(
+            () => [known.capacity],
+            () => mapInSteps(known.producers(), stateOf),
+          )
+          partitions.push({ partitionIndex, ...NO_ERROR, activeProducers })
         }
-        partitions.push({ partitionIndex, ...error, activeProducers })
         yield
       }
       described.push({ name, partitions })

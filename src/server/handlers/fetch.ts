@@ -30,6 +30,7 @@ import { failedRead, type ReadResult } from '../replicas/manager.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { inOwnTurn, mapInSlices } from '../network/slices.ts'
 import { endpointsOf } from '../nodes.ts'
+import { int32Key } from '../../bytes/safe-key.ts'
 
 /** First version that names topics by their ids. */
 const TOPIC_ID_VERSION = 13
@@ -217,8 +218,8 @@ function targetsOf({ topics }: FetchRequest): readonly FetchTarget[] {
     placesByTopic.set(key, places)
     for (const wanted of partitions) {
       const { partition } = wanted
-      const place = places.get(partition) ?? targets.length
-      places.set(partition, place)
+      const place = places.get(int32Key(partition)) ?? targets.length
+      places.set(int32Key(partition), place)
       targets[place] = {
         topic,
         topicId,

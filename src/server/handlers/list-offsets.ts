@@ -19,6 +19,7 @@ import { inSlices } from '../network/slices.ts'
 import type { BrokerServices } from './broker-services.ts'
 import type { Partition } from '../replicas/partition.ts'
 import { checkLeaderEpoch } from '../replicas/manager.ts'
+import { int32Key } from '../../bytes/safe-key.ts'
 
 /** First version that allows each special target. */
 const SPECIAL_TARGETS: ReadonlyMap<bigint, number> = new Map([
@@ -49,7 +50,7 @@ export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
         if (!rights.may('describe', 'topic', name)) {
           return refused(wanted, 'TOPIC_AUTHORIZATION_FAILED')
         }
-        if (asked.get(name)?.get(wanted.partitionIndex) !== 1) {
+        if (asked.get(name)?.get(int32Key(wanted.partitionIndex)) !== 1) {
           return refused(wanted, 'INVALID_REQUEST')
         }
         const partition = replicas.partition(name, wanted.partitionIndex)
@@ -61,7 +62,8 @@ export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
           const counts = asked.get(name) ?? new Map<number, number>()
           asked.set(name, counts)
           yield* eachInSteps(partitions, ({ partitionIndex }) => {
-            counts.set(partitionIndex, (counts.get(partitionIndex) ?? 0) + 1)
+            const key = int32Key(partitionIndex)
+            counts.set(key, (counts.get(key) ?? 0) + 1)
           })
           yield
         }

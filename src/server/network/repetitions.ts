@@ -1,3 +1,5 @@
+import { int32Key } from '../../bytes/safe-key.ts'
+
 /**
  * For requests whose answers may be much larger than they are: a request of a few bytes a name must not make the broker answer
  * the same megabytes again and again. Kafka answers every repetition of a name; clients do not repeat any.
@@ -25,7 +27,7 @@ export function partitionsWithoutRepetitions<
     const key = `${topic.name} ${topic.topicId ?? ''}`
     const seen = byTopic.get(key) ?? new Set<number>()
     byTopic.set(key, seen)
-    const isNew = (index: number): boolean => seen.size < seen.add(index).size
+    const isNew = (index: number): boolean => seen.size < seen.add(int32Key(index)).size
     return { ...topic, partitionIndexes: topic.partitionIndexes.filter(isNew) }
   })
 }

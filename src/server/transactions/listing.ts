@@ -4,6 +4,7 @@ import type { TopicPatterns } from '../groups/consumer/topic-patterns.ts'
 import type { Steps } from '../../storage/index.ts'
 import { awaited, filterInSteps } from '../steps.ts'
 import type { Transaction } from './transaction.ts'
+import { int64Key } from '../../bytes/safe-key.ts'
 
 /** They are copied to another thread and back. */
 const IDS_AT_ONCE = 2000
@@ -34,12 +35,12 @@ export function* listTransactions(
   patterns: Pick<TopicPatterns, 'match'>,
 ): Steps<readonly Transaction[] | ErrorName> {
   const { durationMs, idPattern } = filter
-  const [states, producerIds] = [new Set(filter.states), new Set(filter.producerIds)]
+  const [states, producerIds] = [new Set(filter.states), new Set(filter.producerIds.map(int64Key))]
   const listed = yield* filterInSteps(
     transactions,
     ({ state, producerId, startMs }) =>
       (states.size === 0 || states.has(state)) &&
-      (producerIds.size === 0 || producerIds.has(producerId)) &&
+      (producerIds.size === 0 || producerIds.has(int64Key(producerId))) &&
       (durationMs < 0n || now - startMs > durationMs),
   )
   if (idPattern === null || idPattern === '') return listed

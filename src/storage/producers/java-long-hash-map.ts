@@ -1,21 +1,21 @@
+import { int64Key } from '../../bytes/safe-key.ts'
+
 interface Node<V> {
   readonly key: bigint
   readonly hash: number
   value: V
   next: Node<V> | undefined
+  /** Of the first of a bucket: the last. */
+  before: Node<V> | undefined
 }
+
+type Table<V> = (Node<V> | undefined)[]
 
 const INITIAL_CAPACITY = 16
 const MAX_CAPACITY = 1 << 30
 /** A table smaller than this grows when a bucket gets its ninth key. */
 const MIN_TREEIFY_CAPACITY = 64
 const TREEIFY_THRESHOLD = 8
-
-/**
- * Keys in the order in which they came: linked, or by their text once there are many, whose hash nobody can foresee. Of ids that count
- * up a bucket gets few, but a client may choose ids that all fall into the same.
- */
-type Bucket<V> = Node<V> | Map<string, Node<V>> | undefined
 
 /**
  * A map from int64 to anything that iterates in the order of Java's `HashMap<Long, V>` with the same history of puts
@@ -28,11 +28,18 @@ type Bucket<V> = Node<V> | Map<string, Node<V>> | undefined
  * Java: java.util.HashMap, java.lang.Long.hashCode
  */
 export class JavaLongHashMap<V> {
-  #table: Bucket<V>[] = []
+  #table: Table<V> = []
+  /** At least those behind the first eight of their buckets: a client may choose ids that all fall into the same. */
+  #far: Map<string, Node<V>> | undefined
   #size = 0
 
   get size(): number {
     return this.#size
+  }
+
+  /** While it stays the same, {@link values} gives each key that stays once, whatever else is put or deleted. */
+  get capacity(): number {
+    return this.#table.length
   }
 
   get(key: bigint): V | undefined {
@@ -45,44 +52,29 @@ export class JavaLongHashMap<V> {
 
   #find(key: bigint, hash: number): Node<V> | undefined {
     let node = this.#table[hash & (this.#table.length - 1)]
-    if (node instanceof Map) return node.get(String(key))
-    while (node !== undefined && node.key !== key) node = node.next
+    for (let depth = 0; node !== undefined && node.key !== key; depth++) {
+      if (depth === TREEIFY_THRESHOLD) return this.#far?.get(int64Key(key))
+      node = node.next
+    }
     return node
   }
 
   /** Sets the value of a key; an existing key keeps its place. */
   put(key: bigint, value: V): void {
     const hash = hashOf(key)
-    if (this.#table.length === 0)
-      this.#table = new Array<undefined>(INITIAL_CAPACITY).fill(undefined)
-    const bucket = hash & (this.#table.length - 1)
-    const node: Node<V> = { key, hash, value, next: undefined }
-    let last = this.#table[bucket]
-    if (last === undefined) {
-      this.#table[bucket] = node
-    } else if (last instanceof Map) {
-      const text = String(key)
-      const known = last.get(text)
-      if (known !== undefined) {
-        known.value = value
-        return
-      }
-      last.set(text, node)
-    } else {
-      let others = 1
-      while (last.key !== key && last.next !== undefined) {
-        last = last.next
-        others++
-      }
-      if (last.key === key) {
-        last.value = value
-        return
-      }
-      last.next = node
-      if (others >= TREEIFY_THRESHOLD) {
-        if (this.#table.length < MIN_TREEIFY_CAPACITY) this.#grow()
-        else this.#table[bucket] = byText(nodesOf(this.#table[bucket]))
-      }
+    const known = this.#find(key, hash)
+    if (known !== undefined) {
+      known.value = value
+      return
+    }
+    if (this.#table.length === 0) this.#table = emptyTable(INITIAL_CAPACITY)
+    const node: Node<V> = { key, hash, value, next: undefined, before: undefined }
+    const isFar = hasMany(this.#table[hash & (this.#table.length - 1)])
+    append(this.#table, node)
+    if (isFar) {
+      this.#far ??= new Map()
+      this.#far.set(int64Key(key), node)
+      if (this.#table.length < MIN_TREEIFY_CAPACITY) this.#grow()
     }
     this.#size++
     if (this.#size > this.#table.length * 0.75) this.#grow()
@@ -90,29 +82,12 @@ export class JavaLongHashMap<V> {
 
   /** Doubles the table; keys of one bucket keep their order in the two it becomes. */
   #grow(): void {
-    const old = this.#table
-    if (old.length >= MAX_CAPACITY) return
-    const table = new Array<Bucket<V>>(old.length * 2).fill(undefined)
-    for (let bucket = 0; bucket < old.length; bucket++) {
-      const first = old[bucket]
-      if (first instanceof Map) {
-        for (const part of [bucket, bucket + old.length]) {
-          const nodes = [...first.values()].filter(
-            ({ hash }) => (hash & (table.length - 1)) === part,
-          )
-          if (nodes.length > 0) table[part] = byText(nodes)
-        }
-        continue
-      }
-      const tails: (Node<V> | undefined)[] = [undefined, undefined]
-      for (let node = first; node !== undefined;) {
+    if (this.#table.length >= MAX_CAPACITY) return
+    const table = emptyTable<V>(this.#table.length * 2)
+    for (let node of this.#table) {
+      while (node !== undefined) {
         const { next } = node
-        node.next = undefined
-        const half = (node.hash & old.length) === 0 ? 0 : 1
-        const tail = tails[half]
-        if (tail === undefined) table[half === 0 ? bucket : bucket + old.length] = node
-        else tail.next = node
-        tails[half] = node
+        append(table, node)
         node = next
       }
     }
@@ -121,22 +96,16 @@ export class JavaLongHashMap<V> {
 
   /** Removes a key; returns whether it was there. */
   delete(key: bigint): boolean {
-    const hash = hashOf(key)
-    const bucket = hash & (this.#table.length - 1)
-    let before: Node<V> | undefined
-    let node = this.#table[bucket]
-    if (node instanceof Map) {
-      const isKnown = node.delete(String(key))
-      if (isKnown) this.#size--
-      return isKnown
-    }
-    while (node !== undefined && node.key !== key) {
-      before = node
-      node = node.next
-    }
+    const node = this.#find(key, hashOf(key))
     if (node === undefined) return false
-    if (before === undefined) this.#table[bucket] = node.next
-    else before.next = node.next
+    const bucket = node.hash & (this.#table.length - 1)
+    const first = this.#table[bucket] ?? node
+    const { before = node, next } = node
+    if (node === first) this.#table[bucket] = next
+    else before.next = next
+    const after = next ?? first
+    after.before = before
+    this.#far?.delete(int64Key(key))
     this.#size--
     return true
   }
@@ -144,32 +113,45 @@ export class JavaLongHashMap<V> {
   /** Removes all keys; the capacity stays. */
   clear(): void {
     this.#table.fill(undefined)
+    this.#far = undefined
     this.#size = 0
   }
 
   /** Keys and values in Java's order. The map must not be changed meanwhile, but values may be replaced. */
   *entries(): Generator<[bigint, V], void, void> {
     for (const first of this.#table) {
-      for (const { key, value } of nodesOf(first)) yield [key, value]
+      for (let node = first; node !== undefined; node = node.next) yield [node.key, node.value]
     }
   }
 
   /** Values in the same order. The one that was just given may be deleted. */
   *values(): Generator<V, void, void> {
     for (const first of this.#table) {
-      if (first instanceof Map) for (const { value } of first.values()) yield value
-      else for (let node = first; node !== undefined; node = node.next) yield node.value
+      for (let node = first; node !== undefined; node = node.next) yield node.value
     }
   }
 }
 
-function* nodesOf<V>(bucket: Bucket<V>): Generator<Node<V>, void, void> {
-  if (bucket instanceof Map) yield* bucket.values()
-  else for (let node = bucket; node !== undefined; node = node.next) yield node
+function emptyTable<V>(capacity: number): Table<V> {
+  return new Array<undefined>(capacity).fill(undefined)
 }
 
-function byText<V>(nodes: Iterable<Node<V>>): Map<string, Node<V>> {
-  return new Map(Array.from(nodes, (node) => [String(node.key), node]))
+/** Makes a node the last of its bucket. */
+function append<V>(table: Table<V>, node: Node<V>): void {
+  const first = (table[node.hash & (table.length - 1)] ??= node)
+  node.next = undefined
+  if (first !== node && first.before !== undefined) {
+    first.before.next = node
+    node.before = first.before
+  }
+  first.before = node
+}
+
+/** Whether a bucket has eight keys or more. */
+function hasMany<V>(first: Node<V> | undefined): boolean {
+  let node = first
+  for (let i = 1; i < TREEIFY_THRESHOLD; i++) node = node?.next
+  return node !== undefined
 }
 
 /** Java's spread hash of a Long: both halves, then the upper bits mixed into the lower ones. */

@@ -71,6 +71,11 @@ export class ProducerState {
     return this.#producers.size
   }
 
+  /** While it stays the same, {@link producers} may pause between two of them. */
+  get capacity(): number {
+    return this.#producers.capacity
+  }
+
   get isEmpty(): boolean {
     return this.#producers.size === 0 && this.#unreplicated.size === 0
   }

@@ -1,4 +1,5 @@
 import type { Batch } from '../../records/batch.ts'
+import { int64Key } from '../../bytes/safe-key.ts'
 
 /** What a transactional producer is about to append to a partition in which it has no open transaction. */
 export interface VerificationRequest {
@@ -26,7 +27,7 @@ interface VerificationEntry {
  * Kafka: storage/internals/log/VerificationStateEntry.java, ProducerStateManager.java
  */
 export class Verifications {
-  readonly #entries = new Map<bigint, VerificationEntry>()
+  readonly #entries = new Map<string, VerificationEntry>()
 
   get size(): number {
     return this.#entries.size
@@ -35,14 +36,14 @@ export class Verifications {
   get(
     producerId: bigint,
   ): Readonly<Pick<VerificationEntry, 'lowestSequence' | 'supportsEpochBump'>> | undefined {
-    return this.#entries.get(producerId)
+    return this.#entries.size === 0 ? undefined : this.#entries.get(int64Key(producerId))
   }
 
   start(request: VerificationRequest, now: bigint): void {
     const { producerId, producerEpoch, baseSequence, supportsEpochBump } = request
-    const known = this.#entries.get(producerId)
+    const known = this.#entries.get(int64Key(producerId))
     if (known === undefined) {
-      this.#entries.set(producerId, {
+      this.#entries.set(int64Key(producerId), {
         producerEpoch,
         lowestSequence: baseSequence,
         supportsEpochBump,
@@ -62,17 +63,17 @@ export class Verifications {
    */
   accept(batch: Batch): void {
     const { producerId } = batch
-    const known = this.#entries.get(producerId)
+    const known = this.#entries.get(int64Key(producerId))
     if (known === undefined) return
     const endsEarlier =
       batch.isControl && known.supportsEpochBump && batch.producerEpoch === known.producerEpoch
-    if (!endsEarlier) this.#entries.delete(producerId)
+    if (!endsEarlier) this.#entries.delete(int64Key(producerId))
   }
 
   /** Forgets entries made at or before `before`, in milliseconds since 1970. */
   expire(before: bigint): void {
-    for (const [producerId, { createdMs }] of this.#entries) {
-      if (createdMs <= before) this.#entries.delete(producerId)
+    for (const [key, { createdMs }] of this.#entries) {
+      if (createdMs <= before) this.#entries.delete(key)
     }
   }
 

@@ -38,6 +38,9 @@ export function readSubscription(metadata: Buffer): ConsumerProtocolSubscription
   return subscription
 }
 
+/** An assignment may be that of an earlier topic of the same name. */
+const STALE_PARTITIONS = 10_000
+
 /** Partitions by the ids of their topics; those of unknown topics are left out. */
 export function withTopicIds(
   topics: readonly { readonly topic: string; readonly partitions: readonly number[] }[],
@@ -60,6 +63,11 @@ export function readAssignment(
     reader,
     Math.min(reader.int16(), NEWEST),
   )
+  for (const { topic, partitions } of assignedPartitions) {
+    // They become keys of maps; see `int32Key`.
+    const end = Math.max(image.topics.get(topic)?.partitions.length ?? Infinity, STALE_PARTITIONS)
+    if (partitions.some((each) => each < 0 || each >= end)) throw reader.error('no such partition')
+  }
   const assignment = assignmentIn(withTopicIds(assignedPartitions, image))
   return { assignment, hasUserData: (userData?.length ?? 0) > 0 }
 }

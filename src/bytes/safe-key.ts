@@ -1,0 +1,16 @@
+/**
+ * Keys for numbers that a client chooses. V8 hashes numbers without a secret, so 24,000 that were chosen to collide make a Map take
+ * seconds.
+ */
+
+const [MASK = 0, FACTOR = 0] = crypto.getRandomValues(new Int32Array(2))
+
+/** Another key for each int32, and one that nobody can foresee. */
+export function int32Key(value: number): number {
+  return Math.imul(value ^ MASK, FACTOR | 1)
+}
+
+/** Texts have a secret hash, unless they are only digits. */
+export function int64Key(value: bigint): string {
+  return `#${value}`
+}
