@@ -132,6 +132,11 @@ export class ProtocolReader extends Reader {
     }
   }
 
+  /** Frees what {@link readSome} has read before its pause; the next call begins again. */
+  forgetSome(): void {
+    this.#arrays = undefined
+  }
+
   #progress(): Progress {
     return {
       index: this.index,

@@ -64,28 +64,3 @@ export function* awaited<Result>(promise: Promise<Result>): Steps<Result> {
   if (outcome?.status !== 'fulfilled') throw outcome?.reason
   return outcome.value
 }
-
-/** Lets work in steps go on one after the other, in the order in which it came. */
-export class Lock {
-  /** Resolves when the last that came is done. */
-  #last: Promise<void> | undefined
-
-  get isHeld(): boolean {
-    return this.#last !== undefined
-  }
-
-  /** Does `steps` when all that came before are done; without a pause if there are none. */
-  *hold<Result>(steps: Steps<Result>): Steps<Result> {
-    const before = this.#last
-    let release = (): void => undefined
-    const own = new Promise<void>((resolve) => (release = resolve))
-    this.#last = own
-    try {
-      if (before !== undefined) yield before
-      return yield* steps
-    } finally {
-      if (this.#last === own) this.#last = undefined
-      release()
-    }
-  }
-}

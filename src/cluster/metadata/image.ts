@@ -136,9 +136,10 @@ export interface MetadataStore {
   /**
    * {@link apply} in short steps, for which other threads wait for the disk. The steps must be done to their end.
    * @param decide called when earlier changes have ended; the image stays as it is from then until the last step
+   * @param isUrgent it passes those that wait: producers and consumers need it, and it is rare
    * @returns whether `decide` wanted a change
    */
-  change(decide: () => readonly MetadataChange[]): Steps<boolean>
+  change(decide: () => readonly MetadataChange[], isUrgent?: boolean): Steps<boolean>
   close(): void
 }
 

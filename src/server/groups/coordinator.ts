@@ -47,7 +47,7 @@ import { groupRecord } from './records.ts'
 import { GroupTable, type Group } from './table.ts'
 
 /** A member's protocols together: more would not fit the group's record. */
-const MAX_METADATA_BYTES = 1_048_576
+export const MAX_METADATA_BYTES = 1_048_576
 /** The protocols and assignments of all members together. */
 const MAX_PROTOCOL_BYTES = 268_435_456
 /** What is said with all committed offsets together. */

@@ -61,7 +61,7 @@ export interface SyncRequest {
   readonly generation: number
   readonly protocolType: string | null
   readonly protocolName: string | null
-  /** By member; only the leader's count. */
+  /** By member; only the leader's count, and are copied. */
   readonly assignments: ReadonlyMap<string, Buffer>
 }
 
@@ -363,7 +363,7 @@ export class GroupMembership {
       return
     }
     for (const [memberId, member] of group.members) {
-      group.assign(member, all.get(memberId) ?? NO_ASSIGNMENT)
+      group.assign(member, Buffer.from(all.get(memberId) ?? NO_ASSIGNMENT))
       if (member.answerSync(synced(group, member))) this.restartSession(group, member)
     }
     group.transitionTo('Stable')

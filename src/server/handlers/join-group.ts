@@ -10,6 +10,8 @@ import type { BrokerServices } from './broker-services.ts'
 import { clientHost } from '../groups/client-host.ts'
 import { type JoinAnswer, refusedJoin } from '../groups/answers.ts'
 import { inSlices } from '../network/slices.ts'
+import { MAX_METADATA_BYTES } from '../groups/coordinator.ts'
+import { sizeOfProtocols } from '../groups/member.ts'
 
 const REBALANCE_TIMEOUT_VERSION = 1
 const NULL_PROTOCOL_VERSION = 7
@@ -28,6 +30,7 @@ export function joinGroupHandler({ groups }: BrokerServices): ApiHandler {
       if (!rights.may('read', 'group', groupId)) {
         return responseOf(refusedJoin('GROUP_AUTHORIZATION_FAILED', ''), apiVersion)
       }
+      const isRefused = sizeOfProtocols(request.protocols) > MAX_METADATA_BYTES
       return new Promise((resolve, reject) => {
         const steps = groups.join(
           {
@@ -35,10 +38,10 @@ export function joinGroupHandler({ groups }: BrokerServices): ApiHandler {
             memberId,
             groupInstanceId,
             protocolType,
-            // A member's metadata outlives the frame that it came in.
+            // A member's metadata outlives the frame that it came in, unless it is refused.
             protocols: request.protocols.map(({ name, metadata }) => ({
               name,
-              metadata: Buffer.from(metadata),
+              metadata: isRefused ? metadata : Buffer.from(metadata),
             })),
             sessionTimeoutMs,
             rebalanceTimeoutMs:

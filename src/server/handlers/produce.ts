@@ -69,7 +69,6 @@ export function produceHandler(services: BrokerServices): ApiHandler {
     request: PRODUCE_REQUEST,
     response: PRODUCE_RESPONSE,
     namesPartitions: true,
-    waitsForOthers: true,
     handle: (request, context) => {
       const parts = partsOf(request)
       return mapInSlices(

@@ -17,6 +17,7 @@ export function syncGroupHandler({ groups }: BrokerServices): ApiHandler {
     api: APIS.SyncGroup,
     request: SYNC_GROUP_REQUEST,
     response: SYNC_GROUP_RESPONSE,
+    waitsForOthers: true,
     handle: (request, { apiVersion, connection, rights }) => {
       const { groupId, memberId, groupInstanceId, protocolType, protocolName } = request
       if (apiVersion >= PROTOCOL_VERSION && (protocolType === null || protocolName === null)) {
@@ -37,9 +38,8 @@ export function syncGroupHandler({ groups }: BrokerServices): ApiHandler {
             generation: request.generationId,
             protocolType,
             protocolName,
-            // Assignments outlive the frame that they came in.
             assignments: new Map(
-              request.assignments.map((each) => [each.memberId, Buffer.from(each.assignment)]),
+              request.assignments.map((each) => [each.memberId, each.assignment]),
             ),
           },
           answering(resolve),

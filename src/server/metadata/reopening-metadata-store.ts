@@ -1,7 +1,7 @@
 import { StorageIoError } from '../../errors.ts'
 import type { MetadataChange, MetadataImage, MetadataStore } from '../../cluster/metadata/image.ts'
 import type { Steps } from '../../storage/index.ts'
-import { Lock } from '../steps.ts'
+import { Lock } from '../lock.ts'
 import { checkLimits } from './limits.ts'
 
 /** A store that a failed write can leave unusable. */
@@ -84,14 +84,14 @@ export class ReopeningMetadataStore implements MetadataStore {
   }
 
   apply(changes: readonly MetadataChange[]): MetadataImage {
-    if (this.#changing.isHeld)
+    if (this.#changing.isFull)
       throw new StorageIoError('another change of the metadata waits for the disk')
     checkLimits(this.image, changes)
     return this.reopen().apply(changes)
   }
 
-  change(decide: () => readonly MetadataChange[]): Steps<boolean> {
-    return this.#changing.hold(this.#change(decide))
+  change(decide: () => readonly MetadataChange[], isUrgent = false): Steps<boolean> {
+    return this.#changing.hold(this.#change(decide), isUrgent)
   }
 
   *#change(decide: () => readonly MetadataChange[]): Steps<boolean> {
@@ -104,7 +104,7 @@ export class ReopeningMetadataStore implements MetadataStore {
 
   /** {@link reopen} that may fail. */
   retry(): void {
-    if (this.#changing.isHeld) return
+    if (this.#changing.isFull) return
     try {
       this.reopen()
     } catch (error) {

@@ -11,6 +11,7 @@ import { holdFiles } from './response.ts'
 import { inLaterTurn, inOwnTurn, inSlices } from './slices.ts'
 import { requestLane } from './turns.ts'
 import type { ResponsePart } from './whole-response.ts'
+import { Lock } from '../lock.ts'
 
 /** A handler returns these for no response (acks 0), and to close the connection without one. */
 export const NO_RESPONSE = Symbol('no response')
@@ -20,8 +21,8 @@ export type Reply<Response> = Response | typeof NO_RESPONSE | typeof CLOSE_CONNE
 
 /** Enough for apis that name groups, members, transactions or settings. */
 const DEFAULT_MAX_ELEMENTS = 10_000
-/** Of the requests of an api that are being handled. Beyond it no more begin: each keeps what was decoded until it is answered. */
-const ELEMENTS_UNDER_WAY = 100_000
+/** Requests of an api with more than a thousand elements. Each keeps what was decoded until it is answered. */
+const LARGE_AT_ONCE = 8
 /** Of apis that name single things. */
 export const FEW_ELEMENTS = 100
 
@@ -36,7 +37,7 @@ export interface ApiSpec<Request, Response> {
   readonly maxElements?: number
   /** A broker allows it `kafkats.max.request.partitions` elements. */
   readonly namesPartitions?: boolean
-  /** Its requests wait for other clients or brokers, and count their memory themselves. */
+  /** Its requests wait for other clients, and keep little of what was decoded meanwhile. */
   readonly waitsForOthers?: boolean
   /** What the answer has many of, if the request does not show it. */
   readonly answeredElements?: (request: Request) => number
@@ -114,7 +115,7 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
       yield
     }
   }
-  let elementsUnderWay = 0
+  const large = new Lock(spec.waitsForOthers === true ? Infinity : LARGE_AT_ONCE)
   const read = (
     reader: ProtocolReader,
     context: RequestContext,
@@ -123,27 +124,20 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     const { apiVersion, connection } = context
     const allowed = reader.elementsLeft
     const goOn = (body: Request): Reply<Response> | Promise<Reply<Response>> => {
-      const { lane } = connection
       const elements = allowed - reader.elementsLeft
       const before = onRequest?.(body)
-      const reply =
-        before === undefined
-          ? begin(body, elements, context)
-          : before.then(() => inLaterTurn(connection, () => begin(body, elements, context)))
-      const isCounted = elements > FEW_ELEMENTS && spec.waitsForOthers !== true
-      if (!isCounted || !(reply instanceof Promise)) return reply
-      elementsUnderWay += elements
-      const openLane = elementsUnderWay > ELEMENTS_UNDER_WAY ? lane.stop() : undefined
-      return reply.finally(() => {
-        elementsUnderWay -= elements
-        openLane?.()
-      })
+      return before === undefined
+        ? begin(body, elements, context)
+        : before.then(() => inLaterTurn(connection, () => begin(body, elements, context)))
     }
     const body = reader.readSome(request.read, apiVersion)
     if (body !== undefined) return goOn(body)
-    return inLaterTurn(connection, () => inSlices(connection, readRest(reader, apiVersion))).then(
-      goOn,
-    )
+    if (large.isFull) reader.forgetSome()
+    return large
+      .take()
+      .then(() => inLaterTurn(connection, () => inSlices(connection, readRest(reader, apiVersion))))
+      .then(goOn)
+      .finally(large.release)
   }
   const begin = (
     body: Request,

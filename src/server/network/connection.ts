@@ -107,6 +107,9 @@ export class Connection {
   #admittedAt = 0
   /** The frame of the request in progress. */
   #held: Admission | undefined
+  /** Its handler has that frame. Then it counts, and so does the connection, even after a close. */
+  #isInUse = false
+  #onUnused: (() => void) | undefined
   #lastProgress = performance.now()
   #sentBefore = 0
   /** The size of its last response of each api, by key; an unknown key ends the connection. */
@@ -189,6 +192,15 @@ export class Connection {
   releaseFrame(keptBytes = 0): void {
     this.#held?.release()
     this.#held = keptBytes > 0 && !this.#closed ? this.#budget.hold(keptBytes) : undefined
+    this.#isInUse = false
+    this.#onUnused?.()
+    this.#onUnused = undefined
+  }
+
+  /** Calls back once no handler has a frame of this closed connection. */
+  whenUnused(callback: () => void): void {
+    if (this.#isInUse) this.#onUnused = callback
+    else callback()
   }
 
   /** After the request in progress no other is taken for so long. */
@@ -340,7 +352,7 @@ export class Connection {
         const frame = this.#assembler.take()
         this.#held = this.#incoming ?? this.#budget.hold(frame.length)
         this.#incoming = undefined
-        this.#busy = true
+        this.#busy = this.#isInUse = true
         this.#handle(frame)
       } catch (error) {
         this.#fail(error)
@@ -490,6 +502,7 @@ export class Connection {
 
   #fail(error: unknown): void {
     if (!this.#closed) this.#options.onFailure?.(error, this)
+    this.releaseFrame()
     this.close()
   }
 
@@ -507,7 +520,7 @@ export class Connection {
     if (this.#closed) return
     this.#closed = true
     this.#cancelMute?.()
-    this.releaseFrame()
+    if (!this.#isInUse) this.releaseFrame()
     this.#dropIncoming()
     this.#assembler.drop()
     this.#dropUnsent()

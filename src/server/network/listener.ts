@@ -174,12 +174,13 @@ export class Listener {
     if (connection.socket.remoteAddress === undefined) connection.close()
     this.#connections.add(connection)
     this.#perAddress.set(address, fromThere + 1)
-    connection.socket.once('close', () => {
+    const forget = (): void => {
       this.#connections.delete(connection)
       const left = (this.#perAddress.get(address) ?? 1) - 1
       if (left === 0) this.#perAddress.delete(address)
       else this.#perAddress.set(address, left)
-    })
+    }
+    connection.socket.once('close', () => connection.whenUnused(forget))
   }
 
   readonly #readAheadBytes = (): number => {

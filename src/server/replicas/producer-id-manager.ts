@@ -1,5 +1,6 @@
 import type { MetadataChange, MetadataStore } from '../../cluster/metadata/image.ts'
 import type { Steps } from '../../storage/index.ts'
+import { Lock } from '../lock.ts'
 
 /** Kafka: server-common/ProducerIdsBlock.PRODUCER_ID_BLOCK_SIZE */
 const BLOCK_SIZE = 1000n
@@ -12,6 +13,8 @@ const BLOCK_SIZE = 1000n
  */
 export class ProducerIdManager {
   readonly #metadata: MetadataStore
+  /** One of a crowd asks for the block. */
+  readonly #reserving = new Lock()
   #next = 0n
   #blockEnd = 0n
 
@@ -22,8 +25,12 @@ export class ProducerIdManager {
   /** Makes sure that {@link next} need not wait for the disk. Throws if a block cannot be reserved. */
   *reserve(): Steps<void> {
     if (this.#next < this.#blockEnd) return
-    const isNew = yield* this.#metadata.change(() => this.#changes())
-    if (isNew) this.#takeBlock()
+    yield* this.#reserving.hold(this.#reserve())
+  }
+
+  *#reserve(): Steps<void> {
+    if (this.#next < this.#blockEnd) return
+    if (yield* this.#metadata.change(() => this.#changes(), true)) this.#takeBlock()
   }
 
   /** Throws if a block cannot be reserved. */

@@ -13,7 +13,7 @@ import {
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { isMissing, reconcileFolders, type StrayFolder } from './folders.ts'
 import type { RequestContext } from '../network/request-context.ts'
-import { Lock } from '../steps.ts'
+import { Lock } from '../lock.ts'
 import { MetricNames } from './metric-names.ts'
 import type {
   ConfigValues,
@@ -31,8 +31,8 @@ const DELETED_AT_ONCE = 50
 const UNSYNCED_AT_ONCE = 64
 
 /**
- * When a change is durable: `at once`; or through other threads, for which the steps wait (`awaited`). With `later` the steps wait for the
- * metadata, and the first record of a partition for its files.
+ * When a change is durable: `at once`; or through other threads, for which the steps wait (`awaited`). With `later`, for the coordinators, the
+ * steps wait for the metadata before other changes, and the first record of a partition waits for its files.
  */
 type Durability = 'at once' | 'awaited' | 'later'
 
@@ -120,7 +120,10 @@ export class TopicManager {
     durability: Durability,
   ): Steps<boolean> {
     if (durability !== 'at once')
-      return yield* this.#metadata.change(() => (isWanted() ? [change] : []))
+      return yield* this.#metadata.change(
+        () => (isWanted() ? [change] : []),
+        durability === 'later',
+      )
     if (!isWanted()) return false
     this.#metadata.apply([change])
     return true
@@ -173,7 +176,7 @@ export class TopicManager {
   *internal(name: InternalTopic): Steps<void> {
     const lock = this.#creations.get(name) ?? new Lock()
     this.#creations.set(name, lock)
-    if (lock.isHeld || !this.#metadata.image.topics.has(name))
+    if (lock.isFull || !this.#metadata.image.topics.has(name))
       yield* lock.hold(this.#createInternal(name))
   }
 

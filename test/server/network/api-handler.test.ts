@@ -47,7 +47,7 @@ it('a file that is closed while a long answer is written is sent all the same', 
   expect(() => fill(sent, 0, answer.parts)).toThrow('the file is closed')
 })
 
-it('no more requests begin while those that wait have 100,000 elements', async () => {
+it('eight large requests are handled at a time', async () => {
   const apiVersion = 4
   const header = { apiVersion, correlationId: 1, clientId: null }
   const statesFilter = Array.from({ length: 9000 }, () => 'Empty')
@@ -72,9 +72,7 @@ it('no more requests begin while those that wait have 100,000 elements', async (
   let answered = 0
   while (answered < answers.length) {
     await idle()
-    // Twelve exceed it, and four more may be half decoded by then.
-    expect(waiting.length).toBeLessThanOrEqual(16)
-    expect(waiting.length).toBeGreaterThan(0)
+    expect(waiting).toHaveLength(8)
     for (const answer of waiting.splice(0)) {
       answer()
       answered++

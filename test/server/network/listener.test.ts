@@ -11,6 +11,7 @@ import { RequestBudget } from '../../../src/server/network/request-budget.ts'
 import { DescriptorPool } from '../../../src/storage/files/descriptor-pool.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import type { Connection } from '../../../src/server/network/connection.ts'
 
 const MIB = 1_048_576
 const opened: (() => Promise<void> | void)[] = []
@@ -467,6 +468,24 @@ it('takes no more connections than it may, in all and from one address', async (
   const fourth = new Client(listener)
   fourth.send('4')
   expect(await fourth.text()).toBe('4')
+})
+
+it('a connection that is reset counts, with its frame, until its request has ended', async () => {
+  const budget = new RequestBudget(8 * MIB)
+  const handled: { connection: Connection; end: () => void }[] = []
+  const listener = await listen(
+    (_, connection) => new Promise((done) => handled.push({ connection, end: () => done('none') })),
+    { budget },
+  )
+  const client = new Client(listener)
+  client.send('slow')
+  await expect.poll(() => handled.length).toBe(1)
+  const [{ connection, end } = expect.fail('no request')] = handled
+  client.socket.resetAndDestroy()
+  await expect.poll(() => connection.socket.closed && connection.isClosed).toBe(true)
+  expect([listener.connections.size, budget.bytes]).toEqual([1, 4])
+  end()
+  await expect.poll(() => [listener.connections.size, budget.bytes]).toEqual([0, 0])
 })
 
 it('shares the connections of an address with other listeners', async () => {

@@ -1,0 +1,15 @@
+import { expect, it } from 'vitest'
+import { Lock } from '../../src/server/lock.ts'
+
+it('gives its place in the order of arrival, but to the urgent first', async () => {
+  const lock = new Lock()
+  const order: string[] = []
+  await Promise.all(
+    ['first', 'second', 'urgent', 'third'].map(async (name) => {
+      await lock.take(name === 'urgent')
+      order.push(name)
+      lock.release()
+    }),
+  )
+  expect([order, lock.isFull]).toEqual([['first', 'urgent', 'second', 'third'], false])
+})
