@@ -494,8 +494,11 @@ export class Broker {
     this.services.transactions.close()
     this.services.replicas.fetches.expireAll()
     await closed
-    this.services.replicas.close()
     const { metadata } = this.services
+    // Requests of clients that have gone may still be under way.
+    if (metadata instanceof ReopeningMetadataStore) await metadata.endChanges()
+    this.services.topics.close()
+    this.services.replicas.close()
     try {
       metadata.close()
       // A sync that fails in another thread must be known before the stop counts as clean.

@@ -1,6 +1,6 @@
 import type { Steps } from '../storage/index.ts'
 
-/** Lets one piece of work go on at a time, or a few, in the order in which they came. */
+/** Admits one piece of work at a time, or a few, in the order in which they came. */
 export class Lock {
   readonly #places: number
   readonly #waiting: (() => void)[] = []

@@ -29,9 +29,14 @@ export interface TopicState {
 /** Of resources in ConfigRecords. Kafka: common/config/ConfigResource.java */
 export const RESOURCE_TYPES = { topic: 2, broker: 4, 'client-metrics': 16, group: 32 } as const
 
+/** A crash may leave the folders of those whose deletion was under way. */
+const REMEMBERED_REMOVALS = 10_000
+
 /** Everything that the metadata records up to some offset say. Kafka: image/MetadataDelta.java */
 export class MetadataState {
   readonly topics = new Map<string, TopicState>()
+  /** The ids of the last {@link REMEMBERED_REMOVALS} topics that were deleted. */
+  readonly removedTopicIds = new Set<string>()
   readonly topicConfigs = new Map<string, Map<string, string>>()
   /** By resource name; '' is the cluster's default. */
   readonly brokerConfigs = new Map<string, Map<string, string>>()
@@ -75,6 +80,8 @@ export class MetadataState {
         const { name, topicId } = this.#topic(record.value.topicId)
         this.topics.delete(topicId)
         this.topicConfigs.delete(name)
+        const [oldest = ''] = this.removedTopicIds.add(topicId)
+        if (this.removedTopicIds.size > REMEMBERED_REMOVALS) this.removedTopicIds.delete(oldest)
         return
       }
       case 'ConfigRecord': {

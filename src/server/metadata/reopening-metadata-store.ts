@@ -126,6 +126,13 @@ export class ReopeningMetadataStore implements MetadataStore {
     return this.#store
   }
 
+  /** Refuses the changes that wait, and later ones. Resolves when none is under way. */
+  async endChanges(): Promise<void> {
+    this.#isClosed = true
+    await this.#changing.take(true)
+    this.#changing.release()
+  }
+
   close(): void {
     this.#isClosed = true
     this.#store?.close()

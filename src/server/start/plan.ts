@@ -134,7 +134,10 @@ export function planStart(root: string, options: StartPlanOptions): StartPlan {
       shortened.push({ name, logEndOffset: undefined, endOffsetBefore })
     }
     losses.push(...topics.losses)
-    if (!acceptLoss) ensureMoreIsKept(logs, losses, topics.strays)
+    // Nobody loses a topic that they have deleted.
+    const removed = metadataLog?.state.removedTopicIds
+    const unclaimed = topics.strays.filter(({ topicId = '' }) => removed?.has(topicId) !== true)
+    if (!acceptLoss) ensureMoreIsKept(logs, losses, unclaimed)
     const { offline } = logs
     const waiting = new Map(logs.waiting)
     return { losses, shortened, strays: topics.strays, soundLogs, offline, waiting }

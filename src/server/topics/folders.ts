@@ -8,6 +8,8 @@ export interface StrayFolder {
   readonly name: string
   /** What it is called now. */
   readonly aside: string
+  /** In its `partition.metadata`. */
+  readonly topicId: string | undefined
   readonly why: string
   readonly logStartOffset: bigint
   readonly logEndOffset: bigint
@@ -40,7 +42,7 @@ export function reconcileFolders(
             ? `it belongs to topic id ${topicId}, the metadata has ${known.topicId}`
             : `the topic has ${known.partitions.length} partitions`
       const aside = logs.setStray(managed)
-      strays.push({ name, aside, why, logStartOffset, logEndOffset })
+      strays.push({ name, aside, topicId, why, logStartOffset, logEndOffset })
     } else {
       orOffline(logs, managed, () => logs.setTopicId(managed, known.topicId))
     }

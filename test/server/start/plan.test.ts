@@ -11,6 +11,7 @@ import { FIXTURES } from '../../support/fixtures.ts'
 import { folderBytes, restored } from '../../support/folders/repaired.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { runCommand } from '../../support/run-command.ts'
+import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 
 const LOG = '00000000000000000000.log'
 
@@ -105,6 +106,22 @@ describe('a start that would lose more than it keeps', () => {
       ),
     )
   })
+})
+
+it('the folders of a deleted topic that a crash has left are no reason to refuse a start', async () => {
+  const dir = temporaryFolder()
+  const broker = await startBroker({ dir, topics: { orders: {} } })
+  const builder = new BatchBuilder({})
+  builder.append(BigInt(Date.now()), { key: null, value: null })
+  broker.logs.logs.get('orders-0')?.log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
+  const { metadata } = broker.services
+  metadata.apply([
+    { kind: 'delete-topic', topicId: metadata.image.topics.get('orders')?.topicId ?? '' },
+  ])
+  await broker.close()
+  expect(await losses(dir)).toEqual([
+    expect.stringMatching(/^orders-0 .* was set aside as .*-stray/),
+  ])
 })
 
 describe('a start that cuts the end of a log', () => {

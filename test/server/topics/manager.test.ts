@@ -1,4 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs'
+import { setTimeout } from 'node:timers/promises'
 import { expect, it, vi } from 'vitest'
 import { newTopic } from '../../../src/server/topics/manager.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
@@ -129,4 +130,20 @@ it('takes a topic back that another thread could not bring to the disk', async (
   }
   await expect(create()).rejects.toThrow('could not be written')
   expect([metadata.image.topics.size, logs.logs.size]).toEqual([0, 0])
+})
+
+it('a stop finishes a deletion that still waits for the disk', async () => {
+  const dir = temporaryFolder()
+  const broker = await served({ dir })
+  const { topics, metadata } = broker.services
+  const steps = topics.deleteInSteps(topics.create('orders', 120, new Map()))
+  let waiting = steps.next().value
+  while (waiting === undefined) waiting = steps.next().value
+  expect(metadata.image.topics.has('orders')).toBe(true)
+  const closed = broker.close()
+  await waiting
+  await setTimeout(50)
+  await run(steps, () => !metadata.image.topics.has('orders'))
+  await closed
+  expect(readdirSync(dir).filter((name) => /^orders-\d+$/.test(name))).toEqual([])
 })
