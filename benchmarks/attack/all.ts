@@ -1,4 +1,5 @@
 import { ATTACKS } from './attacks.ts'
+import { ATTACKS_BY_CHOICE } from './chosen.ts'
 import { ATTACKS_ON_COORDINATORS } from './coordinators.ts'
 import { ATTACKS_BY_CROWDS } from './crowds.ts'
 import { ATTACKS_ON_THE_DISK } from './disk.ts'
@@ -14,4 +15,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_ON_COORDINATORS,
   ...ATTACKS_BY_TEXTS,
   ...ATTACKS_ON_THE_DISK,
+  ...ATTACKS_BY_CHOICE,
 ]

@@ -27,7 +27,7 @@ import {
 const PARTITIONS = 10_000
 /** Who commits without being a member. */
 const OUTSIDER = { generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null }
-const NEW_PRODUCER = {
+export const NEW_PRODUCER = {
   ...{ transactionTimeoutMs: 60_000, producerId: -1n, producerEpoch: -1 },
   ...{ enable2Pc: false, keepPreparedTxn: false },
 }

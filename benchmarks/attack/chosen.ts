@@ -1,0 +1,152 @@
+import { strict as assert } from 'node:assert'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { DESCRIBE_LOG_DIRS_REQUEST } from '../../src/protocol/messages/describe-log-dirs-request.ts'
+import { DESCRIBE_PRODUCERS_REQUEST } from '../../src/protocol/messages/describe-producers-request.ts'
+import { ZERO_UUID } from '../../src/protocol/reader.ts'
+import { BatchBuilder } from '../../src/records/batch-builder.ts'
+import {
+  type Attack,
+  batch,
+  connectAll,
+  createTopics,
+  fetchOf,
+  produceTo,
+  range,
+} from './attacks.ts'
+import { AttackClient, frameOf } from './client.ts'
+import { connectToCoordinators, NEW_PRODUCER } from './coordinators.ts'
+import { CREATE_TOPICS, FETCH, INIT_PRODUCER_ID, OFFSET_FETCH, PRODUCE } from './exchanges.ts'
+
+/** Numbers that fall into one bucket of a Map. V8: ComputeUnseededHash */
+function colliding(count: number): number[] {
+  const found: number[] = []
+  for (let k = 1; found.length < count; k++) {
+    let hash = ~k + (k << 15)
+    hash ^= hash >>> 12
+    hash += hash << 2
+    hash = Math.imul(hash ^ (hash >>> 4), 2057)
+    if (((hash ^ (hash >>> 16)) & 0x3fff) === 0) found.push(k)
+  }
+  return found
+}
+
+async function sendAndReset(port: number, frame: Buffer): Promise<void> {
+  const { socket } = await AttackClient.connect(port)
+  await new Promise((sent) => socket.write(frame, sent))
+  await sleep(100)
+  socket.resetAndDestroy()
+}
+
+/** Partitions that keep the thread for unpacking busy. */
+function bombs(count: number): { name: string; records: Buffer }[] {
+  const records = batch(100_000_000, 'zstd')
+  return range(count).map(() => ({ name: 'bomb', records }))
+}
+
+/** Attacks by chosen numbers, and by requests that wait when their clients have gone. */
+export const ATTACKS_BY_CHOICE: readonly Attack[] = [
+  {
+    name: 'four apis with 24,000 partition numbers that have the same hash',
+    run: async (port) => {
+      await createTopics(port, ['t'])
+      const client = await connectToCoordinators(port)
+      const partitions = colliding(24_000)
+      const topics = [{ name: 't', partitionIndexes: partitions }]
+      for (const frame of [
+        frameOf(FETCH.request, 12, fetchOf('t', partitions)),
+        frameOf(OFFSET_FETCH.request, 7, {
+          groupId: 'g',
+          topics,
+          groups: [],
+          requireStable: false,
+        }),
+        frameOf(DESCRIBE_PRODUCERS_REQUEST, 0, { topics }),
+        frameOf(DESCRIBE_LOG_DIRS_REQUEST, 4, { topics: [{ topic: 't', partitions }] }),
+      ]) {
+        client.socket.write(frame)
+        assert(await client.receive(), 'the connection was closed')
+      }
+      return 'all answered'
+    },
+  },
+  {
+    name: '340,000 producer ids that have the same hash, described by 100 clients',
+    run: async (port) => {
+      await createTopics(port, ['p'])
+      const client = await AttackClient.connect(port)
+      for (const round of range(34)) {
+        const partitionData = range(10_000).map((k) => {
+          const half = BigInt(10_000 * round + k)
+          const builder = new BatchBuilder({
+            producerId: (half << 32n) | half,
+            producerEpoch: 0,
+            baseSequence: 0,
+          })
+          builder.append(BigInt(Date.now()), { key: null, value: null })
+          return { index: 0, records: builder.build() ?? null }
+        })
+        const topicData = [{ name: 'p', topicId: ZERO_UUID, partitionData }]
+        await client.call(PRODUCE, 9, { ...produceTo([]), topicData })
+      }
+      const query = frameOf(DESCRIBE_PRODUCERS_REQUEST, 0, {
+        topics: [{ name: 'p', partitionIndexes: [0] }],
+      })
+      for (const { socket } of await connectAll(port, 100)) socket.write(query)
+      await sleep(5000)
+      return 'done'
+    },
+  },
+  {
+    name: '60 frames of 30 MB that wait to be unpacked, each reset after it is sent',
+    run: async (port) => {
+      await createTopics(port, ['bomb'])
+      const frame = frameOf(
+        PRODUCE.request,
+        9,
+        produceTo([...bombs(20), { name: 'none', records: Buffer.alloc(30_000_000) }]),
+      )
+      let sent = 0
+      const sending = async (): Promise<void> => {
+        for (; sent < 60; sent++) await sendAndReset(port, frame)
+      }
+      await Promise.race([sending(), sleep(10_000)])
+      return `${sent} read in 10 s`
+    },
+  },
+  {
+    name: '200 producers to 24,000 partitions that wait to be unpacked',
+    run: async (port) => {
+      await createTopics(port, ['bomb'])
+      const request = produceTo(bombs(5))
+      const partitionData = range(24_000).map((index) => ({ index, records: null }))
+      const topicData = [...request.topicData, { name: 'none', topicId: ZERO_UUID, partitionData }]
+      const frame = frameOf(PRODUCE.request, 9, { ...request, topicData })
+      for (const { socket } of await connectAll(port, 200)) socket.write(frame)
+      await sleep(10_000)
+      return '10 s'
+    },
+  },
+  {
+    name: '2000 CreateTopics of 99 topics that are reset, and a new producer',
+    run: async (port) => {
+      const creation = (client: number): Buffer =>
+        frameOf(CREATE_TOPICS.request, 5, {
+          topics: range(99).map((i) => ({
+            ...{ name: `t-${client}-${i}`, numPartitions: 1, replicationFactor: 1 },
+            ...{ assignments: [], configs: [] },
+          })),
+          ...{ timeoutMs: 1000, validateOnly: false },
+        })
+      for (const round of range(20)) {
+        await Promise.all(range(100).map((i) => sendAndReset(port, creation(100 * round + i))))
+      }
+      const client = await AttackClient.connect(port)
+      const startedAt = performance.now()
+      const answer = await client.call(INIT_PRODUCER_ID, 4, {
+        ...NEW_PRODUCER,
+        transactionalId: null,
+      })
+      return `error code ${answer?.errorCode} after ${(performance.now() - startedAt).toFixed(0)} ms`
+    },
+  },
+]
