@@ -1,14 +1,18 @@
 import { basename, join, resolve } from 'node:path'
+import { StorageIoError } from '../../errors.ts'
 import {
   deletableByTime,
   type FileSystem,
+  isFolder,
   type Log,
   parseLogConfig,
   parsePartitionFolder,
   timeIndexFileName,
 } from '../../storage/index.ts'
-import { topicSettings } from '../locate/topic-settings.ts'
+import { METADATA_FOLDER } from '../../cluster/metadata/log.ts'
+import { type TopicSettings, topicSettings } from '../locate/topic-settings.ts'
 import { newestRecord, timestampText } from '../scan/segment-age.ts'
+import { fingerprint } from './fingerprint.ts'
 
 /** Records that a broker deletes before their time, because it goes by a time index that is wrong. */
 export interface EarlyDeletion {
@@ -29,7 +33,7 @@ export function earlyDeletion(
   log: Log,
   now = BigInt(Date.now()),
 ): EarlyDeletion | undefined {
-  const settings = topicSettings(fs)(dir)
+  const settings = settingsOf(fs, dir)
   const isInternal = parsePartitionFolder(basename(resolve(dir)))?.topic.startsWith('__') === true
   const config = parseLogConfig(settings)
   if (!config.delete || (isInternal && settings['cleanup.policy'] === undefined)) return undefined
@@ -52,4 +56,22 @@ export function earlyDeletion(
     }
   }
   return undefined
+}
+
+/** What was read last from each disk: after a crash, thousands of partitions are tried against the same metadata log. */
+const READ = new WeakMap<FileSystem, { readonly state: string; readonly settings: TopicSettings }>()
+
+function settingsOf(fs: FileSystem, dir: string): ReturnType<TopicSettings> {
+  const metadata = resolve(dir, '..', METADATA_FOLDER)
+  let state: string
+  try {
+    state = isFolder(fs, metadata) ? `${metadata}\n${fingerprint(fs, metadata)}` : ''
+  } catch (error) {
+    if (!(error instanceof StorageIoError)) throw error
+    state = ''
+  }
+  let read = READ.get(fs)
+  if (state === '' || read?.state !== state)
+    READ.set(fs, (read = { state, settings: topicSettings(fs) }))
+  return read.settings(dir)
 }
