@@ -2,6 +2,7 @@ import { strict as assert } from 'node:assert'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { DESCRIBE_LOG_DIRS_REQUEST } from '../../src/protocol/messages/describe-log-dirs-request.ts'
 import { DESCRIBE_PRODUCERS_REQUEST } from '../../src/protocol/messages/describe-producers-request.ts'
+import type { ListOffsetsRequest } from '../../src/protocol/messages/list-offsets-request.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import {
@@ -15,7 +16,14 @@ import {
 } from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
 import { connectToCoordinators, NEW_PRODUCER } from './coordinators.ts'
-import { CREATE_TOPICS, FETCH, INIT_PRODUCER_ID, OFFSET_FETCH, PRODUCE } from './exchanges.ts'
+import {
+  CREATE_TOPICS,
+  FETCH,
+  INIT_PRODUCER_ID,
+  LIST_OFFSETS,
+  OFFSET_FETCH,
+  PRODUCE,
+} from './exchanges.ts'
 
 /** Numbers that fall into one bucket of a Map. V8: ComputeUnseededHash */
 function colliding(count: number): number[] {
@@ -41,6 +49,28 @@ async function sendAndReset(port: number, frame: Buffer): Promise<void> {
 function bombs(count: number): { name: string; records: Buffer }[] {
   const records = batch(100_000_000, 'zstd')
   return range(count).map(() => ({ name: 'bomb', records }))
+}
+
+function withHeaders(records: number, count: number): Buffer {
+  const builder = new BatchBuilder({ compressionType: 'zstd' })
+  const header = { key: Buffer.alloc(0), value: null }
+  const record = {
+    key: Buffer.from('k'),
+    value: Buffer.alloc(0),
+    headers: range(count).map(() => header),
+  }
+  for (let i = 0; i < records; i++) builder.append(BigInt(Date.now()), record)
+  return builder.build() ?? Buffer.alloc(0)
+}
+
+/** For the first record of each partition. */
+function search(name: string, count: number): ListOffsetsRequest {
+  const partitions = range(count).map((partitionIndex) => ({
+    partitionIndex,
+    currentLeaderEpoch: -1,
+    timestamp: 0n,
+  }))
+  return { replicaId: -1, isolationLevel: 0, timeoutMs: 30_000, topics: [{ name, partitions }] }
 }
 
 /** Attacks by chosen numbers, and by requests that wait when their clients have gone. */
@@ -94,6 +124,51 @@ export const ATTACKS_BY_CHOICE: readonly Attack[] = [
       for (const { socket } of await connectAll(port, 100)) socket.write(query)
       await sleep(5000)
       return 'done'
+    },
+  },
+  {
+    name: 'records with 10,000 and 500,000 headers that are rebuilt, searched and compacted',
+    run: async (port) => {
+      const compacted = {
+        'cleanup.policy': 'compact',
+        'min.cleanable.dirty.ratio': '0',
+        'segment.ms': '1',
+      }
+      await createTopics(port, ['kept'], 1, compacted)
+      await createTopics(port, ['packed'], 1, { 'compression.type': 'lz4' })
+      const client = await AttackClient.connect(port)
+      const codes = new Set<number | undefined>()
+      for (const records of [
+        withHeaders(1, 500_000),
+        withHeaders(300, 10_000),
+        withHeaders(1, 1),
+      ]) {
+        const answer = await client.call(
+          PRODUCE,
+          9,
+          produceTo(['kept', 'packed'].map((name) => ({ name, records }))),
+        )
+        for (const { partitionResponses } of answer?.responses ?? [])
+          codes.add(partitionResponses[0]?.errorCode)
+      }
+      await client.call(LIST_OFFSETS, 7, search('kept', 1))
+      await sleep(5000)
+      return `error codes ${[...codes].join(', ')}`
+    },
+  },
+  {
+    name: '100 wide ListOffsets in batches that unpack to 100 MB, each reset, and an honest one',
+    run: async (port) => {
+      await createTopics(port, ['bomb'], 10)
+      const client = await AttackClient.connect(port)
+      const partitionData = bombs(10).map(({ records }, index) => ({ index, records }))
+      const topicData = [{ name: 'bomb', topicId: ZERO_UUID, partitionData }]
+      await client.call(PRODUCE, 9, { ...produceTo([]), topicData })
+      const frame = frameOf(LIST_OFFSETS.request, 7, search('bomb', 1100))
+      await Promise.all(range(100).map(() => sendAndReset(port, frame)))
+      const startedAt = performance.now()
+      await client.call(LIST_OFFSETS, 7, search('none', 1100))
+      return `answered after ${(performance.now() - startedAt).toFixed(0)} ms`
     },
   },
   {

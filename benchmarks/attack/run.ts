@@ -163,7 +163,7 @@ function cellsOf({ loop, light, residentBytes, outcome, hasFailed }: Result): st
     figure(light.longestMs, 'ms', MAX_STALL_MS),
     figure(light.p99Ms, 'ms'),
     figure(residentBytes && residentBytes / 1e6, 'MB', MAX_RESIDENT_MB),
-    judged(outcome + failures, hasFailed || failures !== ''),
+    judged(outcome.replace(/\s+/g, ' ') + failures, hasFailed || failures !== ''),
   ]
 }
 

@@ -1,6 +1,6 @@
 import type { Place } from '../errors.ts'
 import type { CompressionType } from './compression.ts'
-import type { LogRecord, RecordCursor } from './record.ts'
+import type { LogRecord, RecordBounds, RecordCursor } from './record.ts'
 
 export type TimestampType = 'NoTimestampType' | 'CreateTime' | 'LogAppendTime'
 
@@ -15,6 +15,8 @@ export interface ReadRecordsOptions {
   readonly maxDecompressedBytes?: number | undefined
   /** The payload of a batch of magic 2, if it is decompressed already. */
   readonly payload?: Buffer | undefined
+  /** A record of magic 2 beyond them is an InvalidRecordError. */
+  readonly bounds?: RecordBounds | undefined
   /** Records of a batch of magic 2 that it refuses are not decoded. */
   readonly accepts?: ((cursor: RecordCursor) => boolean) | undefined
 }

@@ -181,9 +181,12 @@ export class RecordBatch extends BatchView implements Batch {
   /** A cursor over the records; cheaper than {@link records} if only lengths and deltas matter. */
   cursor(options: ReadRecordsOptions = {}): RecordCursor {
     if (this.count === 0) return new RecordCursor(Buffer.alloc(0), 0, this)
-    return this.compressionId === 0
-      ? new RecordCursor(this.whole(), this.count, this, RECORD_BATCH_OVERHEAD)
-      : new RecordCursor(options.payload ?? this.payload(options), this.count, this)
+    const cursor =
+      this.compressionId === 0
+        ? new RecordCursor(this.whole(), this.count, this, RECORD_BATCH_OVERHEAD)
+        : new RecordCursor(options.payload ?? this.payload(options), this.count, this)
+    cursor.bounds = options.bounds
+    return cursor
   }
 
   *records(options: ReadRecordsOptions = {}): Generator<LogRecord, void, void> {

@@ -51,6 +51,13 @@ export interface RecordInput {
 
 const NO_HEADERS: readonly RecordHeader[] = []
 
+/** What one record may have at most. Kafka has no such bounds; a broker with one event loop cannot pause inside a record. */
+export interface RecordBounds {
+  readonly headers: number
+  /** 8192 or more. */
+  readonly keyBytes: number
+}
+
 /**
  * Walks the records of an uncompressed payload without making objects: `next()` moves the fields to the next record.
  * Every length is checked against the record, and the record against the payload; `finish()` checks that nothing is
@@ -79,6 +86,8 @@ export class RecordCursor {
   valueLength = -1
   headersStart = 0
   headersCount = 0
+  /** {@link next} refuses a record beyond them. */
+  bounds: RecordBounds | undefined
 
   /**
    * @param payload the encoded records, decompressed
@@ -160,6 +169,16 @@ export class RecordCursor {
     return start
   }
 
+  #checkBounds({ headers, keyBytes }: RecordBounds): void {
+    if (this.headersCount <= headers && this.keyLength <= keyBytes) return
+    const message = `a record may have ${headers} headers and a key of ${keyBytes} bytes`
+    const place = this.#place
+    throw new InvalidRecordError(message, {
+      ...('place' in place ? place.place : place),
+      rejection: { message, records: [{ batchIndex: this.#read, message }] },
+    })
+  }
+
   /** Moves to the next record; false after the last one, having checked that no byte is left. */
   next(): boolean {
     if (this.#read === this.#count) {
@@ -191,6 +210,7 @@ export class RecordCursor {
     if (this.headersCount < 0 || this.headersCount > end - this.#at) {
       throw this.#broken(`it counts ${this.headersCount} headers in ${end - this.#at} bytes`)
     }
+    if (this.bounds !== undefined) this.#checkBounds(this.bounds)
     this.headersStart = this.#at
     for (let i = 0; i < this.headersCount; i++) {
       const keyLength = this.#varint(end)

@@ -32,6 +32,8 @@ const SPECIAL_TARGETS: ReadonlyMap<bigint, number> = new Map([
 ])
 const LEADER_EPOCH_VERSION = 4
 const EARLIEST = -2n
+/** Each partition may have a batch to unpack. Clients have given up by then. */
+const MOST_MS = 30_000
 
 /** Kafka: core/server/KafkaApis.scala, handleListOffsetRequest; core/cluster/Partition.scala, fetchOffsetForTimestamp */
 export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
@@ -43,6 +45,8 @@ export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
     handle: (request, { apiVersion, connection, rights }) => {
       /** How often each partition is named, by topic. */
       const asked = new Map<string, Map<number, number>>()
+      const codecs = replicas.codecs.until(connection.signal)
+      const endMs = performance.now() + MOST_MS
       const answer = function* (
         name: string,
         wanted: ListOffsetsPartition,
@@ -55,7 +59,9 @@ export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
         }
         const partition = replicas.partition(name, wanted.partitionIndex)
         if (typeof partition === 'string') return refused(wanted, partition)
-        return yield* lookup(request, wanted, partition, { apiVersion, codecs: replicas.codecs })
+        if (connection.isClosed || performance.now() > endMs)
+          return refused(wanted, 'REQUEST_TIMED_OUT')
+        return yield* lookup(request, wanted, partition, { apiVersion, codecs })
       }
       const answerAll = function* (): Steps<ListOffsetsResponse> {
         for (const { name, partitions } of request.topics) {

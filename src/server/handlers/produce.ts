@@ -92,10 +92,12 @@ export function produceHandler(services: BrokerServices): ApiHandler {
         mapInSlices(
           connection,
           parts,
-          (part) => append(part, shorten),
+          (part) => append(part, connection, shorten),
           (left) => {
             const slow = left.filter((work) => work !== undefined)
-            return slow.length === 0 ? settle() : inTime(slow, request.timeoutMs).then(settle)
+            return slow.length === 0
+              ? settle()
+              : inTime(slow, request.timeoutMs, connection).then(settle)
           },
         ),
       )
@@ -134,6 +136,7 @@ export function produceHandler(services: BrokerServices): ApiHandler {
   /** @returns what is left to do for a batch that takes long, or waits for the disk */
   function append(
     part: Part,
+    connection: RequestContext['connection'],
     shorten: (result: AppendResult) => AppendResult,
   ): SlowAppend | undefined {
     const { partition, data } = part
@@ -142,7 +145,7 @@ export function produceHandler(services: BrokerServices): ApiHandler {
     const result =
       data.records === null
         ? refused('INVALID_RECORD')
-        : replicas.appendFromClient(partition, data.records, { requireVerified })
+        : replicas.appendFromClient(partition, data.records, { requireVerified }, connection)
     if (result instanceof Promise) {
       const appended = result.then((late) => void (part.result = shorten(late)))
       appended.catch(() => undefined) // thrown when it is waited for, some turns later
@@ -211,10 +214,16 @@ type SlowAppend = ((isInTime: boolean) => Promise<void>) | Promise<void>
  * One after the other, so that a client never has more than one batch in the queue of all. The first has time in any case: the
  * timeout of a request is for its replicas, and may be 0.
  */
-async function inTime(slow: readonly SlowAppend[], timeoutMs: number): Promise<void> {
+async function inTime(
+  slow: readonly SlowAppend[],
+  timeoutMs: number,
+  connection: RequestContext['connection'],
+): Promise<void> {
   const end = performance.now() + Math.min(MAX_UNPACKING_MS, Math.max(0, timeoutMs))
   const unpacked = slow.filter((work) => typeof work === 'function')
-  for (const [i, work] of unpacked.entries()) await work(i === 0 || performance.now() < end)
+  for (const [i, work] of unpacked.entries()) {
+    await work(i === 0 || (performance.now() < end && !connection.isClosed))
+  }
   for (const work of slow) if (work instanceof Promise) await work
 }
 

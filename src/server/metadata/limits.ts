@@ -22,6 +22,8 @@ const MAX_BROKER_CHARS = 1024 * 1024
 const LONG_VALUE_CHARS = 64
 /** Of the long values of all topics, groups and subscriptions. */
 const MAX_VALUE_CHARS = 16 * 1024 * 1024
+/** A fetch goes through the batches between two entries in one step. */
+const MAX_INDEX_INTERVAL_BYTES = 4 * 1024 * 1024
 /** An open log takes a third of it. The rest is for requests and groups, and for the collector. */
 const HEAP_BYTES_A_PARTITION = 40_000
 
@@ -46,6 +48,8 @@ export function checkLimits(image: MetadataImage, changes: readonly MetadataChan
       throw new PolicyViolationError(`the broker keeps at most ${most} ${what}; delete some first`)
   }
   for (const change of changes) {
+    if (change.kind === 'create-topic') checkIndexInterval(change.configs)
+    if (change.kind === 'configure') checkIndexInterval(change.values)
     if (change.kind === 'create-topic' || change.kind === 'create-partitions') {
       checkPartitions(image, change)
     } else if (change.kind === 'set-scram-credential' && change.credential !== undefined) {
@@ -63,6 +67,14 @@ export function checkLimits(image: MetadataImage, changes: readonly MetadataChan
     }
   }
   checkValues(image, changes)
+}
+
+function checkIndexInterval(values: ReadonlyMap<string, string | undefined>): void {
+  for (const name of ['index.interval.bytes', 'log.index.interval.bytes']) {
+    if (Number(values.get(name)) > MAX_INDEX_INTERVAL_BYTES) {
+      throw new PolicyViolationError(`${name} may be ${MAX_INDEX_INTERVAL_BYTES} at most`)
+    }
+  }
 }
 
 function checkBrokerValues(

@@ -132,11 +132,17 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     }
     const body = reader.readSome(request.read, apiVersion)
     if (body !== undefined) return goOn(body)
-    if (large.isFull) reader.forgetSome()
+    const hasToWait = large.isFull
+    if (hasToWait) reader.forgetSome()
     return large
       .take()
-      .then(() => inLaterTurn(connection, () => inSlices(connection, readRest(reader, apiVersion))))
-      .then(goOn)
+      .then(() =>
+        hasToWait && connection.isClosed
+          ? CLOSE_CONNECTION
+          : inLaterTurn(connection, () => inSlices(connection, readRest(reader, apiVersion))).then(
+              goOn,
+            ),
+      )
       .finally(large.release)
   }
   const begin = (

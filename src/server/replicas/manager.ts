@@ -77,6 +77,9 @@ const QUICK_DECOMPRESSED_BYTES = 1024 * 1024
 /** A batch of more records, too: to check one takes up to 0.7 µs, and to write it anew 2 µs. */
 const QUICK_RECORDS = 4000
 
+const BOUNDS = { headers: 10_000, keyBytes: 8 * 1024 * 1024, rebuiltItems: 1_000_000 }
+const QUICK_BOUNDS = { ...BOUNDS, rebuiltItems: 2 * QUICK_RECORDS }
+
 /** Nothing was appended, because another node leads by now. */
 class NoLongerLed extends Error {}
 
@@ -230,11 +233,13 @@ export class ReplicaManager {
    * {@link append} for a client. If the batch takes long to check nothing is appended yet, and the returned function does it
    * with the help of another thread. A promise stands for an append that has its place in the partition's order, and waits for the disk.
    * @param records as `checkProducedRecords` accepts them
+   * @param client a batch that still waits for the thread when it has gone is refused
    */
   appendFromClient(
     partition: Partition,
     records: Buffer,
     options: AppendOptions,
+    client?: { readonly signal: AbortSignal },
   ): AppendResult | Promise<AppendResult> | (() => Promise<AppendResult>) {
     const isPacked = isCompressed(records)
     const { compressionType, maxMessageBytes } = partition.log.config
@@ -252,7 +257,7 @@ export class ReplicaManager {
         if (!isTooLarge(error)) throw error
       }
     }
-    return () => this.#appendSlowly(partition, records, options)
+    return () => this.#appendSlowly(partition, records, options, client?.signal)
   }
 
   /** @throws DecompressedTooLargeError if it is not quick after all */
@@ -267,14 +272,19 @@ export class ReplicaManager {
     try {
       const info = partition.log.appendPatiently(
         records,
-        logAppendOf(partition, options, isPacked ? QUICK_DECOMPRESSED_BYTES : undefined),
+        logAppendOf(
+          partition,
+          options,
+          QUICK_BOUNDS,
+          isPacked ? QUICK_DECOMPRESSED_BYTES : undefined,
+        ),
         () => this.#ensureLed(partition),
       )
       return info instanceof Promise
         ? this.#whenAppended(partition, info)
         : this.#accepted(partition, info)
     } catch (error) {
-      if (isPacked && isTooLarge(error)) throw error
+      if (isTooLarge(error)) throw error
       return this.#refused(partition, error)
     }
   }
@@ -283,11 +293,12 @@ export class ReplicaManager {
     partition: Partition,
     records: Buffer,
     options: AppendOptions,
+    signal: AbortSignal | undefined,
   ): Promise<AppendResult> {
     const appending = partition.log.appendPrepared(
       records,
-      logAppendOf(partition, options),
-      this.#preparation,
+      logAppendOf(partition, options, BOUNDS),
+      this.#preparation.until(signal),
       () => this.#ensureLed(partition),
     )
     return this.#whenAppended(partition, appending)
@@ -418,7 +429,7 @@ export class ReplicaManager {
   }
 
   /** Unpacks large batches beside the event loop. */
-  get codecs(): BatchCodecs {
+  get codecs(): BatchCodecs & Pick<PreparationThread, 'until'> {
     return this.#preparation
   }
 
@@ -480,9 +491,10 @@ export class ReplicaManager {
 function logAppendOf(
   { leaderEpoch }: Partition,
   { origin = 'client', requireVerified, transactionVersion }: AppendOptions,
+  bounds?: LogAppend['bounds'],
   maxDecompressedBytes?: number,
 ): Omit<LogAppend, 'bytes'> {
-  return { leaderEpoch, origin, requireVerified, transactionVersion, maxDecompressedBytes }
+  return { leaderEpoch, origin, requireVerified, transactionVersion, bounds, maxDecompressedBytes }
 }
 
 function isCompressed(records: Buffer): boolean {

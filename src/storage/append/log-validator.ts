@@ -1,5 +1,6 @@
 import {
   CorruptBatchError,
+  DecompressedTooLargeError,
   InvalidRecordError,
   InvalidTimestampError,
   MAX_RECORD_ERRORS,
@@ -7,7 +8,7 @@ import {
   type RecordRejection,
 } from '../../errors.ts'
 import { crc32c } from '../../bytes/checksum.ts'
-import { NO_TIMESTAMP, type Batch } from '../../records/batch.ts'
+import { NO_TIMESTAMP, type Batch, type ReadRecordsOptions } from '../../records/batch.ts'
 import { BatchBuilder } from '../../records/batch-builder.ts'
 import { batchAt } from '../../records/batches.ts'
 import type { CompressionType } from '../../records/compression.ts'
@@ -20,9 +21,15 @@ import {
   OFFSET_POSITION,
   PARTITION_LEADER_EPOCH_POSITION,
 } from '../../records/layout.ts'
-import type { LogRecord } from '../../records/record.ts'
+import type { LogRecord, RecordBounds, RecordCursor } from '../../records/record.ts'
 import type { AppendOrigin } from '../producers/append-info.ts'
 import { checkOrdinaryRecords } from './ordinary-records.ts'
+
+/** What a broker allows a client's batch. */
+export interface AppendBounds extends RecordBounds {
+  /** Records and headers of a batch that has to be rebuilt; each becomes an object. More are a DecompressedTooLargeError. */
+  readonly rebuiltItems: number
+}
 
 export interface ValidationParams {
   readonly origin: Exclude<AppendOrigin, 'replication'>
@@ -39,6 +46,7 @@ export interface ValidationParams {
   readonly partitionLeaderEpoch: number
   readonly now: bigint
   readonly maxDecompressedBytes: number | undefined
+  readonly bounds?: AppendBounds | undefined
   /** `topic-partition`, for the messages that clients get. */
   readonly topicPartition: string
 }
@@ -116,7 +124,7 @@ export function validateAndAssignOffsets(
     count += records.count
   }
   if (!inPlace && first.magic === 2 && kept.length === 0) {
-    for (const record of first.records(limits(params))) kept.push(record)
+    for (const record of recordsToRebuild(first, params)) kept.push(record)
   }
   if (!inPlace) return rebuild(first, kept, params)
   return assignInPlace(bytes, first as RecordBatch, {
@@ -126,10 +134,22 @@ export function validateAndAssignOffsets(
   })
 }
 
-function limits(params: ValidationParams): { readonly maxDecompressedBytes?: number } {
-  return params.maxDecompressedBytes === undefined
-    ? {}
-    : { maxDecompressedBytes: params.maxDecompressedBytes }
+function limits({ maxDecompressedBytes, bounds }: ValidationParams): ReadRecordsOptions {
+  return { maxDecompressedBytes, bounds }
+}
+
+/** The records of a batch that is rebuilt. */
+function recordsToRebuild(batch: Batch, params: ValidationParams): Iterable<LogRecord> {
+  const most = params.bounds?.rebuiltItems ?? Infinity
+  let items = 0
+  const accepts = ({ headersCount }: RecordCursor): boolean => {
+    if ((items += 1 + headersCount) <= most) return true
+    throw new DecompressedTooLargeError(
+      `a batch that has to be rebuilt has more than ${most} records and headers`,
+      { ...batch.place, hint: 'make batches smaller, or give the topic compression.type=producer' },
+    )
+  }
+  return batch.records({ accepts, ...limits(params) })
 }
 
 function validateBatch(first: Batch, batch: Batch, origin: AppendOrigin): void {
@@ -330,7 +350,7 @@ function checkRecords(batch: Batch, params: ValidationParams, kept: LogRecord[])
   let count = 0
   let maxTimestamp = NO_TIMESTAMP
   if (batch.magic < 2) (batch as LegacyBatch).ensureInnerValid(limits(params))
-  for (const record of batch.records(limits(params))) {
+  for (const record of recordsToRebuild(batch, params)) {
     const check = {
       timestamp: record.timestamp,
       offset: record.offset,

@@ -55,6 +55,7 @@ export function planPlainAppend(bytes: Buffer, params: LeaderAppendParams): Appe
   const batch = new RecordBatch(bytes, undefined, 0)
   const records = checkOrdinaryRecords(batch, {
     compact: config.compact,
+    bounds: params.bounds,
     checksTime: true,
     now: params.now,
     beforeMs: config.messageTimestampBeforeMaxMs,

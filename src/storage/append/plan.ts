@@ -4,7 +4,7 @@ import type { CompressionType } from '../../records/compression.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import { analyzeRecords, recordTooLarge } from './info.ts'
 import type { LogConfig } from '../config/log-config.ts'
-import { validateAndAssignOffsets } from './log-validator.ts'
+import { type AppendBounds, validateAndAssignOffsets } from './log-validator.ts'
 import type { AppendOrigin } from '../producers/append-info.ts'
 
 /** An append that has been checked as far as its own bytes go, and has its offsets. */
@@ -35,6 +35,7 @@ export interface LeaderAppendParams {
   readonly logEndOffset: bigint
   readonly now: bigint
   readonly maxDecompressedBytes: number | undefined
+  readonly bounds?: AppendBounds | undefined
   /** `topic-partition`. */
   readonly topicPartition: string
 }
@@ -69,6 +70,7 @@ export function planLeaderAppend(
     partitionLeaderEpoch: leaderEpoch,
     now: params.now,
     maxDecompressedBytes: params.maxDecompressedBytes,
+    bounds: params.bounds,
     topicPartition: params.topicPartition,
   })
   if (validated.sizeMayHaveChanged) {

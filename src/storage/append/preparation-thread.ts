@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers'
 import { Worker } from 'node:worker_threads'
 import { CompressionFailedError, KafkatsError, type Place } from '../../errors.ts'
 import { workerEntry } from '../../worker-entry.ts'
@@ -10,8 +11,12 @@ import type { PreparationParams, PreparedAppend } from './prepared.ts'
 const MAX_MS = 15_000
 /** Producers fill a batch to a MB at most, which seldom unpacks to more. */
 const ORDINARY_BYTES = 8 * 1024 * 1024
+/** Of an ordinary batch that is rebuilt. */
+const ORDINARY_ITEMS = 100_000
 
 interface Job {
+  /** It is not begun after its abort. */
+  readonly signal: AbortSignal | undefined
   readonly kind: 'ordinary' | 'huge'
   readonly order: PreparationOrder
   readonly done: (result: SentAppend | Uint8Array | undefined) => void
@@ -43,21 +48,27 @@ export class PreparationThread implements BatchCodecs {
    * @param bytes stay as they are until the promise is settled
    * @returns undefined if `bytes` hold no complete batch
    */
-  async prepare(bytes: Buffer, params: PreparationParams): Promise<PreparedAppend | undefined> {
-    const { maxDecompressedBytes: limit = Infinity } = params
+  async prepare(
+    bytes: Buffer,
+    params: PreparationParams,
+    signal?: AbortSignal,
+  ): Promise<PreparedAppend | undefined> {
+    const { maxDecompressedBytes = Infinity, bounds } = params
+    const ordinary = {
+      ...params,
+      maxDecompressedBytes: Math.min(maxDecompressedBytes, ORDINARY_BYTES),
+      bounds: bounds && { ...bounds, rebuiltItems: Math.min(bounds.rebuiltItems, ORDINARY_ITEMS) },
+    }
     const attempt = (
       kind: Job['kind'],
-      maxDecompressedBytes?: number,
-    ): Promise<SentAppend | undefined> =>
-      this.#do({ work: 'prepare', bytes, params: { ...params, maxDecompressedBytes } }, kind)
-    const prepared = await attempt('ordinary', Math.min(limit, ORDINARY_BYTES)).catch(
-      (error: unknown) => {
-        const isHuge =
-          error instanceof KafkatsError && error.code === 'KAFKATS_DECOMPRESSED_TOO_LARGE'
-        if (!isHuge || limit <= ORDINARY_BYTES) throw error
-        return attempt('huge', params.maxDecompressedBytes)
-      },
-    )
+      params: PreparationParams,
+    ): Promise<SentAppend | undefined> => this.#do({ work: 'prepare', bytes, params }, signal, kind)
+    const prepared = await attempt('ordinary', ordinary).catch((error: unknown) => {
+      const isHuge =
+        error instanceof KafkatsError && error.code === 'KAFKATS_DECOMPRESSED_TOO_LARGE'
+      if (!isHuge || maxDecompressedBytes <= ORDINARY_BYTES) throw error
+      return attempt('huge', params)
+    })
     return prepared && { ...prepared, bytes: asBuffer(prepared.bytes) }
   }
 
@@ -67,17 +78,41 @@ export class PreparationThread implements BatchCodecs {
     )
   }
 
-  async decompress(type: CompressionType, bytes: Buffer, place: Place): Promise<Buffer> {
+  async decompress(
+    type: CompressionType,
+    bytes: Buffer,
+    place: Place,
+    signal?: AbortSignal,
+  ): Promise<Buffer> {
     const own = new Uint8Array(bytes)
-    return asBuffer(await this.#do<Uint8Array>({ work: 'decompress', bytes: own, type, place }))
+    return asBuffer(
+      await this.#do<Uint8Array>({ work: 'decompress', bytes: own, type, place }, signal),
+    )
+  }
+
+  /** The same for one client: what has not begun when `signal` is aborted rejects with CompressionFailedError. */
+  until(signal: AbortSignal | undefined): BatchCodecs & Pick<PreparationThread, 'prepare'> {
+    return {
+      prepare: (bytes, params) => this.prepare(bytes, params, signal),
+      compress: (type, bytes) => this.compress(type, bytes),
+      decompress: (type, bytes, place) => this.decompress(type, bytes, place, signal),
+    }
   }
 
   #do<Result extends SentAppend | Uint8Array | undefined>(
     order: PreparationOrder,
+    signal?: AbortSignal,
     kind: Job['kind'] = 'huge',
   ): Promise<Result> {
     return new Promise((resolve, failed) => {
-      this.#waiting[kind].push({ kind, order, done: (result) => resolve(result as Result), failed })
+      if (signal?.aborted === true) return failed(unwanted())
+      this.#waiting[kind].push({
+        signal,
+        kind,
+        order,
+        done: (result) => resolve(result as Result),
+        failed,
+      })
       this.#next()
     })
   }
@@ -96,6 +131,12 @@ export class PreparationThread implements BatchCodecs {
     if (ordinary.length === 0 || huge.length === 0) this.#hugeLeadMs = 0
     const job = (ordinary.length > 0 && this.#hugeLeadMs >= 0 ? ordinary : huge).shift()
     if (job === undefined) return
+    if (job.signal?.aborted === true) {
+      job.failed(unwanted())
+      // There may be thousands.
+      setImmediate(() => this.#next())
+      return
+    }
     this.#current = job
     this.#startedAt = performance.now()
     this.#worker ??= this.#start()
@@ -147,6 +188,10 @@ export class PreparationThread implements BatchCodecs {
     this.#take()?.failed(error)
     this.#next()
   }
+}
+
+function unwanted(): CompressionFailedError {
+  return new CompressionFailedError('nobody waits for the batch any more')
 }
 
 /** A Buffer arrives from another thread as plain bytes. */

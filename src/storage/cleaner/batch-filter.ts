@@ -5,7 +5,13 @@ import { encodeAttributes } from '../../records/record-batch.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import type { LogRecord } from '../../records/record.ts'
 import type { Steps } from '../segments/in-one-go.ts'
-import { BYTES_A_STEP, resultOf, withUnpacked, type BatchCodecs } from '../segments/unpacking.ts'
+import {
+  BYTES_A_STEP,
+  resultOf,
+  pauses,
+  withUnpacked,
+  type BatchCodecs,
+} from '../segments/unpacking.ts'
 
 /** The fate of a batch: it is removed whole, it is removed if no record is left, or its header stays in any case. */
 export type BatchRetention = 'delete' | 'delete-empty' | 'retain-empty'
@@ -62,6 +68,7 @@ function* filterRecords(
   const { retention, containsMarkerForEmptyTxn } = verdict
   /** Whether each record stays. A batch may unpack to millions, so the records themselves are read again. */
   const stays: boolean[] = []
+  const isPauseDue = pauses(RECORDS_A_STEP)
   let retainedCount = 0
   let containsTombstones = false
   for (const record of batch.records(options)) {
@@ -71,7 +78,7 @@ function* filterRecords(
       retainedCount++
       if (record.value === null) containsTombstones = true
     }
-    if (stays.length % RECORDS_A_STEP === 0) yield
+    if (isPauseDue(record)) yield
   }
   if (retainedCount === 0) return retention === 'retain-empty' ? emptyBatch(batch) : undefined
   const isUnchanged = batch.magic >= 2 && retainedCount === stays.length
@@ -97,9 +104,10 @@ function* rebuild(
 ): Steps<Buffer | undefined> {
   const isV2 = batch.magic >= 2
   let builder: BatchBuilder | undefined
+  const isPauseDue = pauses(RECORDS_A_STEP)
   let index = 0
   for (const record of batch.records(options)) {
-    if (index % RECORDS_A_STEP === 0) yield
+    if (isPauseDue(record) || index === 0) yield
     if (stays[index++] !== true) continue
     builder ??= new BatchBuilder({
       compressionType: batch.compressionType,

@@ -18,7 +18,7 @@ import type { ProducerState } from '../producers/state.ts'
 import { createCleanedSegment, replaceSegments, setSegmentModified } from '../segments/files.ts'
 import type { Steps } from '../segments/in-one-go.ts'
 import type { LogSegment } from '../segments/segment.ts'
-import { withUnpacked, type BatchCodecs } from '../segments/unpacking.ts'
+import { pauses, withUnpacked, type BatchCodecs } from '../segments/unpacking.ts'
 import { abortedTxnAt, type AbortedTxn } from '../segments/txn-index.ts'
 
 export interface CleanParams {
@@ -143,9 +143,10 @@ export class Cleaner {
         else if (!transactions.onDataBatch(batch)) {
           const whole = batch
           const isFull = yield* withUnpacked(batch, this.#params.codecs, function* (options) {
-            let records = 0
-            for (const { key, offset } of whole.records(options)) {
-              if (++records % RECORDS_A_STEP === 0) yield
+            const isPauseDue = pauses(RECORDS_A_STEP)
+            for (const record of whole.records(options)) {
+              if (isPauseDue(record)) yield
+              const { key, offset } = record
               if (key === null || offset < firstDirtyOffset) continue
               if (map.size >= limit) return true
               map.put(key, offset)

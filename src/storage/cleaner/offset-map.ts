@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
 import { InvalidArgumentError } from '../../errors.ts'
+import { int32Key } from '../../bytes/safe-key.ts'
 
 const HASH_BYTES = 16
 const SLOT_BYTES = HASH_BYTES + 8
@@ -54,7 +55,8 @@ export class OffsetMap {
   /** The slot of a hash, or the empty one in which it would go; if all are taken, any that is not empty. */
   #find(hash: Buffer): { readonly at: number; readonly isEmpty: boolean } {
     const slots = this.#slots
-    let slot = hash.readUInt32BE(0) % this.slotCount
+    // Keys can be chosen so that their hashes are neighbours.
+    let slot = (int32Key(hash.readInt32BE(0)) >>> 0) % this.slotCount
     for (let probes = 0; probes < this.slotCount; probes++) {
       const at = slot * SLOT_BYTES
       if (slots.compare(hash, 0, HASH_BYTES, at, at + HASH_BYTES) === 0)

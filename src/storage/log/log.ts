@@ -260,6 +260,7 @@ export class Log {
       logEndOffset,
       now: this.#state.context.now(),
       maxDecompressedBytes: options.maxDecompressedBytes ?? this.#maxDecompressedBytes,
+      bounds: options.bounds,
       topicPartition: this.#name,
     }
   }
@@ -272,7 +273,7 @@ export class Log {
   async appendPrepared(
     bytes: Buffer,
     options: Omit<LogAppend, 'bytes'>,
-    thread: PreparationThread,
+    thread: Pick<PreparationThread, 'prepare'>,
     beforeAppend: () => void = () => undefined,
   ): Promise<AppendInfo> {
     const prepared = await thread.prepare(bytes, this.#leaderParams(options, this.logEndOffset))

@@ -5,6 +5,7 @@ import type { ConfigProperties, LogConfig } from '../config/log-config.ts'
 import type { LockOptions } from '../locks/partition-lock.ts'
 import type { AppendOrigin } from '../producers/append-info.ts'
 import type { SoundLogs } from '../segments/sound-logs.ts'
+import type { AppendBounds } from '../append/log-validator.ts'
 
 /** `producer.id.expiration.ms` */
 export const DEFAULT_PRODUCER_ID_EXPIRATION_MS = 86_400_000n
@@ -72,6 +73,8 @@ export interface LogAppend {
   readonly transactionVersion?: number | undefined
   /** In place of the log's own limit. */
   readonly maxDecompressedBytes?: number | undefined
+  /** None by default, as in Kafka. */
+  readonly bounds?: AppendBounds | undefined
 }
 
 export interface ReadOptions {

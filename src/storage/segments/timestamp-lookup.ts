@@ -3,7 +3,7 @@ import type { LogRecord } from '../../records/record.ts'
 import type { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import { inOneGo, type Steps } from './in-one-go.ts'
 import type { LogSegment } from './segment.ts'
-import { withUnpacked, type BatchCodecs } from './unpacking.ts'
+import { pauses, withUnpacked, type BatchCodecs } from './unpacking.ts'
 
 /** The targets of `Log.offsetForTimestamp` that are not times. */
 export const LATEST_TIMESTAMP = -1n
@@ -137,10 +137,10 @@ function findRecord(
   isWanted: (record: LogRecord) => boolean,
 ): Steps<Pick<LogRecord, 'timestamp' | 'offset'> | undefined> {
   return withUnpacked(batch, codecs, function* (options) {
-    let count = 0
+    const isPauseDue = pauses(READ_A_STEP)
     for (const record of batch.records(options)) {
       if (isWanted(record)) return { timestamp: record.timestamp, offset: record.offset }
-      if (++count % READ_A_STEP === 0) yield
+      if (isPauseDue(record)) yield
     }
     return undefined
   })

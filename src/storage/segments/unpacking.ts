@@ -4,6 +4,7 @@ import type { Batch, ReadRecordsOptions } from '../../records/batch.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
 import type { Steps } from './in-one-go.ts'
+import type { LogRecord } from '../../records/record.ts'
 
 /** Compresses and decompresses in another thread. Both reject with what `compress` and `decompress` throw. */
 export interface BatchCodecs {
@@ -14,6 +15,17 @@ export interface BatchCodecs {
 
 /** What is compressed or decompressed in one step: some milliseconds. */
 export const BYTES_A_STEP = 4 * 1024 * 1024
+
+/** Returns a function that receives each record of a batch, and says when `most` records' worth of work is done since the last pause. */
+export function pauses(most: number): (record: LogRecord) => boolean {
+  let work = 0
+  return ({ key, value, headers }) => {
+    work += 1 + headers.length + (((key?.length ?? 0) + (value?.length ?? 0)) >>> 12)
+    if (work < most) return false
+    work = 0
+    return true
+  }
+}
 
 /**
  * Decompresses a batch, for as many readings of its records as `use` makes. With `codecs` one that becomes large is left to them.

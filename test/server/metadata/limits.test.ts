@@ -70,3 +70,14 @@ it('the long values of all topics are bounded together', () => {
   } as const
   expect(() => checkLimits({ ...emptyImage('', 1), topicConfigs }, [shorter])).not.toThrow()
 })
+
+it('refuses an index whose entries are too far apart', () => {
+  const check = (bytes: number): void => {
+    const values = new Map([['index.interval.bytes', String(bytes)]])
+    checkLimits(emptyImage('', 1), [
+      { kind: 'configure', resource: { type: 'topic', name: 't' }, values },
+    ])
+  }
+  expect(() => check(4_194_304)).not.toThrow()
+  expect(() => check(4_194_305)).toThrow('index.interval.bytes may be 4194304 at most')
+})

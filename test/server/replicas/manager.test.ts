@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { ERROR_CODES } from '../../../src/error-codes.ts'
+import { ERROR_CODES, errorName } from '../../../src/error-codes.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import type { CompressionType } from '../../../src/records/compression.ts'
 import { served } from '../../support/server/served.ts'
@@ -43,6 +43,64 @@ describe('a batch of a client', () => {
       ...{ isSlow: false, baseOffset: -1n },
       errorCode: ERROR_CODES.MESSAGE_TOO_LARGE,
     })
+  })
+})
+
+describe('a batch beyond the bounds of the broker', () => {
+  function withHeaders(records: number, headers: number, codec?: 'zstd', keyBytes = 1): Buffer {
+    const builder = new BatchBuilder({ compressionType: codec })
+    const header = { key: Buffer.alloc(0), value: null }
+    const record = {
+      key: Buffer.alloc(keyBytes),
+      value: null,
+      headers: Array.from({ length: headers }, () => header),
+    }
+    for (let i = 0; i < records; i++) builder.append(BigInt(Date.now()), record)
+    return builder.build() ?? expect.fail('no batch')
+  }
+
+  async function appender() {
+    const topics = { kept: {}, packed: { config: { 'compression.type': 'lz4' } } }
+    const { replicas } = (await served({ topics })).services
+    return async (topic: string, records: Buffer, signal = new AbortController().signal) => {
+      const partition = replicas.partition(topic, 0)
+      if (typeof partition === 'string') expect.fail(partition)
+      const result = replicas.appendFromClient(partition, records, {}, { signal })
+      const isSlow = typeof result === 'function'
+      const { errorCode } = isSlow ? await result() : await result
+      return [errorName(errorCode), isSlow ? 'slow' : 'quick']
+    }
+  }
+
+  it.each([undefined, 'zstd'] as const)(
+    'is refused for the headers of a record, with codec %s',
+    async (codec) => {
+      const append = await appender()
+      expect(await append('kept', withHeaders(1, 10_000, codec))).toEqual(['NONE', 'quick'])
+      for (const topic of ['kept', 'packed']) {
+        expect(await append(topic, withHeaders(1, 10_001, codec))).toEqual([
+          'INVALID_RECORD',
+          'quick',
+        ])
+      }
+    },
+  )
+
+  it('is refused for a key', async () => {
+    const append = await appender()
+    const withKey = (bytes: number) => append('kept', withHeaders(1, 0, 'zstd', bytes))
+    expect(await withKey(8 * 1024 * 1024)).toEqual(['NONE', 'slow'])
+    expect(await withKey(8 * 1024 * 1024 + 1)).toEqual(['INVALID_RECORD', 'slow'])
+  })
+
+  it('is rebuilt in the other thread if it has many headers, unless its client has gone', async () => {
+    const append = await appender()
+    expect(await append('packed', withHeaders(7, 1000))).toEqual(['NONE', 'quick'])
+    expect(await append('packed', withHeaders(8, 1000))).toEqual(['NONE', 'slow'])
+    expect(await append('packed', withHeaders(8, 1000), AbortSignal.abort())).toEqual([
+      'CORRUPT_MESSAGE',
+      'slow',
+    ])
   })
 })
 
