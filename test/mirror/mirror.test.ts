@@ -10,7 +10,7 @@ import { OFFSET_COMMIT_REQUEST } from '../../src/protocol/messages/offset-commit
 import { OFFSET_COMMIT_RESPONSE } from '../../src/protocol/messages/offset-commit-response.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { failNext, type Broker, type BrokerOptions } from '../../src/server/index.ts'
-import { inOneGo, Log } from '../../src/storage/index.ts'
+import { Log } from '../../src/storage/index.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
 import { connected, served } from '../support/server/served.ts'
@@ -40,7 +40,7 @@ function produce(broker: Broker, topic: string, batches: number, partition = 0):
 }
 
 async function commit(broker: Broker, group: string, offset: bigint): Promise<void> {
-  inOneGo(broker.services.topics.internal('__consumer_offsets'))
+  for (const step of broker.services.topics.internal('__consumer_offsets')) await step
   const client = await connected(broker)
   const messages = { request: OFFSET_COMMIT_REQUEST, response: OFFSET_COMMIT_RESPONSE }
   const { topics } = await client.call(messages, 8, {
