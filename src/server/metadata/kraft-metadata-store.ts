@@ -372,7 +372,6 @@ export class KraftMetadataStore implements FallibleStore {
         log.appendAsFollower(batch)
         this.#lastBatch = { isInTransaction: isTransaction && i < batches.length - 1 }
         yield* this.#sync(batch, syncs)
-        log.ensureInPlace()
       }
       this.#lastBatch = undefined
     } catch (error) {
@@ -395,6 +394,7 @@ export class KraftMetadataStore implements FallibleStore {
       if (error instanceof StorageIoError) cutOff(this.#fs, logPath, size - batch.length)
       throw error
     }
+    this.#log.ensureInPlace()
   }
 
   /** What is written next must not follow a batch that is not durable, nor become part of a transaction that never ends. */
@@ -413,8 +413,7 @@ export class KraftMetadataStore implements FallibleStore {
   /** Each batch is durable before the next is written, so that a valid batch after an unsound one always means damage. */
   #appendBatch(batch: Buffer): void {
     this.#log.appendAsFollower(batch)
-    this.#log.flush()
-    this.#log.ensureInPlace()
+    inOneGo(this.#sync(batch, 'at once'))
   }
 
   #place(): { baseOffset: bigint; epoch: number; timestamp: bigint } {

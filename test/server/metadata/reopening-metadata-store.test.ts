@@ -43,6 +43,28 @@ it('metadata is served while its log cannot be written, and changes when it can'
   second.close()
 })
 
+it('an opening leaves no hole in the log, whichever of its syncs fails', () => {
+  const open = (fs: FaultFileSystem): KraftMetadataStore =>
+    KraftMetadataStore.open(ROOT, { fs, now: () => 1_767_225_600_000n, lock: LOCK })
+  for (let failing = 1; ; failing++) {
+    const fs = new FaultFileSystem()
+    fs.makeDirectory(ROOT)
+    open(fs).close()
+    let count = 0
+    fs.failWhen((operation) => operation === 'sync' && ++count === failing)
+    try {
+      open(fs).abandon()
+    } catch (error) {
+      if (!(error instanceof StorageIoError)) throw error
+    }
+    if (count < failing) return expect(failing).toBeGreaterThan(3)
+    fs.failWhen(undefined)
+    open(fs).apply(creationOf('a'))
+    const { image } = open(fs.powerLoss({ data: 'none', names: 'none', seed: 0 }))
+    expect([...image.topics.keys()]).toEqual(['a'])
+  }
+})
+
 describe('a change in steps', () => {
   const openOn = (fs: FaultFileSystem | HeldSyncs): KraftMetadataStore =>
     KraftMetadataStore.open(ROOT, { fs, now: () => 1_767_225_600_000n, lock: LOCK })
