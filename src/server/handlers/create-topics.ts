@@ -194,14 +194,15 @@ function assignmentsFault(topic: CreatableTopic, nodeId: number): ApiError | und
 }
 
 function* created(
-  { topics, descriptions }: BrokerServices,
+  { topics, descriptions, metadata }: BrokerServices,
   name: string,
   { partitionCount, configs }: Plan,
   { validateOnly }: Pick<CreateTopicsRequest, 'validateOnly'>,
 ): Steps<CreatableTopicResult> {
   const change = newTopic(name, partitionCount, configs)
+  // Another request may have created it since it was planned, or does so while this one waits for its turn.
+  if (metadata.image.topics.has(name)) return { name, ...existing(name) }
   if (!validateOnly) {
-    // Another request may have created it since it was planned.
     const made = yield* attemptedInSteps(topics.createInSteps(change), (topic) =>
       topic === undefined ? existing(name) : NO_ERROR,
     )
