@@ -55,12 +55,3 @@ export function* undisturbed<Result>(
   }
   return inOneGo(work())
 }
-
-/** `await` among steps. */
-export function* awaited<Result>(promise: Promise<Result>): Steps<Result> {
-  const outcomes: PromiseSettledResult<Result>[] = []
-  yield Promise.allSettled([promise]).then((settled) => void outcomes.push(...settled))
-  const [outcome] = outcomes
-  if (outcome?.status !== 'fulfilled') throw outcome?.reason
-  return outcome.value
-}

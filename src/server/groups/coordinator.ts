@@ -3,7 +3,7 @@ import type { BrokerConfig } from '../config/broker-config.ts'
 import { metadataLevel } from '../../cluster/metadata/releases.ts'
 import type { MetadataImage } from '../../cluster/metadata/image.ts'
 import type { PartitionAppends } from '../replicas/manager.ts'
-import { inOneGo, type Steps } from '../../storage/index.ts'
+import { inOneGo, resultOf, type Steps } from '../../storage/index.ts'
 import { ClassicGroup, CONSUMER_PROTOCOL_TYPE } from './classic-group.ts'
 import { ClassicMembers } from './consumer/classic-members.ts'
 import {
@@ -32,7 +32,7 @@ import {
   type SyncAnswer,
 } from './answers.ts'
 import { guarded, RestartableTimer, SYSTEM_CLOCK, type Clock } from '../clock.ts'
-import { awaited, undisturbed } from '../steps.ts'
+import { undisturbed } from '../steps.ts'
 import { GroupLog, TOO_LARGE } from './log.ts'
 import { hasLongName, GroupMembership, type JoinRequest, type SyncRequest } from './membership.ts'
 import {
@@ -285,7 +285,7 @@ export class GroupCoordinator {
     if (!this.#patterns.isNew(groupId, subscribedTopicRegex)) {
       return yield* this.#consumers.heartbeat(request)
     }
-    const patternFault = yield* awaited(this.#patterns.fault(subscribedTopicRegex ?? ''))
+    const patternFault = yield* resultOf(this.#patterns.fault(subscribedTopicRegex ?? ''))
     return yield* this.#consumers.heartbeat({ ...request, patternFault })
   }
 
