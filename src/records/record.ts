@@ -103,10 +103,14 @@ export class RecordCursor {
     if (count < 0) throw this.#error(`the batch counts ${count} records`)
   }
 
-  #error(what: string): InvalidRecordError {
+  get #batchPlace(): Place {
     const place = this.#place
+    return 'place' in place ? place.place : place
+  }
+
+  #error(what: string): InvalidRecordError {
     return new InvalidRecordError(what, {
-      ...('place' in place ? place.place : place),
+      ...this.#batchPlace,
       hint: 'the batch is damaged; "kafkats verify --deep" shows how much of the file is intact',
     })
   }
@@ -172,9 +176,8 @@ export class RecordCursor {
   #checkBounds({ headers, keyBytes }: RecordBounds): void {
     if (this.headersCount <= headers && this.keyLength <= keyBytes) return
     const message = `a record may have ${headers} headers and a key of ${keyBytes} bytes`
-    const place = this.#place
     throw new InvalidRecordError(message, {
-      ...('place' in place ? place.place : place),
+      ...this.#batchPlace,
       rejection: { message, records: [{ batchIndex: this.#read, message }] },
     })
   }
