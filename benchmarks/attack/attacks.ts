@@ -47,6 +47,13 @@ const FETCHING_MS = 10_000
 /** Just what one request may name. */
 const ELEMENTS = 24_000
 
+/** Settings of a topic whose records are compacted as soon as another follows. */
+export const COMPACTED_AT_ONCE = {
+  'cleanup.policy': 'compact',
+  'min.cleanable.dirty.ratio': '0',
+  'segment.ms': '1',
+}
+
 export const range = (count: number): number[] => Array.from({ length: count }, (_, i) => i)
 
 export function batch(
@@ -330,12 +337,7 @@ export const ATTACKS: readonly Attack[] = [
   {
     name: 'a compacted topic with 5 zstd batches that unpack to 100 MB each',
     run: async (port) => {
-      const configs = {
-        'cleanup.policy': 'compact',
-        'min.cleanable.dirty.ratio': '0',
-        'segment.ms': '1',
-      }
-      await createTopics(port, ['keyed'], 1, configs)
+      await createTopics(port, ['keyed'], 1, COMPACTED_AT_ONCE)
       const client = await AttackClient.connect(port)
       for (const key of ['a', 'b', 'a', 'b', 'c', 'd']) {
         const records = batch(key === 'd' ? 1 : 100_000_000, 'zstd', Buffer.from(key))

@@ -8,6 +8,7 @@ import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import {
   type Attack,
   batch,
+  COMPACTED_AT_ONCE,
   connectAll,
   createTopics,
   fetchOf,
@@ -129,12 +130,7 @@ export const ATTACKS_BY_CHOICE: readonly Attack[] = [
   {
     name: 'records with 10,000 and 500,000 headers that are rebuilt, searched and compacted',
     run: async (port) => {
-      const compacted = {
-        'cleanup.policy': 'compact',
-        'min.cleanable.dirty.ratio': '0',
-        'segment.ms': '1',
-      }
-      await createTopics(port, ['kept'], 1, compacted)
+      await createTopics(port, ['kept'], 1, COMPACTED_AT_ONCE)
       await createTopics(port, ['packed'], 1, { 'compression.type': 'lz4' })
       const client = await AttackClient.connect(port)
       const codes = new Set<number | undefined>()
