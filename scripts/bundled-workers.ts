@@ -6,4 +6,5 @@ export const WORKERS: Readonly<Record<string, string>> = {
   'operations/bench/stream-reader': 'worker-stream-reader',
   'storage/transfer/sendfile-worker': 'worker-sendfile',
   'storage/append/preparation-worker': 'worker-preparation',
+  'server/metadata/snapshot-worker': 'worker-snapshot',
 }

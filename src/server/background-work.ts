@@ -1,5 +1,6 @@
 import type { BatchCodecs, BrokerLogs, Steps } from '../storage/index.ts'
 import type { BrokerConfig, BrokerSetting } from './config/broker-config.ts'
+import type { MetadataSnapshots } from './metadata/snapshots.ts'
 import { stepsInTurns } from './start/turns.ts'
 
 const MAX_TIMER_MS = 0x7fffffff
@@ -7,6 +8,7 @@ const DELETED_FOLDERS_MS = 1000
 /** The rest waits for the next time, so that clients need not. */
 const REMOVAL_MS = 20
 const FAILED_LOGS_MS = 2000
+const SNAPSHOTS_MS = 500
 
 /**
  * Periodic tasks of a broker: retention, compaction, flushes, checkpoints, and the removal of what was
@@ -17,6 +19,7 @@ const FAILED_LOGS_MS = 2000
 export class BackgroundWork {
   readonly #timers: NodeJS.Timeout[] = []
   readonly #onFailure: (task: string, error: unknown) => void
+  #snapshots: MetadataSnapshots | undefined
   #isStopped = false
 
   private constructor(onFailure: (task: string, error: unknown) => void) {
@@ -31,6 +34,8 @@ export class BackgroundWork {
     readonly codecs?: BatchCodecs
     /** Opens again what failed on disk, or leaves it to others. */
     readonly reopenFailed: () => Steps<void> | undefined
+    /** Of a broker that writes its own metadata log. */
+    readonly snapshots?: MetadataSnapshots | undefined
     /** Told what failed; the task is tried again at its next time. */
     readonly onFailure?: ((task: string, error: unknown) => void) | undefined
   }): BackgroundWork {
@@ -61,12 +66,18 @@ export class BackgroundWork {
     work.#every(DELETED_FOLDERS_MS, 'deleted folders', () =>
       logs.removeDeleted({ maxMs: REMOVAL_MS }),
     )
+    const { snapshots } = options
+    work.#snapshots = snapshots
+    if (snapshots !== undefined)
+      work.#every(SNAPSHOTS_MS, 'metadata snapshot', () => snapshots.takeIfDue())
     return work
   }
 
-  stop(): void {
+  /** Resolves when no other thread works for it any more. */
+  async stop(): Promise<void> {
     this.#isStopped = true
     for (const timer of this.#timers) clearInterval(timer)
+    await this.#snapshots?.close()
   }
 
   #every(intervalMs: number, task: string, run: () => unknown): void {

@@ -32,6 +32,7 @@ import { Listener, type Endpoint } from './network/listener.ts'
 import { adoptFolders, imageOfFolders } from './metadata/folder-image.ts'
 import { METADATA_FOLDER, readMetadataLog } from '../cluster/metadata/log.ts'
 import { ReopeningMetadataStore } from './metadata/reopening-metadata-store.ts'
+import { MetadataSnapshots } from './metadata/snapshots.ts'
 import { KraftMetadataStore } from './metadata/kraft-metadata-store.ts'
 import { MemoryMetadataStore } from './metadata/memory-metadata-store.ts'
 import type { MetadataStore } from '../cluster/metadata/image.ts'
@@ -433,6 +434,15 @@ export class Broker {
         config,
         readOnly,
         codecs: replicas.codecs,
+        snapshots:
+          store instanceof ReopeningMetadataStore
+            ? new MetadataSnapshots({
+                root: options.dir,
+                store,
+                bytesBetween: config.number('metadata.log.max.record.bytes.between.snapshots'),
+                finishDeletions: () => services.topics.finishDeletions(),
+              })
+            : undefined,
         reopenFailed: () => {
           if (store instanceof ReopeningMetadataStore) store.retry()
           return logs.reopenFailed((key) => replicas.reopened(key))
@@ -483,11 +493,12 @@ export class Broker {
 
   async #close(): Promise<void> {
     await this.#leave()
-    this.#background.stop()
+    const stopped = this.#background.stop()
     this.#interceptors.stop()
     const closed = Promise.all([
       ...this.#entrances.map(({ listener }) => listener.close(CLOSE_GRACE_MS)),
       this.#metrics?.close(),
+      stopped,
     ])
     this.services.topics.close()
     this.services.groups.close()

@@ -59,6 +59,7 @@ export {
 } from './files/file-system.ts'
 export { leaveToFolderOwner } from './files/folder-owner.ts'
 export { alignedMemory, PAGE_BYTES } from './files/io-buffer.ts'
+export { DescriptorPool } from './files/descriptor-pool.ts'
 export { isOutOfSpace, isPermissionDenied, osErrorCode, storageIoError } from './files/io-errors.ts'
 export { descriptorShares } from './files/open-file-limit.ts'
 export {
@@ -73,6 +74,7 @@ export {
   isValidTopicName,
   MAX_TOPIC_NAME_LENGTH,
   KRAFT_SNAPSHOT_SUFFIX,
+  PART_SUFFIX,
   kraftSnapshotFileName,
   LEADER_EPOCH_CHECKPOINT_NAME,
   LOG_SUFFIX,

@@ -25,7 +25,13 @@ import { ZERO_UUID } from '../../bytes/uuid.ts'
  *
  * Kafka: common/record/ControlRecordUtils.java, ControlRecordType.java
  */
-const TYPE = { leaderChange: 2, snapshotHeader: 3, snapshotFooter: 4 } as const
+const TYPE = {
+  leaderChange: 2,
+  snapshotHeader: 3,
+  snapshotFooter: 4,
+  kraftVersion: 5,
+  voters: 6,
+} as const
 const MESSAGE_VERSION = 0
 
 /** What control records state about the quorum. */
@@ -33,6 +39,8 @@ export interface KraftControl {
   readonly kraftVersion?: number
   /** Ids. */
   readonly voters?: readonly number[]
+  /** The value of a KRAFT_VOTERS record, which also has their folders and addresses. */
+  readonly votersValue?: Buffer
 }
 
 /** What a control record states about the quorum; the others are there for readers of the log itself. */
@@ -52,6 +60,7 @@ export function readKraftControl(record: LogRecord, place: Place): KraftControl 
     case 'KRAFT_VOTERS':
       return {
         voters: VOTERS_RECORD.read(reader, MESSAGE_VERSION).voters.map(({ voterId }) => voterId),
+        votersValue: Buffer.from(value),
       }
     default:
       return {}
@@ -82,10 +91,16 @@ export interface BatchPlace {
   readonly timestamp: bigint
 }
 
-function controlBatch(place: BatchPlace, type: number, value: Buffer): Buffer {
-  const key = Buffer.alloc(4)
-  key.writeInt16BE(type, 2)
-  return batchOf(place, [{ key, value }], true)
+function controlBatch(
+  place: BatchPlace,
+  records: readonly (readonly [type: number, value: Buffer])[],
+): Buffer {
+  const keyed = records.map(([type, value]) => {
+    const key = Buffer.alloc(4)
+    key.writeInt16BE(type, 2)
+    return { key, value }
+  })
+  return batchOf(place, keyed, true)
 }
 
 /** A batch of metadata records, as KRaft's accumulator makes it. */
@@ -115,19 +130,53 @@ export function leaderChangeBatch(place: BatchPlace, leaderId: number): Buffer {
   const message: LeaderChangeMessage = { version: 0, leaderId, voters, grantingVoters: voters }
   const writer = new ProtocolWriter()
   LEADER_CHANGE_MESSAGE.write(writer, message, MESSAGE_VERSION)
-  return controlBatch(place, TYPE.leaderChange, Buffer.from(writer.view()))
+  return controlBatch(place, [[TYPE.leaderChange, Buffer.from(writer.view())]])
 }
 
-/** The bytes of a snapshot: header, records, footer. */
+/** What the first batch of a snapshot says. */
+export interface SnapshotStart {
+  /** Of the last record that the snapshot stands for; 0 by default. */
+  readonly lastTimestamp?: bigint
+  /** With kraft.version 1 or above, the snapshot names the voters. */
+  readonly quorum?: Required<Pick<KraftControl, 'kraftVersion' | 'votersValue'>> | undefined
+}
+
+/**
+ * The batches of a snapshot: header, a batch for each group of records, footer.
+ *
+ * Kafka: snapshot/RecordsSnapshotWriter.java
+ */
+export function* snapshotBatches(
+  place: Omit<BatchPlace, 'baseOffset'>,
+  groups: Iterable<readonly Buffer[]>,
+  { lastTimestamp = 0n, quorum }: SnapshotStart = {},
+): Generator<Buffer, void, void> {
+  const header = Buffer.alloc(11) // version 0, lastContainedLogTimestamp, no tags
+  header.writeBigInt64BE(lastTimestamp, 2)
+  const first: [number, Buffer][] = [[TYPE.snapshotHeader, header]]
+  if (quorum !== undefined) {
+    const writer = new ProtocolWriter()
+    KRAFT_VERSION_RECORD.write(
+      writer,
+      { version: 0, kRaftVersion: quorum.kraftVersion },
+      MESSAGE_VERSION,
+    )
+    first.push([TYPE.kraftVersion, Buffer.from(writer.view())], [TYPE.voters, quorum.votersValue])
+  }
+  yield controlBatch({ ...place, baseOffset: 0n }, first)
+  let baseOffset = BigInt(first.length)
+  for (const values of groups) {
+    yield metadataBatch({ ...place, baseOffset }, values)
+    baseOffset += BigInt(values.length)
+  }
+  const footer = Buffer.alloc(3) // version 0, no tags
+  yield controlBatch({ ...place, baseOffset }, [[TYPE.snapshotFooter, footer]])
+}
+
+/** The bytes of a snapshot with few records. */
 export function snapshotBytes(
   place: Omit<BatchPlace, 'baseOffset'>,
   values: readonly Buffer[],
 ): Buffer {
-  const header = Buffer.alloc(11) // version 0, lastContainedLogTimestamp 0, no tags
-  const footer = Buffer.alloc(3) // version 0, no tags
-  return Buffer.concat([
-    controlBatch({ ...place, baseOffset: 0n }, TYPE.snapshotHeader, header),
-    metadataBatch({ ...place, baseOffset: 1n }, values),
-    controlBatch({ ...place, baseOffset: 1n + BigInt(values.length) }, TYPE.snapshotFooter, footer),
-  ])
+  return Buffer.concat([...snapshotBatches(place, [values])])
 }

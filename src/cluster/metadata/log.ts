@@ -1,10 +1,16 @@
 import { join } from 'node:path'
 import { CorruptBatchError, CorruptSnapshotError } from '../../errors.ts'
-import { damageOf, type FileSystem, logFileName, segmentBases } from '../../storage/index.ts'
+import {
+  damageOf,
+  type FileSystem,
+  logFileName,
+  osErrorCode,
+  segmentBases,
+} from '../../storage/index.ts'
 import type { MetadataImage } from './image.ts'
 import type { Batch } from '../../records/batch.ts'
-import { isHeldBySnapshot, walkMetadataFile } from './file.ts'
-import { isSnapshotFooter } from './kraft-control.ts'
+import { isHeldBySnapshot, type MetadataFileEnd, walkMetadataFile } from './file.ts'
+import { isSnapshotFooter, type SnapshotStart } from './kraft-control.ts'
 import type { NewerRecords } from './newer-records.ts'
 import { MetadataReplay, unusableRecord } from './replay.ts'
 import type { MetadataState } from './state.ts'
@@ -50,6 +56,8 @@ export interface MetadataLog {
   readonly quorumState: QuorumState | undefined
   /** The snapshot that the state began with. */
   readonly snapshotOffset: bigint | undefined
+  /** What a snapshot of the state would begin with. */
+  readonly snapshotStart: SnapshotStart
   /** Records of the snapshot at offset 0, with which Kafka 4.4 formats a folder; a first controller writes them. */
   readonly bootstrapValues: readonly Buffer[]
   /** Records that a newer Kafka wrote; the state leaves out what is unknown in them. */
@@ -60,16 +68,18 @@ export interface MetadataLog {
  * Reads the newest snapshot and the log after it; undefined if there is no metadata log. Changes nothing. A torn end
  * is left out.
  * @param options.withoutQuorumState do without a `quorum-state` that cannot be read: only a writer needs its epoch
+ * @param options.before the base offset of a segment: it and later ones are left out
  * @throws KafkatsError with file, position and what to do for anything that is damaged
  */
 export function readMetadataLog(
   fs: FileSystem,
   root: string,
-  options: { readonly withoutQuorumState?: boolean } = {},
+  options: { readonly withoutQuorumState?: boolean; readonly before?: bigint } = {},
 ): MetadataLog | undefined {
   const dir = join(root, METADATA_FOLDER)
   if (fs.stat(dir)?.isDirectory !== true) return undefined
-  const segments = segmentBases(fs, dir)
+  const { before } = options
+  const segments = segmentBases(fs, dir).filter((base) => before === undefined || base < before)
   const snapshot = snapshotsIn(fs, dir).at(-1)
   const quorumPath = join(dir, QUORUM_STATE_NAME)
   const isLeftOut =
@@ -101,6 +111,9 @@ export function readMetadataLog(
   }
   const endOffset = readSegments(fs, dir, segments, snapshotOffset ?? 0n, replay)
   if (endOffset === 0n) ensureNew(fs, dir, quorumState)
+  const { lastTimestamp, votersValue } = replay
+  const { kraftVersion } = replay.state
+  const hasVoters = kraftVersion > 0 && votersValue !== undefined
   return {
     dir,
     state: replay.state,
@@ -110,6 +123,7 @@ export function readMetadataLog(
     voters: replay.voters.length > 0 ? replay.voters : (quorumState?.voters ?? []),
     quorumState,
     snapshotOffset,
+    snapshotStart: { lastTimestamp, quorum: hasVoters ? { kraftVersion, votersValue } : undefined },
     bootstrapValues,
     newerRecords: replay.newerRecords,
   }
@@ -202,7 +216,14 @@ function readSegments(
       }
       replay.add(batch)
     }
-    const end = walkMetadataFile(fs, path, base, visit, { gapsBelow: from })
+    let end: MetadataFileEnd
+    try {
+      end = walkMetadataFile(fs, path, base, visit, { gapsBelow: from })
+    } catch (error) {
+      // A broker at work removes old segments.
+      if (osErrorCode(error) === 'ENOENT' && (segments[i + 1] ?? from + 1n) <= from) continue
+      throw error
+    }
     if (end.fault !== undefined && (end.isDamaged || i < segments.length - 1)) {
       throw new CorruptBatchError(`the metadata log is damaged: ${end.fault.message}`, {
         file: path,

@@ -12,6 +12,10 @@ export class MetadataReplay {
   readonly state: MetadataState
   /** Of the last batch, 0 before the first. */
   lastEpoch = 0
+  /** Of the last batch, in milliseconds since 1970. */
+  lastTimestamp = 0n
+  /** Of the last KRAFT_VOTERS record. */
+  votersValue: Buffer | undefined
   /** Ids; empty if no record has named them. */
   voters: readonly number[] = []
   /** Records that a newer Kafka wrote; the state leaves out what is unknown in them. */
@@ -46,12 +50,14 @@ export class MetadataReplay {
   add(batch: Batch): void {
     const { place } = batch
     this.lastEpoch = batch.partitionLeaderEpoch
+    this.lastTimestamp = batch.maxTimestamp
     for (const record of batch.records()) {
       try {
         if (batch.isControl) {
           const control = readKraftControl(record, place)
           this.state.kraftVersion = control.kraftVersion ?? this.state.kraftVersion
           this.voters = control.voters ?? this.voters
+          this.votersValue = control.votersValue ?? this.votersValue
         } else {
           if (record.value === null) throw new Error('a metadata record has no value')
           // Records of a transaction are kept until it ends, the batch is not.

@@ -121,6 +121,8 @@ function replayLog(
   try {
     for (const base of bases) {
       const path = join(dir, logFileName(base))
+      // A broker at work removes old segments.
+      if (!fs.exists(path)) continue
       const { fault } = walkMetadataFile(fs, path, base, visit, { gapsBelow: MAX_INT64 })
       isCut = fault !== undefined
       if (isCut) break
@@ -128,7 +130,7 @@ function replayLog(
     return { gap, failure: undefined, isCut }
   } catch (error) {
     if (isPermissionDenied(error)) throw error
-    // What cannot be read is reported with its partition, and a broker at work removes old segments.
+    // What cannot be read is reported with its partition.
     if (osErrorCode(error) !== undefined) return { gap, failure: undefined, isCut }
     if (error instanceof KafkatsError) return { gap, failure: error, isCut }
     throw error

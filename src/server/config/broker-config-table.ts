@@ -118,6 +118,12 @@ const OWN: readonly Entry[] = [
   ['log.cleaner.enable', 'BOOLEAN', 'Whether compacted topics are compacted.'],
   ['log.cleaner.backoff.ms', 'LONG', 'Pause of compaction when nothing is dirty.', DYNAMIC],
   ['log.cleaner.dedupe.buffer.size', 'LONG', 'Memory for the keys of one pass.', DYNAMIC],
+  [
+    'metadata.log.max.record.bytes.between.snapshots',
+    'LONG',
+    'Growth of the metadata log after which it gets a snapshot.',
+    LIMIT,
+  ],
   ['quota.window.num', 'INT', 'Windows over which client quotas count.', { check: atLeast(1) }],
   ['quota.window.size.seconds', 'INT', 'Length of such a window.', { check: atLeast(1) }],
   [

@@ -54,6 +54,7 @@ export const BROKER_DEFAULTS = {
   'log.cleaner.enable': 'true',
   'log.cleaner.backoff.ms': '15000',
   'log.cleaner.dedupe.buffer.size': '134217728',
+  'metadata.log.max.record.bytes.between.snapshots': '20971520',
   'quota.window.num': '11',
   'quota.window.size.seconds': '1',
   'replica.lag.time.max.ms': '30000',

@@ -5,6 +5,7 @@ import { randomUuid } from '../../bytes/uuid.ts'
 import { StorageIoError } from '../../errors.ts'
 import { OFFSET_POSITION } from '../../records/layout.ts'
 import {
+  DescriptorPool,
   diskFileSystem,
   type FileSystem,
   inOneGo,
@@ -66,6 +67,8 @@ export interface KraftMetadataStoreOptions extends MetadataPlanOptions {
 
 /** The name of the transactions of this broker. */
 const OWN_TRANSACTION = 'kafkats'
+
+const MAX_OPEN_FILES = 16
 
 /** Who waits for the disk: the caller, or other threads between its steps. */
 type Syncs = 'at once' | 'aside'
@@ -165,6 +168,10 @@ export class KraftMetadataStore implements FallibleStore {
 
   get image(): MetadataImage {
     return this.#image
+  }
+
+  get log(): Log {
+    return this.#log
   }
 
   /** False after a failure that leaves the log unusable until it is opened again. */
@@ -456,7 +463,8 @@ function openLog(
 ): Log {
   const dir = join(root, METADATA_FOLDER)
   const log = Log.open(dir, {
-    fs,
+    // It frees the blocks of a large segment in the background.
+    fs: new DescriptorPool(fs, MAX_OPEN_FILES),
     topicId: METADATA_TOPIC_ID,
     cleanShutdown: false, // as Kafka: it is read anyway
     config: {

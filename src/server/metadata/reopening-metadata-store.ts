@@ -1,12 +1,13 @@
 import { StorageIoError } from '../../errors.ts'
 import type { MetadataChange, MetadataImage, MetadataStore } from '../../cluster/metadata/image.ts'
-import type { Steps } from '../../storage/index.ts'
+import type { Log, Steps } from '../../storage/index.ts'
 import { Lock } from '../lock.ts'
 import { checkLimits } from './limits.ts'
 
 /** A store that a failed write can leave unusable. */
 export interface FallibleStore extends Omit<MetadataStore, 'change'> {
   readonly isOpen: boolean
+  readonly log: Log
   /** {@link apply} in steps. No other change may begin before they end. */
   applyInSteps(changes: readonly MetadataChange[]): Steps<void>
   abandon(): void
@@ -63,6 +64,11 @@ export class ReopeningMetadataStore implements MetadataStore {
     return this.#store?.isOpen === true
   }
 
+  /** To look at; undefined while it is not open. {@link withLog} may change it. */
+  get log(): Log | undefined {
+    return this.isOpen ? this.#store?.log : undefined
+  }
+
   get image(): MetadataImage {
     return this.#store?.image ?? this.#image
   }
@@ -100,6 +106,16 @@ export class ReopeningMetadataStore implements MetadataStore {
     checkLimits(this.image, changes)
     yield* this.reopen().applyInSteps(changes)
     return true
+  }
+
+  /** Does `work` between two changes, if the log is open. It appends nothing, and the steps must be done to their end. */
+  withLog(work: (log: Log) => Steps<void>): Steps<void> {
+    return this.#changing.hold(this.#withLog(work), true)
+  }
+
+  *#withLog(work: (log: Log) => Steps<void>): Steps<void> {
+    const { log } = this
+    if (log !== undefined && !this.#isClosed) yield* work(log)
   }
 
   /** {@link reopen} that may fail. */

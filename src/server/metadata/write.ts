@@ -32,13 +32,13 @@ export function* writeOf(
   },
 ): Generator<void, MetadataWrite, void> {
   const { transaction: name, level, epoch, timestamp } = options
-  let groups = batched(values)
+  let groups = [...batched(values)]
   const isTransaction =
     (groups.length > 1 || name === BOOTSTRAP_TRANSACTION) && hasMetadataTransactions(level)
   if (isTransaction) {
     const begin = encodeMetadataRecord({ type: 'BeginTransactionRecord', value: { name } }, level)
     const end = encodeMetadataRecord({ type: 'EndTransactionRecord', value: {} }, level)
-    groups = batched([begin, ...values, end])
+    groups = [...batched([begin, ...values, end])]
   }
   const batches: Buffer[] = []
   for (const group of groups) {
@@ -54,23 +54,19 @@ export function* writeOf(
 }
 
 /** Records in groups that fit a batch each. */
-function batched(values: readonly Buffer[]): Buffer[][] {
-  const batches: Buffer[][] = []
-  let bytes = Infinity
+export function* batched(values: Iterable<Buffer>): Generator<readonly Buffer[], void, void> {
+  let group: Buffer[] = []
+  let bytes = RECORD_BATCH_OVERHEAD
   for (const value of values) {
     const size = value.length + RECORD_OVERHEAD_BYTES
-    const last = batches.at(-1)
-    if (
-      last === undefined ||
-      last.length >= MAX_RECORDS_PER_BATCH ||
-      bytes + size > MAX_METADATA_BATCH_BYTES
-    ) {
-      batches.push([value])
-      bytes = RECORD_BATCH_OVERHEAD + size
-    } else {
-      last.push(value)
-      bytes += size
+    const isFull = group.length >= MAX_RECORDS_PER_BATCH || bytes + size > MAX_METADATA_BATCH_BYTES
+    if (isFull && group.length > 0) {
+      yield group
+      group = []
+      bytes = RECORD_BATCH_OVERHEAD
     }
+    group.push(value)
+    bytes += size
   }
-  return batches
+  if (group.length > 0) yield group
 }

@@ -232,6 +232,12 @@ export class TopicManager {
     yield* this.#deletions.get(name) ?? []
   }
 
+  /** Ends when the topics that are deleted by now have lost their folders durably. */
+  *finishDeletions(): Steps<void> {
+    for (const name of [...this.#deletions.keys()]) yield* this.#finishDeletion(name)
+    yield* resultOf(this.#logs.syncRoot())
+  }
+
   /** A clean stop leaves no half of a topic. */
   close(): void {
     for (const rest of this.#deletions.values()) {

@@ -40,7 +40,7 @@ import { iterateBatches } from './iteration.ts'
 import type { LoadFinding } from '../opening/loader.ts'
 import { openLog, type OpenedLog } from '../opening/opener.ts'
 import type { IterateOptions, LogAppend, LogOptions, ReadOptions } from '../opening/options.ts'
-import { flush, roll } from './roll.ts'
+import { flush, roll, rollInSteps } from './roll.ts'
 import { deleteOldSegments, incrementLogStartOffset, prepareDeletion } from './start.ts'
 import { LogState } from './state.ts'
 import { truncateFullyAndStartAt, truncateTo } from './truncation.ts'
@@ -371,6 +371,11 @@ export class Log {
    */
   roll(expectedNextOffset = 0n): void {
     roll(this.#state, expectedNextOffset)
+  }
+
+  /** {@link roll} at the log end, unless the active segment is empty. With `LogOptions.aside` other threads wait for the disk. */
+  rollInSteps(): Steps<void> {
+    return rollInSteps(this.#state)
   }
 
   /**

@@ -1,5 +1,7 @@
 import { maxSegmentMs } from '../config/log-config.ts'
+import type { Steps } from '../segments/in-one-go.ts'
 import type { LocalLog } from '../segments/local-log.ts'
+import { resultOf } from '../segments/unpacking.ts'
 import type { LogState } from './state.ts'
 
 /**
@@ -40,6 +42,14 @@ export function roll(state: LogState, expectedNextOffset: bigint): void {
     if (backlog === undefined) local.flushUpTo(base)
     else backlog.segmentAdded(base, snapshot)
   })
+}
+
+/** See `Log.rollInSteps`. */
+export function* rollInSteps(state: LogState): Steps<void> {
+  state.ensureWritable()
+  if (state.backlog !== undefined) yield* resultOf(state.backlog.prepareRoll())
+  if (state.local.activeSegment.size > 0) roll(state, 0n)
+  yield state.backlog?.done
 }
 
 /** fsync of what lies above the recovery point; see `Log.flush`. */

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { readMetadataRecord } from '../../../src/protocol/metadata-record.ts'
-import { Log } from '../../../src/storage/index.ts'
+import { diskFileSystem, Log, segmentBases } from '../../../src/storage/index.ts'
 import { KafkaBroker } from '../../support/kafka/broker.ts'
 import { JUDGE_VERSION, KafkaOracle, type OracleAnswer } from '../../support/kafka/oracle.ts'
 import { ServedFolder, type ServedTopic } from '../../support/server/served-folder.ts'
@@ -78,8 +78,8 @@ function told(topics: Readonly<Record<string, ServedTopic>>): Record<string, Tol
   )
 }
 
-async function serve(root: string, release?: string): Promise<ServedFolder> {
-  const served = await ServedFolder.start(root, release)
+async function serve(...args: Parameters<typeof ServedFolder.start>): Promise<ServedFolder> {
+  const served = await ServedFolder.start(...args)
   running.push(served)
   return served
 }
@@ -227,6 +227,38 @@ test.each<[Stop, Stop]>([
     expect(await consume(kafka.bootstrap, 'orders')).toEqual(['a', 'b'])
     expect(await consume(kafka.bootstrap, 'new')).toEqual(['c'])
     await kafka.stop()
+  },
+  300_000,
+)
+
+test.each<[string, Stop]>([
+  ['kafkats', 'stop'],
+  ['a real broker', 'kill'],
+])(
+  'a real broker starts from snapshots of kafkats in a folder of %s: %s',
+  async (maker, stop) => {
+    const folder = temporaryFolder()
+    const formatted = maker === 'kafkats' ? undefined : await KafkaBroker.format(folder)
+    const root = formatted?.root ?? join(folder, 'data')
+    const settings = { 'metadata.log.max.record.bytes.between.snapshots': '1' }
+    const served = await serve(root, JUDGE_VERSION, settings)
+    const start = (): bigint =>
+      segmentBases(diskFileSystem, join(root, '__cluster_metadata-0'))[0] ?? 0n
+    await served.ask({ cmd: 'create', topic: 'orders', config: { 'retention.ms': '86400000' } })
+    await send(served.bootstrap, 'orders', ['a'])
+    // Through a client, whose changes wait while the log is shortened.
+    for (let i = 0; start() === 0n; i++) {
+      await ask(served.bootstrap, { cmd: 'createTopic', topic: `t${i}`, partitions: 10 })
+    }
+    const before = await served.topics()
+    await served[stop]()
+
+    const kafka = formatted ?? (await KafkaBroker.over(join(folder, 'kafka'), root))
+    expect(await startKafka(kafka)).toEqual(told(before))
+    expectNothingAside(root)
+    expect(await consume(kafka.bootstrap, 'orders')).toEqual(['a'])
+    await kafka.stop()
+    expect(told(await (await serve(root)).topics())).toEqual(told(before))
   },
   300_000,
 )

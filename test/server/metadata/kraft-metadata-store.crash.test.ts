@@ -2,6 +2,8 @@ import { expect, test } from 'vitest'
 import { StorageIoError } from '../../../src/errors.ts'
 import { applyChange } from '../../../src/server/metadata/apply-change.ts'
 import { KraftMetadataStore } from '../../../src/server/metadata/kraft-metadata-store.ts'
+import { writeSnapshot } from '../../../src/server/metadata/write-snapshot.ts'
+import { snapshotsIn } from '../../../src/cluster/metadata/snapshot-files.ts'
 import type { MetadataChange, MetadataImage } from '../../../src/cluster/metadata/image.ts'
 import { randomUuid } from '../../../src/bytes/uuid.ts'
 import { FaultFileSystem, type PowerLoss } from '../../support/fault-file-system.ts'
@@ -63,9 +65,11 @@ class Session {
     this.#open()
     this.#apply({ kind: 'create-topic', name: 'b', topicId: second, partitionCount: 1, configs })
     this.#apply({ kind: 'create-partitions', topicId: first, partitionCount: 5 })
+    this.#snapshot()
     this.#store?.abandon()
     this.#open()
     this.#apply({ kind: 'delete-topic', topicId: first })
+    this.#snapshot()
     this.#apply({
       kind: 'configure',
       resource: { type: 'topic', name: 'b' },
@@ -86,6 +90,15 @@ class Session {
 
   #close(): void {
     this.#store?.close()
+  }
+
+  /** What `MetadataSnapshots` does with the disk. */
+  #snapshot(): void {
+    const { log } = this.#opened
+    log.roll()
+    writeSnapshot(this.#fs, ROOT, log.logEndOffset, 1n)
+    log.incrementLogStartOffset(snapshotsIn(this.#fs, log.dir).at(-2)?.offset ?? 0n)
+    log.deleteOldSegments()
   }
 
   #apply(change: MetadataChange): void {

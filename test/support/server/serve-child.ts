@@ -1,5 +1,5 @@
 /**
- * A broker of kafkats in a separate process, which a test can kill: `serve-child.ts DIR [RELEASE]`. One JSON command a line on
+ * A broker of kafkats in a separate process, which a test can kill: `serve-child.ts DIR [RELEASE [SETTINGS]]`. One JSON command a line on
  * standard input, one JSON answer a line on standard output, the first one when it is bound.
  */
 import { createInterface } from 'node:readline'
@@ -12,8 +12,10 @@ interface Command {
   readonly config?: Readonly<Record<string, string | null>>
 }
 
-const [, , dir = '', releaseVersion] = process.argv
-const broker = await Broker.start({ dir, port: 0, releaseVersion })
+const [, , dir = '', release = '', settings = '{}'] = process.argv
+const releaseVersion = release === '' ? undefined : release
+const brokerConfig = JSON.parse(settings) as Record<string, string>
+const broker = await Broker.start({ dir, port: 0, releaseVersion, brokerConfig })
 const { host, port } = broker.address
 answer({ bootstrap: `${host}:${port}` })
 

@@ -23,9 +23,13 @@ export class ServedFolder {
   }
 
   /** @param release of Kafka, for the metadata of a new folder */
-  static async start(root: string, release?: string): Promise<ServedFolder> {
+  static async start(
+    root: string,
+    release = '',
+    settings: Readonly<Record<string, string>> = {},
+  ): Promise<ServedFolder> {
     const script = await bundledScript('test/support/server/serve-child.ts')
-    const argv = [script, root, ...(release === undefined ? [] : [release])]
+    const argv = [script, root, release, JSON.stringify(settings)]
     const child = spawn(process.execPath, argv, { stdio: ['pipe', 'pipe', 'inherit'] })
     const lines: Interface = createInterface({ input: child.stdout })
     const answers = lines[Symbol.asyncIterator]()

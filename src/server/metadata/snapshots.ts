@@ -1,0 +1,110 @@
+import { once } from 'node:events'
+import { Worker } from 'node:worker_threads'
+import { snapshotsIn } from '../../cluster/metadata/snapshot-files.ts'
+import { diskFileSystem, type Log, type Steps } from '../../storage/index.ts'
+import { workerEntry } from '../../worker-entry.ts'
+import { stepsInTurns } from '../start/turns.ts'
+import type { ReopeningMetadataStore } from './reopening-metadata-store.ts'
+import type { SnapshotOrder } from './snapshot-worker.ts'
+import { removePartialSnapshots } from './write-snapshot.ts'
+
+/** An attempt reads the whole log, and a full disk stays full for a while. */
+const PAUSE_AFTER_FAILURE_MS = 60_000
+
+export interface MetadataSnapshotsOptions {
+  readonly root: string
+  readonly store: Pick<ReopeningMetadataStore, 'log' | 'withLog'>
+  /** `metadata.log.max.record.bytes.between.snapshots` */
+  readonly bytesBetween: number
+  /**
+   * Ends when the topics that are deleted by now have no folders, not even after a power loss. A snapshot does not say what was
+   * deleted, so a start would take such folders for lost data.
+   */
+  readonly finishDeletions: () => Steps<void>
+}
+
+/**
+ * Keeps the metadata log of a single node short. Another thread writes a snapshot of it; then the segments before the previous snapshot
+ * go.
+ *
+ * Kafka: image/publisher/SnapshotGenerator.java; core/raft/KafkaMetadataLog.scala, deleteBeforeSnapshot
+ */
+export class MetadataSnapshots {
+  readonly #options: MetadataSnapshotsOptions
+  #taking: Promise<void> | undefined
+  #worker: Worker | undefined
+  #nextAttemptMs = 0
+  #isClosed = false
+
+  constructor(options: MetadataSnapshotsOptions) {
+    this.#options = options
+  }
+
+  /** Takes one if the log has grown by `bytesBetween` since the last one, and by that one's size. Rejects with what has failed. */
+  takeIfDue(): Promise<void> {
+    this.#taking ??= this.#attempt().finally(() => (this.#taking = undefined))
+    return this.#taking
+  }
+
+  /** Gives up a snapshot that is being written. Resolves when nothing changes the folder any more. */
+  async close(): Promise<void> {
+    this.#isClosed = true
+    await this.#worker?.terminate()
+    await this.#taking?.catch(() => undefined)
+  }
+
+  async #attempt(): Promise<void> {
+    if (performance.now() < this.#nextAttemptMs) return
+    try {
+      await this.#take()
+    } catch (error) {
+      this.#nextAttemptMs = performance.now() + PAUSE_AFTER_FAILURE_MS
+      throw error
+    }
+  }
+
+  async #take(): Promise<void> {
+    const { store, bytesBetween, finishDeletions } = this.#options
+    if (store.log === undefined || !isDue(store.log, bytesBetween)) return
+    let offset: bigint | undefined
+    await this.#withLog(function* (log) {
+      yield* log.rollInSteps()
+      offset = log.logEndOffset
+    })
+    if (offset === undefined || this.#isClosed) return
+    await stepsInTurns(finishDeletions(), () => false)
+    await this.#write(offset)
+    await this.#withLog(function* (log) {
+      const previous = snapshotsIn(diskFileSystem, log.dir).at(-2)
+      if (previous !== undefined) log.incrementLogStartOffset(previous.offset)
+      while ((yield* log.deleteOldSegmentsInSteps(1)) > 0) yield
+    })
+  }
+
+  async #withLog(work: (log: Log) => Steps<void>): Promise<void> {
+    if (!this.#isClosed) await stepsInTurns(this.#options.store.withLog(work), () => false)
+  }
+
+  async #write(offset: bigint): Promise<void> {
+    if (this.#isClosed) return
+    const { root } = this.#options
+    const workerData: SnapshotOrder = { root, offset }
+    const entry = workerEntry(new URL('./snapshot-worker.js', import.meta.url))
+    this.#worker = new Worker(entry, { name: 'snapshot', workerData })
+    try {
+      await once(this.#worker, 'exit')
+    } finally {
+      this.#worker = undefined
+      removePartialSnapshots(diskFileSystem, root)
+    }
+  }
+}
+
+function isDue(log: Log, bytesBetween: number): boolean {
+  if (log.sizeInBytes < bytesBetween) return false
+  const newest = snapshotsIn(diskFileSystem, log.dir).at(-1)
+  const first = log.segments.findLastIndex(({ baseOffset }) => baseOffset <= (newest?.offset ?? 0n))
+  const bytes = log.segments.slice(Math.max(first, 0)).reduce((sum, { size }) => sum + size, 0)
+  const newestBytes = (newest && diskFileSystem.stat(newest.file)?.size) ?? 0
+  return bytes >= Math.max(bytesBetween, newestBytes) && log.logEndOffset !== newest?.offset
+}

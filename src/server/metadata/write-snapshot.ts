@@ -1,0 +1,64 @@
+import { strict as assert } from 'node:assert'
+import { join } from 'node:path'
+import { snapshotBatches } from '../../cluster/metadata/kraft-control.ts'
+import { METADATA_FOLDER, type MetadataLog, readMetadataLog } from '../../cluster/metadata/log.ts'
+import { encodeMetadataRecord } from '../../cluster/metadata/record-version.ts'
+import { metadataLevel } from '../../cluster/metadata/releases.ts'
+import { snapshotsIn } from '../../cluster/metadata/snapshot-files.ts'
+import { snapshotRecords } from '../../cluster/metadata/snapshot-records.ts'
+import {
+  type FileSystem,
+  KRAFT_SNAPSHOT_SUFFIX,
+  kraftSnapshotFileName,
+  PART_SUFFIX,
+} from '../../storage/index.ts'
+import { batched } from './write.ts'
+
+/** If the newest is damaged, the one before and the log after that still hold everything. */
+const KEPT_SNAPSHOTS = 2
+
+/**
+ * Writes a snapshot of the metadata log of a data root, durably, and removes the snapshots before the last two. It reads the files, so
+ * the log may be appended to meanwhile. A crash leaves the whole snapshot, or a `.part` that nobody reads.
+ *
+ * Kafka: image/publisher/SnapshotEmitter.java, snapshot/FileRawSnapshotWriter.java
+ * @param offset at which the snapshot ends: the base offset of a segment, outside of a transaction
+ * @param now milliseconds since 1970
+ * @throws StorageIoError, and what {@link readMetadataLog} throws
+ */
+export function writeSnapshot(fs: FileSystem, root: string, offset: bigint, now: bigint): void {
+  const log = readMetadataLog(fs, root, { before: offset })
+  assert(log?.endOffset === offset, `the metadata log has a segment that ends at offset ${offset}`)
+  assert(!log.hasOpenTransaction, 'a snapshot does not end inside a transaction')
+  const { dir, lastEpoch: epoch } = log
+  const path = join(dir, kraftSnapshotFileName(offset, epoch))
+  removePartialSnapshots(fs, root)
+  const file = fs.open(path + PART_SUFFIX, 'create-new')
+  try {
+    let position = 0
+    const groups = batched(valuesOf(log))
+    for (const batch of snapshotBatches({ epoch, timestamp: now }, groups, log.snapshotStart)) {
+      file.write(batch, position)
+      position += batch.length
+    }
+    file.sync()
+  } finally {
+    file.close()
+  }
+  fs.rename(path + PART_SUFFIX, path)
+  fs.syncDirectory(dir)
+  for (const old of snapshotsIn(fs, dir).slice(0, -KEPT_SNAPSHOTS)) fs.remove(old.file)
+}
+
+/** Removes what writers of snapshots have left unfinished. */
+export function removePartialSnapshots(fs: FileSystem, root: string): void {
+  const dir = join(root, METADATA_FOLDER)
+  for (const name of fs.list(dir)) {
+    if (name.endsWith(KRAFT_SNAPSHOT_SUFFIX + PART_SUFFIX)) fs.remove(join(dir, name))
+  }
+}
+
+function* valuesOf({ state }: MetadataLog): Generator<Buffer, void, void> {
+  const level = metadataLevel(state.features)
+  for (const record of snapshotRecords(state)) yield encodeMetadataRecord(record, level)
+}

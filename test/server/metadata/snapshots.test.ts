@@ -1,0 +1,190 @@
+import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import fc from 'fast-check'
+import { expect, it, vi } from 'vitest'
+import { METADATA_FOLDER, readMetadataLog } from '../../../src/cluster/metadata/log.ts'
+import { readMetadataImage } from '../../../src/cluster/metadata/read-metadata-image.ts'
+import { snapshotsIn } from '../../../src/cluster/metadata/snapshot-files.ts'
+import { Broker } from '../../../src/server/broker.ts'
+import { KraftMetadataStore } from '../../../src/server/metadata/kraft-metadata-store.ts'
+import { ReopeningMetadataStore } from '../../../src/server/metadata/reopening-metadata-store.ts'
+import { MetadataSnapshots } from '../../../src/server/metadata/snapshots.ts'
+import { writeSnapshot } from '../../../src/server/metadata/write-snapshot.ts'
+import { stepsInTurns } from '../../../src/server/start/turns.ts'
+import { ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
+import {
+  diskFileSystem,
+  type OpenFile,
+  segmentBases,
+  type Steps,
+} from '../../../src/storage/index.ts'
+import { atEndOfTest } from '../../support/cleanup.ts'
+import { FIXTURES } from '../../support/fixtures.ts'
+import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { metadataLines } from '../../support/metadata-lines.ts'
+import { changeFor, draws, plainImage } from '../../support/server/metadata-changes.ts'
+import { verified } from '../../support/verified.ts'
+
+const BETWEEN = 20_000
+
+function snapshotOf(root: string, store: KraftMetadataStore): void {
+  store.log.roll()
+  writeSnapshot(diskFileSystem, root, store.log.logEndOffset, 1n)
+}
+
+function offsetsIn(root: string): { segments: readonly bigint[]; snapshots: readonly bigint[] } {
+  const dir = join(root, METADATA_FOLDER)
+  const snapshots = snapshotsIn(diskFileSystem, dir).map(({ offset }) => offset)
+  return { segments: segmentBases(diskFileSystem, dir), snapshots }
+}
+
+function opened(
+  finishDeletions: () => Steps<void> = function* () {
+    yield
+  },
+): {
+  root: string
+  store: ReopeningMetadataStore
+  snapshots: MetadataSnapshots
+  grow: (name?: string, bytes?: number) => bigint
+} {
+  const root = temporaryFolder()
+  const opening = { open: () => KraftMetadataStore.open(root), isThere: () => true }
+  const store = ReopeningMetadataStore.open(opening, undefined)
+  const snapshots = new MetadataSnapshots({ root, store, bytesBetween: BETWEEN, finishDeletions })
+  atEndOfTest(() => snapshots.close().then(() => store.close()))
+  const grow = (name = 'a', bytes = BETWEEN + 2000): bigint => {
+    const values = new Map([['text', String(store.lastOffset).padEnd(bytes)]])
+    store.apply([{ kind: 'configure', resource: { type: 'group', name }, values }])
+    return store.lastOffset + 1n
+  }
+  return { root, store, snapshots, grow }
+}
+
+it('a snapshot holds what the log before it holds', () => {
+  fc.assert(
+    fc.property(fc.array(draws, { maxLength: 30 }), (drawn) => {
+      const root = temporaryFolder()
+      const store = KraftMetadataStore.open(root)
+      for (const draw of drawn) {
+        const change = changeFor(draw, store.image)
+        if (change !== undefined) store.apply([change])
+      }
+      snapshotOf(root, store)
+      store.abandon()
+      rmSync(join(root, METADATA_FOLDER, '00000000000000000000.log'))
+      expect(plainImage(readMetadataImage(root) ?? expect.fail())).toEqual(plainImage(store.image))
+    }),
+    { numRuns: 15 },
+  )
+})
+
+it.each(['broker-4.1.0', 'releases/4.2.1', 'releases/4.4.0'])(
+  'a snapshot of %s has its records and its voters',
+  (fixture) => {
+    const root = temporaryFolder()
+    cpSync(join(FIXTURES, fixture), root, { recursive: true })
+    const store = KraftMetadataStore.open(root)
+    const before = readMetadataLog(diskFileSystem, root) ?? expect.fail()
+    snapshotOf(root, store)
+    store.abandon()
+    const after = readMetadataLog(diskFileSystem, root) ?? expect.fail()
+    expect(after.snapshotOffset).toBe(before.endOffset)
+    expect(metadataLines(after.state)).toEqual(metadataLines(before.state))
+    expect([after.voters, after.lastEpoch]).toEqual([before.voters, before.lastEpoch])
+    expect(after.state.kraftVersion).toBe(before.state.kraftVersion)
+    expect(after.snapshotStart.quorum).toEqual(before.snapshotStart.quorum)
+  },
+)
+
+it('keeps two snapshots and the log after the older one', async () => {
+  const { root, store, snapshots, grow } = opened()
+  await snapshots.takeIfDue()
+  expect(offsetsIn(root)).toEqual({ segments: [0n], snapshots: [] })
+  const ends: bigint[] = []
+  for (let i = 0; i < 3; i++) {
+    grow()
+    ends.push(grow())
+    await snapshots.takeIfDue()
+  }
+  expect(offsetsIn(root)).toEqual({ segments: ends.slice(1), snapshots: ends.slice(1) })
+  expect(verified([root]).findings.filter(({ severity }) => severity === 'error')).toEqual([])
+  // As `verify` advises for a damaged one.
+  rmSync(snapshotsIn(diskFileSystem, join(root, METADATA_FOLDER)).at(-1)?.file ?? '')
+  expect(plainImage(readMetadataImage(root) ?? expect.fail())).toEqual(plainImage(store.image))
+})
+
+it('waits until the log has grown by the size of the last snapshot', async () => {
+  const { root, snapshots, grow } = opened()
+  grow('a')
+  const end = grow('b')
+  await snapshots.takeIfDue()
+  grow()
+  await snapshots.takeIfDue()
+  expect(offsetsIn(root).snapshots).toEqual([end])
+})
+
+it('writes none before the folders of deleted topics are gone, and changes do not wait for that', async () => {
+  let finish: (() => void) | undefined
+  const { root, snapshots, grow } = opened(function* () {
+    yield new Promise<void>((resolve) => (finish = resolve))
+  })
+  const end = grow()
+  const taken = snapshots.takeIfDue()
+  await expect.poll(() => finish).toBeDefined()
+  grow()
+  expect(offsetsIn(root).snapshots).toEqual([])
+  finish?.()
+  await taken
+  expect(offsetsIn(root).snapshots).toEqual([end])
+})
+
+it('reports a failure once, and removes nothing', async () => {
+  const { root, snapshots, grow } = opened()
+  const end = grow()
+  const first = join(root, METADATA_FOLDER, '00000000000000000000.log')
+  writeFileSync(first, readFileSync(first).fill(7, 150, 160))
+  await expect(snapshots.takeIfDue()).rejects.toThrow(/damaged/)
+  await snapshots.takeIfDue()
+  expect(offsetsIn(root)).toEqual({ segments: [0n, end], snapshots: [] })
+})
+
+it('a reader does without an old segment that goes while it reads', () => {
+  const root = temporaryFolder()
+  const store = KraftMetadataStore.open(root)
+  snapshotOf(root, store)
+  store.close()
+  class Removing extends ForwardingFileSystem {
+    override open(path: string): OpenFile {
+      if (path.endsWith('00000000000000000000.log')) rmSync(path)
+      return super.open(path, 'read')
+    }
+  }
+  const { endOffset } = readMetadataLog(diskFileSystem, root) ?? expect.fail()
+  expect(readMetadataLog(new Removing(diskFileSystem), root)?.endOffset).toBe(endOffset)
+})
+
+it('a broker takes them, finishes deletions first, and starts from them', async () => {
+  const dir = temporaryFolder()
+  const brokerConfig = { 'metadata.log.max.record.bytes.between.snapshots': '1' }
+  const broker = await Broker.start({
+    dir,
+    port: 0,
+    brokerConfig,
+    topics: { kept: {}, gone: { partitions: 3 } },
+  })
+  atEndOfTest(() => broker.close())
+  const { topics, metadata } = broker.services
+  const finishDeletions = vi.spyOn(topics, 'finishDeletions')
+  // A deletion that stands still after its record.
+  const deletion = topics.deleteInSteps(metadata.image.topics.get('gone') ?? expect.fail())
+  await stepsInTurns(deletion, () => !metadata.image.topics.has('gone'))
+  await stepsInTurns(topics.finishDeletions(), () => false)
+  expect(readdirSync(dir).filter((name) => /^gone-\d$/.test(name))).toEqual([])
+  await expect.poll(() => offsetsIn(dir).snapshots.length, { timeout: 20_000 }).toBeGreaterThan(0)
+  expect(finishDeletions.mock.calls.length).toBeGreaterThan(1)
+  await broker.close()
+  await using again = await Broker.start({ dir, port: 0 })
+  expect([...again.services.metadata.image.topics.keys()]).toEqual(['kept'])
+  expect(again.losses).toEqual([])
+})
