@@ -5,8 +5,6 @@ import { stepsInTurns } from './start/turns.ts'
 
 const MAX_TIMER_MS = 0x7fffffff
 const DELETED_FOLDERS_MS = 1000
-/** The rest waits for the next time, so that clients need not. */
-const REMOVAL_MS = 20
 const FAILED_LOGS_MS = 2000
 const SNAPSHOTS_MS = 500
 
@@ -63,9 +61,7 @@ export class BackgroundWork {
       const steps = options.reopenFailed()
       return steps && inSteps(steps)
     })
-    work.#every(DELETED_FOLDERS_MS, 'deleted folders', () =>
-      logs.removeDeleted({ maxMs: REMOVAL_MS }),
-    )
+    work.#every(DELETED_FOLDERS_MS, 'deleted folders', () => inSteps(logs.removeDeleted()))
     const { snapshots } = options
     work.#snapshots = snapshots
     if (snapshots !== undefined)

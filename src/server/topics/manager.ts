@@ -25,8 +25,6 @@ import type {
 import type { ReplicaManager } from '../replicas/manager.ts'
 import { TOPIC_CONFIGS } from '../config/topic-config-table.ts'
 
-/** Partitions whose folders are put aside in one step. */
-const DELETED_AT_ONCE = 50
 /** New partitions that may wait for the disk before the next one is made. */
 const UNSYNCED_AT_ONCE = 64
 
@@ -263,17 +261,18 @@ export class TopicManager {
 
   #emptyLogs(topic: TopicImage): void {
     inOneGo(this.#deleteLogs(topic, { sync: true }))
-    this.#logs.removeDeleted({ all: true })
+    this.#logs.removeAllDeleted()
   }
 
-  /** Some at a time. Throws the first failure when all had their turn. */
+  /** With a step for each, which may have thousands of segments; with `sync` all share one. Throws the first failure when all had their turn. */
   *#deleteLogs(
     { name: topic, partitions }: TopicImage,
     options: { sync: boolean },
   ): Generator<void, void, void> {
     const failures: unknown[] = []
-    for (let from = 0; from < partitions.length; from += DELETED_AT_ONCE) {
-      const some = partitions.slice(from, from + DELETED_AT_ONCE).map((_, i) => from + i)
+    const atOnce = options.sync ? partitions.length : 1
+    for (let from = 0; from < partitions.length; from += atOnce) {
+      const some = partitions.slice(from, from + atOnce).map((_, i) => from + i)
       try {
         this.#logs.delete(
           some.map((partition) => ({ topic, partition })),

@@ -1,24 +1,20 @@
 import { join } from 'node:path'
 import type { FileSystem } from './file-system.ts'
 
-/**
- * Removes a folder with everything in it; what a symbolic link leads to stays.
- * @param until what is left at this time of `performance.now()` stays
- * @returns whether all is gone
- */
-export function removeTree(fs: FileSystem, dir: string, until = Infinity): boolean {
-  if (fs.stat(dir)?.isSymbolicLink === true) {
-    fs.remove(dir)
-    return true
+/** Removes a folder with everything in it; what a symbolic link leads to stays. */
+export function removeTree(fs: FileSystem, dir: string): void {
+  const steps = removeTreeInSteps(fs, dir)
+  while (steps.next().done !== true);
+}
+
+/** {@link removeTree} with a step for each file. Others may remove the same meanwhile. */
+export function* removeTreeInSteps(fs: FileSystem, path: string): Generator<void, void, void> {
+  if (fs.stat(path)?.isDirectory !== true) return fs.remove(path)
+  for (const name of fs.list(path)) {
+    yield
+    yield* removeTreeInSteps(fs, join(path, name))
   }
-  for (const name of fs.list(dir)) {
-    if (performance.now() > until) return false
-    const path = join(dir, name)
-    if (fs.stat(path)?.isDirectory !== true) fs.remove(path)
-    else if (!removeTree(fs, path, until)) return false
-  }
-  fs.removeDirectory(dir)
-  return true
+  fs.removeDirectory(path)
 }
 
 /** The same after a failure, which is the one to report if this fails too. */

@@ -3,15 +3,11 @@ import { randomUuid } from '../../bytes/uuid.ts'
 import type { DescriptorPool } from '../files/descriptor-pool.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { asideName, type FolderSuffix } from '../files/names.ts'
-import { removeTree } from '../files/remove-tree.ts'
+import { removeTreeInSteps } from '../files/remove-tree.ts'
+import { inOneGo, type Steps } from '../segments/in-one-go.ts'
 
 /** When a folder is tried again that could not be removed. */
 const REMOVE_AGAIN_MS = 60_000n
-
-export interface RemovalOptions {
-  readonly all?: boolean | undefined
-  readonly maxMs?: number | undefined
-}
 
 /** The folders of deleted partitions in a data root, which are removed some time later. */
 export class DeletedFolders {
@@ -28,32 +24,25 @@ export class DeletedFolders {
     this.#dueAt.set(name, dueAt)
   }
 
-  /**
-   * Removes folders whose time has come.
-   * @param options.all the others too
-   * @param options.maxMs what is left after this time stays for the next call
-   */
-  remove(now: bigint, options: RemovalOptions): void {
-    const remove = (): void => this.#removeDue(now, options)
-    // Who wants all of them gone needs the space.
-    if (options.all === true) this.#fs.freeAtOnce(remove)
-    else remove()
-  }
-
-  #removeDue(now: bigint, options: RemovalOptions): void {
-    const end = performance.now() + (options.maxMs ?? Infinity)
+  /** Removes the folders whose time has come, with a step for each file. */
+  *removeDue(now: bigint): Steps<void> {
     for (const [name, dueAt] of this.#dueAt) {
-      if (dueAt > now && options.all !== true) continue
-      this.#remove(name, now, end)
-      if (performance.now() > end) return
+      if (dueAt <= now) yield* this.#remove(name, now)
+      yield
     }
   }
 
-  #remove(name: string, now: bigint, end: number): void {
-    const dir = join(this.#root, name)
+  /** Removes all, and returns when their space is free. */
+  removeAll(now: bigint): void {
+    this.#fs.freeAtOnce(() => {
+      for (const name of this.#dueAt.keys()) inOneGo(this.#remove(name, now))
+    })
+  }
+
+  *#remove(name: string, now: bigint): Steps<void> {
     try {
-      // Another process may have done it.
-      if (!this.#fs.exists(dir) || removeTree(this.#fs, dir, end)) this.#dueAt.delete(name)
+      yield* removeTreeInSteps(this.#fs, join(this.#root, name))
+      this.#dueAt.delete(name)
     } catch (error) {
       this.#dueAt.set(name, now + REMOVE_AGAIN_MS)
       throw error

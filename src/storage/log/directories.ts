@@ -6,7 +6,6 @@ import { descriptorShares } from '../files/open-file-limit.ts'
 import { partitionFolderName } from '../files/names.ts'
 import type { Steps } from '../segments/in-one-go.ts'
 import type { BatchCodecs } from '../segments/unpacking.ts'
-import type { RemovalOptions } from './deleted-folders.ts'
 import { forAll, forAllInSteps } from './for-all.ts'
 import { JoinedMap } from './joined-map.ts'
 import type {
@@ -40,6 +39,7 @@ export type BrokerLogs = Pick<
   | 'openNext'
   | 'partitions'
   | 'prepareCreation'
+  | 'removeAllDeleted'
   | 'removeDeleted'
   | 'removeExpiredProducersInSteps'
   | 'root'
@@ -239,8 +239,12 @@ export class LogDirectories implements BrokerLogs {
     this.#forEach((logs) => logs.updateConfig(topic, properties))
   }
 
-  removeDeleted(options: RemovalOptions = {}): void {
-    this.#forEach((logs) => logs.removeDeleted(options))
+  removeDeleted(): Steps<void> {
+    return forAllInSteps(this.#online, ({ logs }) => logs.removeDeleted())
+  }
+
+  removeAllDeleted(): void {
+    this.#forEach((logs) => logs.removeAllDeleted())
   }
 
   flushDirtyInSteps(): Steps<void> {

@@ -17,7 +17,7 @@ import { descriptorShares } from '../files/open-file-limit.ts'
 import { pathIn } from '../files/path-in.ts'
 import { tryRemoveTree } from '../files/remove-tree.ts'
 import { parseLogConfig, type ConfigProperties } from '../config/log-config.ts'
-import { DeletedFolders, putAside, type RemovalOptions } from './deleted-folders.ts'
+import { DeletedFolders, putAside } from './deleted-folders.ts'
 import { forAll } from './for-all.ts'
 import { LogsOnDemand } from './logs-on-demand.ts'
 import type {
@@ -341,9 +341,14 @@ export class LogManager {
     }
   }
 
-  /** {@link DeletedFolders.remove} */
-  removeDeleted(options: RemovalOptions = {}): void {
-    this.#deleted.remove(this.#now(), options)
+  /** {@link DeletedFolders.removeDue} */
+  removeDeleted(): Steps<void> {
+    return this.#deleted.removeDue(this.#now())
+  }
+
+  /** {@link DeletedFolders.removeAll} */
+  removeAllDeleted(): void {
+    this.#deleted.removeAll(this.#now())
   }
 
   /** {@link flushDirtyInSteps} without a pause, and so not with `syncsAside`. */

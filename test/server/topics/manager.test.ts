@@ -81,11 +81,11 @@ it('makes a topic of a coordinator for the next who needs it, if that failed', a
   expect(logs.logs.size).toBe(4)
 })
 
-it('deletes some partitions at a time, and all before a new topic gets the name', async () => {
+it('deletes one partition at a time, and all before a new topic gets the name', async () => {
   const { topics, metadata, logs } = (await served()).services
   const steps = topics.deleteInSteps(topics.create('orders', 120, new Map()))
   await run(steps, () => !metadata.image.topics.has('orders'))
-  expect(logs.logs.size).toBe(70)
+  expect(logs.logs.size).toBe(119)
   topics.create('orders', 2, new Map())
   expect([...logs.logs.keys()]).toEqual(['orders-0', 'orders-1'])
   expect(steps.next().done).toBe(true)

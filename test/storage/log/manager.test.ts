@@ -175,19 +175,22 @@ it('deletes by a rename, and the files when their time has come, after a crash t
   expect(aside()[0]).toMatch(/^orders-0\.[0-9a-f]{32}-delete$/)
   // A new topic of that name starts from nothing.
   expect(manager.create({ topic: 'orders', partition: 0 }, TOPIC_ID).log.logEndOffset).toBe(0n)
-  manager.removeDeleted()
+  inOneGo(manager.removeDeleted())
   expect(aside()).toHaveLength(2)
   now += 60_000n
-  // There is no time for the first file.
-  manager.removeDeleted({ maxMs: -1 })
+  const steps = manager.removeDeleted()
+  steps.next()
+  steps.next()
   expect(aside()).toHaveLength(2)
-  manager.removeDeleted()
+  // On a full disk another removal passes it.
+  manager.removeAllDeleted()
+  inOneGo(steps)
   expect(aside()).toEqual([])
   manager.delete([{ topic: 'orders', partition: 0 }])
   manager.abandon()
   const again = open(root, options)
   expect(again.logs.size).toBe(0)
-  again.removeDeleted()
+  inOneGo(again.removeDeleted())
   expect(aside()).toEqual([])
   again.close()
 })
