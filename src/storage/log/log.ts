@@ -224,7 +224,8 @@ export class Log {
       const end = this.logEndOffset
       return 'batches' in kept ? movePlan(kept, end) : this.#planAsLeader(kept, options, end)
     }
-    return appendInLine(state, backlog, this.#epochOf(options), planNow, beforeAppend)
+    const hooks = { beforeAppend, beforeRoll: options.beforeRoll }
+    return appendInLine(state, backlog, this.#epochOf(options), planNow, hooks)
   }
 
   /**

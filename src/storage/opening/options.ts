@@ -75,6 +75,8 @@ export interface LogAppend {
   readonly maxDecompressedBytes?: number | undefined
   /** None by default, as in Kafka. */
   readonly bounds?: AppendBounds | undefined
+  /** Called if an append that waits for the disk needs a new segment; what it throws is thrown, and nothing is appended. */
+  readonly beforeRoll?: (() => void) | undefined
 }
 
 export interface ReadOptions {
