@@ -18,6 +18,7 @@ import {
 import { AttackClient, frameOf } from './client.ts'
 import {
   ALTER_CLIENT_QUOTAS,
+  CREATE_PARTITIONS,
   CREATE_TOPICS,
   DESCRIBE_CONFIGS,
   FETCH,
@@ -128,6 +129,25 @@ export async function createTopics(
     timeoutMs: 60_000,
     validateOnly: false,
   })
+  client.close()
+}
+
+/** Creates the topic `wide`, and waits until it is known. Kafka refuses 10,000 partitions in one request. */
+export async function createWide(port: number, count: number): Promise<void> {
+  const first = Math.min(count, 9000)
+  await createTopics(port, ['wide'], first)
+  const client = await AttackClient.connect(port)
+  const topics = [{ name: 'wide', topicId: ZERO_UUID, count, assignments: null }]
+  if (first < count)
+    await client.call(CREATE_PARTITIONS, 3, { topics, timeoutMs: 60_000, validateOnly: false })
+  const query = {
+    ...{ topics, allowAutoTopicCreation: false },
+    ...{ includeClusterAuthorizedOperations: false, includeTopicAuthorizedOperations: false },
+  }
+  while (!client.isClosed) {
+    if ((await client.call(METADATA, 12, query))?.topics[0]?.partitions.length === count) break
+    await sleep(200)
+  }
   client.close()
 }
 

@@ -5,7 +5,7 @@ import { INIT_PRODUCER_ID_REQUEST } from '../../src/protocol/messages/init-produ
 import { OFFSET_COMMIT_REQUEST } from '../../src/protocol/messages/offset-commit-request.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
 import { ProtocolWriter } from '../../src/protocol/writer.ts'
-import { type Attack, connectAll, createTopics, range } from './attacks.ts'
+import { type Attack, connectAll, createTopics, createWide, range } from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
 import {
   ADD_PARTITIONS_TO_TXN,
@@ -59,7 +59,7 @@ function withTopic(
   run: (client: AttackClient, port: number) => Promise<void>,
 ): Attack['run'] {
   return async (port) => {
-    await createTopics(port, ['wide'], partitions)
+    await createWide(port, partitions)
     const client = await connectToCoordinators(port)
     const startedAt = performance.now()
     await run(client, port)

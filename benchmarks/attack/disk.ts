@@ -7,10 +7,24 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { METADATA_REQUEST } from '../../src/protocol/messages/metadata-request.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
-import { type Attack, batch, connectAll, createTopics, produceTo, range } from './attacks.ts'
+import {
+  type Attack,
+  batch,
+  connectAll,
+  createTopics,
+  fetchOf,
+  produceTo,
+  range,
+} from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
 import { connectToCoordinators } from './coordinators.ts'
-import { OFFSET_COMMIT, PRODUCE } from './exchanges.ts'
+import {
+  DELETE_TOPICS,
+  FETCH,
+  INCREMENTAL_ALTER_CONFIGS,
+  OFFSET_COMMIT,
+  PRODUCE,
+} from './exchanges.ts'
 
 const BUSY_MS = 10_000
 
@@ -111,6 +125,53 @@ export const ATTACKS_ON_THE_DISK: readonly Attack[] = [
         assert.equal(answer?.responses[0]?.partitionResponses[0]?.errorCode, 0)
       }
       return 'done'
+    },
+  },
+  {
+    name: 'a segment for each batch in two partitions, a fetch of committed records, and their deletion',
+    run: async (port) => {
+      const names = ['a', 'b']
+      await createTopics(port, names, 1, { 'segment.ms': '1', 'file.delete.delay.ms': '0' })
+      const client = await AttackClient.connect(port)
+      const startedAt = Date.now()
+      let count = 0
+      for (; count < 6000 && Date.now() < startedAt + 60_000; count++) {
+        const builder = new BatchBuilder()
+        builder.append(BigInt(startedAt + 2 * count), { key: null, value: null })
+        const records = builder.build() ?? null
+        const answer = await client.call(
+          PRODUCE,
+          9,
+          produceTo(names.map((name) => ({ name, records }))),
+        )
+        if (answer?.responses[0]?.partitionResponses[0]?.errorCode !== 0) break
+      }
+      await client.call(FETCH, 12, { ...fetchOf('a', [0]), isolationLevel: 1 })
+      await client.call(DELETE_TOPICS, 5, { topics: [], topicNames: names, timeoutMs: 30_000 })
+      await sleep(5000)
+      return `${count} batches taken by each`
+    },
+  },
+  {
+    name: 'settings of 100 groups with 7 KB each that change all the time',
+    run: async (port) => {
+      const client = await AttackClient.connect(port)
+      let round = 0
+      for (const endMs = performance.now() + BUSY_MS; performance.now() < endMs; round++) {
+        const value = String(5000 + (round % 1000)).padEnd(7000)
+        const configs = [{ name: 'consumer.heartbeat.interval.ms', configOperation: 0, value }]
+        const resources = range(100).map((i) => ({
+          resourceType: 32,
+          resourceName: `g${i}`,
+          configs,
+        }))
+        const answer = await client.call(INCREMENTAL_ALTER_CONFIGS, 1, {
+          resources,
+          validateOnly: false,
+        })
+        assert.equal(answer?.responses[0]?.errorCode, 0)
+      }
+      return `${(round * 0.7).toFixed(0)} MB of metadata`
     },
   },
 ]

@@ -11,6 +11,8 @@ import { API_VERSIONS_REQUEST } from '../../src/protocol/messages/api-versions-r
 import { API_VERSIONS_RESPONSE } from '../../src/protocol/messages/api-versions-response.ts'
 import { CONSUMER_GROUP_HEARTBEAT_REQUEST } from '../../src/protocol/messages/consumer-group-heartbeat-request.ts'
 import { CONSUMER_GROUP_HEARTBEAT_RESPONSE } from '../../src/protocol/messages/consumer-group-heartbeat-response.ts'
+import { CREATE_PARTITIONS_REQUEST } from '../../src/protocol/messages/create-partitions-request.ts'
+import { CREATE_PARTITIONS_RESPONSE } from '../../src/protocol/messages/create-partitions-response.ts'
 import { CREATE_TOPICS_REQUEST } from '../../src/protocol/messages/create-topics-request.ts'
 import { CREATE_TOPICS_RESPONSE } from '../../src/protocol/messages/create-topics-response.ts'
 import { DELETE_GROUPS_REQUEST } from '../../src/protocol/messages/delete-groups-request.ts'
@@ -75,6 +77,10 @@ export const API_VERSIONS = { request: API_VERSIONS_REQUEST, response: API_VERSI
 export const CONSUMER_GROUP_HEARTBEAT = {
   request: CONSUMER_GROUP_HEARTBEAT_REQUEST,
   response: CONSUMER_GROUP_HEARTBEAT_RESPONSE,
+}
+export const CREATE_PARTITIONS = {
+  request: CREATE_PARTITIONS_REQUEST,
+  response: CREATE_PARTITIONS_RESPONSE,
 }
 export const CREATE_TOPICS = { request: CREATE_TOPICS_REQUEST, response: CREATE_TOPICS_RESPONSE }
 export const DELETE_GROUPS = { request: DELETE_GROUPS_REQUEST, response: DELETE_GROUPS_RESPONSE }

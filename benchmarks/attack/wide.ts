@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { FETCH_REQUEST } from '../../src/protocol/messages/fetch-request.ts'
 import { METADATA_REQUEST } from '../../src/protocol/messages/metadata-request.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
-import { type Attack, connectAll, createTopics, fetchOf, fill, range } from './attacks.ts'
+import { type Attack, connectAll, createWide, fetchOf, fill, range } from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
 import { FETCH } from './exchanges.ts'
 
@@ -13,7 +13,7 @@ export const ATTACKS_ON_A_WIDE_TOPIC: readonly Attack[] = [
   {
     name: 'a fetch of 10,000 partitions with records, from the beginning, ten times',
     run: async (port) => {
-      await createTopics(port, ['wide'], PARTITIONS)
+      await createWide(port, PARTITIONS)
       const client = await AttackClient.connect(port)
       await fill(port, 'wide', PARTITIONS, 1000)
       const fetch = frameOf(FETCH_REQUEST, 12, fetchOf('wide', range(PARTITIONS)))
@@ -29,7 +29,7 @@ export const ATTACKS_ON_A_WIDE_TOPIC: readonly Attack[] = [
   {
     name: '300 consumers that wait for 10,000 partitions each',
     run: async (port) => {
-      await createTopics(port, ['wide'], PARTITIONS)
+      await createWide(port, PARTITIONS)
       const clients = await connectAll(port, 300)
       const options = { maxWaitMs: 25_000 }
       const fetch = frameOf(FETCH_REQUEST, 12, fetchOf('wide', range(PARTITIONS), options))
@@ -42,7 +42,7 @@ export const ATTACKS_ON_A_WIDE_TOPIC: readonly Attack[] = [
   {
     name: '500 consumers that open 10,000 logs by their fetches after a kill',
     beforeKill: async (port) => {
-      await createTopics(port, ['wide'], PARTITIONS)
+      await createWide(port, PARTITIONS)
       await fill(port, 'wide', PARTITIONS, 100)
     },
     run: async (port) => {
@@ -60,7 +60,7 @@ export const ATTACKS_ON_A_WIDE_TOPIC: readonly Attack[] = [
   {
     name: '1000 clients that ask for 10,000 partitions at once',
     run: async (port) => {
-      await createTopics(port, ['wide'], PARTITIONS)
+      await createWide(port, PARTITIONS)
       const clients = await connectAll(port, 1000)
       const topics = [{ name: 'wide', topicId: ZERO_UUID }]
       const operations = { includeClusterAuthorizedOperations: false }
