@@ -9,6 +9,7 @@ import {
   type BrokerLogs,
   type Log,
   type Steps,
+  type TopicPartition,
 } from '../../storage/index.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { isMissing, reconcileFolders, type StrayFolder } from './folders.ts'
@@ -98,6 +99,8 @@ export class TopicManager {
     do {
       if (isTaken()) return undefined
       yield* this.#finishDeletion(name)
+      // After a crash a start would compare the new topic with the checkpoints of a deleted one.
+      if (durability === 'awaited') yield* this.#prepareCreation({ topic: name, partition: 0 })
     } while (!(yield* this.#change(change, isFree, durability)))
     const topic = this.#metadata.image.topics.get(name)
     if (topic === undefined) throw new Error(`the topic ${name} is not in the metadata`)
@@ -133,8 +136,7 @@ export class TopicManager {
     const unsynced: Log[] = []
     for (let partition = from; partition < to && this.#exists(topic); partition++) {
       const wanted = { topic: topic.name, partition }
-      const prepared = durability === 'awaited' ? logs.prepareCreation(wanted) : undefined
-      if (prepared !== undefined) yield* resultOf(prepared)
+      if (durability === 'awaited') yield* this.#prepareCreation(wanted)
       if (this.#exists(topic) && isMissing(logs, wanted)) {
         const { log } = logs.create(wanted, topic.topicId, { aside: durability !== 'at once' })
         if (durability === 'awaited') unsynced.push(log)
@@ -143,6 +145,11 @@ export class TopicManager {
       if (unsynced.length === UNSYNCED_AT_ONCE) yield* this.#whenDurable(topic, unsynced.splice(0))
     }
     yield* this.#whenDurable(topic, unsynced)
+  }
+
+  *#prepareCreation(partition: TopicPartition): Steps<void> {
+    const prepared = this.#logs.prepareCreation(partition)
+    if (prepared !== undefined) yield* resultOf(prepared)
   }
 
   *#whenDurable(topic: TopicImage, logs: readonly Log[]): Steps<void> {

@@ -1,7 +1,8 @@
-import { readdirSync, readFileSync } from 'node:fs'
+import { cpSync, readdirSync, readFileSync } from 'node:fs'
 import { setTimeout } from 'node:timers/promises'
 import { expect, it, vi } from 'vitest'
 import { newTopic } from '../../../src/server/topics/manager.ts'
+import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import type { Steps } from '../../../src/storage/index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
@@ -90,6 +91,30 @@ it('deletes one partition at a time, and all before a new topic gets the name', 
   expect([...logs.logs.keys()]).toEqual(['orders-0', 'orders-1'])
   expect(steps.next().done).toBe(true)
   expect(logs.logs.size).toBe(2)
+})
+
+it('a crash before a new topic has its folders does not make a loss of the records of its deleted namesake', async () => {
+  const [dir, crashed] = [temporaryFolder(), temporaryFolder()]
+  const { topics, metadata, logs } = (await served({ dir })).services
+  const old = topics.create('orders', 1, new Map())
+  const builder = new BatchBuilder()
+  builder.append(0n, { key: null, value: null })
+  logs.logs.get('orders-0')?.log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
+  logs.logs.get('orders-0')?.log.flush()
+  await logs.checkpoint()
+  topics.delete(old)
+  const steps = topics.createInSteps(newTopic('orders', 1))
+  const copy = (): void =>
+    cpSync(dir, crashed, { recursive: true, filter: (path) => !path.endsWith('lock') })
+  const apply = metadata.change.bind(metadata)
+  vi.spyOn(metadata, 'change').mockImplementation(function* (decide) {
+    const isChanged = yield* apply(decide)
+    copy()
+    return isChanged
+  })
+  await run(steps)
+  const again = await served({ dir: crashed })
+  expect([again.logs.logs.has('orders-0'), again.losses]).toEqual([true, []])
 })
 
 it('a stop finishes the deletion of a topic', async () => {
