@@ -47,6 +47,7 @@ const BROKER_CONFIG = {
   'offsets.retention.minutes': 1,
   'offsets.retention.check.interval.ms': 10_000,
   'group.initial.rebalance.delay.ms': 100,
+  'metadata.log.max.record.bytes.between.snapshots': 20_000,
 }
 const TOPICS = {
   flood: { 'retention.bytes': 32 << 20, 'segment.bytes': 4 << 20 },
