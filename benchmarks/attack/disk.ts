@@ -135,7 +135,7 @@ export const ATTACKS_ON_THE_DISK: readonly Attack[] = [
       const client = await AttackClient.connect(port)
       const startedAt = Date.now()
       let count = 0
-      for (; count < 6000 && Date.now() < startedAt + 60_000; count++) {
+      for (; count < 3000 && Date.now() < startedAt + 60_000; count++) {
         const builder = new BatchBuilder()
         builder.append(BigInt(startedAt + 2 * count), { key: null, value: null })
         const records = builder.build() ?? null

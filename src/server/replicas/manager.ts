@@ -29,7 +29,6 @@ import { keyIn, partitionKey, type Partition } from './partition.ts'
 import { Traffic } from '../metrics/traffic.ts'
 import { ProducerLimit } from './producer-limit.ts'
 import { Purgatory } from './purgatory.ts'
-import { SegmentLimit } from './segment-limit.ts'
 
 /** The outcome of one partition of a produce request. */
 export interface AppendResult {
@@ -119,7 +118,6 @@ export class ReplicaManager {
   readonly fetches = new Purgatory()
   readonly traffic = new Traffic()
   readonly producers: ProducerLimit
-  readonly #segments: SegmentLimit
   readonly #logs: BrokerLogs
   readonly #image: () => MetadataImage
   readonly #partitions = new Map<string, Partition>()
@@ -142,7 +140,6 @@ export class ReplicaManager {
   ) {
     this.#logs = logs
     this.producers = new ProducerLimit(logs)
-    this.#segments = new SegmentLimit(logs)
     this.#image = image
     this.#onWritability = onWritability
     // The report of the start names them.
@@ -215,7 +212,7 @@ export class ReplicaManager {
     const isCoordinator = options.origin === 'coordinator'
     if (isCoordinator && partition.followers?.areEnough === false) return NOT_ENOUGH
     return this.#attempt(partition, () =>
-      partition.log.appendAsLeader(records, this.#logAppendOf(partition, options)),
+      partition.log.appendAsLeader(records, logAppendOf(partition, options)),
     )
   }
 
@@ -275,7 +272,7 @@ export class ReplicaManager {
     try {
       const info = partition.log.appendPatiently(
         records,
-        this.#logAppendOf(
+        logAppendOf(
           partition,
           options,
           QUICK_BOUNDS,
@@ -300,29 +297,11 @@ export class ReplicaManager {
   ): Promise<AppendResult> {
     const appending = partition.log.appendPrepared(
       records,
-      this.#logAppendOf(partition, options, BOUNDS),
+      logAppendOf(partition, options, BOUNDS),
       this.#preparation.until(signal),
       () => this.#ensureLed(partition),
     )
     return this.#whenAppended(partition, appending)
-  }
-
-  #logAppendOf(
-    { leaderEpoch, log }: Partition,
-    { origin = 'client', requireVerified, transactionVersion }: AppendOptions,
-    bounds?: LogAppend['bounds'],
-    maxDecompressedBytes?: number,
-  ): Omit<LogAppend, 'bytes'> {
-    const beforeRoll = (): void => this.#segments.ensureRoom(log)
-    return {
-      leaderEpoch,
-      origin,
-      requireVerified,
-      transactionVersion,
-      bounds,
-      maxDecompressedBytes,
-      beforeRoll,
-    }
   }
 
   async #whenAppended(partition: Partition, appending: Promise<AppendInfo>): Promise<AppendResult> {
@@ -507,6 +486,15 @@ export class ReplicaManager {
       return failedRead(errorNameOf(error))
     }
   }
+}
+
+function logAppendOf(
+  { leaderEpoch }: Partition,
+  { origin = 'client', requireVerified, transactionVersion }: AppendOptions,
+  bounds?: LogAppend['bounds'],
+  maxDecompressedBytes?: number,
+): Omit<LogAppend, 'bytes'> {
+  return { leaderEpoch, origin, requireVerified, transactionVersion, bounds, maxDecompressedBytes }
 }
 
 function isCompressed(records: Buffer): boolean {

@@ -68,18 +68,14 @@ async function afterFlush(backlog: Backlog, info: AppendInfo): Promise<AppendInf
 /**
  * {@link appendAndFlush} after those that wait already, and after other threads have synced what it needs.
  * @param planNow plans it at the log's end; no plan is kept while the disk is waited for
- * @param hooks.beforeAppend called after each wait; what it throws is thrown, and nothing more is written
- * @param hooks.beforeRoll the same, if it needs a new segment
+ * @param beforeAppend called after each wait; what it throws is thrown, and nothing more is written
  */
 export async function appendInLine(
   state: LogState,
   backlog: Backlog,
   leaderEpoch: number,
   planNow: () => AppendPlan | undefined,
-  {
-    beforeAppend,
-    beforeRoll,
-  }: { readonly [Hook in 'beforeAppend' | 'beforeRoll']: (() => void) | undefined },
+  beforeAppend?: () => void,
 ): Promise<AppendInfo> {
   const attempt = (mayRoll: boolean): { info: AppendInfo | Promise<AppendInfo> } | undefined => {
     state.ensureWritable()
@@ -87,10 +83,7 @@ export async function appendInLine(
     const plan = planNow()
     // One that no segment can hold is refused without a roll.
     const fits = plan !== undefined && plan.bytes.length <= state.config.segmentBytes
-    if (fits && rolls(state, plan)) {
-      beforeRoll?.()
-      if (!mayRoll) return undefined
-    }
+    if (!mayRoll && fits && rolls(state, plan)) return undefined
     // In an object, so that the line does not wait for the flush: those behind share it.
     return { info: appendAndFlush(state, backlog, plan) }
   }

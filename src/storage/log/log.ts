@@ -224,8 +224,7 @@ export class Log {
       const end = this.logEndOffset
       return 'batches' in kept ? movePlan(kept, end) : this.#planAsLeader(kept, options, end)
     }
-    const hooks = { beforeAppend, beforeRoll: options.beforeRoll }
-    return appendInLine(state, backlog, this.#epochOf(options), planNow, hooks)
+    return appendInLine(state, backlog, this.#epochOf(options), planNow, beforeAppend)
   }
 
   /**

@@ -57,7 +57,7 @@ export interface LogManagerOptions {
    * `Log.updateHighWatermark` only.
    */
   readonly areReplicas?: boolean | undefined
-  /** For a broker: other threads wait for the disk wherever the caller need not, and steps may have to be waited for. */
+  /** For a broker: other threads wait for the disk wherever the caller need not, and steps may have to be waited for. Segments are bounded (`crowding`). */
   readonly syncsAside?: boolean | undefined
   readonly fs?: FileSystem | undefined
   readonly now?: (() => bigint) | undefined

@@ -3,6 +3,7 @@ import { InvalidArgumentError, KafkatsError, LogClosedError } from '../../errors
 import { DiskQueue } from '../aside/disk-queue.ts'
 import { Closing } from './closing.ts'
 import { Compaction } from './compaction.ts'
+import { crowding } from './crowding.ts'
 import { CLEAN_SHUTDOWN_NAME } from '../locks/data-root.ts'
 import {
   DELETE_FOLDER_SUFFIX,
@@ -78,6 +79,7 @@ export class LogManager {
   readonly #compaction: Compaction
   readonly #checkpoints: Checkpoints
   readonly #upkeep = new Upkeep(this.#logs)
+  readonly #isCrowded = crowding(this.#logs)
   readonly #disk = new DiskQueue()
   readonly #retries = new Retries()
   /** Counts them: a log that opens in steps may miss one. */
@@ -351,11 +353,6 @@ export class LogManager {
     this.#deleted.removeAll(this.#now())
   }
 
-  /** {@link flushDirtyInSteps} without a pause, and so not with `syncsAside`. */
-  flushDirty(): void {
-    inOneGo(this.flushDirtyInSteps())
-  }
-
   /** {@link Upkeep.flushDirty} */
   flushDirtyInSteps(): Steps<void> {
     return this.#upkeep.flushDirty(this.#now())
@@ -573,6 +570,7 @@ export class LogManager {
       fs,
       now,
       aside: this.#asideOf(topic, name),
+      isCrowded: this.#options.syncsAside === true ? this.#isCrowded : undefined,
       ...options,
     })
     try {

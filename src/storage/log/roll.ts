@@ -4,28 +4,38 @@ import type { LocalLog } from '../segments/local-log.ts'
 import { resultOf } from '../segments/unpacking.ts'
 import type { LogState } from './state.ts'
 
+/** The disk bounds how many segments of this size there are. */
+const CROWDED_SEGMENT_BYTES = 16 * 1024 * 1024
+
+interface ComingAppend {
+  readonly appendBytes: number
+  readonly maxTimestamp: bigint
+  readonly lastOffset: bigint
+}
+
 /**
  * Whether an append must go to a new segment, because this one is full, too old, or its base offset too far away.
  *
  * Kafka: storage/internals/log/LogSegment.java, shouldRoll
  */
-export function shouldRoll(
-  { activeSegment: segment, context }: LocalLog,
-  append: {
-    readonly appendBytes: number
-    readonly maxTimestamp: bigint
-    readonly lastOffset: bigint
-  },
+export function shouldRoll(local: LocalLog, append: ComingAppend): boolean {
+  const { activeSegment: segment, context, segments } = local
+  if (isSpent(local, append)) {
+    const isSmall = segment.size + append.appendBytes <= CROWDED_SEGMENT_BYTES
+    if (!isSmall || context.isCrowded?.(segments.count) !== true) return true
+  }
+  return !segment.canConvertToRelativeOffset(append.lastOffset)
+}
+
+/** By the topic's settings. */
+function isSpent(
+  { activeSegment: segment, context: { config } }: LocalLog,
+  append: ComingAppend,
 ): boolean {
-  const { config } = context
   if (segment.size > config.segmentBytes - append.appendBytes) return true
   const maxAgeMs = maxSegmentMs(config) - segment.rollJitterMs
   if (segment.size > 0 && segment.timeWaitedForRoll(append.maxTimestamp) > maxAgeMs) return true
-  return (
-    segment.offsetIndex.isFull ||
-    segment.timeIndex.isFull ||
-    !segment.canConvertToRelativeOffset(append.lastOffset)
-  )
+  return segment.offsetIndex.isFull || segment.timeIndex.isFull
 }
 
 /** Begins a new segment; see `Log.roll`. */

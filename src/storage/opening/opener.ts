@@ -71,6 +71,7 @@ function* open(fs: FileSystem, dir: string, options: LogOptions): Steps<OpenedLo
     random: options.random ?? Math.random,
     readOnly,
     rules: engineRulesOf(options.kafkaVersion ?? DEFAULT_KAFKA_VERSION),
+    isCrowded: options.isCrowded,
     // A loader may walk a log twice, while it holds the lock.
     soundLogs: options.soundLogs ?? (readOnly ? undefined : new SoundLogs()),
   }

@@ -47,6 +47,11 @@ export interface LogOptions {
   readonly rootIsLocked?: boolean | undefined
   /** For a broker: other threads wait for the disk wherever the caller need not. */
   readonly aside?: AsideOptions | undefined
+  /**
+   * For a broker, whose clients choose the settings: whether the log has so many segments that each further one is filled to 16 MiB. With
+   * it, indexes may outgrow `segment.index.bytes`.
+   */
+  readonly isCrowded?: ((segmentCount: number) => boolean) | undefined
   /** Milliseconds since 1970. */
   readonly now?: (() => bigint) | undefined
   /** From 0 up to but excluding 1. */
@@ -75,8 +80,6 @@ export interface LogAppend {
   readonly maxDecompressedBytes?: number | undefined
   /** None by default, as in Kafka. */
   readonly bounds?: AppendBounds | undefined
-  /** Called if an append that waits for the disk needs a new segment; what it throws is thrown, and nothing is appended. */
-  readonly beforeRoll?: (() => void) | undefined
 }
 
 export interface ReadOptions {

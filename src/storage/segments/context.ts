@@ -17,6 +17,8 @@ export interface SegmentContext {
   readonly readOnly: boolean
   /** What the release of Kafka that is followed decides differently; for writers only. */
   readonly rules?: EngineRules | undefined
+  /** See `LogOptions.isCrowded`. */
+  readonly isCrowded?: ((segmentCount: number) => boolean) | undefined
   /** Which checksums are right: recovery looks it up here, and adds what it finds. */
   readonly soundLogs?: SoundLogs | undefined
 }

@@ -27,6 +27,8 @@ export interface IndexOptions {
   readonly writable: boolean
   /** `segment.index.bytes`: what a new file is preallocated to, rounded down to whole entries. */
   readonly maxIndexBytes?: number
+  /** It takes more entries than fit, and keeps them at any size; Kafka refuses both. False by default. */
+  readonly grows?: boolean
 }
 
 /** What {@link openIndexFile} found or made, for the constructor of an index. */
@@ -45,12 +47,12 @@ export function openIndexFile(
   entryBytes: number,
   options: IndexOptions,
 ): OpenedIndex {
-  const { baseOffset, writable, maxIndexBytes = DEFAULT_MAX_INDEX_BYTES } = options
+  const { baseOffset, writable, maxIndexBytes = DEFAULT_MAX_INDEX_BYTES, grows = false } = options
   const exists = fileSystem.exists(path)
-  const opened = { baseOffset, writable, maxIndexBytes, fileSystem, path, isNew: !exists }
+  const opened = { baseOffset, writable, maxIndexBytes, grows, fileSystem, path, isNew: !exists }
   if (!writable) return { file: exists ? fileSystem.open(path, 'read') : undefined, ...opened }
   if (exists) return { file: fileSystem.open(path, 'read-write'), ...opened }
-  if (maxIndexBytes < entryBytes) {
+  if (maxIndexBytes < entryBytes && !grows) {
     throw new InvalidConfigError(
       `segment.index.bytes is ${maxIndexBytes}, less than one entry of ${entryBytes} bytes`,
       { file: path },
@@ -106,6 +108,7 @@ export abstract class IndexFile {
   readonly #baseIsExact: boolean
   readonly #fileSystem: FileSystem
   readonly #entryBytes: number
+  readonly #grows: boolean
   readonly #file: OpenFile | undefined
   #path: string
   #length: number
@@ -123,6 +126,7 @@ export abstract class IndexFile {
     this.#path = opened.path
     this.#file = opened.file
     this.#entryBytes = entryBytes
+    this.#grows = opened.grows
     this.baseOffset = opened.baseOffset
     this.#baseNumber = Number(opened.baseOffset)
     this.#baseIsExact = Number.isSafeInteger(this.#baseNumber)
@@ -297,7 +301,7 @@ export abstract class IndexFile {
 
   /** Throws if the index is full: one append, or one segment being recovered, needs more entries than fit. */
   protected requireRoom(): void {
-    if (this.isFull) throw this.#full()
+    if (this.isFull && !this.#grows) throw this.#full()
   }
 
   #full(): InvalidArgumentError {
@@ -311,7 +315,10 @@ export abstract class IndexFile {
   protected appendSlot(): Slot {
     // A message is only built if it is needed: this runs for every batch.
     if (!this.writable) assert.fail(`${this.#path} is open for reading only`)
-    if (this.#entries >= this.maxEntries) throw this.#full()
+    if (this.#entries >= this.maxEntries) {
+      if (!this.#grows) throw this.#full()
+      this.#length = this.sizeInBytes + this.#entryBytes
+    }
     this.#tail ??= { bytes: Buffer.allocUnsafe(WINDOW_BYTES), start: this.sizeInBytes, length: 0 }
     const tail = this.#tail
     if (tail.length === WINDOW_BYTES) {
@@ -404,6 +411,7 @@ export abstract class IndexFile {
   #checkedLength(bytes: number): number {
     const length = roundDown(bytes, this.#entryBytes)
     if (length < this.sizeInBytes) {
+      if (this.#grows) return this.sizeInBytes
       throw new CorruptIndexError(
         `the index has ${this.#entries} entries in ${this.sizeInBytes} bytes, more than the ${length} bytes it may have`,
         {

@@ -6,6 +6,7 @@ import {
   type FileSuffix,
 } from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'
+import type { IndexOptions } from './index-file.ts'
 import { OffsetIndex } from './offset-index.ts'
 import type { SegmentContext } from './context.ts'
 import { TIME_INDEX_ENTRY_BYTES, TimeIndex } from './time-index.ts'
@@ -55,11 +56,12 @@ export class SegmentIndexes {
     }))
   }
 
-  #options(): { baseOffset: bigint; maxIndexBytes: number; writable: boolean } {
+  #options(): IndexOptions {
     return {
       baseOffset: this.#baseOffset,
       maxIndexBytes: this.#context.config.segmentIndexBytes,
       writable: !this.#context.readOnly,
+      grows: this.#context.isCrowded !== undefined,
     }
   }
 

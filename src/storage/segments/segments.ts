@@ -50,7 +50,9 @@ export class LogSegments {
   }
 
   remove(baseOffset: bigint): void {
-    this.#segments = this.#segments.filter((segment) => segment.baseOffset !== baseOffset)
+    const at = this.#floorIndex(baseOffset)
+    if (this.#segments[at]?.baseOffset === baseOffset)
+      this.#segments = this.#segments.toSpliced(at, 1)
   }
 
   clear(): void {

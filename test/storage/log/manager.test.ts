@@ -200,12 +200,12 @@ it('flushes after flush.ms, and counts from the first change', () => {
   let now = NOW
   const manager = open(root, { now: () => now, configOf: () => ({ 'flush.ms': '1000' }) })
   const { log } = manager.create({ topic: 'orders', partition: 0 }, TOPIC_ID)
-  manager.flushDirty()
+  inOneGo(manager.flushDirtyInSteps())
   append(log, 'a')
-  manager.flushDirty()
+  inOneGo(manager.flushDirtyInSteps())
   expect(log.recoveryPoint).toBe(0n)
   now += 1000n
-  manager.flushDirty()
+  inOneGo(manager.flushDirtyInSteps())
   expect(log.recoveryPoint).toBe(1n)
   manager.close()
 })
@@ -431,9 +431,9 @@ describe('a log that fails', () => {
     const good = manager.create({ topic: 'good', partition: 0 }, TOPIC_ID).log
     for (const log of [bad, good]) append(log, 'a', 'b')
     broken.folder = 'bad-0'
-    manager.flushDirty()
+    inOneGo(manager.flushDirtyInSteps())
     now += 100n
-    expect(() => manager.flushDirty()).toThrow('the disk is full')
+    expect(() => inOneGo(manager.flushDirtyInSteps())).toThrow('the disk is full')
     expect(good.recoveryPoint).toBe(2n)
     good.roll()
     append(good, 'c')

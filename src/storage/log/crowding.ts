@@ -1,0 +1,32 @@
+import { getHeapStatistics } from 'node:v8'
+import type { Log } from './log.ts'
+
+/** An open segment takes a quarter of it. */
+const HEAP_BYTES_A_SEGMENT = 20_000
+/** A log is closed in one step, and a fetch of committed records looks at all later segments. */
+const MOST_OF_A_LOG = 2000
+/** To count them takes a look at every log. */
+const COUNT_MS = 1000
+
+/**
+ * Returns `LogOptions.isCrowded` for the logs of a data root. With `segment.ms=1` each batch begins a segment; Kafka ends when it cannot map
+ * more index files.
+ * @param most segments of all logs together; above it, those with more than their share are crowded
+ */
+export function crowding(
+  logs: ReadonlyMap<string, { readonly log: Pick<Log, 'segments'> }>,
+  most = getHeapStatistics().heap_size_limit / HEAP_BYTES_A_SEGMENT,
+): (segmentCount: number) => boolean {
+  let total = 0
+  let countedAtMs = -Infinity
+  return (segmentCount) => {
+    if (segmentCount >= MOST_OF_A_LOG) return true
+    if (segmentCount <= Math.max(2, most / logs.size)) return false
+    if (performance.now() - countedAtMs >= COUNT_MS) {
+      countedAtMs = performance.now()
+      total = 0
+      for (const { log } of logs.values()) total += log.segments.length
+    }
+    return total >= most
+  }
+}
