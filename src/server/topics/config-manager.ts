@@ -1,5 +1,5 @@
 import { InvalidConfigError } from '../../errors.ts'
-import type { BrokerLogs, Steps } from '../../storage/index.ts'
+import { type BrokerLogs, parseLogConfig, type Steps } from '../../storage/index.ts'
 import {
   apiError,
   attemptedInSteps,
@@ -8,7 +8,7 @@ import {
   type ApiError,
 } from '../replicas/api-error.ts'
 import { BROKER_CONFIGS } from '../config/broker-config-table.ts'
-import { isBrokerSetting, type BrokerConfig } from '../config/broker-config.ts'
+import { BrokerConfig, isBrokerSetting } from '../config/broker-config.ts'
 import { clientMetricsConfigFault } from '../config/client-metrics-config-table.ts'
 import {
   alterationFault,
@@ -211,9 +211,23 @@ function checkBroker(node: string, next: ConfigValues, level: number): ApiError 
     if (parsed !== undefined && 'error' in parsed) return invalid(parsed.error)
   }
   const own = node === '' ? perBrokerFault(settings, next.keys()) : undefined
-  return own === undefined ? undefined : invalid(own)
+  const reason = own ?? topicDefaultsFault(next)
+  return reason === undefined ? undefined : invalid(reason)
 
   function invalid(message: string): ApiError {
     return apiError('INVALID_REQUEST', message)
+  }
+}
+
+/** No log could be opened with such defaults. */
+function topicDefaultsFault(settings: ConfigValues): string | undefined {
+  const config = new BrokerConfig()
+  config.useDynamic(() => settings)
+  try {
+    parseLogConfig(topicProperties(config, undefined))
+    return undefined
+  } catch (error) {
+    if (error instanceof InvalidConfigError) return error.message
+    throw error
   }
 }

@@ -331,11 +331,22 @@ export function newTopic(
   return { kind: 'create-topic', name, topicId: randomUuid(), partitionCount, configs }
 }
 
-/** Settings of a topic's log: the topic's own before the broker's defaults. Names of other releases are left out. */
+/**
+ * Settings of a topic's log: the topic's own before the broker's defaults. Names of other releases are left out, and so is `preallocate`: it
+ * reserves no space, and a start after a crash would read all its zeros.
+ */
 export function topicProperties(
   config: BrokerConfig,
   own: ConfigValues | undefined,
 ): ConfigProperties {
   const known = [...(own ?? [])].filter(([name]) => TOPIC_CONFIGS.has(name))
-  return { ...config.topicDefaults, ...Object.fromEntries(known) }
+  const all = {
+    ...config.topicDefaults,
+    ...Object.fromEntries(known),
+    preallocate: 'false',
+  } as Record<string, string>
+  // Each may come from another level. As in Kafka, records stay for the minimum.
+  const { 'min.compaction.lag.ms': min = '0', 'max.compaction.lag.ms': max } = all
+  if (max !== undefined && BigInt(min) > BigInt(max)) all['max.compaction.lag.ms'] = min
+  return all
 }

@@ -131,7 +131,11 @@ function parse(properties: ConfigProperties): LogConfig {
   const segmentBytes = int('segment.bytes', 1_073_741_824, 14)
   const policies = parsePolicies('cleanup.policy', take('cleanup.policy') ?? 'delete')
   const ratio = take('min.cleanable.dirty.ratio') ?? '0.5'
-  if (!/^[+-]?(\d+(\.\d*)?|\.\d+)$/.test(ratio.trim()) || Number(ratio) < 0 || Number(ratio) > 1) {
+  if (
+    !/^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i.test(ratio.trim()) ||
+    Number(ratio) < 0 ||
+    Number(ratio) > 1
+  ) {
     throw invalid('min.cleanable.dirty.ratio', ratio, 'a number from 0 to 1')
   }
   const gzipLevel = int('compression.gzip.level', -1, -1, 9)

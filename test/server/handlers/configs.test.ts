@@ -437,6 +437,31 @@ it('settings of many resources are altered together, and one that is refused kee
   expect(change).toHaveBeenCalledTimes(3)
 })
 
+it.each([
+  ['log.roll.ms', '0', 42],
+  ['log.flush.interval.ms', '-1', 42],
+  ['max.connections', '0', 44],
+  ['max.connections.per.ip', '-1', 44],
+  ['log.cleaner.min.cleanable.ratio', '1e-1', 0],
+  ['log.index.size.max.bytes', '4', 0],
+  ['log.cleaner.min.compaction.lag.ms', '2000', 0],
+  ['log.preallocate', 'true', 0],
+])(
+  '%s=%s for the cluster is answered with %d, and the next start serves the topics',
+  async (name, value, code) => {
+    const dir = temporaryFolder()
+    const topics = { orders: { config: { 'max.compaction.lag.ms': '1000' } } }
+    const broker = await served({ dir, topics })
+    const answer = await change(await connected(broker), [BROKER, ''], [[name, SET, value]])
+    expect((answer as unknown[])[0]).toBe(code)
+    await broker.close()
+    const { logs, services } = await served({ dir, topics: { added: {} } })
+    expect([...logs.logs.keys()]).toEqual(['orders-0', 'added-0'])
+    expect(services.metadata.image.clusterConfigs.has(name)).toBe(code === 0)
+    expect(logs.logs.get('added-0')?.log.segments[0]?.file.size()).toBe(0)
+  },
+)
+
 it('ListConfigResources lists the resources with settings', async () => {
   const broker = await served()
   make(broker, 'orders')
