@@ -1,8 +1,10 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { startBroker } from '../../src/server/index.ts'
+import { stepsInTurns } from '../../src/server/start/turns.ts'
+import { served } from '../support/server/served.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 
 it('a compaction that takes longer than the pause between two comes to its end', async () => {
@@ -23,4 +25,24 @@ it('a compaction that takes longer than the pause between two comes to its end',
   log?.roll()
   await expect.poll(() => existsSync(join(dir, 'cleaner-offset-checkpoint'))).toBe(true)
   await broker.close()
+})
+
+it('a pass merges few segments at a time, and another thread compresses what it rebuilds', async () => {
+  const { services } = await served({
+    topics: { keyed: { config: { 'cleanup.policy': 'compact' } } },
+  })
+  const log = services.logs.logs.get('keyed-0')?.log ?? expect.fail('no log')
+  for (let i = 0; i < 45; i++) {
+    const builder = new BatchBuilder({ compressionType: 'gzip' })
+    const key = Buffer.from(`${i}`)
+    builder.append(1n, { key, value: Buffer.alloc(1) })
+    builder.append(1n, { key, value: Buffer.alloc(i === 7 ? 20_000 : 1) })
+    log.appendAsLeader(builder.build() ?? Buffer.alloc(0))
+    log.roll()
+  }
+  const { codecs } = services.replicas
+  const compress = vi.spyOn(codecs, 'compress')
+  await stepsInTurns(services.logs.cleanDirty(codecs), () => false)
+  expect(log.segments.map(({ baseOffset }) => baseOffset)).toEqual([0n, 40n, 80n, 90n])
+  expect(compress).toHaveBeenCalledTimes(1)
 })

@@ -15,6 +15,7 @@ import {
 import {
   type AppendInfo,
   type BatchCodecs,
+  COMPRESSED_A_STEP,
   type FetchData,
   type Isolation,
   type Log,
@@ -78,7 +79,11 @@ const QUICK_DECOMPRESSED_BYTES = 1024 * 1024
 const QUICK_RECORDS = 4000
 
 const BOUNDS = { headers: 10_000, keyBytes: 8 * 1024 * 1024, rebuiltItems: 1_000_000 }
-const QUICK_BOUNDS = { ...BOUNDS, rebuiltItems: 2 * QUICK_RECORDS }
+const QUICK_BOUNDS = {
+  ...BOUNDS,
+  rebuiltItems: 2 * QUICK_RECORDS,
+  compressedBytes: COMPRESSED_A_STEP,
+}
 
 /** Nothing was appended, because another node leads by now. */
 class NoLongerLed extends Error {}

@@ -20,6 +20,7 @@ import {
   MAX_TIMESTAMP_POSITION,
   OFFSET_POSITION,
   PARTITION_LEADER_EPOCH_POSITION,
+  RECORD_BATCH_OVERHEAD,
 } from '../../records/layout.ts'
 import type { LogRecord, RecordBounds, RecordCursor } from '../../records/record.ts'
 import type { AppendOrigin } from '../producers/append-info.ts'
@@ -29,6 +30,8 @@ import { checkOrdinaryRecords } from './ordinary-records.ts'
 export interface AppendBounds extends RecordBounds {
   /** Records and headers of a batch that has to be rebuilt; each becomes an object. More are a DecompressedTooLargeError. */
   readonly rebuiltItems: number
+  /** Bytes of records that have to be compressed. More are a DecompressedTooLargeError; no bound by default. */
+  readonly compressedBytes?: number
 }
 
 export interface ValidationParams {
@@ -408,6 +411,16 @@ function rebuild(first: Batch, records: readonly LogRecord[], params: Validation
     partitionLeaderEpoch: params.partitionLeaderEpoch,
   })
   for (const record of records) builder.append(record.timestamp, record)
+  const most = params.bounds?.compressedBytes ?? Infinity
+  if (
+    params.targetCompression !== 'none' &&
+    builder.uncompressedSize - RECORD_BATCH_OVERHEAD > most
+  ) {
+    throw new DecompressedTooLargeError(
+      `more than ${most} bytes have to be compressed`,
+      first.place,
+    )
+  }
   const bytes = builder.build()
   if (bytes === undefined) throw new CorruptBatchError('a batch holds no records', first.place)
   const batch = batchAt(bytes)

@@ -6,7 +6,7 @@ import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import type { LogRecord } from '../../records/record.ts'
 import type { Steps } from '../segments/in-one-go.ts'
 import {
-  BYTES_A_STEP,
+  COMPRESSED_A_STEP,
   resultOf,
   pauses,
   withUnpacked,
@@ -125,7 +125,7 @@ function* rebuild(
   }
   if (builder === undefined) return undefined
   const { compressionType } = batch
-  const isLarge = compressionType !== 'none' && builder.uncompressedSize > BYTES_A_STEP
+  const isLarge = compressionType !== 'none' && builder.uncompressedSize > COMPRESSED_A_STEP
   const compressed =
     isLarge && codecs !== undefined
       ? yield* resultOf(codecs.compress(compressionType, builder.payload))

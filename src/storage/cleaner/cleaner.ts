@@ -48,6 +48,8 @@ const DEFAULT_DEDUPE_BUFFER_BYTES = 134_217_728
 const LOAD_FACTOR = 0.9
 /** So much is written between two syncs: a sync holds up the whole process. */
 const BYTES_A_SYNC = 8 * 1024 * 1024
+/** A broker swaps a group in one step, with half a millisecond for each segment. Later passes merge on. */
+const SEGMENTS_A_SWAP = 20
 
 /**
  * One pass of the log cleaner: keeps of each key the last record, of aborted transactions nothing, of tombstones and
@@ -101,7 +103,7 @@ export class Cleaner {
     const transactions = new CleanedTransactions()
     let bytesAfter = 0
     let segmentsAfter = 0
-    for (const group of this.#group(before)) {
+    for (const group of yield* this.#group(before)) {
       bytesAfter += yield* this.#cleanGroup(group, transactions, legacyHorizonMs)
       segmentsAfter++
     }
@@ -124,6 +126,7 @@ export class Cleaner {
     transactions.add(this.#aborted(firstDirtyOffset, firstUncleanableOffset))
     for (const [index, segment] of dirty.entries()) {
       const next = dirty[index + 1]?.baseOffset ?? firstUncleanableOffset
+      yield
       if (yield* this.#mapSegment(segment, transactions)) return
       this.#map.latestOffset = next - 1n
     }
@@ -164,11 +167,13 @@ export class Cleaner {
   }
 
   /** Neighbours that together make one segment, by their sizes before. */
-  #group(segments: readonly LogSegment[]): readonly (readonly LogSegment[])[] {
+  *#group(segments: readonly LogSegment[]): Steps<readonly (readonly LogSegment[])[]> {
     const { segmentBytes, segmentIndexBytes } = this.#local.context.config
+    const most = this.#backlog === undefined ? Infinity : SEGMENTS_A_SWAP
     const groups: LogSegment[][] = []
     let total = { log: 0, index: 0, timeIndex: 0 }
     for (const [index, segment] of segments.entries()) {
+      yield
       const group = groups.at(-1)
       const first = group?.[0]
       const lastOffset =
@@ -181,6 +186,7 @@ export class Cleaner {
       if (
         group !== undefined &&
         first !== undefined &&
+        group.length < most &&
         sum.log <= segmentBytes &&
         sum.index <= segmentIndexBytes &&
         sum.timeIndex <= segmentIndexBytes &&

@@ -93,6 +93,7 @@ export class Compaction {
       } catch (error) {
         failed(name, error)
       }
+      yield
     }
     candidates.sort((a, b) => b.dirtyRatio - a.dirtyRatio)
     const cleaned: string[] = []

@@ -13,8 +13,10 @@ export interface BatchCodecs {
   decompress(type: CompressionType, bytes: Buffer, place: Place): Promise<Buffer>
 }
 
-/** What is compressed or decompressed in one step: some milliseconds. */
+/** What is decompressed in one step: some milliseconds. */
 export const BYTES_A_STEP = 4 * 1024 * 1024
+/** What is compressed in one step: chosen bytes take gzip 0.5 ms for each KB, and zstd's highest level 2 ms. */
+export const COMPRESSED_A_STEP = 16 * 1024
 
 /** Returns a function that receives each record of a batch, and says when `most` records' worth of work is done since the last pause. */
 export function pauses(most: number): (record: LogRecord) => boolean {
