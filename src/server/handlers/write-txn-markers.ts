@@ -37,17 +37,18 @@ export function writeTxnMarkersHandler({ transactions, replicas }: BrokerService
       const isAllowed = rights.may('alter', 'cluster') || rights.may('clusterAction', 'cluster')
       const followed: ReplicatedAppend[] = []
       const places: { errorCode: number }[] = []
-      const write = (
+      const write = function* (
         marker: WritableTxnMarker,
         topic: string,
         partitionIndex: number,
-      ): WritableTxnMarkerPartitionResult => {
+      ): Steps<WritableTxnMarkerPartitionResult> {
         if (!isAllowed) {
           return { partitionIndex, errorCode: ERROR_CODES.CLUSTER_AUTHORIZATION_FAILED }
         }
         const { transactionResult, ...ids } = marker
         const outcome = transactionResult ? 'COMMIT' : 'ABORT'
-        const error = transactions.writeMarker(topic, partitionIndex, { ...ids, outcome })
+        const written = transactions.writeMarker(topic, partitionIndex, { ...ids, outcome })
+        const error = typeof written === 'string' ? written : yield* resultOf(written)
         const answer = { partitionIndex, errorCode: ERROR_CODES[error] }
         const append = error === 'NONE' ? appendTo(topic, partitionIndex) : undefined
         if (append !== undefined) {
@@ -64,7 +65,7 @@ export function writeTxnMarkersHandler({ transactions, replicas }: BrokerService
             const partitions: WritableTxnMarkerPartitionResult[] = []
             for (const index of partitionIndexes) {
               yield isAllowed ? replicas.prepareAppend(name, index, MARKER_BYTES) : undefined
-              partitions.push(write(marker, name, index))
+              partitions.push(yield* write(marker, name, index))
             }
             topics.push({ name, partitions })
           }

@@ -221,6 +221,19 @@ export class ReplicaManager {
     )
   }
 
+  /** {@link append} of a coordinator's single record, with a promise if `flush.messages` asks for a flush: another thread waits for the disk. */
+  appendAndFlush(
+    partition: Partition,
+    records: Buffer,
+    options: AppendOptions,
+  ): AppendResult | Promise<AppendResult> {
+    const { logEndOffset, recoveryPoint, config } = partition.log
+    return logEndOffset + 1n - recoveryPoint < config.flushMessages ||
+      partition.followers?.areEnough === false
+      ? this.append(partition, records, options)
+      : this.#appendQuickly(partition, records, options, false)
+  }
+
   /** `Log.prepareAppend` of a partition, before an {@link append} of up to `bytes`; undefined, too, if it takes no records here. */
   prepareAppend(topic: string, partition: number, bytes: number): Promise<void> | undefined {
     const found = this.partition(topic, partition)

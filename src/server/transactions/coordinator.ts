@@ -29,6 +29,7 @@ import { listTransactions, type TransactionFilter } from './listing.ts'
 import { TransactionLog } from './log.ts'
 import {
   type MarkerAppends,
+  type Written,
   TransactionMarkers,
   type Marker,
   type WriteMarkers,
@@ -365,7 +366,7 @@ export class TransactionCoordinator {
   }
 
   /** A marker that a client asks for, whatever the coordinator knows of the transaction. */
-  writeMarker(topic: string, partition: number, marker: Marker): ErrorName {
+  writeMarker(topic: string, partition: number, marker: Marker): Written {
     return this.#table.isClosed
       ? 'NOT_LEADER_OR_FOLLOWER'
       : this.#markers.write(topic, partition, marker)

@@ -3,7 +3,7 @@ import { buildEndTransactionMarker } from '../../records/batch-builder.ts'
 import type { Clock } from '../clock.ts'
 import type { GroupCoordinator } from '../groups/coordinator.ts'
 import { OFFSETS_TOPIC } from '../groups/log.ts'
-import type { PartitionAppends, ReplicaManager } from '../replicas/manager.ts'
+import type { AppendResult, PartitionAppends, ReplicaManager } from '../replicas/manager.ts'
 import type { Steps } from '../../storage/index.ts'
 import { stepsInTurns } from '../start/turns.ts'
 import type { Transaction } from './transaction.ts'
@@ -14,9 +14,13 @@ const MARKERS_AT_ONCE = 100
 /** Of a batch with a marker. */
 export const MARKER_BYTES = 78
 
-export type MarkerAppends = PartitionAppends & Pick<ReplicaManager, 'producers' | 'prepareAppend'>
+export type MarkerAppends = PartitionAppends &
+  Pick<ReplicaManager, 'appendAndFlush' | 'producers' | 'prepareAppend'>
 
 type Partitions = readonly { readonly topic: string; readonly partition: number }[]
+
+/** A promise if the marker waits for the disk. */
+export type Written = ErrorName | Promise<ErrorName>
 
 /** The end of a producer's transaction in one partition. */
 export interface Marker {
@@ -62,19 +66,20 @@ export class TransactionMarkers {
   /** Those that take long follow in later turns, and clients meet CONCURRENT_TRANSACTIONS until then. */
   writeAll(partitions: Partitions, marker: Marker): ReturnType<WriteMarkers> {
     const replicas = this.#replicas
-    const write = ({ topic, partition }: Partitions[number]): ErrorName =>
+    const write = ({ topic, partition }: Partitions[number]): Written =>
       this.write(topic, partition, marker)
     if (partitions.length <= MARKERS_AT_ONCE && this.prepare(partitions) === undefined) {
-      return partitions.map(write)
+      const all = partitions.map(write)
+      return all.every((each) => typeof each === 'string') ? all : whenWritten(all)
     }
-    const answers: ErrorName[] = []
+    const answers: Written[] = []
     const steps = function* (): Steps<void> {
       for (const each of partitions) {
         yield replicas.prepareAppend(each.topic, each.partition, MARKER_BYTES)
         answers.push(write(each))
       }
     }
-    return stepsInTurns(steps(), () => false).then(() => answers)
+    return stepsInTurns(steps(), () => false).then(() => whenWritten(answers))
   }
 
   /** Resolves when {@link writeAll} need not wait for the disk; undefined if that is so now, or they are too many for one step. */
@@ -88,7 +93,7 @@ export class TransactionMarkers {
   }
 
   /** @returns `NONE` when the marker is in the log, or is left out for the limit of producers */
-  write(topic: string, partition: number, marker: Marker): ErrorName {
+  write(topic: string, partition: number, marker: Marker): Written {
     const { producerId, producerEpoch, coordinatorEpoch, outcome, transactionVersion } = marker
     const target = this.#replicas.partition(topic, partition)
     if (typeof target === 'string') return target
@@ -104,14 +109,22 @@ export class TransactionMarkers {
       { type: outcome, coordinatorEpoch },
       { producerId, producerEpoch, timestamp: BigInt(this.#clock.now()) },
     )
-    const { errorCode } = this.#replicas.append(target, batch, {
-      origin: 'coordinator',
-      transactionVersion,
-    })
-    const error = errorName(errorCode)
-    if (error === 'NONE' && topic === OFFSETS_TOPIC) {
-      this.#groups.transactionEnded(partition, producerId, outcome)
+    const options = { origin: 'coordinator', transactionVersion } as const
+    if (topic !== OFFSETS_TOPIC) {
+      const result = this.#replicas.appendAndFlush(target, batch, options)
+      return result instanceof Promise ? result.then(errorOf) : errorOf(result)
     }
+    // The groups change in the order of their log.
+    const error = errorOf(this.#replicas.append(target, batch, options))
+    if (error === 'NONE') this.#groups.transactionEnded(partition, producerId, outcome)
     return error
   }
+}
+
+function errorOf({ errorCode }: AppendResult): ErrorName {
+  return errorName(errorCode)
+}
+
+function whenWritten(all: readonly Written[]): Promise<readonly ErrorName[]> {
+  return Promise.all(all.map((each) => Promise.resolve(each)))
 }
