@@ -8,14 +8,18 @@ import { inOneGo, type Steps } from '../segments/in-one-go.ts'
 
 /** When a folder is tried again that could not be removed. */
 const REMOVE_AGAIN_MS = 60_000n
+/** Clients choose the delay. Above this number the oldest go before their time. */
+const MOST_WAITING = 10_000
 
 /** The folders of deleted partitions in a data root, which are removed some time later. */
 export class DeletedFolders {
   readonly #fs: DescriptorPool
   readonly #root: string
+  readonly #mostWaiting: number
   readonly #dueAt = new Map<string, bigint>()
 
-  constructor(fs: DescriptorPool, root: string) {
+  constructor(fs: DescriptorPool, root: string, mostWaiting = MOST_WAITING) {
+    this.#mostWaiting = mostWaiting
     this.#fs = fs
     this.#root = root
   }
@@ -27,7 +31,7 @@ export class DeletedFolders {
   /** Removes the folders whose time has come, with a step for each file. */
   *removeDue(now: bigint): Steps<void> {
     for (const [name, dueAt] of this.#dueAt) {
-      if (dueAt <= now) yield* this.#remove(name, now)
+      if (dueAt <= now || this.#dueAt.size > this.#mostWaiting) yield* this.#remove(name, now)
       yield
     }
   }
