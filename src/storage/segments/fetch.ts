@@ -3,6 +3,10 @@ import type { LogSegment, LogSlice } from './segment.ts'
 import type { LogSegments } from './segments.ts'
 import { ABORTED_TXN_LAYOUT } from './txn-index.ts'
 
+/** A read lists its aborted transactions in one step. Of a segment with more it gives {@link DENSE_BYTES}, where Kafka has no bound. */
+const MANY_ABORTED_TXNS = 10_000
+const DENSE_BYTES = 1024 * 1024
+
 /** An offset with the place of its batch; a place is missing if the offset lies in no segment. */
 export interface OffsetMetadata {
   readonly offset: bigint
@@ -100,7 +104,11 @@ function readSegment(
     segmentBaseOffset: segment.baseOffset,
     position,
   }
-  const limit = params.minOneMessage ? Math.max(params.maxBytes, sizeInBytes) : params.maxBytes
+  const isDense = params.includeAbortedTxns && segment.txnIndex.entries > MANY_ABORTED_TXNS
+  const maxBytes = isDense
+    ? Math.min(params.maxBytes, Math.max(DENSE_BYTES, sizeInBytes))
+    : params.maxBytes
+  const limit = params.minOneMessage ? Math.max(maxBytes, sizeInBytes) : maxBytes
   if (limit === 0 || end === undefined) {
     return { fetchOffset, slice: undefined, firstEntryIncomplete: false }
   }
