@@ -110,6 +110,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     'system-errors.ts',
     'shell-quoted.ts',
     'error-codes.ts',
+    'worker-entry.ts',
   ],
   // Reads and writes a cluster as operations read and write a folder, and returns what operations take.
   client: [

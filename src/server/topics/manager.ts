@@ -347,6 +347,6 @@ export function topicProperties(
   } as Record<string, string>
   // Each may come from another level. As in Kafka, records stay for the minimum.
   const { 'min.compaction.lag.ms': min = '0', 'max.compaction.lag.ms': max } = all
-  if (max !== undefined && BigInt(min) > BigInt(max)) all['max.compaction.lag.ms'] = min
+  if (Number(min) >= Number(max)) all['max.compaction.lag.ms'] = min
   return all
 }

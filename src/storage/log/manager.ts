@@ -3,7 +3,6 @@ import { InvalidArgumentError, KafkatsError, LogClosedError } from '../../errors
 import { DiskQueue } from '../aside/disk-queue.ts'
 import { Closing } from './closing.ts'
 import { Compaction } from './compaction.ts'
-import { crowding } from './crowding.ts'
 import { CLEAN_SHUTDOWN_NAME } from '../locks/data-root.ts'
 import {
   DELETE_FOLDER_SUFFIX,
@@ -32,6 +31,7 @@ import type {
 } from './managed-log.ts'
 import type { LogOptions } from '../opening/options.ts'
 import { type ReopenedLogs, reopenFailed, reopeningOf, Retries } from './retries.ts'
+import { crowding } from '../segments/crowding.ts'
 import { inOneGo, type Steps } from '../segments/in-one-go.ts'
 import { SoundLogs } from '../segments/sound-logs.ts'
 import type { BatchCodecs } from '../segments/unpacking.ts'

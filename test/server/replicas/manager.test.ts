@@ -39,9 +39,9 @@ describe('a batch of a client', () => {
     const packed = batchOf(10_001, { codec: 'gzip' })
     expect(packed.length).toBeLessThan(65_536)
     expect(await outcomes('packed', packed)).toEqual({ ...slow, baseOffset: 2n })
-    const small = batchOf(1, { valueBytes: 20_000, codec: 'gzip' })
-    expect(await outcomes('kept', small)).toEqual({ ...quick, baseOffset: 8002n })
-    expect(await outcomes('packed', small)).toEqual({ ...slow, baseOffset: 10_003n })
+    const small = (): Buffer => batchOf(1, { valueBytes: 20_000, codec: 'gzip' })
+    expect(await outcomes('kept', small())).toEqual({ ...quick, baseOffset: 8002n })
+    expect(await outcomes('packed', small())).toEqual({ ...slow, baseOffset: 10_003n })
     expect(await outcomes('packed', batchOf(1, { valueBytes: 2_000_000 }))).toEqual({
       ...{ isSlow: false, baseOffset: -1n },
       errorCode: ERROR_CODES.MESSAGE_TOO_LARGE,

@@ -1,5 +1,4 @@
 import { getHeapStatistics } from 'node:v8'
-import type { Log } from './log.ts'
 
 /** An open segment takes a quarter of it. */
 const HEAP_BYTES_A_SEGMENT = 20_000
@@ -14,7 +13,7 @@ const COUNT_MS = 1000
  * @param most segments of all logs together; above it, those with more than their share are crowded
  */
 export function crowding(
-  logs: ReadonlyMap<string, { readonly log: Pick<Log, 'segments'> }>,
+  logs: ReadonlyMap<string, { readonly log: { readonly segments: readonly unknown[] } }>,
   most = getHeapStatistics().heap_size_limit / HEAP_BYTES_A_SEGMENT,
 ): (segmentCount: number) => boolean {
   let total = 0

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { type ConfigProperties, Log } from '../../../src/storage/index.ts'
-import { crowding } from '../../../src/storage/log/crowding.ts'
+import { crowding } from '../../../src/storage/segments/crowding.ts'
 import { served } from '../../support/server/served.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
