@@ -4,6 +4,7 @@ import { ATTACKS_ON_COORDINATORS } from './coordinators.ts'
 import { ATTACKS_BY_CROWDS } from './crowds.ts'
 import { ATTACKS_ON_THE_DISK } from './disk.ts'
 import { ATTACKS_BY_NUMBER } from './many.ts'
+import { ATTACKS_BY_SETTINGS } from './settings.ts'
 import { ATTACKS_BY_TEXTS } from './texts.ts'
 import { ATTACKS_ON_A_WIDE_TOPIC } from './wide.ts'
 
@@ -16,4 +17,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_TEXTS,
   ...ATTACKS_ON_THE_DISK,
   ...ATTACKS_BY_CHOICE,
+  ...ATTACKS_BY_SETTINGS,
 ]

@@ -59,6 +59,8 @@ import { SYNC_GROUP_REQUEST } from '../../src/protocol/messages/sync-group-reque
 import { SYNC_GROUP_RESPONSE } from '../../src/protocol/messages/sync-group-response.ts'
 import { TXN_OFFSET_COMMIT_REQUEST } from '../../src/protocol/messages/txn-offset-commit-request.ts'
 import { TXN_OFFSET_COMMIT_RESPONSE } from '../../src/protocol/messages/txn-offset-commit-response.ts'
+import { WRITE_TXN_MARKERS_REQUEST } from '../../src/protocol/messages/write-txn-markers-request.ts'
+import { WRITE_TXN_MARKERS_RESPONSE } from '../../src/protocol/messages/write-txn-markers-response.ts'
 
 export const ADD_PARTITIONS_TO_TXN = {
   request: ADD_PARTITIONS_TO_TXN_REQUEST,
@@ -131,4 +133,8 @@ export const SYNC_GROUP = { request: SYNC_GROUP_REQUEST, response: SYNC_GROUP_RE
 export const TXN_OFFSET_COMMIT = {
   request: TXN_OFFSET_COMMIT_REQUEST,
   response: TXN_OFFSET_COMMIT_RESPONSE,
+}
+export const WRITE_TXN_MARKERS = {
+  request: WRITE_TXN_MARKERS_REQUEST,
+  response: WRITE_TXN_MARKERS_RESPONSE,
 }
