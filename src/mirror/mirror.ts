@@ -226,7 +226,7 @@ class Mirroring {
       await this.#keepFresh()
     } finally {
       signal?.removeEventListener('abort', onAbort)
-      background.stop()
+      await background.stop()
       await this.#following.stop()
     }
     this.#writeCommits()

@@ -256,7 +256,7 @@ describe('markers that cannot be written', () => {
     const made = harness()
     const producer = made.init('t')
     made.produce('t', { ...producer, baseSequence: 0 }, ORDERS, 'x')
-    made.coordinator.writeMarker('orders', 0, {
+    void made.coordinator.writeMarker('orders', 0, {
       ...producer,
       producerEpoch: 9,
       coordinatorEpoch: 0,
