@@ -1,7 +1,7 @@
 import type { Batch } from '../../records/batch.ts'
-import { OFFSET_INDEX_ENTRY_BYTES, type OpenFile } from '../../storage/index.ts'
+import { OFFSET_INDEX_ENTRY_BYTES } from '../../storage/index.ts'
 import type { FindingCode, FindingReporter } from './finding.ts'
-import { IndexEntries } from './entry-reader.ts'
+import type { IndexEntries } from './entry-reader.ts'
 import type { LogVisitor, SoundBatch } from './log.ts'
 
 const POSITION_IN_ENTRY = 4
@@ -32,15 +32,14 @@ export class OffsetIndexCheck implements LogVisitor {
   #firstOfAppend = 0
 
   constructor(
-    file: OpenFile,
+    entries: IndexEntries,
     options: {
-      readonly size: number
       readonly baseOffset: bigint
       readonly logSize: number
       readonly reporter: FindingReporter
     },
   ) {
-    this.entries = new IndexEntries(file, OFFSET_INDEX_ENTRY_BYTES, options.size)
+    this.entries = entries
     this.#baseOffset = options.baseOffset
     this.#logSize = options.logSize
     this.#reporter = options.reporter

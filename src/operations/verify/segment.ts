@@ -1,9 +1,14 @@
-import { type FileSystem, type OpenFile, TIME_INDEX_ENTRY_BYTES } from '../../storage/index.ts'
+import {
+  type FileSystem,
+  OFFSET_INDEX_ENTRY_BYTES,
+  type OpenFile,
+  TIME_INDEX_ENTRY_BYTES,
+} from '../../storage/index.ts'
 import type { HeaderCheck } from '../scan/header-check.ts'
 import { likelyUnit, timestampText } from '../scan/segment-age.ts'
 import { type FindingReporter, offsetsAre, reportUnreadable } from './finding.ts'
 import type { SegmentFiles } from './folder.ts'
-import type { IndexEntries } from './entry-reader.ts'
+import { IndexEntries } from './entry-reader.ts'
 import {
   checkLog,
   type BatchesAhead,
@@ -83,21 +88,22 @@ function* walk(
 ): Generator<number, SegmentReport | undefined, void> {
   const { files, nextBaseOffset } = task
   const { baseOffset } = files
-  // Sizes of the indexes first: a log that is being written must not seem shorter than what its indexes name.
+  // Entries of the indexes first: a log that is being written must not seem shorter than what its indexes name.
   const offsetFile = open(files.offsetIndex, files.hasOffsetIndex)
   const timeFile = open(files.timeIndex, files.hasTimeIndex)
   const txnFile = open(files.txnIndex, files.hasTxnIndex)
-  const offsetSize = offsetFile?.size() ?? 0
-  const timeSize = timeFile?.size() ?? 0
+  const offsets =
+    offsetFile && new IndexEntries(offsetFile, OFFSET_INDEX_ENTRY_BYTES, offsetFile.size())
+  const times =
+    timeFile &&
+    new IndexEntries(timeFile, TIME_INDEX_ENTRY_BYTES, timeFile.size(), { mayBeZero: true })
   const txnSize = txnFile?.size() ?? 0
   const logFile = open(files.log, true)
   if (logFile === undefined) return undefined
   const size = logFile.size()
   const offsetCheck =
-    offsetFile &&
-    new OffsetIndexCheck(offsetFile, { size: offsetSize, baseOffset, logSize: size, reporter })
-  const timeCheck =
-    timeFile && new TimeIndexCheck(timeFile, { size: timeSize, baseOffset, reporter })
+    offsets && new OffsetIndexCheck(offsets, { baseOffset, logSize: size, reporter })
+  const timeCheck = times && new TimeIndexCheck(times, { baseOffset, reporter })
   const txnCheck = new TxnIndexCheck({
     file: txnFile,
     path: files.txnIndex,

@@ -1,6 +1,6 @@
-import { type OpenFile, TIME_INDEX_ENTRY_BYTES } from '../../storage/index.ts'
+import { TIME_INDEX_ENTRY_BYTES } from '../../storage/index.ts'
 import type { FindingCode, FindingReporter } from './finding.ts'
-import { IndexEntries } from './entry-reader.ts'
+import type { IndexEntries } from './entry-reader.ts'
 import type { LogTotals, LogVisitor, SoundBatch } from './log.ts'
 
 interface Entry {
@@ -32,16 +32,13 @@ export class TimeIndexCheck implements LogVisitor {
   #isLastNotStored = false
 
   constructor(
-    file: OpenFile,
+    entries: IndexEntries,
     options: {
-      readonly size: number
       readonly baseOffset: bigint
       readonly reporter: FindingReporter
     },
   ) {
-    this.entries = new IndexEntries(file, TIME_INDEX_ENTRY_BYTES, options.size, {
-      mayBeZero: true,
-    })
+    this.entries = entries
     this.#baseOffset = options.baseOffset
     this.#reporter = options.reporter
     this.#advance()

@@ -3,8 +3,9 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import type { Finding } from '../../../src/operations/verify/finding.ts'
 import { verify, type VerifyTotals } from '../../../src/operations/verify/run.ts'
-import { diskFileSystem, type OpenFile, type OpenMode } from '../../../src/storage/index.ts'
-import { ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
+import { BatchBuilder } from '../../../src/records/batch-builder.ts'
+import { diskFileSystem, Log, type OpenFile, type OpenMode } from '../../../src/storage/index.ts'
+import { ForwardingFile, ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
 import { copyFixture } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
@@ -81,4 +82,37 @@ it('checks a partition again of which a broker deletes a segment meanwhile', () 
   const { codes, totals } = verified(root, new Disk(join(dir, `${SEGMENT}.log`), remove))
   expect(totals).toMatchObject({ partitions: 3, segments: 8 })
   expect(codes).toEqual(verified(root, new Disk('', () => undefined)).codes)
+})
+
+it('does not blame the indexes of a log that grows after its size was taken', () => {
+  const root = temporaryFolder()
+  const log = Log.open(join(root, 'orders-0'), { config: { 'index.interval.bytes': '0' } })
+  const grow = (): void => {
+    for (let i = 0; i < 3; i++) {
+      const builder = new BatchBuilder()
+      builder.append(BigInt(Date.now()) + log.logEndOffset, { key: null, value: null })
+      log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
+    }
+    log.flush()
+  }
+  class Growing extends ForwardingFile {
+    override size(): number {
+      const size = super.size()
+      grow()
+      return size
+    }
+  }
+  class Written extends Disk {
+    override open(path: string, mode: OpenMode): OpenFile {
+      const file = super.open(path, mode)
+      return path.endsWith('.log') ? new Growing(file) : file
+    }
+  }
+  grow()
+  const { codes } = verified(root, new Written('', () => undefined))
+  log.abandon()
+  expect(codes.filter((code) => code.startsWith('I'))).toEqual([
+    'I3-preallocated',
+    'I3-preallocated',
+  ])
 })
