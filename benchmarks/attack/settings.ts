@@ -1,5 +1,6 @@
 import { strict as assert } from 'node:assert'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { EndTxnResponse } from '../../src/protocol/messages/end-txn-response.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
 import { BatchBuilder, type BatchBuilderOptions } from '../../src/records/batch-builder.ts'
 import {
@@ -89,9 +90,10 @@ export const ATTACKS_BY_SETTINGS: readonly Attack[] = [
     run: async (port) => {
       const client = await withTopic(port, { 'flush.messages': '1' }, 100)
       const transactionalId = 'x'
-      let producer:
-        | { readonly producerId?: bigint | undefined; readonly producerEpoch?: number | undefined }
-        | undefined = await client.call(INIT_PRODUCER_ID, 4, { ...NEW_PRODUCER, transactionalId })
+      let producer: Pick<EndTxnResponse, 'errorCode' | 'producerId' | 'producerEpoch'> | undefined
+      while (producer?.errorCode !== 0 && !client.isClosed) {
+        producer = await client.call(INIT_PRODUCER_ID, 4, { ...NEW_PRODUCER, transactionalId })
+      }
       for (let i = 0; i < 4; i++) {
         const producerId: bigint = producer?.producerId ?? -1n
         const producerEpoch: number = producer?.producerEpoch ?? -1

@@ -1,6 +1,7 @@
 import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts'
 import type { PartitionState } from './partition-state.ts'
-import { ELR_FEATURE, METADATA_VERSION_FEATURE } from './releases.ts'
+import { hasDirectories } from './record-version.ts'
+import { ELR_FEATURE, METADATA_VERSION_FEATURE, metadataLevel } from './releases.ts'
 import { type MetadataState, RESOURCE_TYPES } from './state.ts'
 
 /** Of a block of producer ids that no broker asked for. */
@@ -20,9 +21,11 @@ export function* snapshotRecords(state: MetadataState): Generator<MetadataRecord
   for (const value of state.brokers.values()) yield { type: 'RegisterBrokerRecord', value }
   for (const value of state.controllers.values()) yield { type: 'RegisterControllerRecord', value }
   const hasElr = (state.features.get(ELR_FEATURE) ?? 0) > 0
+  const namesDirectories = hasDirectories(metadataLevel(state.features))
   for (const { name, topicId, partitions } of state.topics.values()) {
     yield { type: 'TopicRecord', value: { name, topicId } }
-    for (const [id, partition] of partitions) yield partitionRecord(topicId, id, partition, hasElr)
+    for (const [id, partition] of partitions)
+      yield partitionRecord(topicId, id, partition, { hasElr, namesDirectories })
   }
   for (const [type, resources] of [
     ['topic', state.topicConfigs],
@@ -68,7 +71,7 @@ function partitionRecord(
   topicId: string,
   partitionId: number,
   { eligibleLeaderReplicas, lastKnownElr, ...partition }: PartitionState,
-  hasElr: boolean,
+  { hasElr, namesDirectories }: { readonly hasElr: boolean; readonly namesDirectories: boolean },
 ): MetadataRecord {
   const recorded = (ids: readonly number[]): readonly number[] | null =>
     hasElr && ids.length > 0 ? ids : null
@@ -78,6 +81,7 @@ function partitionRecord(
       partitionId,
       topicId,
       ...partition,
+      directories: namesDirectories ? partition.directories : [],
       eligibleLeaderReplicas: recorded(eligibleLeaderReplicas),
       lastKnownElr: recorded(lastKnownElr),
     },

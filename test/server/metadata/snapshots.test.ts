@@ -4,6 +4,7 @@ import fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
 import { METADATA_FOLDER, readMetadataLog } from '../../../src/cluster/metadata/log.ts'
 import { readMetadataImage } from '../../../src/cluster/metadata/read-metadata-image.ts'
+import { NEWEST_LEVEL } from '../../../src/cluster/metadata/releases.ts'
 import { snapshotsIn } from '../../../src/cluster/metadata/snapshot-files.ts'
 import { Broker } from '../../../src/server/broker.ts'
 import { KraftMetadataStore } from '../../../src/server/metadata/kraft-metadata-store.ts'
@@ -63,19 +64,28 @@ function opened(
 
 it('a snapshot holds what the log before it holds', () => {
   fc.assert(
-    fc.property(fc.array(draws, { maxLength: 30 }), (drawn) => {
-      const root = temporaryFolder()
-      const store = KraftMetadataStore.open(root)
-      for (const draw of drawn) {
-        const change = changeFor(draw, store.image)
-        if (change !== undefined) store.apply([change])
-      }
-      snapshotOf(root, store)
-      store.abandon()
-      rmSync(join(root, METADATA_FOLDER, '00000000000000000000.log'))
-      expect(plainImage(readMetadataImage(root) ?? expect.fail())).toEqual(plainImage(store.image))
-    }),
-    { numRuns: 15 },
+    fc.property(
+      fc.array(draws, { maxLength: 30 }),
+      fc.integer({ min: 7, max: NEWEST_LEVEL }),
+      (drawn, level) => {
+        const root = temporaryFolder()
+        const store = KraftMetadataStore.open(root, { level })
+        for (const draw of drawn) {
+          const change = changeFor(draw, store.image)
+          if (change !== undefined) store.apply([change])
+        }
+        snapshotOf(root, store)
+        store.abandon()
+        rmSync(join(root, METADATA_FOLDER, '00000000000000000000.log'))
+        expect(plainImage(readMetadataImage(root) ?? expect.fail())).toEqual(
+          plainImage(store.image),
+        )
+      },
+    ),
+    {
+      numRuns: 15,
+      examples: [[[{ kind: 'create-topic', pick: 0, count: 1, key: '', value: undefined }], 7]],
+    },
   )
 })
 
