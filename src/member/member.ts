@@ -200,7 +200,8 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
       areReplicas: true,
       syncsAside: true,
       onLateFailure: (name: string, failure: unknown): void => replicas.failed(name, failure),
-      configOf: (topic: string) => topicProperties(config, metadata.image.topicConfigs.get(topic)),
+      configOf: (topic: string) =>
+        topicProperties(config, metadata.image.topicConfigs.get(topic), topic),
       dedupeBufferBytes: config.number('log.cleaner.dedupe.buffer.size'),
     }
     const logs = LogDirectories.open(roots, logOptions, brokerEpoch)

@@ -321,7 +321,7 @@ export class Roles {
     for (const topic of image.topics.keys()) {
       const own = image.topicConfigs.get(topic)
       if (!isForAll && own === before?.image.topicConfigs.get(topic)) continue
-      logs.updateConfig(topic, topicProperties(config, own))
+      logs.updateConfig(topic, topicProperties(config, own, topic))
       yield
     }
   }

@@ -318,7 +318,7 @@ export class Broker {
       syncsAside: true,
       toEnd: options.toEnd,
       configOf: (topic) =>
-        topicProperties(config, (metadata?.image ?? found)?.topicConfigs.get(topic)),
+        topicProperties(config, (metadata?.image ?? found)?.topicConfigs.get(topic), topic),
       dedupeBufferBytes: config.number('log.cleaner.dedupe.buffer.size'),
       onLateFailure: (name, failure) => onLateFailure?.(name, failure),
     }
@@ -364,7 +364,7 @@ export class Broker {
       const hasUnknownTopics = found === undefined && !readOnly && store.image.topics.size > 0
       if (hasUnknownTopics) {
         for (const [topic, configs] of store.image.topicConfigs) {
-          logs.updateConfig(topic, topicProperties(config, configs))
+          logs.updateConfig(topic, topicProperties(config, configs, topic))
         }
       }
       const replicas = new ReplicaManager(logs, () => store.image, options.onWritability)

@@ -39,8 +39,6 @@ const EPOCH_BUMP_VERSION = 12
 const LEADER_VERSION = 10
 /** How long the batches of one request may take to unpack. */
 const MAX_UNPACKING_MS = 30_000
-/** May write to the broker's own topics: the coordinators themselves are such clients in Kafka. */
-const ADMIN_CLIENT_ID = '__admin_client'
 
 /** A partition of the request, and its answer as soon as that is known. */
 interface Part {
@@ -305,7 +303,7 @@ function errorOfAll(
 function check(
   { replicas, metadata, config, readOnly }: BrokerServices,
   request: ProduceRequest,
-  { apiVersion, clientId, rights }: RequestContext,
+  { apiVersion, rights }: RequestContext,
   part: Part,
 ): void {
   const { topic, data, batch } = part
@@ -327,7 +325,8 @@ function check(
     part.result = refused('INVALID_REQUIRED_ACKS')
   } else if (readOnly) {
     part.result = refused('POLICY_VIOLATION')
-  } else if (isInternalTopic(name) && clientId !== ADMIN_CLIENT_ID) {
+  } else if (isInternalTopic(name)) {
+    // Kafka lets the client id __admin_client write there. Coordinators would load such records past all their limits.
     part.result = refused('INVALID_TOPIC_EXCEPTION')
   } else {
     const partition = replicas.partition(name, data.index)

@@ -190,7 +190,7 @@ export class ConfigManager {
 
   #follow(topic: string): void {
     const own = this.#metadata.image.topicConfigs.get(topic)
-    this.#logs.updateConfig(topic, topicProperties(this.#config, own))
+    this.#logs.updateConfig(topic, topicProperties(this.#config, own, topic))
   }
 }
 

@@ -24,6 +24,7 @@ import type {
   TopicImage,
 } from '../../cluster/metadata/image.ts'
 import type { ReplicaManager } from '../replicas/manager.ts'
+import { isInternalTopic } from '../replicas/partition.ts'
 import { TOPIC_CONFIGS } from '../config/topic-config-table.ts'
 
 /** New partitions that may wait for the disk before the next one is made. */
@@ -338,6 +339,7 @@ export function newTopic(
 export function topicProperties(
   config: BrokerConfig,
   own: ConfigValues | undefined,
+  topic = '',
 ): ConfigProperties {
   const known = [...(own ?? [])].filter(([name]) => TOPIC_CONFIGS.has(name))
   const all = {
@@ -345,6 +347,8 @@ export function topicProperties(
     ...Object.fromEntries(known),
     preallocate: 'false',
   } as Record<string, string>
+  // Coordinators append on the event loop.
+  if (isInternalTopic(topic)) all['compression.type'] = 'producer'
   // Each may come from another level. As in Kafka, records stay for the minimum.
   const { 'min.compaction.lag.ms': min = '0', 'max.compaction.lag.ms': max } = all
   if (Number(min) >= Number(max)) all['max.compaction.lag.ms'] = min

@@ -14,6 +14,7 @@ export class RawClient {
   #received: Buffer[] = []
   #bytes = 0
   #ended = false
+  clientId = 'raw'
   #correlationId = 0
   #changed: () => void = () => undefined
 
@@ -75,7 +76,9 @@ export class RawClient {
   /** Sends without waiting. @returns the correlation id */
   send<Request>(message: Message<Request>, apiVersion: number, value: Request): number {
     const correlationId = ++this.#correlationId
-    this.socket.write(writeRequest(message, { apiVersion, correlationId, clientId: 'raw' }, value))
+    this.socket.write(
+      writeRequest(message, { apiVersion, correlationId, clientId: this.clientId }, value),
+    )
     return correlationId
   }
 
