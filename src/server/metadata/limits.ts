@@ -23,7 +23,7 @@ const LONG_VALUE_CHARS = 64
 /** Of the long values of all topics, groups and subscriptions. */
 const MAX_VALUE_CHARS = 16 * 1024 * 1024
 /** A fetch goes through the batches between two entries in one step. */
-const MAX_INDEX_INTERVAL_BYTES = 4 * 1024 * 1024
+const MAX_INDEX_INTERVAL_BYTES = 1024 * 1024
 /** An open log takes a third of it. The rest is for requests and groups, and for the collector. */
 const HEAP_BYTES_A_PARTITION = 40_000
 

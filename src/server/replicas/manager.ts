@@ -74,6 +74,8 @@ type AppendOptions = Pick<LogAppend, 'origin' | 'requireVerified' | 'transaction
 
 /** A batch above it that has to be unpacked or compressed is left to another thread; below it that depends on what it unpacks to. */
 const QUICK_BYTES = 64 * 1024
+/** Any batch above it: each two bytes may be a header. */
+const QUICK_COPIED_BYTES = 4 * 1024 * 1024
 const QUICK_DECOMPRESSED_BYTES = 1024 * 1024
 /** A batch of more records, too: to check one takes up to 0.7 µs, and to write it anew 2 µs. */
 const QUICK_RECORDS = 4000
@@ -267,7 +269,7 @@ export class ReplicaManager {
     if (isTooLong) return this.append(partition, records, options)
     if (
       records.readInt32BE(RECORDS_COUNT_POSITION) <= QUICK_RECORDS &&
-      (isCopied || records.length <= QUICK_BYTES)
+      records.length <= (isCopied ? QUICK_COPIED_BYTES : QUICK_BYTES)
     ) {
       try {
         return this.#appendQuickly(partition, records, options, isPacked)

@@ -112,7 +112,7 @@ function* findOffsetInSteps(
   let headers = 0
   try {
     for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
-      if (batch.maxTimestamp < timestamp) {
+      if (batch.maxTimestamp < timestamp || batch.lastOffset < startOffset) {
         if (++headers % READ_A_STEP === 0) yield
         continue
       }
@@ -123,6 +123,7 @@ function* findOffsetInSteps(
         (record) => record.timestamp >= timestamp && record.offset >= startOffset,
       )
       if (found !== undefined) return { ...found, leaderEpoch }
+      yield
     }
     return undefined
   } finally {

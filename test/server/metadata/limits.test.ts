@@ -78,6 +78,6 @@ it('refuses an index whose entries are too far apart', () => {
       { kind: 'configure', resource: { type: 'topic', name: 't' }, values },
     ])
   }
-  expect(() => check(4_194_304)).not.toThrow()
-  expect(() => check(4_194_305)).toThrow('index.interval.bytes may be 4194304 at most')
+  expect(() => check(1_048_576)).not.toThrow()
+  expect(() => check(1_048_577)).toThrow('index.interval.bytes may be 1048576 at most')
 })

@@ -18,7 +18,10 @@ function batchOf(
 
 describe('a batch of a client', () => {
   it('is left to another thread if it has many records, or is large and has to be compressed', async () => {
-    const topics = { kept: {}, packed: { config: { 'compression.type': 'lz4' } } }
+    const topics = {
+      kept: { config: { 'max.message.bytes': '5000000' } },
+      packed: { config: { 'compression.type': 'lz4' } },
+    }
     const { replicas } = (await served({ topics })).services
     const outcomes = async (topic: string, records: Buffer): Promise<unknown> => {
       const partition = replicas.partition(topic, 0)
@@ -42,6 +45,10 @@ describe('a batch of a client', () => {
     const small = (): Buffer => batchOf(1, { valueBytes: 20_000, codec: 'gzip' })
     expect(await outcomes('kept', small())).toEqual({ ...quick, baseOffset: 8002n })
     expect(await outcomes('packed', small())).toEqual({ ...slow, baseOffset: 10_003n })
+    expect(await outcomes('kept', batchOf(1, { valueBytes: 4_500_000 }))).toEqual({
+      ...slow,
+      baseOffset: 8003n,
+    })
     expect(await outcomes('packed', batchOf(1, { valueBytes: 2_000_000 }))).toEqual({
       ...{ isSlow: false, baseOffset: -1n },
       errorCode: ERROR_CODES.MESSAGE_TOO_LARGE,
