@@ -18,14 +18,35 @@ export class CleanedTransactions {
   /** Producers of which data of a committed transaction was seen since its last marker. */
   readonly #committed = new Set<bigint>()
   readonly #aborted = new Map<bigint, OngoingAbort>()
-  /** Not reached yet, the one with the smallest first offset last. */
-  #pending: AbortedTxn[] = []
+  /** Not reached yet: a binary heap, with the smallest first offset first. */
+  readonly #pending: AbortedTxn[] = []
   /** Where the aborted transactions that stay are listed again. */
   cleanedIndex: TransactionIndex | undefined
 
-  add(aborted: readonly AbortedTxn[]): void {
-    this.#pending = [...this.#pending, ...aborted]
-    this.#pending.sort((a, b) => (a.firstOffset < b.firstOffset ? 1 : -1))
+  add(txn: AbortedTxn): void {
+    const heap = this.#pending
+    let at = heap.length
+    for (; at > 0; at = (at - 1) >> 1) {
+      const parent = heap[(at - 1) >> 1] ?? txn
+      if (parent.firstOffset <= txn.firstOffset) break
+      heap[at] = parent
+    }
+    heap[at] = txn
+  }
+
+  #removeFirst(): void {
+    const heap = this.#pending
+    const last = heap.pop()
+    if (last === undefined || heap.length === 0) return
+    let at = 0
+    for (let left = heap[1]; left !== undefined; left = heap[2 * at + 1]) {
+      const right = heap[2 * at + 2]
+      const child = right !== undefined && right.firstOffset < left.firstOffset ? right : left
+      if (last.firstOffset <= child.firstOffset) break
+      heap[at] = child
+      at = 2 * at + (child === left ? 1 : 2)
+    }
+    heap[at] = last
   }
 
   /** Takes note of a data batch; true if its transaction was aborted, so that all its records go. */
@@ -63,9 +84,9 @@ export class CleanedTransactions {
   }
 
   #consumeUpTo(offset: bigint): void {
-    for (let txn = this.#pending.at(-1); txn !== undefined; txn = this.#pending.at(-1)) {
+    for (let txn = this.#pending[0]; txn !== undefined; txn = this.#pending[0]) {
       if (txn.firstOffset > offset) return
-      this.#pending.pop()
+      this.#removeFirst()
       if (!this.#aborted.has(txn.producerId)) {
         this.#aborted.set(txn.producerId, { txn, isObserved: false })
       }

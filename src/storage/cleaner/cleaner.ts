@@ -10,7 +10,6 @@ import {
   type BatchRetention,
 } from './batch-filter.ts'
 import { CleanedTransactions } from './cleaned-transactions.ts'
-import { collectAbortedTxns } from '../segments/fetch.ts'
 import type { OpenFile } from '../files/file-system.ts'
 import type { LocalLog } from '../segments/local-log.ts'
 import { OffsetMap } from './offset-map.ts'
@@ -19,7 +18,6 @@ import { createCleanedSegment, replaceSegments, setSegmentModified } from '../se
 import type { Steps } from '../segments/in-one-go.ts'
 import type { LogSegment } from '../segments/segment.ts'
 import { pauses, withUnpacked, type BatchCodecs } from '../segments/unpacking.ts'
-import { abortedTxnAt, type AbortedTxn } from '../segments/txn-index.ts'
 
 export interface CleanParams {
   /** Everything below was cleaned before. */
@@ -110,12 +108,27 @@ export class Cleaner {
     return { endOffset, segmentsBefore: before.length, segmentsAfter, bytesBefore, bytesAfter }
   }
 
-  #aborted(startOffset: bigint, upperBound: bigint): readonly AbortedTxn[] {
+  /** Adds the aborted transactions that begin below `upperBound`, from the segment of `startOffset` on. There may be millions. */
+  *#addAborted(
+    transactions: CleanedTransactions,
+    startOffset: bigint,
+    upperBound: bigint,
+  ): Steps<void> {
     const { segments } = this.#local
-    const segment = segments.floor(startOffset)
-    return segment === undefined
-      ? []
-      : collectAbortedTxns(segments, segment, this.#logStartOffset, upperBound, abortedTxnAt)
+    let count = 0
+    for (
+      let segment = segments.floor(startOffset);
+      segment !== undefined;
+      segment = segments.higher(segment.baseOffset)
+    ) {
+      for (const txn of segment.txnIndex.abortedTxns()) {
+        if (txn.lastOffset >= this.#logStartOffset && txn.firstOffset < upperBound)
+          transactions.add(txn)
+        if (txn.lastStableOffset >= upperBound) return
+        if (++count % RECORDS_A_STEP === 0) yield
+      }
+      if (++count % RECORDS_A_STEP === 0) yield
+    }
   }
 
   /** Maps the keys of the dirty part, until the map is full; `latestOffset` then shows how far it came. */
@@ -123,7 +136,7 @@ export class Cleaner {
     const { firstDirtyOffset, firstUncleanableOffset } = this.#params
     const dirty = this.#local.segments.range(firstDirtyOffset, firstUncleanableOffset)
     const transactions = new CleanedTransactions()
-    transactions.add(this.#aborted(firstDirtyOffset, firstUncleanableOffset))
+    yield* this.#addAborted(transactions, firstDirtyOffset, firstUncleanableOffset)
     for (const [index, segment] of dirty.entries()) {
       const next = dirty[index + 1]?.baseOffset ?? firstUncleanableOffset
       yield
@@ -223,7 +236,7 @@ export class Cleaner {
       transactions.cleanedIndex = cleaned.txnIndex
       for (const [index, segment] of group.entries()) {
         const upperBound = group[index + 1]?.baseOffset ?? segment.readNextOffset()
-        transactions.add(this.#aborted(segment.baseOffset, upperBound))
+        yield* this.#addAborted(transactions, segment.baseOffset, upperBound)
         const retainsLegacyTombstones = segment.modifiedMs > legacyHorizonMs
         yield* this.#cleanSegment(segment, cleaned, transactions, retainsLegacyTombstones)
       }

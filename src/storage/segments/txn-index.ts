@@ -114,6 +114,9 @@ export class TransactionIndex {
   #entries: number
   /** Of the entries that this object appended or kept; not read back when opening, as in Kafka. */
   #lastOffset: bigint | undefined
+  /** Of each chunk of the first `#notedCount` entries. While one transaction stays open, every search goes to the end of the index. */
+  #chunks: { leastFirstOffset: bigint; greatestStableOffset: bigint }[] = []
+  #notedCount = 0
 
   private constructor(
     fileSystem: FileSystem,
@@ -171,8 +174,26 @@ export class TransactionIndex {
     const bytes = Buffer.alloc(ABORTED_TXN_BYTES)
     writeAbortedTxn(bytes, 0, txn)
     file.write(bytes, end)
-    this.#entries++
+    this.#note(this.#entries++, txn.firstOffset, txn.lastStableOffset)
     this.#lastOffset = txn.lastOffset
+  }
+
+  #note(n: number, firstOffset: bigint, lastStableOffset: bigint): void {
+    if (n !== this.#notedCount) return
+    this.#notedCount++
+    const chunk = (this.#chunks[Math.floor(n / CHUNK_ENTRIES)] ??= {
+      leastFirstOffset: firstOffset,
+      greatestStableOffset: lastStableOffset,
+    })
+    if (firstOffset < chunk.leastFirstOffset) chunk.leastFirstOffset = firstOffset
+    if (lastStableOffset > chunk.greatestStableOffset) chunk.greatestStableOffset = lastStableOffset
+  }
+
+  /** After entries were removed. */
+  #keep(entries: number): void {
+    this.#entries = entries
+    this.#chunks = []
+    this.#notedCount = 0
   }
 
   /** All entries in order. */
@@ -180,17 +201,18 @@ export class TransactionIndex {
     for (const { bytes, at } of this.#places(0)) yield abortedTxnAt(bytes, at)
   }
 
-  /** Where entries are, from one on, in chunks that were read. The object is the same each time. */
-  *#places(first: number): Generator<{ readonly bytes: DataView; readonly at: number }> {
+  /** Where entries are, from `first` up to `end` (excluded), in chunks that were read. The object is the same each time. */
+  *#places(
+    first: number,
+    end = this.#entries,
+  ): Generator<{ readonly bytes: DataView; readonly at: number }> {
     const file = this.#file
     if (file === undefined) return
-    const chunk = Buffer.allocUnsafe(
-      Math.min(CHUNK_ENTRIES, this.#entries - first) * ABORTED_TXN_BYTES,
-    )
+    const chunk = Buffer.allocUnsafe(Math.min(CHUNK_ENTRIES, end - first) * ABORTED_TXN_BYTES)
     const found = { bytes: new DataView(chunk.buffer, chunk.byteOffset, chunk.length), at: 0 }
-    for (let n = first; n < this.#entries; n += CHUNK_ENTRIES) {
+    for (let n = first; n < end; n += CHUNK_ENTRIES) {
       const place = { file: this.#path, position: n * ABORTED_TXN_BYTES }
-      const length = Math.min(CHUNK_ENTRIES, this.#entries - n) * ABORTED_TXN_BYTES
+      const length = Math.min(CHUNK_ENTRIES, end - n) * ABORTED_TXN_BYTES
       const read = file.read(chunk, 0, length, place.position)
       const options = { place, readsWhole: this.#readsWholeVersion }
       for (found.at = 0; found.at < length; found.at += ABORTED_TXN_BYTES) {
@@ -221,17 +243,26 @@ export class TransactionIndex {
   ): CollectedTxns<Txn> {
     const abortedTxns: Txn[] = []
     const { firstOffset, lastOffset, lastStableOffset } = ABORTED_TXN_LAYOUT
-    for (const { bytes, at } of this.#places(this.#entryBefore(fetchOffset))) {
-      if (
-        bytes.getBigInt64(at + lastOffset) >= fetchOffset &&
-        bytes.getBigInt64(at + firstOffset) < upperBoundOffset
-      ) {
-        abortedTxns.push(read(bytes, at))
+    for (let n = this.#entryBefore(fetchOffset); n < this.#entries;) {
+      const index = Math.floor(n / CHUNK_ENTRIES)
+      const end = Math.min((index + 1) * CHUNK_ENTRIES, this.#entries)
+      const chunk = end <= this.#notedCount ? this.#chunks[index] : undefined
+      if (chunk !== undefined && chunk.leastFirstOffset >= upperBoundOffset) {
+        if (chunk.greatestStableOffset >= upperBoundOffset) return { abortedTxns, isComplete: true }
+        n = end
+        continue
       }
-      // All transactions that began below its last stable offset had ended by then: nothing later can reach into the range.
-      if (bytes.getBigInt64(at + lastStableOffset) >= upperBoundOffset) {
-        return { abortedTxns, isComplete: true }
+      for (const { bytes, at } of this.#places(n, end)) {
+        const first = bytes.getBigInt64(at + firstOffset)
+        const stable = bytes.getBigInt64(at + lastStableOffset)
+        this.#note(n++, first, stable)
+        if (first < upperBoundOffset && bytes.getBigInt64(at + lastOffset) >= fetchOffset) {
+          abortedTxns.push(read(bytes, at))
+        }
+        // All transactions that began below its last stable offset had ended by then: nothing later can reach into the range.
+        if (stable >= upperBoundOffset) return { abortedTxns, isComplete: true }
       }
+      n = end
     }
     return { abortedTxns, isComplete: false }
   }
@@ -257,7 +288,7 @@ export class TransactionIndex {
     for (const { lastOffset } of this.abortedTxns()) {
       if (lastOffset >= offset) {
         this.#writableFile()?.truncate(kept * ABORTED_TXN_BYTES)
-        this.#entries = kept
+        this.#keep(kept)
         this.#lastOffset = lastKept
         return
       }
@@ -269,7 +300,7 @@ export class TransactionIndex {
   /** Removes all entries; the file stays, empty. */
   reset(): void {
     this.#writableFile()?.truncate(0)
-    this.#entries = 0
+    this.#keep(0)
     this.#lastOffset = undefined
   }
 
@@ -305,7 +336,7 @@ export class TransactionIndex {
   close(): void {
     this.#file?.close()
     this.#file = undefined
-    this.#entries = 0
+    this.#keep(0)
   }
 
   updatePath(path: string): void {
