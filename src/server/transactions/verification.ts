@@ -1,10 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ErrorName } from '../../error-codes.ts'
+import type { Steps } from '../../storage/index.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { errorNameOf } from '../replicas/api-error.ts'
 import type { Partition } from '../replicas/partition.ts'
+import { stepsInTurns } from '../start/turns.ts'
 import type { TransactionCoordinator } from './coordinator.ts'
 import type { ProducerIdAndEpoch } from './transitions.ts'
+
+const STARTED_AT_ONCE = 100
 
 /** A producer that appends within its transaction. */
 export interface TransactionalProducer extends ProducerIdAndEpoch {
@@ -64,6 +68,26 @@ export class TransactionVerification {
 
   /** {@link verify}, asking again for a while if a transaction is being completed. The promise never rejects. */
   verifyPatiently(
+    producer: TransactionalProducer,
+    appends: readonly TransactionalAppend[],
+    supportsEpochBump: boolean,
+  ): ErrorName[] | Promise<ErrorName[]> {
+    if (appends.length <= STARTED_AT_ONCE || (!supportsEpochBump && !this.isEnabled)) {
+      return this.#verifyPatiently(producer, appends, supportsEpochBump)
+    }
+    // The tables of all logs may grow with this producer. Afterwards it is in them, and to find it takes no time.
+    const steps = function* (): Steps<void> {
+      for (const append of appends) {
+        startVerification(producer, [append], supportsEpochBump)
+        yield
+      }
+    }
+    return stepsInTurns(steps(), () => false).then(() =>
+      this.#verifyPatiently(producer, appends, supportsEpochBump),
+    )
+  }
+
+  #verifyPatiently(
     producer: TransactionalProducer,
     appends: readonly TransactionalAppend[],
     supportsEpochBump: boolean,
