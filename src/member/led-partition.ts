@@ -89,6 +89,10 @@ export class LedPartition implements Followers {
     return this.#state
   }
 
+  get leaderEpoch(): number {
+    return this.#state.leaderEpoch
+  }
+
   /** Takes a decision of the controllers in the same leader epoch. One that the leader knows by their answer says nothing new. */
   update(state: PartitionState): void {
     if (state.partitionEpoch > this.#state.partitionEpoch) this.#become(state)

@@ -16,7 +16,7 @@ import type { ReplicaManager } from '../server/replicas/manager.ts'
 import { partitionKey } from '../server/replicas/partition.ts'
 import { minInsyncReplicas } from '../server/replicas/min-insync-replicas.ts'
 import { topicProperties } from '../server/topics/manager.ts'
-import type { LogDirectories, ManagedLog, TopicPartition } from '../storage/index.ts'
+import type { LogDirectories, ManagedLog, Steps, TopicPartition } from '../storage/index.ts'
 import type { DirectoryAssignment } from './directory-assignments.ts'
 import type { IsrChanges } from './isr-changes.ts'
 import { type IsrChange, LedPartition } from './led-partition.ts'
@@ -166,7 +166,7 @@ export class Roles {
    * Takes over what the controllers decided, a partition at a time. The first time, logs that the metadata does not give this node
    * are set aside.
    */
-  *apply(now: ClusterImage, isFirst: boolean): Generator<void, void, void> {
+  *apply(now: ClusterImage, isFirst: boolean): Steps<void> {
     this.#now = now
     const assigned = this.#assigned()
     const { logs, offline } = this.#options.logs
@@ -249,7 +249,7 @@ export class Roles {
   #lead(key: string, { topic, topicId, partition, state }: Assigned, { log }: ManagedLog): void {
     this.#unfollow(key)
     const known = this.#led.get(key)
-    if (known?.log === log && known.state.leaderEpoch === state.leaderEpoch) {
+    if (known?.log === log && known.leaderEpoch === state.leaderEpoch) {
       known.update(state)
       return
     }

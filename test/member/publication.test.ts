@@ -1,6 +1,9 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { expect, test } from 'vitest'
-import { clientOf, NODE, started } from '../support/kafka/mini-cluster.ts'
+import { describe, expect, test, vi } from 'vitest'
+import { Roles } from '../../src/member/roles.ts'
+import type { Broker } from '../../src/server/broker.ts'
+import { atEndOfTest } from '../support/cleanup.ts'
+import { clientOf, NODE, recordAt, started } from '../support/kafka/mini-cluster.ts'
 import { MiniController } from '../support/kafka/mini-controller.ts'
 
 test('lets clients have a turn while it takes over many partitions, and their deletion', async () => {
@@ -61,4 +64,62 @@ test('topics follow their settings and those of the broker when these change', a
   await expect.poll(retention).toBe(2000n)
   set(2, 'orders', 'retention.ms', null)
   await expect.poll(retention).toBe(1000n)
+})
+
+describe('between a change of the metadata and the new role of a partition', () => {
+  /** Lets the controllers change something, and holds the broker before its first step. @returns what lets it go on */
+  async function heldAfter(change: () => void): Promise<() => void> {
+    let goOn = (): void => undefined
+    const held = new Promise<void>((resolve) => (goOn = resolve))
+    const apply = vi.spyOn(Roles.prototype, 'apply')
+    apply.mockImplementationOnce(function* (this: Roles, now, isFirst) {
+      yield held
+      yield* this.apply(now, isFirst)
+    })
+    atEndOfTest(() => {
+      goOn()
+      apply.mockRestore()
+    })
+    change()
+    await expect.poll(() => apply.mock.calls).not.toEqual([])
+    return goOn
+  }
+
+  /** The leader epoch of a record that is appended now, or why none is. */
+  function epochOfNewRecord({ services: { replicas } }: Broker): number | string | undefined {
+    const partition = replicas.partition('orders', 0)
+    if (typeof partition === 'string') return partition
+    expect(replicas.append(partition, recordAt(0n)).errorCode).toBe(0)
+    return partition.log.leaderEpochs.latestEpoch
+  }
+
+  test("a leader does not write in its successor's epoch, where no follower would cut it off", async () => {
+    const controller = await MiniController.start()
+    const broker = await started(controller)
+    controller.addBroker(3, 1)
+    const topicId = controller.createTopic('orders', [NODE, 3])
+    await expect.poll(() => epochOfNewRecord(broker)).toBe(0)
+    const goOn = await heldAfter(() => controller.moveLeader(topicId, 3))
+    expect(broker.services.nodes.leaderOf('orders', 0)).toEqual({ leaderId: 3, leaderEpoch: 1 })
+    expect(epochOfNewRecord(broker)).toBe(0)
+    goOn()
+    await expect.poll(() => epochOfNewRecord(broker)).toBe('NOT_LEADER_OR_FOLLOWER')
+  })
+
+  test('a topic that was created again is not served from the log of the deleted one', async () => {
+    const controller = await MiniController.start()
+    const broker = await started(controller)
+    const topicId = controller.createTopic('orders', [NODE])
+    await expect.poll(() => epochOfNewRecord(broker)).toBe(0)
+    let newId = ''
+    const goOn = await heldAfter(() => {
+      controller.write({ type: 'RemoveTopicRecord', value: { topicId } })
+      newId = controller.createTopic('orders', [NODE])
+    })
+    expect(broker.services.metadata.image.topics.get('orders')?.topicId).toBe(newId)
+    expect(broker.services.replicas.readable('orders', 0)).toBe('NOT_LEADER_OR_FOLLOWER')
+    goOn()
+    await expect.poll(() => epochOfNewRecord(broker)).toBe(0)
+    expect(broker.logs.logs.get('orders-0')?.log.logEndOffset).toBe(1n)
+  })
 })

@@ -16,6 +16,8 @@ export interface FollowerPosition {
  * Kafka: core/cluster/Partition.scala
  */
 export interface Followers {
+  /** The leader epoch in which this node leads. The metadata may have a later one already. */
+  readonly leaderEpoch: number
   /** The partition has as many in-sync replicas as `min.insync.replicas` asks for. */
   readonly areEnough: boolean
   /** False after an election, until the high watermark is known to be as high as that of the leader before. */

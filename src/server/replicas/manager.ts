@@ -187,13 +187,18 @@ export class ReplicaManager {
     if (managed === undefined) {
       return this.#logs.offline.has(key) ? 'KAFKA_STORAGE_ERROR' : 'NOT_LEADER_OR_FOLLOWER'
     }
+    // A member takes its roles in steps, after the metadata has changed: until then the log and its epoch are those of before.
+    if (this.followers !== undefined && managed.topicId !== known.topicId) {
+      return 'NOT_LEADER_OR_FOLLOWER'
+    }
     const followers = this.followers?.get(key)
+    const { leaderEpoch } = followers ?? state
     // It serves neither reads nor writes until it is opened again, so clients are to look for another leader.
     if (!managed.log.isOpen) return 'KAFKA_STORAGE_ERROR'
     const cached = this.#partitions.get(key)
     if (
       cached?.log === managed.log &&
-      cached.leaderEpoch === state.leaderEpoch &&
+      cached.leaderEpoch === leaderEpoch &&
       cached.followers === followers
     ) {
       return cached
@@ -203,7 +208,7 @@ export class ReplicaManager {
       topic,
       partition,
       topicId: known.topicId,
-      leaderEpoch: state.leaderEpoch,
+      leaderEpoch,
       log: managed.log,
       writeFailure: managed.writeFailure,
       followers,
