@@ -122,4 +122,58 @@ describe('between a change of the metadata and the new role of a partition', () 
     await expect.poll(() => epochOfNewRecord(broker)).toBe(0)
     expect(broker.logs.logs.get('orders-0')?.log.logEndOffset).toBe(1n)
   })
+
+  test('after any two changes and any step, it leads only in its own epochs and logs', async () => {
+    const controller = await MiniController.start()
+    const { replicas, metadata } = (await started(controller)).services
+    controller.addBroker(3, 1)
+    const changes = [NODE, 3, 'created again'] as const
+    const topics = [NODE, 3].flatMap((first) =>
+      changes.flatMap((one) => changes.map((other) => ({ first, then: [one, other] }))),
+    )
+    /** Of each epoch, by topic id. */
+    const leaders = new Map<string, number[]>()
+    const create = (i: number, first: number): string => {
+      const topicId = controller.createTopic(`topic-${i}`, first === 3 ? [3, NODE] : [NODE, 3])
+      leaders.set(topicId, [first])
+      return topicId
+    }
+    const wrong = new Set<string>()
+    const look = (): void => {
+      for (const { name, topicId } of metadata.image.topics.values()) {
+        const led = replicas.partition(name, 0)
+        if (typeof led === 'string') continue
+        if (led.log.topicId !== topicId) wrong.add(`${name}: another topic's log`)
+        if (leaders.get(topicId)?.[led.leaderEpoch] !== NODE) wrong.add(`${name}: another's epoch`)
+      }
+    }
+    const ids = topics.map(({ first }, i) => create(i, first))
+    await expect.poll(() => replicas.readable(`topic-${ids.length - 1}`, 0)).toHaveProperty('log')
+    const apply = vi.spyOn(Roles.prototype, 'apply')
+    atEndOfTest(() => apply.mockRestore())
+    let steps = 0
+    apply.mockImplementationOnce(function* (this: Roles, now, isFirst) {
+      look()
+      for (const step of this.apply(now, isFirst)) {
+        steps++
+        look()
+        yield step
+      }
+    })
+    for (const [i, { first, then }] of topics.entries()) {
+      let topicId = ids[i] ?? ''
+      for (const change of then) {
+        if (change === 'created again') {
+          controller.write({ type: 'RemoveTopicRecord', value: { topicId } })
+          topicId = create(i, first)
+        } else {
+          controller.moveLeader(topicId, change)
+          leaders.get(topicId)?.push(change)
+        }
+      }
+    }
+    // One for each partition, and one for each of the ten logs that go.
+    await expect.poll(() => steps).toBe(topics.length + 10)
+    expect([...wrong]).toEqual([])
+  })
 })
