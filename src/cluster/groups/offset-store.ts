@@ -98,6 +98,13 @@ class OffsetMap<Value> {
     partitions.set(partition, value)
   }
 
+  /** Keys may be deleted meanwhile. */
+  *keysOf(group: string): Generator<OffsetKey, void, void> {
+    for (const [topic, partitions] of this.groups.get(group) ?? []) {
+      for (const partition of partitions.keys()) yield { group, topic, partition }
+    }
+  }
+
   delete({ group, topic, partition }: OffsetKey): void {
     const topics = this.groups.get(group)
     const partitions = topics?.get(topic)
@@ -125,7 +132,7 @@ export class OffsetStore {
   readonly #committed = new OffsetMap<CommittedOffset>()
   /** By {@link transactionKey}: what an open transaction has written. */
   readonly #pending = new Map<string, PendingOffsets>()
-  /** Transactions that have ended, with the groups whose offsets have not been taken over or dropped yet. */
+  /** Transactions that have ended, with the offsets that have not been taken over or dropped yet. */
   readonly #ended = new Map<PendingOffsets, 'COMMIT' | 'ABORT'>()
   /** Which transactions are open over a partition's offset; mostly one. */
   readonly #transactions = new OffsetMap<PendingOffsets | Set<PendingOffsets>>()
@@ -144,7 +151,7 @@ export class OffsetStore {
   }
 
   get(key: OffsetKey): CommittedOffset | undefined {
-    this.#settle(key.group)
+    this.#settleKey(key)
     return this.#committed.get(key)
   }
 
@@ -195,7 +202,7 @@ export class OffsetStore {
   }
 
   /**
-   * The outcome counts at once, but the work for a large transaction is done for each group when that is next looked at, or by
+   * The outcome counts at once, but the work for a large transaction is done for each offset when that is next looked at, or by
    * {@link settleNext}. Until then {@link size}, {@link metadataChars} and {@link keysOfTopic} take its offsets for pending.
    * @returns whether work is left
    */
@@ -216,49 +223,54 @@ export class OffsetStore {
     if (offsets === undefined) return false
     let count = 0
     for (const group of offsets.groups.keys()) {
-      count += this.#settleOne(offsets, group)
-      if (count >= SETTLED_AT_ONCE) break
+      for (const key of offsets.keysOf(group)) {
+        this.#settleOne(offsets, key)
+        if (++count >= SETTLED_AT_ONCE) return true
+      }
     }
     return true
   }
 
   #settle(group: string): void {
-    if (this.#ended.size === 0) return
-    for (const offsets of this.#ended.keys()) this.#settleOne(offsets, group)
+    for (const offsets of this.#ended.keys()) {
+      for (const key of offsets.keysOf(group)) this.#settleOne(offsets, key)
+    }
   }
 
-  /** @returns how many offsets the ended transaction had for the group */
-  #settleOne(offsets: PendingOffsets, group: string): number {
-    const topics = offsets.groups.get(group)
-    if (topics === undefined) return 0
-    const isCommitted = this.#ended.get(offsets) === 'COMMIT'
-    offsets.groups.delete(group)
-    if (offsets.groups.size === 0) this.#ended.delete(offsets)
-    let count = 0
-    for (const [topic, partitions] of topics) {
-      count += partitions.size
-      partitions.forEach((value, partition) => {
-        const key = { group, topic, partition }
-        const open = this.#transactions.get(key)
-        if (open instanceof Set && open.size > 1) open.delete(offsets)
-        else this.#transactions.delete(key)
-        const before = this.#committed.get(key)
-        const counts =
-          isCommitted && (before === undefined || value.recordOffset > before.recordOffset)
-        if (counts) this.#committed.set(key, value)
-        this.#count(undefined, counts ? before : value)
-      })
+  #settleKey(key: OffsetKey): void {
+    if (this.#ended.size === 0) return
+    for (const offsets of this.#transactionsOver(key)) {
+      if (this.#ended.has(offsets)) this.#settleOne(offsets, key)
     }
-    return count
+  }
+
+  /** Takes over one offset of a transaction that has ended, or drops it. */
+  #settleOne(offsets: PendingOffsets, key: OffsetKey): void {
+    const value = offsets.get(key)
+    if (value === undefined) return
+    const isCommitted = this.#ended.get(offsets) === 'COMMIT'
+    offsets.delete(key)
+    if (offsets.groups.size === 0) this.#ended.delete(offsets)
+    const open = this.#transactions.get(key)
+    if (open instanceof Set && open.size > 1) open.delete(offsets)
+    else this.#transactions.delete(key)
+    const before = this.#committed.get(key)
+    const counts = isCommitted && (before === undefined || value.recordOffset > before.recordOffset)
+    if (counts) this.#committed.set(key, value)
+    this.#count(undefined, counts ? before : value)
+  }
+
+  #transactionsOver(key: OffsetKey): Iterable<PendingOffsets> {
+    const open = this.#transactions.get(key)
+    if (open === undefined) return []
+    return open instanceof Set ? open : [open]
   }
 
   /** A tombstone takes pending offsets away too. */
   remove(key: OffsetKey): void {
     this.#count(undefined, this.get(key))
     this.#committed.delete(key)
-    const open = this.#transactions.get(key)
-    if (open === undefined) return
-    for (const offsets of open instanceof Set ? open : [open]) {
+    for (const offsets of this.#transactionsOver(key)) {
       this.#count(undefined, offsets.get(key))
       offsets.delete(key)
     }
@@ -267,7 +279,7 @@ export class OffsetStore {
 
   /** An open transaction may change the offset. */
   isPending(key: OffsetKey): boolean {
-    this.#settle(key.group)
+    this.#settleKey(key)
     return this.#transactions.get(key) !== undefined
   }
 
@@ -285,11 +297,8 @@ export class OffsetStore {
   *eachOf(group: string): Generator<OffsetKey, void, void> {
     this.#settle(group)
     for (const map of [this.#committed, this.#transactions]) {
-      for (const [topic, partitions] of map.groups.get(group) ?? []) {
-        for (const partition of partitions.keys()) {
-          const key = { group, topic, partition }
-          if (map === this.#committed || this.get(key) === undefined) yield key
-        }
+      for (const key of map.keysOf(group)) {
+        if (map === this.#committed || this.get(key) === undefined) yield key
       }
     }
   }

@@ -210,3 +210,16 @@ it('a walk over the offsets of a topic finds those whose transaction commits mea
     }),
   )
 })
+
+it('of a large transaction over one group, a step settles 200 offsets and a look one', () => {
+  const store = new OffsetStore()
+  const transaction = { producerId: 1n, coordinatorPartition: 0 }
+  const value = committedOffset({ offset: 1n, metadata: '', commitTimestamp: 0n }, 0n)
+  const keyAt = (partition: number): OffsetKey => ({ group: 'g', topic: 'a', partition })
+  for (let i = 0; i < 1000; i++) store.commitInTransaction(transaction, keyAt(i), value)
+  store.endTransactionLazily(transaction, 'ABORT')
+  expect(store.get(keyAt(999))).toBeUndefined()
+  expect(store.size).toBe(999)
+  store.settleNext()
+  expect(store.size).toBe(799)
+})
