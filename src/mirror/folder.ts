@@ -61,7 +61,7 @@ export class MirrorFolder {
     const found = readMetadataImage(root)
     let store: KraftMetadataStore | undefined
     const logs = LogManager.open(root, {
-      configOf: (topic) => logProperties((store?.image ?? found)?.topicConfigs.get(topic)),
+      configOf: (topic) => logProperties(topic, (store?.image ?? found)?.topicConfigs.get(topic)),
       onLocked: () => {
         const text = `${JSON.stringify(origin)}\n`
         replaceFile(diskFileSystem, join(root, MIRROR_NAME), Buffer.from(text))
@@ -110,7 +110,7 @@ export class MirrorFolder {
     for (const { name } of topics) {
       const configs = this.#store.image.topicConfigs.get(name)
       if (configs !== image.topicConfigs.get(name)) {
-        this.logs.updateConfig(name, logProperties(configs))
+        this.logs.updateConfig(name, logProperties(name, configs))
       }
     }
     return strays
@@ -167,8 +167,8 @@ const CHANGES_FOLDERS: readonly MetadataChange['kind'][] = [
 ]
 
 /** What the cluster deletes goes, and nothing else: while it cannot be reached, the mirror may be all there is. */
-function logProperties(configs: ConfigValues | undefined): ConfigProperties {
-  const properties = topicProperties(new BrokerConfig(), configs)
+function logProperties(topic: string, configs: ConfigValues | undefined): ConfigProperties {
+  const properties = topicProperties(new BrokerConfig(), configs, topic)
   return { ...properties, 'retention.ms': '-1', 'retention.bytes': '-1' }
 }
 

@@ -6,7 +6,7 @@ import { workerEntry } from '../../worker-entry.ts'
 import { stepsInTurns } from '../start/turns.ts'
 import type { ReopeningMetadataStore } from './reopening-metadata-store.ts'
 import type { SnapshotOrder } from './snapshot-worker.ts'
-import { removePartialSnapshots } from './write-snapshot.ts'
+import { KEPT_SNAPSHOTS, removePartialSnapshots } from './write-snapshot.ts'
 
 /** An attempt reads the whole log, and a full disk stays full for a while. */
 const PAUSE_AFTER_FAILURE_MS = 60_000
@@ -75,8 +75,8 @@ export class MetadataSnapshots {
     await stepsInTurns(finishDeletions(), () => false)
     await this.#write(offset)
     await this.#withLog(function* (log) {
-      const previous = snapshotsIn(diskFileSystem, log.dir).at(-2)
-      if (previous !== undefined) log.incrementLogStartOffset(previous.offset)
+      const oldest = snapshotsIn(diskFileSystem, log.dir).at(-KEPT_SNAPSHOTS)
+      if (oldest !== undefined) log.incrementLogStartOffset(oldest.offset)
       while ((yield* log.deleteOldSegmentsInSteps(1)) > 0) yield
     })
   }

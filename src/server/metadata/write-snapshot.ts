@@ -15,7 +15,7 @@ import {
 import { batched } from './write.ts'
 
 /** If the newest is damaged, the one before and the log after that still hold everything. */
-const KEPT_SNAPSHOTS = 2
+export const KEPT_SNAPSHOTS = 2
 
 /**
  * Writes a snapshot of the metadata log of a data root, durably, and removes the snapshots before the last two. It reads the files, so
@@ -32,8 +32,9 @@ export function writeSnapshot(fs: FileSystem, root: string, offset: bigint, now:
   assert(!log.hasOpenTransaction, 'a snapshot does not end inside a transaction')
   const { dir, lastEpoch: epoch } = log
   const path = join(dir, kraftSnapshotFileName(offset, epoch))
+  const part = join(dir, kraftSnapshotFileName(offset, epoch, PART_SUFFIX))
   removePartialSnapshots(fs, root)
-  const file = fs.open(path + PART_SUFFIX, 'create-new')
+  const file = fs.open(part, 'create-new')
   try {
     let position = 0
     const groups = batched(valuesOf(log))
@@ -45,7 +46,7 @@ export function writeSnapshot(fs: FileSystem, root: string, offset: bigint, now:
   } finally {
     file.close()
   }
-  fs.rename(path + PART_SUFFIX, path)
+  fs.rename(part, path)
   fs.syncDirectory(dir)
   for (const old of snapshotsIn(fs, dir).slice(0, -KEPT_SNAPSHOTS)) fs.remove(old.file)
 }

@@ -224,7 +224,7 @@ function topicDefaultsFault(settings: ConfigValues): string | undefined {
   const config = new BrokerConfig()
   config.useDynamic(() => settings)
   try {
-    parseLogConfig(topicProperties(config, undefined))
+    parseLogConfig(topicProperties(config, undefined, 'any'))
     return undefined
   } catch (error) {
     if (error instanceof InvalidConfigError) return error.message

@@ -339,7 +339,7 @@ export function newTopic(
 export function topicProperties(
   config: BrokerConfig,
   own: ConfigValues | undefined,
-  topic = '',
+  topic: string,
 ): ConfigProperties {
   const known = [...(own ?? [])].filter(([name]) => TOPIC_CONFIGS.has(name))
   const all = {
