@@ -26,6 +26,7 @@ import { ConfigManager } from '../server/topics/config-manager.ts'
 import { TopicManager, topicProperties } from '../server/topics/manager.ts'
 import { TransactionCoordinator } from '../server/transactions/coordinator.ts'
 import { TRANSACTIONS_TOPIC } from '../server/transactions/log.ts'
+import { TransactionVerification } from '../server/transactions/verification.ts'
 import {
   diskFileSystem,
   ensureNoBroker,
@@ -56,7 +57,7 @@ import { Registration } from './registration.ts'
 import { replicationMetrics } from './replication-metrics.ts'
 import { Roles } from './roles.ts'
 import { protectionOf } from './security-protocol.ts'
-import { RemoteVerification } from './verification.ts'
+import { remoteCoordinator } from './verification.ts'
 
 export interface MemberOptions extends Pick<
   BrokerOptions,
@@ -425,7 +426,10 @@ function servicesOf(parts: {
       writeMarkers: markersToLeaders({ now: () => metadata.now, links: markerLinks, replicas }),
     }),
     node: { roles: 'broker', listenerName: parts.listenerName },
-    verification: new RemoteVerification({ config, now: () => metadata.now, links: questions }),
+    verification: new TransactionVerification(
+      remoteCoordinator(() => metadata.now, questions),
+      config,
+    ),
     readOnly: false,
   }
 }

@@ -64,7 +64,7 @@ import { checkListener } from './security/listener-rules.ts'
 import { TopicManager, topicProperties } from './topics/manager.ts'
 import type { MarkerHold } from './transactions/completion.ts'
 import { TransactionCoordinator } from './transactions/coordinator.ts'
-import { TransactionVerification } from './transactions/verification.ts'
+import { ownCoordinator, TransactionVerification } from './transactions/verification.ts'
 
 /** What a listener shows to clients that connect with TLS. */
 export interface TlsIdentity {
@@ -404,7 +404,7 @@ export class Broker {
         groups,
         transactions,
         node: { roles: 'broker,controller', listenerName: securityProtocolOf(options) },
-        verification: new TransactionVerification(transactions, config),
+        verification: new TransactionVerification(ownCoordinator(transactions), config),
         readOnly,
       }
       services.topics.onDelete = ({ name }) => {

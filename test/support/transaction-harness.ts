@@ -14,7 +14,12 @@ import { TopicManager } from '../../src/server/topics/manager.ts'
 import { TransactionCoordinator } from '../../src/server/transactions/coordinator.ts'
 import type { ProducerIdAndEpoch } from '../../src/server/transactions/transitions.ts'
 import { TRANSACTIONS_TOPIC } from '../../src/server/transactions/log.ts'
-import { TransactionVerification } from '../../src/server/transactions/verification.ts'
+import {
+  ownCoordinator,
+  type TransactionalAppend,
+  type TransactionalProducer,
+  TransactionVerification,
+} from '../../src/server/transactions/verification.ts'
 import {
   inOneGo,
   LogManager,
@@ -96,7 +101,7 @@ export class TransactionHarness {
     }
     this.groups = this.#openGroups()
     this.coordinator = this.#open()
-    this.verification = new TransactionVerification(this.coordinator, this.config)
+    this.verification = new TransactionVerification(ownCoordinator(this.coordinator), this.config)
   }
 
   get image(): MetadataImage {
@@ -137,7 +142,7 @@ export class TransactionHarness {
     this.replicas.left = Infinity
     this.groups = this.#openGroups()
     this.coordinator = this.#open()
-    this.verification = new TransactionVerification(this.coordinator, this.config)
+    this.verification = new TransactionVerification(ownCoordinator(this.coordinator), this.config)
   }
 
   close(): void {
@@ -173,6 +178,17 @@ export class TransactionHarness {
     return answer
   }
 
+  /** A node of its own answers for one partition at once. */
+  verify(
+    producer: TransactionalProducer,
+    append: TransactionalAppend,
+    supportsEpochBump: boolean,
+  ): ErrorName {
+    const errors = this.verification.verify(producer, [append], supportsEpochBump)
+    if (errors instanceof Promise) throw new Error('the verification of one partition waits')
+    return errors[0] ?? 'UNKNOWN_SERVER_ERROR'
+  }
+
   /** Appends one record in a transaction, as Produce 12 does, or as older producers do that added the partition before. */
   produce(
     transactionalId: string,
@@ -184,9 +200,9 @@ export class TransactionHarness {
     const { supportsEpochBump = true } = options
     const { producerId, producerEpoch, baseSequence } = producer
     const partition = this.partition(to.topic, to.partition)
-    const [error = 'NONE'] = this.verification.verify(
+    const error = this.verify(
       { transactionalId, producerId, producerEpoch },
-      [{ partition, baseSequence }],
+      { partition, baseSequence },
       supportsEpochBump,
     )
     if (error !== 'NONE') return error

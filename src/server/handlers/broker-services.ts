@@ -12,7 +12,7 @@ import type { ReplicaManager } from '../replicas/manager.ts'
 import type { Authorizer } from '../security/authorizer.ts'
 import type { TopicManager } from '../topics/manager.ts'
 import type { TransactionCoordinator } from '../transactions/coordinator.ts'
-import type { Verification } from '../transactions/verification.ts'
+import type { TransactionVerification } from '../transactions/verification.ts'
 
 /** The parts of the broker that handlers use. */
 export interface BrokerServices {
@@ -39,7 +39,7 @@ export interface BrokerServices {
   readonly groups: GroupCoordinator
   readonly transactions: TransactionCoordinator
   /** Asked before a transactional batch is appended. */
-  readonly verification: Verification
+  readonly verification: TransactionVerification
   /** A mount: nothing may be written. */
   readonly readOnly: boolean
 }

@@ -28,7 +28,7 @@ import type { AppendResult } from '../replicas/manager.ts'
 import { minInsyncReplicas } from '../replicas/min-insync-replicas.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { inOwnTurn, mapInSlices } from '../network/slices.ts'
-import type { Verification } from '../transactions/verification.ts'
+import type { TransactionVerification } from '../transactions/verification.ts'
 
 /** First version that names topics by their ids. */
 const TOPIC_ID_VERSION = 13
@@ -230,7 +230,7 @@ async function inTime(
  * @returns a promise if the coordinator has to be asked again later
  */
 function verify(
-  verification: Verification,
+  verification: TransactionVerification,
   transactionalId: string,
   apiVersion: number,
   parts: readonly Part[],

@@ -21,8 +21,15 @@ export interface TransactionalAppend {
   readonly baseSequence: number
 }
 
-/** Answers whether batches may be appended to partitions as part of a transaction. */
-export type Verification = Pick<TransactionVerification, 'isEnabled' | 'verifyPatiently'>
+/** An error for each of some partitions, `NONE` where all is well. A promise never rejects because of another broker. */
+type Errors = ErrorName[] | Promise<ErrorName[]>
+
+/** Asks the coordinator of a transactional id whether partitions are part of its transaction, or to add them. */
+export type CoordinatorQuestion = (
+  producer: TransactionalProducer,
+  partitions: readonly Partition[],
+  adds: boolean,
+) => Errors
 
 /**
  * The question before a transactional batch is appended: is the partition part of the producer's transaction? A producer
@@ -32,14 +39,11 @@ export type Verification = Pick<TransactionVerification, 'isEnabled' | 'verifyPa
  * Kafka: core/server/ReplicaManager.scala, maybeSendPartitionsToTransactionCoordinator; AddPartitionsToTxnManager.java
  */
 export class TransactionVerification {
-  readonly #coordinator: Pick<TransactionCoordinator, 'addPartitions' | 'verifyPartitions'>
+  readonly #ask: CoordinatorQuestion
   readonly #config: BrokerConfig
 
-  constructor(
-    coordinator: Pick<TransactionCoordinator, 'addPartitions' | 'verifyPartitions'>,
-    config: BrokerConfig,
-  ) {
-    this.#coordinator = coordinator
+  constructor(ask: CoordinatorQuestion, config: BrokerConfig) {
+    this.#ask = ask
     this.#config = config
   }
 
@@ -48,112 +52,111 @@ export class TransactionVerification {
     return this.#config.boolean('transaction.partition.verification.enable')
   }
 
-  /** @returns an error for each of `appends`, `NONE` if it may be appended now */
+  /** @returns an error for each of `appends`, `NONE` if it may be appended now; a promise if they are many, or another broker is asked */
   verify(
     producer: TransactionalProducer,
     appends: readonly TransactionalAppend[],
     supportsEpochBump: boolean,
-  ): ErrorName[] {
+  ): Errors {
     if (!supportsEpochBump && !this.isEnabled) return appends.map(() => 'NONE')
-    const errors = startVerification(producer, appends, supportsEpochBump)
-    const asked = appends.filter((_, i) => errors[i] === undefined)
-    if (asked.length === 0) return errors.map((error) => error ?? 'NONE')
-    const answer = supportsEpochBump ? this.#add(producer, asked) : this.#ask(producer)
-    return errors.map((error, i): ErrorName => {
-      const partition = appends[i]?.partition
-      if (error !== undefined || partition === undefined) return error ?? 'NONE'
-      return fenced(answer(partition))
+    return after(startAll(producer, appends, supportsEpochBump), (outcomes) => {
+      const asked = appends.filter((_, i) => outcomes[i] === undefined)
+      const partitions = asked.map(({ partition }) => partition)
+      const answered = asked.length === 0 ? [] : this.#ask(producer, partitions, supportsEpochBump)
+      return after(answered, (answers) => {
+        let next = 0
+        return outcomes.map((own) => own ?? fenced(answers[next++] ?? 'COORDINATOR_NOT_AVAILABLE'))
+      })
     })
   }
 
-  /** {@link verify}, asking again for a while if a transaction is being completed. The promise never rejects. */
+  /** {@link verify}, asking again for a while as long as the transaction before is being completed. */
   verifyPatiently(
     producer: TransactionalProducer,
     appends: readonly TransactionalAppend[],
     supportsEpochBump: boolean,
-  ): ErrorName[] | Promise<ErrorName[]> {
-    if (appends.length <= STARTED_AT_ONCE || (!supportsEpochBump && !this.isEnabled)) {
-      return this.#verifyPatiently(producer, appends, supportsEpochBump)
-    }
-    // The tables of all logs may grow with this producer. Afterwards it is in them, and to find it takes no time.
-    const steps = function* (): Steps<void> {
-      for (const append of appends) {
-        startVerification(producer, [append], supportsEpochBump)
-        yield
-      }
-    }
-    return stepsInTurns(steps(), () => false).then(() =>
-      this.#verifyPatiently(producer, appends, supportsEpochBump),
+  ): Errors {
+    const verify = (): Errors => this.verify(producer, appends, supportsEpochBump)
+    return after(verify(), (errors) =>
+      supportsEpochBump && errors.includes('CONCURRENT_TRANSACTIONS')
+        ? this.#whenCompleted(errors, verify)
+        : errors,
     )
   }
 
-  #verifyPatiently(
-    producer: TransactionalProducer,
-    appends: readonly TransactionalAppend[],
-    supportsEpochBump: boolean,
-  ): ErrorName[] | Promise<ErrorName[]> {
-    const errors = this.verify(producer, appends, supportsEpochBump)
-    if (!supportsEpochBump || !errors.includes('CONCURRENT_TRANSACTIONS')) return errors
-    return whenCompleted(this.#config, errors, () => this.verify(producer, appends, true))
-  }
-
-  #add(
-    producer: TransactionalProducer,
-    appends: readonly TransactionalAppend[],
-  ): (partition: Partition) => ErrorName {
-    const partitions = new Map<string, Set<number>>()
-    for (const { partition } of appends) {
-      const indexes = partitions.get(partition.topic)
-      if (indexes === undefined) partitions.set(partition.topic, new Set([partition.partition]))
-      else indexes.add(partition.partition)
+  async #whenCompleted(first: ErrorName[], verify: () => Errors): Promise<ErrorName[]> {
+    const pauseMs = this.#config.number('add.partitions.to.txn.retry.backoff.ms')
+    const patienceMs = this.#config.number('add.partitions.to.txn.retry.backoff.max.ms')
+    const until = performance.now() + patienceMs
+    let errors = first
+    while (errors.includes('CONCURRENT_TRANSACTIONS') && performance.now() < until) {
+      await sleep(pauseMs)
+      // From the beginning: a marker may have come to any of the logs meanwhile.
+      errors = await verify()
     }
-    const { transactionalId } = producer
-    const request = { ...producer, partitions, clientVersion: 2 } as const
-    const error = this.#coordinator.addPartitions(transactionalId, request)
-    return () => error
-  }
-
-  #ask(producer: TransactionalProducer): (partition: Partition) => ErrorName {
-    const answer = this.#coordinator.verifyPartitions(producer.transactionalId, producer)
-    if (typeof answer !== 'function') return () => answer.error
-    return ({ topic, partition }) => (answer(topic, partition) ? 'NONE' : 'TRANSACTION_ABORTABLE')
+    return errors
   }
 }
 
-/** Verifies again for a while, as long as the transaction before is being completed. */
-export async function whenCompleted(
-  config: BrokerConfig,
-  first: ErrorName[],
-  verify: () => ErrorName[] | Promise<ErrorName[]>,
-): Promise<ErrorName[]> {
-  const pauseMs = config.number('add.partitions.to.txn.retry.backoff.ms')
-  const until = performance.now() + config.number('add.partitions.to.txn.retry.backoff.max.ms')
-  let errors = first
-  while (errors.includes('CONCURRENT_TRANSACTIONS') && performance.now() < until) {
-    await sleep(pauseMs)
-    // From the beginning: a marker may have come to any of the logs meanwhile.
-    errors = await verify()
+/** For a node that coordinates all transactions. */
+export function ownCoordinator(
+  coordinator: Pick<TransactionCoordinator, 'addPartitions' | 'verifyPartitions'>,
+): CoordinatorQuestion {
+  return (producer, partitions, adds) => {
+    const { transactionalId } = producer
+    if (adds) {
+      const request = { ...producer, partitions: byTopic(partitions), clientVersion: 2 } as const
+      const error = coordinator.addPartitions(transactionalId, request)
+      return partitions.map(() => error)
+    }
+    const answer = coordinator.verifyPartitions(transactionalId, producer)
+    return partitions.map(({ topic, partition }) => {
+      if (typeof answer !== 'function') return answer.error
+      return answer(topic, partition) ? 'NONE' : 'TRANSACTION_ABORTABLE'
+    })
   }
-  return errors
+}
+
+/** The numbers of partitions, by their topics. */
+export function byTopic(partitions: readonly Partition[]): Map<string, Set<number>> {
+  const topics = new Map<string, Set<number>>()
+  for (const { topic, partition } of partitions) {
+    topics.set(topic, (topics.get(topic) ?? new Set<number>()).add(partition))
+  }
+  return topics
+}
+
+function after<Value>(value: Value | Promise<Value>, next: (value: Value) => Errors): Errors {
+  return value instanceof Promise ? value.then(next) : next(value)
 }
 
 /** @returns undefined for an append that the coordinator has to be asked about, else its outcome */
-export function startVerification(
+function startAll(
   { producerId, producerEpoch }: TransactionalProducer,
   appends: readonly TransactionalAppend[],
   supportsEpochBump: boolean,
-): (ErrorName | undefined)[] {
-  return appends.map(({ partition, baseSequence }) => {
+): (ErrorName | undefined)[] | Promise<(ErrorName | undefined)[]> {
+  const start = ({ partition, baseSequence }: TransactionalAppend): ErrorName | undefined => {
     try {
       const request = { producerId, producerEpoch, baseSequence, supportsEpochBump }
       return partition.log.startVerification(request) ? undefined : 'NONE'
     } catch (error) {
       return errorNameOf(error)
     }
-  })
+  }
+  if (appends.length <= STARTED_AT_ONCE) return appends.map(start)
+  // The tables of all logs may grow with this producer.
+  const outcomes: (ErrorName | undefined)[] = []
+  const steps = function* (): Steps<void> {
+    for (const append of appends) {
+      outcomes.push(start(append))
+      yield
+    }
+  }
+  return stepsInTurns(steps(), () => false).then(() => outcomes)
 }
 
 /** On the data path a fenced producer gets the error that it got before there was another one. */
-export function fenced(error: ErrorName): ErrorName {
+function fenced(error: ErrorName): ErrorName {
   return error === 'PRODUCER_FENCED' ? 'INVALID_PRODUCER_EPOCH' : error
 }

@@ -68,7 +68,7 @@ class Session {
     const ordinal = endingsOf(harness, id).length
     const partition = harness.partition(OFFSETS_TOPIC, harness.groups.partitionFor(GROUP))
     const request = { ...producer, transactionalId: id }
-    const [error] = harness.verification.verify(request, [{ partition, baseSequence: -1 }], true)
+    const error = harness.verify(request, { partition, baseSequence: -1 }, true)
     if (error !== 'NONE') return
     const outcome = inOneGo(
       harness.groups.commitTransactionalOffsets({
