@@ -241,14 +241,14 @@ function resolve(
   { apiVersion, rights }: RequestContext,
   { isConsumer, rackId }: { readonly isConsumer: boolean; readonly rackId: string | undefined },
 ): FetchPart {
-  const refused = { target, partition: failedRead('TOPIC_AUTHORIZATION_FAILED') }
-  if (!isConsumer && !rights.may('clusterAction', 'cluster')) return refused
+  const refusal = failedRead('TOPIC_AUTHORIZATION_FAILED')
+  if (!isConsumer && !rights.may('clusterAction', 'cluster')) return { target, partition: refusal }
   const topic =
     apiVersion < TOPIC_ID_VERSION
       ? target.topic
       : metadata.image.topicsById.get(target.topicId)?.name
   if (topic === undefined) return { target, partition: failedRead('UNKNOWN_TOPIC_ID') }
-  if (isConsumer && !rights.may('read', 'topic', topic)) return refused
+  if (isConsumer && !rights.may('read', 'topic', topic)) return { target, partition: refusal }
   const partition = fetchable(replicas, { rackId }, topic, target.partition)
   return { target, partition: typeof partition === 'string' ? failedRead(partition) : partition }
 }
@@ -301,7 +301,7 @@ function respond(
     leaders.add(currentLeader.leaderId)
     return { ...data, currentLeader }
   }
-  const { sessionId, answered } = session.conclude(results.map(outcomeOf))
+  const { sessionId, answered } = session.conclude(outcomesOf(results))
   return inOwnTurn(connection, answered.length, () => {
     const responses = groupedByTopic(session, results, { answered, apiVersion, withLeader })
     const nodeEndpoints = endpointsOf(nodes, leaders, advertised)
@@ -311,7 +311,7 @@ function respond(
 
 /** Bytes of the whole answer, as quotas count them. Kafka: common/requests/FetchResponse.java, sizeOf */
 function sizeOf(session: FetchContext, results: readonly ReadResult[], apiVersion: number): number {
-  const answered = session.answeredBy(results.map(outcomeOf))
+  const answered = session.answeredBy(outcomesOf(results))
   const writer = new ProtocolWriter()
   const responses = groupedByTopic(session, results, {
     answered,
@@ -320,6 +320,14 @@ function sizeOf(session: FetchContext, results: readonly ReadResult[], apiVersio
   })
   FETCH_RESPONSE.write(writer, { responses }, apiVersion)
   return FRAME_SIZE_BYTES + writer.totalBytes
+}
+
+/** Neighbours that have failed in the same way share theirs. */
+function outcomesOf(results: readonly ReadResult[]): FetchOutcome[] {
+  let last: FetchOutcome | undefined
+  return results.map((result, i) =>
+    last !== undefined && result === results[i - 1] ? last : (last = outcomeOf(result)),
+  )
 }
 
 function outcomeOf(result: ReadResult): FetchOutcome {
@@ -373,6 +381,8 @@ const NOT_READ: ReadonlySet<number> = new Set([
   ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION,
 ])
 
+const NO_TRANSACTIONS = [] as const
+
 function partitionData(target: FetchTarget, result: ReadResult, apiVersion: number): PartitionData {
   const { data, divergingEpoch, errorCode, preferredReadReplica } = result
   const isStorageError = errorCode === ERROR_CODES.KAFKA_STORAGE_ERROR
@@ -385,7 +395,8 @@ function partitionData(target: FetchTarget, result: ReadResult, apiVersion: numb
     highWatermark: result.highWatermark,
     lastStableOffset: result.lastStableOffset,
     logStartOffset: result.logStartOffset,
-    abortedTransactions: data?.abortedTransactions ?? (NOT_READ.has(errorCode) ? [] : null),
+    abortedTransactions:
+      data?.abortedTransactions ?? (NOT_READ.has(errorCode) ? NO_TRANSACTIONS : null),
     ...(divergingEpoch !== undefined && { divergingEpoch }),
     ...(preferredReadReplica !== undefined && { preferredReadReplica }),
     records:

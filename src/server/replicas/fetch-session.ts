@@ -160,11 +160,11 @@ export class FetchSessionCache {
     return {
       targets,
       sessionId: NO_SESSION,
-      answeredBy: () => [...targets.keys()],
+      answeredBy: () => placesOf(targets),
       conclude: (outcomes) => {
-        const answered = [...targets.keys()]
+        const answered = placesOf(targets)
         // Mostly partitions that do not exist: the client is confused, and its next fetch may be full again.
-        const failed = outcomes.filter(({ errorCode }) => errorCode !== 0).length
+        const failed = outcomes.reduce((count, { errorCode }) => count + Number(errorCode !== 0), 0)
         if (targets.length === 0 || failed > targets.length / 2 || targets.some(isImpossible)) {
           return { sessionId: NO_SESSION, answered }
         }
@@ -290,9 +290,14 @@ function sessionless({ targets }: FetchSessionRequest): FetchContext {
   return {
     targets,
     sessionId: NO_SESSION,
-    answeredBy: () => [...targets.keys()],
-    conclude: () => ({ sessionId: NO_SESSION, answered: [...targets.keys()] }),
+    answeredBy: () => placesOf(targets),
+    conclude: () => ({ sessionId: NO_SESSION, answered: placesOf(targets) }),
   }
+}
+
+/** An iterator would make an object for each. */
+function placesOf(targets: readonly FetchTarget[]): number[] {
+  return targets.map((_, place) => place)
 }
 
 /** Updates the session by an outcome. @returns whether the response must hold the partition */

@@ -531,8 +531,11 @@ function isTooLarge(error: unknown): boolean {
   return error instanceof DecompressedTooLargeError
 }
 
+const FAILED_READS: Partial<Record<ErrorName, ReadResult>> = {}
+
+/** The same object for the same error: a fetch may fail in tens of thousands of partitions. */
 export function failedRead(error: ErrorName): ReadResult {
-  return {
+  return (FAILED_READS[error] ??= {
     errorCode: ERROR_CODES[error],
     highWatermark: -1n,
     lastStableOffset: -1n,
@@ -540,7 +543,7 @@ export function failedRead(error: ErrorName): ReadResult {
     data: undefined,
     divergingEpoch: undefined,
     preferredReadReplica: undefined,
-  }
+  })
 }
 
 /**
