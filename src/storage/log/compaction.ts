@@ -110,7 +110,8 @@ export class Compaction {
 
   /** @returns false if something else needed the log */
   *#clean({ name, log }: Candidate, now: bigint, codecs: BatchCodecs | undefined): Steps<boolean> {
-    // It may have been truncated while others were compacted.
+    // It may have got another policy, or been truncated, while others were compacted.
+    if (!log.config.compact) return false
     const checkpoint = this.#offsets.get(name)
     const { firstDirtyOffset, firstUncleanableOffset } = cleanableRange(log, { checkpoint, now })
     const dedupeBufferBytes = this.#dedupeBufferBytes

@@ -264,6 +264,24 @@ it('compacts all logs that need it, also while others are deleted', () => {
   manager.close()
 })
 
+it('does not compact a log whose policy has changed while it waited for its turn', () => {
+  const config = { 'segment.bytes': '200', 'min.cleanable.dirty.ratio': '0' }
+  const configOf = (): Record<string, string> => ({ ...config, 'cleanup.policy': 'compact' })
+  const manager = open(temporaryFolder(), { configOf })
+  for (const topic of ['first', 'second']) {
+    const { log } = manager.create({ topic, partition: 0 }, TOPIC_ID)
+    for (let i = 0; i < 20; i++) append(log, `value ${i}`)
+  }
+  const steps = manager.cleanDirty()
+  for (let i = 0; i < 5; i++) steps.next()
+  manager.updateConfig('second', { ...config, 'cleanup.policy': 'delete' })
+  const second = logOf(manager, 'second-0')
+  for (let i = 0; i < 20; i++) append(second, `later ${i}`)
+  const cleaned = inOneGo(steps)
+  expect([valuesOf(second).length, cleaned]).toEqual([40, ['first-0']])
+  manager.close()
+})
+
 describe('a data root of a broker', () => {
   const broker = join(FIXTURES, 'broker-4.1.0')
 
