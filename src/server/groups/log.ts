@@ -10,7 +10,7 @@ import type { MetadataImage } from '../../cluster/metadata/image.ts'
 import { coordinatorAppendError, coordinatorError } from '../replicas/coordinator-append.ts'
 import type { PartitionAppends } from '../replicas/manager.ts'
 import type { Clock } from '../clock.ts'
-import { inOneGo, type Steps } from '../../storage/index.ts'
+import { inOneGo, type LogAppend, type Steps } from '../../storage/index.ts'
 import { weightOf } from './record-weight.ts'
 import { coordinatorPartition } from './coordinator-partition.ts'
 
@@ -137,13 +137,17 @@ export class GroupLog {
   }
 
   /** Appends what {@link build} has made. */
-  appendBatch(partition: number, batch: GroupBatch): GroupAppend {
+  appendBatch(
+    partition: number,
+    batch: GroupBatch,
+    guard: LogAppend['requireVerified'] = true,
+  ): GroupAppend {
     if (typeof batch !== 'object') return batch ?? { baseOffset: -1n }
     const target = this.#replicas.partition(OFFSETS_TOPIC, partition)
     if (typeof target === 'string') return coordinatorError(target)
     const appended = this.#replicas.append(target, batch.bytes, {
       origin: 'coordinator',
-      requireVerified: batch.isTransactional && this.#config.boolean(VERIFICATION),
+      requireVerified: batch.isTransactional && this.#config.boolean(VERIFICATION) && guard,
     })
     return coordinatorAppendError(appended) ?? { baseOffset: appended.baseOffset }
   }

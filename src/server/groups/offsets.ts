@@ -14,7 +14,7 @@ import type {
   OffsetTransaction,
 } from '../../cluster/groups/offset-store.ts'
 import { ZERO_UUID } from '../../bytes/uuid.ts'
-import { inOneGo, type Steps } from '../../storage/index.ts'
+import { inOneGo, type LogAppend, type Steps } from '../../storage/index.ts'
 import { mapInSteps } from '../steps.ts'
 import type { GroupBatch } from './log.ts'
 
@@ -46,6 +46,8 @@ export interface CommitRequest extends Committer {
 export interface TransactionalCommitRequest extends Committer {
   readonly producerId: bigint
   readonly producerEpoch: number
+  /** Of the verification that went before. */
+  readonly guard?: LogAppend['requireVerified']
   readonly apiVersion: number
   readonly offsets: readonly OffsetToCommit[]
 }
@@ -55,6 +57,7 @@ interface Commit extends Pick<CommittedOffset, 'commitTimestamp' | 'expireTimest
   readonly groupId: string
   readonly offsets: readonly OffsetToCommit[]
   readonly producer?: { readonly producerId: bigint; readonly producerEpoch: number }
+  readonly guard?: LogAppend['requireVerified']
 }
 
 export interface FetchedOffset {
@@ -141,9 +144,9 @@ export class GroupOffsets {
   *commitInTransaction(
     request: TransactionalCommitRequest,
   ): Steps<ErrorName | readonly ErrorName[]> {
-    const { groupId, offsets, producerId, producerEpoch } = request
+    const { groupId, offsets, producerId, producerEpoch, guard } = request
     const producer = { producerId, producerEpoch }
-    const commit = { groupId, offsets, producer, ...this.#timestamps(-1n) }
+    const commit = { groupId, offsets, producer, guard, ...this.#timestamps(-1n) }
     const batch = yield* this.#encode(commit)
     const group = this.#groupOf(request, TXN_GROUP_NOT_FOUND_VERSION)
     if (typeof group === 'string') return group
@@ -200,7 +203,7 @@ export class GroupOffsets {
     const { errors, hasRoom } = this.#admit(commit, transaction)
     const offsets = commit.offsets.filter((_, i) => errors[i] === 'NONE')
     const batch = hasRoom ? encoded : inOneGo(this.#encode({ ...commit, offsets }))
-    const appended = log.appendBatch(coordinatorPartition, batch)
+    const appended = log.appendBatch(coordinatorPartition, batch, commit.guard)
     if (typeof appended === 'string') return appended
     group.commitCount++
     let recordOffset = appended.baseOffset

@@ -28,7 +28,7 @@ import type { AppendResult } from '../replicas/manager.ts'
 import { minInsyncReplicas } from '../replicas/min-insync-replicas.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { inOwnTurn, mapInSlices } from '../network/slices.ts'
-import type { TransactionVerification } from '../transactions/verification.ts'
+import type { TransactionalAppend, TransactionVerification } from '../transactions/verification.ts'
 
 /** First version that names topics by their ids. */
 const TOPIC_ID_VERSION = 13
@@ -51,6 +51,7 @@ interface Part {
   partition: Partition | undefined
   /** If its batch is part of a transaction. */
   transactional: ProducedBatch | undefined
+  guard: TransactionalAppend['guard']
   result: AppendResult | undefined
 }
 
@@ -139,7 +140,7 @@ export function produceHandler(services: BrokerServices): ApiHandler {
   ): SlowAppend | undefined {
     const { partition, data } = part
     if (part.result !== undefined || partition === undefined) return undefined
-    const requireVerified = services.verification.isEnabled
+    const requireVerified = services.verification.isEnabled && (part.guard ?? true)
     const result =
       data.records === null
         ? refused('INVALID_RECORD')
@@ -187,6 +188,7 @@ function partsOf({ topicData }: ProduceRequest): readonly Part[] {
         name: undefined,
         partition: undefined,
         transactional: undefined,
+        guard: undefined,
         result: undefined,
       })
     }
@@ -238,13 +240,14 @@ function verify(
   const asked = parts.flatMap((part) => {
     const { partition, transactional, result } = part
     if (partition === undefined || transactional === undefined || result !== undefined) return []
-    return [{ part, partition, ...transactional }]
+    return [{ part, partition, guard: part.guard, ...transactional }]
   })
   const [first] = asked
   if (first === undefined) return undefined
   const { producerId, producerEpoch } = first
   const refuse = (errors: readonly ErrorName[]): void => {
-    for (const [i, { part }] of asked.entries()) {
+    for (const [i, { part, guard }] of asked.entries()) {
+      part.guard = guard
       const error = errors[i] ?? 'UNKNOWN_SERVER_ERROR'
       if (error !== 'NONE') part.result = unverified(error, apiVersion)
     }

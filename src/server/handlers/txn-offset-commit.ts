@@ -16,6 +16,7 @@ import { inSlices } from '../network/slices.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { Steps } from '../../storage/index.ts'
 import type { BrokerServices } from './broker-services.ts'
+import type { TransactionalAppend } from '../transactions/verification.ts'
 import { commitKnown } from './committed-topics.ts'
 
 /** First version in which topics have ids instead of names. */
@@ -26,6 +27,11 @@ const EPOCH_BUMP_VERSION = 5
 const ABORTABLE_VERSION = 4
 /** First version whose clients understand that a coordinator is still loading. */
 const LOADING_VERSION = 2
+
+/** What the coordinator was asked about, once it is. */
+interface Verified {
+  append?: TransactionalAppend
+}
 
 /**
  * Offsets of a group that count when the producer's transaction is committed. Partitions that do not exist are refused,
@@ -45,6 +51,7 @@ export function txnOffsetCommitHandler(services: BrokerServices): ApiHandler {
       const byId = apiVersion >= TOPIC_ID_VERSION
       const unauthorized = authorizationError(request, rights)
       const asked = { topics: request.topics, byId, rights, refused: unauthorized }
+      const verified: Verified = {}
       const answer = (
         refused: ErrorName,
       ): TxnOffsetCommitResponse | Promise<TxnOffsetCommitResponse> =>
@@ -52,12 +59,12 @@ export function txnOffsetCommitHandler(services: BrokerServices): ApiHandler {
           connection,
           commitKnown(metadata, asked, function* (known) {
             return refused === 'NONE'
-              ? yield* commit(services, request, apiVersion, known)
+              ? yield* commit(services, request, apiVersion, known, verified)
               : errorInVersion(refused, apiVersion)
           }),
         )
       if (unauthorized !== undefined) return answer(unauthorized)
-      const refused = inSlices(connection, verify(services, request, apiVersion))
+      const refused = inSlices(connection, verify(services, request, apiVersion, verified))
       return refused instanceof Promise ? refused.then(answer) : answer(refused)
     },
   })
@@ -78,15 +85,17 @@ function* verify(
   { groups, replicas, topics, verification }: BrokerServices,
   request: TxnOffsetCommitRequest,
   apiVersion: number,
+  verified: Verified,
 ): Steps<ErrorName | Promise<ErrorName>> {
   const { groupId } = request
   if (groupId === '') return 'INVALID_GROUP_ID'
   yield* topics.internal(OFFSETS_TOPIC)
   const partition = replicas.partition(OFFSETS_TOPIC, groups.partitionFor(groupId))
   if (typeof partition === 'string') return coordinatorError(partition)
+  verified.append = { partition, baseSequence: -1 }
   const errors = verification.verifyPatiently(
     request,
-    [{ partition, baseSequence: -1 }],
+    [verified.append],
     apiVersion >= EPOCH_BUMP_VERSION,
   )
   const first = ([error = 'NONE']: readonly ErrorName[]): ErrorName => error
@@ -99,6 +108,7 @@ function* commit(
   request: TxnOffsetCommitRequest,
   apiVersion: number,
   offsets: readonly OffsetToCommit[],
+  { append }: Verified,
 ): Steps<ErrorName | readonly ErrorName[]> {
   const outcome = yield* groups.commitTransactionalOffsets({
     groupId: request.groupId,
@@ -107,6 +117,7 @@ function* commit(
     generation: request.generationIdOrMemberEpoch,
     producerId: request.producerId,
     producerEpoch: request.producerEpoch,
+    guard: append?.guard,
     apiVersion,
     offsets,
   })

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ErrorName } from '../../error-codes.ts'
-import type { Steps } from '../../storage/index.ts'
+import type { LogAppend, Steps } from '../../storage/index.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { errorNameOf } from '../replicas/api-error.ts'
 import type { Partition } from '../replicas/partition.ts'
@@ -19,6 +19,8 @@ export interface TransactionalProducer extends ProducerIdAndEpoch {
 export interface TransactionalAppend {
   readonly partition: Partition
   readonly baseSequence: number
+  /** Set when the log is asked: `requireVerified` of the append. */
+  guard?: LogAppend['requireVerified']
 }
 
 /** An error for each of some partitions, `NONE` where all is well. A promise never rejects because of another broker. */
@@ -136,10 +138,13 @@ function startAll(
   appends: readonly TransactionalAppend[],
   supportsEpochBump: boolean,
 ): (ErrorName | undefined)[] | Promise<(ErrorName | undefined)[]> {
-  const start = ({ partition, baseSequence }: TransactionalAppend): ErrorName | undefined => {
+  const start = (append: TransactionalAppend): ErrorName | undefined => {
+    const { partition, baseSequence } = append
     try {
       const request = { producerId, producerEpoch, baseSequence, supportsEpochBump }
-      return partition.log.startVerification(request) ? undefined : 'NONE'
+      const isAsked = partition.log.startVerification(request)
+      append.guard = { entry: partition.log.producerState.verification(producerId) }
+      return isAsked ? undefined : 'NONE'
     } catch (error) {
       return errorNameOf(error)
     }

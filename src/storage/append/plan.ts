@@ -6,6 +6,7 @@ import { analyzeRecords, recordTooLarge } from './info.ts'
 import type { LogConfig } from '../config/log-config.ts'
 import { type AppendBounds, validateAndAssignOffsets } from './log-validator.ts'
 import type { AppendOrigin } from '../producers/append-info.ts'
+import type { VerificationGuard } from '../producers/verification.ts'
 
 /** An append that has been checked as far as its own bytes go, and has its offsets. */
 export interface AppendPlan {
@@ -21,7 +22,7 @@ export interface AppendPlan {
   readonly rollOffset: bigint
   readonly origin: AppendOrigin
   /** See `LogAppend.requireVerified`. */
-  readonly requireVerified?: boolean | undefined
+  readonly requireVerified?: boolean | VerificationGuard | undefined
   /** See `LogAppend.transactionVersion`. */
   readonly transactionVersion?: number | undefined
 }
@@ -29,7 +30,7 @@ export interface AppendPlan {
 export interface LeaderAppendParams {
   readonly config: LogConfig
   readonly origin: Exclude<AppendOrigin, 'replication'>
-  readonly requireVerified?: boolean | undefined
+  readonly requireVerified?: boolean | VerificationGuard | undefined
   readonly transactionVersion?: number | undefined
   readonly leaderEpoch: number
   readonly logEndOffset: bigint

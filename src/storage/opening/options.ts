@@ -6,6 +6,7 @@ import type { LockOptions } from '../locks/partition-lock.ts'
 import type { AppendOrigin } from '../producers/append-info.ts'
 import type { SoundLogs } from '../segments/sound-logs.ts'
 import type { AppendBounds } from '../append/log-validator.ts'
+import type { VerificationGuard } from '../producers/verification.ts'
 
 /** `producer.id.expiration.ms` */
 export const DEFAULT_PRODUCER_ID_EXPIRATION_MS = 86_400_000n
@@ -68,9 +69,10 @@ export interface LogAppend {
   readonly origin?: Exclude<AppendOrigin, 'replication'>
   /**
    * A transactional batch is refused unless the producer's transaction is open in this log, or `Log.startVerification`
-   * was called for it and no batch or marker of the producer has come since. False by default.
+   * was called for it and no batch or marker of the producer has come since. With a guard, only the call that
+   * it is of counts. False by default.
    */
-  readonly requireVerified?: boolean | undefined
+  readonly requireVerified?: boolean | VerificationGuard | undefined
   /**
    * The `transaction.version` of the transaction that a marker ends, 0 by default. From 2 on an open transaction is ended only by
    * a later epoch than its own, as Kafka requires since 4.2.

@@ -3,7 +3,7 @@ import type { Batch } from '../../records/batch.ts'
 import { JavaLongHashMap } from './java-long-hash-map.ts'
 import type { AppendOrigin, CompletedTxn, ProducerAppendInfo } from './append-info.ts'
 import type { BatchMetadata, ProducerStateEntry } from './state-entry.ts'
-import type { Verifications } from './verification.ts'
+import type { VerificationGuard, Verifications } from './verification.ts'
 
 /** What an append would do to the producers, or the stored batch that it repeats. */
 export type ProducerCheck =
@@ -25,7 +25,7 @@ export interface KnownProducers {
 export interface ProducerCheckOptions {
   readonly origin: AppendOrigin
   /** Refuse a transactional batch unless its transaction is open here or was looked up; false by default. */
-  readonly requireVerified?: boolean | undefined
+  readonly requireVerified?: boolean | VerificationGuard | undefined
   /** See `LogAppend.transactionVersion`. */
   readonly transactionVersion?: number | undefined
 }
@@ -53,7 +53,7 @@ export function checkProducers(
       const duplicate = known.producer(producerId)?.findDuplicateBatch(batch)
       if (duplicate !== undefined) return { duplicate }
     }
-    if (requireVerified) checkVerified(known, batch)
+    if (requireVerified !== false) checkVerified(known, batch, requireVerified)
     let info = producers?.get(producerId)
     if (info === undefined) {
       info = known.prepareUpdate(producerId, origin)
@@ -68,12 +68,14 @@ export function checkProducers(
 }
 
 /** Kafka: UnifiedLog.batchMissingRequiredVerification */
-function checkVerified(known: KnownProducers, batch: Batch): void {
+function checkVerified(known: KnownProducers, batch: Batch, guard: true | VerificationGuard): void {
   const { producerId, producerEpoch } = batch
   if (!batch.isTransactional || batch.isControl) return
   const entry = known.producer(producerId)
   const isOpen = entry?.currentTxnFirstOffset !== undefined && entry.producerEpoch === producerEpoch
-  if (isOpen || known.verification(producerId) !== undefined) return
+  const verification = known.verification(producerId)
+  if (isOpen || (verification !== undefined && (guard === true || guard.entry === verification)))
+    return
   throw new InvalidTxnStateError(
     `producer ${producerId} sends a batch of a transaction that was not looked up, or that has ended meanwhile`,
     batch.place,

@@ -10,6 +10,17 @@ export interface VerificationRequest {
   readonly supportsEpochBump: boolean
 }
 
+/**
+ * What a log had of a producer's verification when a batch was asked about. A marker ends it, and one that another request begins
+ * afterwards does not count for that batch.
+ *
+ * Kafka: storage/internals/log/VerificationGuard.java
+ */
+export interface VerificationGuard {
+  /** Compared by identity. */
+  readonly entry: object | undefined
+}
+
 /** A producer whose transaction is being looked up, so that its first batch can be accepted. */
 interface VerificationEntry {
   producerEpoch: number

@@ -1,0 +1,73 @@
+import { expect, it, vi } from 'vitest'
+import { ERROR_CODES } from '../../../src/error-codes.ts'
+import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
+import { PreparationThread } from '../../../src/storage/index.ts'
+import { atEndOfTest } from '../../support/cleanup.ts'
+import { callJson, errorsOf } from '../../support/protocol/json-requests.ts'
+import { ID, type OpenTransaction, openTransaction } from '../../support/server/open-transaction.ts'
+import { connected } from '../../support/server/served.ts'
+
+/** As a producer does that keeps its epoch. */
+async function abort({ client, producer }: OpenTransaction): Promise<void> {
+  const ended = { ...producer, transactionalId: ID, committed: false }
+  expect(await callJson(client, 'EndTxn', 3, ended)).toMatchObject({ errorCode: 0 })
+}
+
+it('a batch that has waited since before the marker is refused, also if another has been asked about since', async () => {
+  const open = await openTransaction()
+  const { broker, producer } = open
+  const produce = async (): Promise<number | undefined> => {
+    // So many records are checked by another thread.
+    const $batch = { ...producer, baseSequence: 0, transactional: true, records: 5000 }
+    const topicData = [{ name: 'orders', partitionData: [{ index: 0, records: { $batch } }] }]
+    const request = { transactionalId: ID, acks: -1, timeoutMs: 30_000, topicData }
+    return errorsOf(await callJson(await connected(broker), 'Produce', 11, request)).get('orders-0')
+  }
+  let goOn = (): void => undefined
+  const held = new Promise<void>((resolve) => (goOn = resolve))
+  const until = vi.spyOn(PreparationThread.prototype, 'until')
+  atEndOfTest(() => until.mockRestore())
+  until.mockImplementationOnce(function (this: PreparationThread, signal) {
+    const thread = this.until(signal)
+    return { ...thread, prepare: (...all) => held.then(() => thread.prepare(...all)) }
+  })
+  const late = produce()
+  await expect.poll(() => until.mock.calls).not.toEqual([])
+  await abort(open)
+  expect(await produce()).toBe(ERROR_CODES.TRANSACTION_ABORTABLE)
+  goOn()
+  const error = await late
+  const log = broker.logs.logs.get('orders-0')?.log ?? expect.fail('no log')
+  expect([error, log.lastStableOffset]).toEqual([ERROR_CODES.INVALID_TXN_STATE, log.logEndOffset])
+})
+
+it('so are offsets', async () => {
+  const open = await openTransaction()
+  const { broker, client, producer } = open
+  const { groups } = broker.services
+  const named = { ...producer, transactionalId: ID, groupId: 'readers' }
+  await callJson(client, 'FindCoordinator', 3, { keyType: 0, key: 'readers' })
+  expect(await callJson(client, 'AddOffsetsToTxn', 3, named)).toMatchObject({ errorCode: 0 })
+  const commit = async (): Promise<number | undefined> => {
+    const partitions = [{ partitionIndex: 0, committedOffset: 7, committedMetadata: '' }]
+    const request = { ...named, topics: [{ name: 'orders', partitions }] }
+    const answer = await callJson(await connected(broker), 'TxnOffsetCommit', 4, request)
+    return errorsOf(answer).get('orders-0')
+  }
+  let goOn = (): void => undefined
+  const held = new Promise<void>((resolve) => (goOn = resolve))
+  const steps = vi.spyOn(groups, 'commitTransactionalOffsets')
+  steps.mockImplementationOnce(function* (request) {
+    yield held
+    return yield* groups.commitTransactionalOffsets(request)
+  })
+  const late = commit()
+  await expect.poll(() => steps.mock.calls).not.toEqual([])
+  await abort(open)
+  expect(await commit()).toBe(ERROR_CODES.TRANSACTION_ABORTABLE)
+  goOn()
+  const error = await late
+  const { log } =
+    broker.logs.logs.get(`${OFFSETS_TOPIC}-${groups.partitionFor('readers')}`) ?? expect.fail('')
+  expect([error, log.lastStableOffset]).toEqual([ERROR_CODES.INVALID_TXN_STATE, log.logEndOffset])
+})
