@@ -47,12 +47,17 @@ export function writeTxnMarkersHandler({ transactions, replicas }: BrokerService
         }
         const { transactionResult, ...ids } = marker
         const outcome = transactionResult ? 'COMMIT' : 'ABORT'
+        // As it is led now: another broker may lead it when the marker is flushed.
+        const partition = replicas.partition(topic, partitionIndex)
         const written = transactions.writeMarker(topic, partitionIndex, { ...ids, outcome })
         const error = typeof written === 'string' ? written : yield* resultOf(written)
         const answer = { partitionIndex, errorCode: ERROR_CODES[error] }
-        const append = error === 'NONE' ? appendTo(topic, partitionIndex) : undefined
-        if (append !== undefined) {
-          followed.push(append)
+        if (
+          error === 'NONE' &&
+          typeof partition !== 'string' &&
+          partition.followers !== undefined
+        ) {
+          followed.push({ partition, endOffset: partition.log.logEndOffset })
           places.push(answer)
         }
         return answer
@@ -81,11 +86,4 @@ export function writeTxnMarkersHandler({ transactions, replicas }: BrokerService
       return inSlices(connection, answered())
     },
   })
-
-  /** The end of a log that has other replicas. */
-  function appendTo(topic: string, index: number): ReplicatedAppend | undefined {
-    const partition = replicas.partition(topic, index)
-    if (typeof partition === 'string' || partition.followers === undefined) return undefined
-    return { partition, endOffset: partition.log.logEndOffset }
-  }
 }
