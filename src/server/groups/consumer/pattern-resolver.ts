@@ -173,8 +173,10 @@ export class PatternResolver {
 
   /** Kafka: handleRegularExpressionsResult */
   #write(groupId: string, found: ReadonlyMap<string, ResolvedPattern>): void {
+    // Its partition may be read anew since the search began.
+    if (this.#table.refusal(groupId) !== undefined) return
     const group = this.#table.find(groupId)
-    if (group?.type !== 'consumer' || this.#table.isClosed) return
+    if (group?.type !== 'consumer') return
     const resolved = new Map([...found].filter(([pattern]) => group.subscribersOf(pattern) > 0))
     this.#keepWithinLimit(group, resolved)
     const topicsOf = (pattern: string): readonly string[] =>

@@ -1,0 +1,37 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { randomUuid } from '../../../src/bytes/uuid.ts'
+import { TopicPatterns } from '../../../src/server/groups/consumer/topic-patterns.ts'
+import { GroupHarness } from '../../support/server/group-harness.ts'
+
+it('the topics of an expression are not written for a group that is half read', async () => {
+  const groups = new GroupHarness()
+  onTestFinished(() => groups.close())
+  const { coordinator } = groups
+  groups.createTopic('orders', randomUuid(), 1)
+  let goOn = (): void => undefined
+  const held = new Promise<void>((resolve) => (goOn = resolve))
+  const found = held.then(() => [{ topics: ['orders'] }])
+  const match = vi.spyOn(TopicPatterns.prototype, 'match').mockReturnValue(found)
+  match.mockResolvedValueOnce([{ topics: [] }]) // the check of the expression
+  onTestFinished(() => match.mockRestore())
+  const join = { rebalanceTimeoutMs: 300_000, topicPartitions: [] }
+  const first = groups.heartbeatInSteps('g', 'a', 0, { ...join, subscribedTopicRegex: 'ord.*' })
+  for (const step of first) await step
+  // More records than are read at a time.
+  for (let i = 0; i < 500; i++) {
+    groups.heartbeat('g', 'b', 0, { ...join, subscribedTopicNames: ['orders'] })
+    groups.heartbeat('g', 'b', -1)
+  }
+  const epoch = (): unknown => {
+    const group = coordinator.describeConsumerGroup('g')
+    return typeof group === 'object' ? group.epoch : group
+  }
+  const before = epoch()
+  coordinator.leaderChanged(coordinator.partitionFor('g'))
+  expect(epoch()).toBe('COORDINATOR_LOAD_IN_PROGRESS')
+  goOn()
+  await nextTurn()
+  await expect.poll(epoch).toBeTypeOf('number')
+  expect(epoch()).toBeGreaterThanOrEqual(Number(before))
+})
