@@ -35,6 +35,7 @@ import {
   parseLogConfig,
   type TopicPartition,
   writeMetaProperties,
+  type Steps,
 } from '../storage/index.ts'
 import type { Authorizer } from '../server/security/authorizer.ts'
 import { authorizerOf, refuseNewLists } from './authorization.ts'
@@ -288,7 +289,10 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
     dropOffline = () => roles.dropOffline()
     replicas.followers = roles.led
     let before: ClusterImage | undefined
-    metadata.publishTo(function* (now) {
+    const takeOver = function* (
+      now: ClusterImage,
+      deletions: ReadonlyMap<string, Iterable<void>>,
+    ): Steps<void> {
       try {
         if (authorizer === undefined) refuseNewLists(now)
       } catch (error) {
@@ -296,12 +300,20 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
       }
       yield* roles.apply(now, before === undefined)
       yield* roles.configure(before, now)
-      for (const { name, topicId } of before?.image.topics.values() ?? []) {
-        if (now.image.topicsById.has(topicId)) continue
+      for (const [name, deletion] of deletions) {
         replicas.traffic.removed(name)
-        yield* services.groups.topicDeleted(name)
+        yield* deletion
       }
       before = now
+    }
+    metadata.publishTo((now) => {
+      // Before any client sees a topic that has got the name of a deleted one.
+      const deletions = new Map<string, Iterable<void>>()
+      for (const { name, topicId } of before?.image.topics.values() ?? []) {
+        if (now.image.topicsById.has(topicId)) continue
+        deletions.set(name, services.groups.topicDeleted(name))
+      }
+      return takeOver(now, deletions)
     })
     const interceptors = new Interceptors()
     const dispatcherOf = ({ options: own }: WaitingEntrance): RequestDispatcher => {

@@ -5,6 +5,8 @@ import type { Broker } from '../../src/server/broker.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
 import { clientOf, NODE, recordAt, started } from '../support/kafka/mini-cluster.ts'
 import { MiniController } from '../support/kafka/mini-controller.ts'
+import { callJson, errorsOf } from '../support/protocol/json-requests.ts'
+import { connected } from '../support/server/served.ts'
 
 test('lets clients have a turn while it takes over many partitions, and their deletion', async () => {
   const controller = await MiniController.start()
@@ -121,6 +123,33 @@ describe('between a change of the metadata and the new role of a partition', () 
     goOn()
     await expect.poll(() => epochOfNewRecord(broker)).toBe(0)
     expect(broker.logs.logs.get('orders-0')?.log.logEndOffset).toBe(1n)
+  })
+
+  test('an offset that is acknowledged for a topic that was created again stays', async () => {
+    const controller = await MiniController.start()
+    const broker = await started(controller)
+    controller.createTopic('__consumer_offsets', [NODE])
+    const topicId = controller.createTopic('orders', [NODE])
+    await expect.poll(() => epochOfNewRecord(broker)).toBe(0)
+    const client = await connected(broker)
+    const commit = async (committedOffset: number): Promise<number | undefined> => {
+      const partitions = [{ partitionIndex: 0, committedOffset, committedMetadata: '' }]
+      const request = { groupId: 'readers', topics: [{ name: 'orders', partitions }] }
+      return errorsOf(await callJson(client, 'OffsetCommit', 8, request)).get('orders-0')
+    }
+    expect(await commit(1000)).toBe(0)
+    const deleted = vi.spyOn(broker.services.groups, 'topicDeleted')
+    const goOn = await heldAfter(() => {
+      controller.write({ type: 'RemoveTopicRecord', value: { topicId } })
+      controller.createTopic('orders', [NODE])
+    })
+    const isAcknowledged = (await commit(5)) === 0
+    goOn()
+    await expect.poll(() => deleted.mock.calls).not.toEqual([])
+    await expect.poll(() => epochOfNewRecord(broker)).toBe(0)
+    expect(broker.services.groups.fetchOffsets('readers', undefined, false)).toMatchObject(
+      isAcknowledged ? [{ offset: 5n }] : [],
+    )
   })
 
   test('after any two changes and any step, it leads only in its own epochs and logs', async () => {

@@ -103,6 +103,8 @@ export class GroupOffsets {
   readonly #table: GroupTable
   readonly #settings: OffsetSettings
   readonly #onCommit: (group: ClassicGroup, memberId: string) => void
+  /** Deleted topics whose offsets are not all taken away. In a cluster another topic may have the name by then. */
+  readonly #deleted = new Set<string>()
 
   /** @param options.onCommit the member was heard of */
   constructor(options: {
@@ -198,6 +200,8 @@ export class GroupOffsets {
   #append(group: Group, commit: Commit, encoded: GroupBatch): ErrorName | readonly ErrorName[] {
     const { log, offsets: store } = this.#table
     const { groupId, producer } = commit
+    if (commit.offsets.some(({ topic }) => this.#deleted.has(topic)))
+      return 'COORDINATOR_LOAD_IN_PROGRESS'
     const coordinatorPartition = log.partitionFor(groupId)
     const transaction = producer && { producerId: producer.producerId, coordinatorPartition }
     const { errors, hasRoom } = this.#admit(commit, transaction)
@@ -259,7 +263,8 @@ export class GroupOffsets {
     const one = (topic: string, partition: number, topicId = ZERO_UUID): FetchedOffset => {
       const key = { group: groupId, topic, partition }
       const isUnstable = isKnown && requireStable && offsets.isPending(key)
-      const found = isKnown && !isUnstable ? offsets.get(key) : undefined
+      const found =
+        isKnown && !isUnstable && !this.#deleted.has(topic) ? offsets.get(key) : undefined
       const committed = isOfAnother(found?.topicId, topicId) ? undefined : found
       return {
         topic,
@@ -275,6 +280,7 @@ export class GroupOffsets {
     if (!isKnown) return []
     const all: FetchedOffset[] = []
     for (const [topic, partitions] of offsets.ofGroup(groupId)) {
+      if (this.#deleted.has(topic)) continue
       for (const partition of partitions.keys()) all.push(one(topic, partition))
     }
     return all
@@ -311,8 +317,13 @@ export class GroupOffsets {
     return errors
   }
 
-  /** Removes the offsets of a deleted topic, in steps. */
-  *topicDeleted(topic: string): Generator<void, void, void> {
+  /** Removes the offsets of a deleted topic, in steps. From this call to their end none is told or taken for its name. */
+  topicDeleted(topic: string): Generator<void, void, void> {
+    this.#deleted.add(topic)
+    return this.#removeAll(topic)
+  }
+
+  *#removeAll(topic: string): Generator<void, void, void> {
     const { offsets } = this.#table
     // Partitions that are not loaded yet hold offsets too.
     while (this.#table.loadNext()) yield
@@ -324,6 +335,7 @@ export class GroupOffsets {
       yield
     }
     this.#bury(some)
+    this.#deleted.delete(topic)
   }
 
   /** Takes away what has not been wanted for long, and groups that nothing is left of: a step for each group or more. */
