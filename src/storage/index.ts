@@ -152,6 +152,7 @@ export {
   SNAPSHOT_ENTRY_BYTES,
 } from './producers/snapshot.ts'
 export type { ProducerStateEntry } from './producers/state-entry.ts'
+export type { VerificationGuard } from './producers/verification.ts'
 export { AbortedFilter } from './segments/aborted-filter.ts'
 export { BatchScanner } from './segments/batch-scanner.ts'
 export {

@@ -1,5 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { describe, expect, test, vi } from 'vitest'
+import { ERROR_CODES } from '../../src/error-codes.ts'
 import { Roles } from '../../src/member/roles.ts'
 import type { Broker } from '../../src/server/broker.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
@@ -125,7 +126,7 @@ describe('between a change of the metadata and the new role of a partition', () 
     expect(broker.logs.logs.get('orders-0')?.log.logEndOffset).toBe(1n)
   })
 
-  test('an offset that is acknowledged for a topic that was created again stays', async () => {
+  test('a topic that was created again has no offsets, and takes none before the old ones are gone', async () => {
     const controller = await MiniController.start()
     const broker = await started(controller)
     controller.createTopic('__consumer_offsets', [NODE])
@@ -138,18 +139,17 @@ describe('between a change of the metadata and the new role of a partition', () 
       return errorsOf(await callJson(client, 'OffsetCommit', 8, request)).get('orders-0')
     }
     expect(await commit(1000)).toBe(0)
-    const deleted = vi.spyOn(broker.services.groups, 'topicDeleted')
     const goOn = await heldAfter(() => {
       controller.write({ type: 'RemoveTopicRecord', value: { topicId } })
       controller.createTopic('orders', [NODE])
     })
-    const isAcknowledged = (await commit(5)) === 0
+    const committed = (): unknown =>
+      broker.services.groups.fetchOffsets('readers', undefined, false)
+    expect(committed()).toEqual([])
+    expect(await commit(5)).toBe(ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS)
     goOn()
-    await expect.poll(() => deleted.mock.calls).not.toEqual([])
-    await expect.poll(() => epochOfNewRecord(broker)).toBe(0)
-    expect(broker.services.groups.fetchOffsets('readers', undefined, false)).toMatchObject(
-      isAcknowledged ? [{ offset: 5n }] : [],
-    )
+    await expect.poll(() => commit(5)).toBe(0)
+    expect(committed()).toMatchObject([{ offset: 5n }])
   })
 
   test('after any two changes and any step, it leads only in its own epochs and logs', async () => {

@@ -184,9 +184,10 @@ export class TransactionHarness {
     append: TransactionalAppend,
     supportsEpochBump: boolean,
   ): ErrorName {
-    const errors = this.verification.verify(producer, [append], supportsEpochBump)
-    if (errors instanceof Promise) throw new Error('the verification of one partition waits')
-    return errors[0] ?? 'UNKNOWN_SERVER_ERROR'
+    const verdicts = this.verification.verify(producer, [append], supportsEpochBump)
+    if (verdicts instanceof Promise) throw new Error('the verification of one partition waits')
+    const [verdict = 'UNKNOWN_SERVER_ERROR'] = verdicts
+    return typeof verdict === 'string' ? verdict : 'NONE'
   }
 
   /** Appends one record in a transaction, as Produce 12 does, or as older producers do that added the partition before. */

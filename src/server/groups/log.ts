@@ -10,7 +10,7 @@ import type { MetadataImage } from '../../cluster/metadata/image.ts'
 import { coordinatorAppendError, coordinatorError } from '../replicas/coordinator-append.ts'
 import type { PartitionAppends } from '../replicas/manager.ts'
 import type { Clock } from '../clock.ts'
-import { inOneGo, type LogAppend, type Steps } from '../../storage/index.ts'
+import { inOneGo, type Steps, type VerificationGuard } from '../../storage/index.ts'
 import { weightOf } from './record-weight.ts'
 import { coordinatorPartition } from './coordinator-partition.ts'
 
@@ -140,7 +140,7 @@ export class GroupLog {
   appendBatch(
     partition: number,
     batch: GroupBatch,
-    guard: LogAppend['requireVerified'] = true,
+    guard: VerificationGuard | true = true,
   ): GroupAppend {
     if (typeof batch !== 'object') return batch ?? { baseOffset: -1n }
     const target = this.#replicas.partition(OFFSETS_TOPIC, partition)

@@ -14,7 +14,7 @@ import type {
   OffsetTransaction,
 } from '../../cluster/groups/offset-store.ts'
 import { ZERO_UUID } from '../../bytes/uuid.ts'
-import { inOneGo, type LogAppend, type Steps } from '../../storage/index.ts'
+import { inOneGo, type Steps, type VerificationGuard } from '../../storage/index.ts'
 import { mapInSteps } from '../steps.ts'
 import type { GroupBatch } from './log.ts'
 
@@ -47,7 +47,7 @@ export interface TransactionalCommitRequest extends Committer {
   readonly producerId: bigint
   readonly producerEpoch: number
   /** Of the verification that went before. */
-  readonly guard?: LogAppend['requireVerified']
+  readonly guard?: VerificationGuard | undefined
   readonly apiVersion: number
   readonly offsets: readonly OffsetToCommit[]
 }
@@ -57,7 +57,7 @@ interface Commit extends Pick<CommittedOffset, 'commitTimestamp' | 'expireTimest
   readonly groupId: string
   readonly offsets: readonly OffsetToCommit[]
   readonly producer?: { readonly producerId: bigint; readonly producerEpoch: number }
-  readonly guard?: LogAppend['requireVerified']
+  readonly guard?: VerificationGuard | undefined
 }
 
 export interface FetchedOffset {
@@ -200,8 +200,9 @@ export class GroupOffsets {
   #append(group: Group, commit: Commit, encoded: GroupBatch): ErrorName | readonly ErrorName[] {
     const { log, offsets: store } = this.#table
     const { groupId, producer } = commit
-    if (commit.offsets.some(({ topic }) => this.#deleted.has(topic)))
+    if (commit.offsets.some(({ topic }) => this.#deleted.has(topic))) {
       return 'COORDINATOR_LOAD_IN_PROGRESS'
+    }
     const coordinatorPartition = log.partitionFor(groupId)
     const transaction = producer && { producerId: producer.producerId, coordinatorPartition }
     const { errors, hasRoom } = this.#admit(commit, transaction)
@@ -325,17 +326,20 @@ export class GroupOffsets {
 
   *#removeAll(topic: string): Generator<void, void, void> {
     const { offsets } = this.#table
-    // Partitions that are not loaded yet hold offsets too.
-    while (this.#table.loadNext()) yield
-    let some: OffsetKey[] = []
-    for (const key of offsets.keysOfTopic(topic)) {
-      if (some.push(key) < OFFSETS_AT_ONCE) continue
+    try {
+      // Partitions that are not loaded yet hold offsets too.
+      while (this.#table.loadNext()) yield
+      let some: OffsetKey[] = []
+      for (const key of offsets.keysOfTopic(topic)) {
+        if (some.push(key) < OFFSETS_AT_ONCE) continue
+        this.#bury(some)
+        some = []
+        yield
+      }
       this.#bury(some)
-      some = []
-      yield
+    } finally {
+      this.#deleted.delete(topic)
     }
-    this.#bury(some)
-    this.#deleted.delete(topic)
   }
 
   /** Takes away what has not been wanted for long, and groups that nothing is left of: a step for each group or more. */

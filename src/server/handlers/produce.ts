@@ -28,7 +28,8 @@ import type { AppendResult } from '../replicas/manager.ts'
 import { minInsyncReplicas } from '../replicas/min-insync-replicas.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { inOwnTurn, mapInSlices } from '../network/slices.ts'
-import type { TransactionalAppend, TransactionVerification } from '../transactions/verification.ts'
+import type { VerificationGuard } from '../../storage/index.ts'
+import type { TransactionVerification, Verdict } from '../transactions/verification.ts'
 
 /** First version that names topics by their ids. */
 const TOPIC_ID_VERSION = 13
@@ -51,7 +52,7 @@ interface Part {
   partition: Partition | undefined
   /** If its batch is part of a transaction. */
   transactional: ProducedBatch | undefined
-  guard: TransactionalAppend['guard']
+  guard: VerificationGuard | undefined
   result: AppendResult | undefined
 }
 
@@ -240,25 +241,25 @@ function verify(
   const asked = parts.flatMap((part) => {
     const { partition, transactional, result } = part
     if (partition === undefined || transactional === undefined || result !== undefined) return []
-    return [{ part, partition, guard: part.guard, ...transactional }]
+    return [{ part, partition, ...transactional }]
   })
   const [first] = asked
   if (first === undefined) return undefined
   const { producerId, producerEpoch } = first
-  const refuse = (errors: readonly ErrorName[]): void => {
-    for (const [i, { part, guard }] of asked.entries()) {
-      part.guard = guard
-      const error = errors[i] ?? 'UNKNOWN_SERVER_ERROR'
-      if (error !== 'NONE') part.result = unverified(error, apiVersion)
+  const take = (verdicts: readonly Verdict[]): void => {
+    for (const [i, { part }] of asked.entries()) {
+      const verdict = verdicts[i] ?? 'UNKNOWN_SERVER_ERROR'
+      if (typeof verdict === 'string') part.result = unverified(verdict, apiVersion)
+      else part.guard = verdict
     }
   }
-  const errors = verification.verifyPatiently(
+  const verdicts = verification.verifyPatiently(
     { transactionalId, producerId, producerEpoch },
     asked,
     apiVersion >= EPOCH_BUMP_VERSION,
   )
-  if (errors instanceof Promise) return errors.then(refuse)
-  refuse(errors)
+  if (verdicts instanceof Promise) return verdicts.then(take)
+  take(verdicts)
   return undefined
 }
 

@@ -14,9 +14,9 @@ import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { coordinatorError } from '../replicas/coordinator-append.ts'
 import { inSlices } from '../network/slices.ts'
 import type { Rights } from '../security/authorizer.ts'
-import type { Steps } from '../../storage/index.ts'
+import type { Steps, VerificationGuard } from '../../storage/index.ts'
 import type { BrokerServices } from './broker-services.ts'
-import type { TransactionalAppend } from '../transactions/verification.ts'
+import type { Verdict } from '../transactions/verification.ts'
 import { commitKnown } from './committed-topics.ts'
 
 /** First version in which topics have ids instead of names. */
@@ -27,11 +27,6 @@ const EPOCH_BUMP_VERSION = 5
 const ABORTABLE_VERSION = 4
 /** First version whose clients understand that a coordinator is still loading. */
 const LOADING_VERSION = 2
-
-/** What the coordinator was asked about, once it is. */
-interface Verified {
-  append?: TransactionalAppend
-}
 
 /**
  * Offsets of a group that count when the producer's transaction is committed. Partitions that do not exist are refused,
@@ -51,21 +46,20 @@ export function txnOffsetCommitHandler(services: BrokerServices): ApiHandler {
       const byId = apiVersion >= TOPIC_ID_VERSION
       const unauthorized = authorizationError(request, rights)
       const asked = { topics: request.topics, byId, rights, refused: unauthorized }
-      const verified: Verified = {}
       const answer = (
-        refused: ErrorName,
+        verdict: Verdict,
       ): TxnOffsetCommitResponse | Promise<TxnOffsetCommitResponse> =>
         inSlices(
           connection,
           commitKnown(metadata, asked, function* (known) {
-            return refused === 'NONE'
-              ? yield* commit(services, request, apiVersion, known, verified)
-              : errorInVersion(refused, apiVersion)
+            return typeof verdict === 'string'
+              ? errorInVersion(verdict, apiVersion)
+              : yield* commit(services, request, apiVersion, known, verdict)
           }),
         )
       if (unauthorized !== undefined) return answer(unauthorized)
-      const refused = inSlices(connection, verify(services, request, apiVersion, verified))
-      return refused instanceof Promise ? refused.then(answer) : answer(refused)
+      const verdict = inSlices(connection, verify(services, request, apiVersion))
+      return verdict instanceof Promise ? verdict.then(answer) : answer(verdict)
     },
   })
 }
@@ -85,21 +79,19 @@ function* verify(
   { groups, replicas, topics, verification }: BrokerServices,
   request: TxnOffsetCommitRequest,
   apiVersion: number,
-  verified: Verified,
-): Steps<ErrorName | Promise<ErrorName>> {
+): Steps<Verdict | Promise<Verdict>> {
   const { groupId } = request
   if (groupId === '') return 'INVALID_GROUP_ID'
   yield* topics.internal(OFFSETS_TOPIC)
   const partition = replicas.partition(OFFSETS_TOPIC, groups.partitionFor(groupId))
   if (typeof partition === 'string') return coordinatorError(partition)
-  verified.append = { partition, baseSequence: -1 }
-  const errors = verification.verifyPatiently(
+  const verdicts = verification.verifyPatiently(
     request,
-    [verified.append],
+    [{ partition, baseSequence: -1 }],
     apiVersion >= EPOCH_BUMP_VERSION,
   )
-  const first = ([error = 'NONE']: readonly ErrorName[]): ErrorName => error
-  return errors instanceof Promise ? errors.then(first) : first(errors)
+  const first = ([verdict = 'UNKNOWN_SERVER_ERROR']: readonly Verdict[]): Verdict => verdict
+  return verdicts instanceof Promise ? verdicts.then(first) : first(verdicts)
 }
 
 /** @returns an error for the whole, else one for each of the offsets */
@@ -108,7 +100,7 @@ function* commit(
   request: TxnOffsetCommitRequest,
   apiVersion: number,
   offsets: readonly OffsetToCommit[],
-  { append }: Verified,
+  guard: VerificationGuard,
 ): Steps<ErrorName | readonly ErrorName[]> {
   const outcome = yield* groups.commitTransactionalOffsets({
     groupId: request.groupId,
@@ -117,7 +109,7 @@ function* commit(
     generation: request.generationIdOrMemberEpoch,
     producerId: request.producerId,
     producerEpoch: request.producerEpoch,
-    guard: append?.guard,
+    guard,
     apiVersion,
     offsets,
   })

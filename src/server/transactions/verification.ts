@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ErrorName } from '../../error-codes.ts'
-import type { LogAppend, Steps } from '../../storage/index.ts'
+import type { Steps, VerificationGuard } from '../../storage/index.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { errorNameOf } from '../replicas/api-error.ts'
 import type { Partition } from '../replicas/partition.ts'
@@ -19,19 +19,23 @@ export interface TransactionalProducer extends ProducerIdAndEpoch {
 export interface TransactionalAppend {
   readonly partition: Partition
   readonly baseSequence: number
-  /** Set when the log is asked: `requireVerified` of the append. */
-  guard?: LogAppend['requireVerified']
 }
 
-/** An error for each of some partitions, `NONE` where all is well. A promise never rejects because of another broker. */
-type Errors = ErrorName[] | Promise<ErrorName[]>
+/** Why a batch may not be appended, or `requireVerified` of its append. */
+export type Verdict = ErrorName | VerificationGuard
 
-/** Asks the coordinator of a transactional id whether partitions are part of its transaction, or to add them. */
+/** A promise never rejects because of another broker. */
+type Soon<Value> = Value | Promise<Value>
+
+/** Of a batch that nobody was asked about. */
+const UNGUARDED: VerificationGuard = { entry: undefined }
+
+/** Asks the coordinator of a transactional id whether partitions are part of its transaction, or to add them. `NONE` for each that is. */
 export type CoordinatorQuestion = (
   producer: TransactionalProducer,
   partitions: readonly Partition[],
   adds: boolean,
-) => Errors
+) => Soon<ErrorName[]>
 
 /**
  * The question before a transactional batch is appended: is the partition part of the producer's transaction? A producer
@@ -54,20 +58,22 @@ export class TransactionVerification {
     return this.#config.boolean('transaction.partition.verification.enable')
   }
 
-  /** @returns an error for each of `appends`, `NONE` if it may be appended now; a promise if they are many, or another broker is asked */
+  /** @returns one for each of `appends`; a promise if they are many, or another broker is asked */
   verify(
     producer: TransactionalProducer,
     appends: readonly TransactionalAppend[],
     supportsEpochBump: boolean,
-  ): Errors {
-    if (!supportsEpochBump && !this.isEnabled) return appends.map(() => 'NONE')
-    return after(startAll(producer, appends, supportsEpochBump), (outcomes) => {
-      const asked = appends.filter((_, i) => outcomes[i] === undefined)
-      const partitions = asked.map(({ partition }) => partition)
-      const answered = asked.length === 0 ? [] : this.#ask(producer, partitions, supportsEpochBump)
+  ): Soon<Verdict[]> {
+    if (!supportsEpochBump && !this.isEnabled) return appends.map(() => UNGUARDED)
+    return after(startAll(producer, appends, supportsEpochBump), (started) => {
+      const asked = started.filter(({ isAsked }) => isAsked).map(({ partition }) => partition)
+      const answered = asked.length === 0 ? [] : this.#ask(producer, asked, supportsEpochBump)
       return after(answered, (answers) => {
         let next = 0
-        return outcomes.map((own) => own ?? fenced(answers[next++] ?? 'COORDINATOR_NOT_AVAILABLE'))
+        return started.map(({ isAsked, verdict }) => {
+          const error = isAsked ? (answers[next++] ?? 'COORDINATOR_NOT_AVAILABLE') : 'NONE'
+          return error === 'NONE' ? verdict : fenced(error)
+        })
       })
     })
   }
@@ -77,26 +83,26 @@ export class TransactionVerification {
     producer: TransactionalProducer,
     appends: readonly TransactionalAppend[],
     supportsEpochBump: boolean,
-  ): Errors {
-    const verify = (): Errors => this.verify(producer, appends, supportsEpochBump)
-    return after(verify(), (errors) =>
-      supportsEpochBump && errors.includes('CONCURRENT_TRANSACTIONS')
-        ? this.#whenCompleted(errors, verify)
-        : errors,
+  ): Soon<Verdict[]> {
+    const verify = (): Soon<Verdict[]> => this.verify(producer, appends, supportsEpochBump)
+    return after(verify(), (verdicts) =>
+      supportsEpochBump && verdicts.includes('CONCURRENT_TRANSACTIONS')
+        ? this.#whenCompleted(verdicts, verify)
+        : verdicts,
     )
   }
 
-  async #whenCompleted(first: ErrorName[], verify: () => Errors): Promise<ErrorName[]> {
+  async #whenCompleted(first: Verdict[], verify: () => Soon<Verdict[]>): Promise<Verdict[]> {
     const pauseMs = this.#config.number('add.partitions.to.txn.retry.backoff.ms')
     const patienceMs = this.#config.number('add.partitions.to.txn.retry.backoff.max.ms')
     const until = performance.now() + patienceMs
-    let errors = first
-    while (errors.includes('CONCURRENT_TRANSACTIONS') && performance.now() < until) {
+    let verdicts = first
+    while (verdicts.includes('CONCURRENT_TRANSACTIONS') && performance.now() < until) {
       await sleep(pauseMs)
       // From the beginning: a marker may have come to any of the logs meanwhile.
-      errors = await verify()
+      verdicts = await verify()
     }
-    return errors
+    return verdicts
   }
 }
 
@@ -128,37 +134,44 @@ export function byTopic(partitions: readonly Partition[]): Map<string, Set<numbe
   return topics
 }
 
-function after<Value>(value: Value | Promise<Value>, next: (value: Value) => Errors): Errors {
+function after<Value, Next>(value: Soon<Value>, next: (value: Value) => Soon<Next>): Soon<Next> {
   return value instanceof Promise ? value.then(next) : next(value)
 }
 
-/** @returns undefined for an append that the coordinator has to be asked about, else its outcome */
+/** What a log says of an append. */
+interface Started {
+  readonly partition: Partition
+  readonly verdict: Verdict
+  /** The verdict counts only if the coordinator agrees. */
+  readonly isAsked: boolean
+}
+
 function startAll(
   { producerId, producerEpoch }: TransactionalProducer,
   appends: readonly TransactionalAppend[],
   supportsEpochBump: boolean,
-): (ErrorName | undefined)[] | Promise<(ErrorName | undefined)[]> {
-  const start = (append: TransactionalAppend): ErrorName | undefined => {
-    const { partition, baseSequence } = append
+): Soon<Started[]> {
+  const start = ({ partition, baseSequence }: TransactionalAppend): Started => {
+    const { log } = partition
     try {
       const request = { producerId, producerEpoch, baseSequence, supportsEpochBump }
-      const isAsked = partition.log.startVerification(request)
-      append.guard = { entry: partition.log.producerState.verification(producerId) }
-      return isAsked ? undefined : 'NONE'
+      if (!log.startVerification(request)) return { partition, verdict: UNGUARDED, isAsked: false }
+      const verdict = { entry: log.producerState.verification(producerId) }
+      return { partition, verdict, isAsked: true }
     } catch (error) {
-      return errorNameOf(error)
+      return { partition, verdict: errorNameOf(error), isAsked: false }
     }
   }
   if (appends.length <= STARTED_AT_ONCE) return appends.map(start)
   // The tables of all logs may grow with this producer.
-  const outcomes: (ErrorName | undefined)[] = []
+  const started: Started[] = []
   const steps = function* (): Steps<void> {
     for (const append of appends) {
-      outcomes.push(start(append))
+      started.push(start(append))
       yield
     }
   }
-  return stepsInTurns(steps(), () => false).then(() => outcomes)
+  return stepsInTurns(steps(), () => false).then(() => started)
 }
 
 /** On the data path a fenced producer gets the error that it got before there was another one. */

@@ -69,8 +69,8 @@ export interface LogAppend {
   readonly origin?: Exclude<AppendOrigin, 'replication'>
   /**
    * A transactional batch is refused unless the producer's transaction is open in this log, or `Log.startVerification`
-   * was called for it and no batch or marker of the producer has come since. With a guard, only the call that
-   * it is of counts. False by default.
+   * was called for it and no batch or marker of the producer has come since. With a guard, a call that
+   * another request makes after such a marker does not count. False by default.
    */
   readonly requireVerified?: boolean | VerificationGuard | undefined
   /**

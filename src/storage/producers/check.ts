@@ -74,8 +74,8 @@ function checkVerified(known: KnownProducers, batch: Batch, guard: true | Verifi
   const entry = known.producer(producerId)
   const isOpen = entry?.currentTxnFirstOffset !== undefined && entry.producerEpoch === producerEpoch
   const verification = known.verification(producerId)
-  if (isOpen || (verification !== undefined && (guard === true || guard.entry === verification)))
-    return
+  const isVerified = verification !== undefined && (guard === true || guard.entry === verification)
+  if (isOpen || isVerified) return
   throw new InvalidTxnStateError(
     `producer ${producerId} sends a batch of a transaction that was not looked up, or that has ended meanwhile`,
     batch.place,

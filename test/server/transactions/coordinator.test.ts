@@ -320,7 +320,9 @@ describe('offsets in a transaction', () => {
     const partition = made.partition(OFFSETS_TOPIC, made.groups.partitionFor(groupId))
     const request = { ...producer, transactionalId: 't' }
     const appends = [{ partition, baseSequence: -1 }]
-    expect(made.verification.verify(request, appends, true)).toEqual(['NONE'])
+    expect(made.verification.verify(request, appends, true)).toEqual([
+      { entry: expect.any(Object) as object },
+    ])
     const offsets = [
       {
         ...{ topic: 'orders', partition: 0, offset: 5n, leaderEpoch: -1, metadata: '' },
