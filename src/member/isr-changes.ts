@@ -111,7 +111,8 @@ export class IsrChanges {
     const name = errorName(answer.errorCode)
     if (name === 'NONE') placed.led.accepted({ isr, leaderEpoch, partitionEpoch })
     else if (DECLINED.includes(name)) placed.led.declined()
-    else if (!OVERTAKEN.includes(name)) this.submit(placed)
+    // One that has resigned would take the place of its successor's proposal.
+    else if (!OVERTAKEN.includes(name) && placed.led.proposal !== undefined) this.submit(placed)
   }
 }
 

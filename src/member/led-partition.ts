@@ -73,6 +73,7 @@ export class LedPartition implements Followers {
   #state: PartitionState
   /** Undefined while the controllers' set is what the leader wants. */
   #proposed: readonly number[] | undefined
+  #hasResigned = false
 
   constructor(options: LedPartitionOptions) {
     const { log, state } = options
@@ -96,6 +97,12 @@ export class LedPartition implements Followers {
   /** Takes a decision of the controllers in the same leader epoch. One that the leader knows by their answer says nothing new. */
   update(state: PartitionState): void {
     if (state.partitionEpoch > this.#state.partitionEpoch) this.#become(state)
+  }
+
+  /** Its leader epoch is over. Fetches and answers of the controllers may still come, and must not move the log's high watermark. */
+  resign(): void {
+    this.#hasResigned = true
+    this.#proposed = undefined
   }
 
   #become(state: PartitionState): void {
@@ -161,6 +168,7 @@ export class LedPartition implements Followers {
 
   fetched(position: FollowerPosition): ErrorName | undefined {
     const { brokerId, brokerEpoch, fetchOffset, logStartOffset } = position
+    if (this.#hasResigned) return 'NOT_LEADER_OR_FOLLOWER'
     const follower = this.#followers.get(brokerId)
     if (follower === undefined) return 'UNKNOWN_LEADER_EPOCH'
     const known = this.#options.epochOf(brokerId)
@@ -270,7 +278,7 @@ export class LedPartition implements Followers {
   /** @returns whether it has risen */
   #raiseHighWatermark(): boolean {
     const { log } = this
-    if (!this.areEnough) return false
+    if (this.#hasResigned || !this.areEnough) return false
     const counted = this.#counted
     let lowest = log.logEndOffset
     for (const [id, { logEndOffset }] of this.#followers) {

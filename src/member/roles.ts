@@ -216,7 +216,7 @@ export class Roles {
   #remove(key: string, managed: ManagedLog, isStray: boolean): void {
     const { logs, replicas } = this.#options
     const { topic, partition } = managed
-    if (this.#led.delete(key)) this.#options.onLeaderChange(topic, partition)
+    this.#resign(key, managed)
     this.#unfollow(key)
     this.#applied.delete(key)
     if (isStray) logs.setStray(managed)
@@ -253,6 +253,7 @@ export class Roles {
       known.update(state)
       return
     }
+    known?.resign()
     const { nodeId, config, replicas, isrChanges } = this.#options
     const led: LedPartition = new LedPartition({
       nodeId,
@@ -271,6 +272,11 @@ export class Roles {
     this.#options.onLeaderChange(topic, partition)
   }
 
+  #resign(key: string, { topic, partition }: TopicPartition): void {
+    this.#led.get(key)?.resign()
+    if (this.#led.delete(key)) this.#options.onLeaderChange(topic, partition)
+  }
+
   #epochOf(id: number): bigint | undefined {
     const { nodeId, brokerEpoch } = this.#options
     if (id === nodeId) return brokerEpoch
@@ -285,8 +291,8 @@ export class Roles {
   }
 
   #follow(key: string, { topic, topicId, partition, state }: Assigned, { log }: ManagedLog): void {
-    const { nodeId, onLeaderChange } = this.#options
-    if (this.#led.delete(key)) onLeaderChange(topic, partition)
+    const { nodeId } = this.#options
+    this.#resign(key, { topic, partition })
     // While this node leaves, those who still count on it are followed.
     if (state.leader < 0 || (this.isLeaving && !state.isr.includes(nodeId))) {
       this.#unfollow(key)
@@ -328,9 +334,9 @@ export class Roles {
 
   /** The logs of a directory that has failed are neither led nor followed any more. */
   dropOffline(): void {
-    const { logs, replicas, onLeaderChange } = this.#options
-    for (const [key, { topic, partition }] of logs.offline) {
-      if (this.#led.delete(key)) onLeaderChange(topic, partition)
+    const { logs, replicas } = this.#options
+    for (const [key, offline] of logs.offline) {
+      this.#resign(key, offline)
       this.#unfollow(key)
       replicas.fetches.check(key)
     }

@@ -69,6 +69,19 @@ function leading(
 const proposed = ({ proposal }: LedPartition): readonly number[] | undefined =>
   proposal?.isr.map(({ brokerId }) => brokerId)
 
+test('after its epoch neither a late fetch nor a late answer of the controllers moves the high watermark', () => {
+  const { led, world, append, fetch } = leading({ state: { isr: [1, 2] } })
+  append(5)
+  world.now = 2 * MAX_LAG_MS
+  led.checkLag()
+  expect(proposed(led)).toEqual([1])
+  led.resign()
+  expect(proposed(led)).toBeUndefined()
+  expect(fetch(2, 5)).toBe('NOT_LEADER_OR_FOLLOWER')
+  led.accepted({ isr: [1], leaderEpoch: STATE.leaderEpoch, partitionEpoch: 8 })
+  expect(world.highWatermark).toBe(0n)
+})
+
 test('a record is replicated when all in-sync replicas have asked for what follows it', () => {
   const { led, append, fetch } = leading()
   append(5)

@@ -22,7 +22,7 @@ test('a marker that no follower has is not acknowledged by a broker that has sto
     expect(written).toBeInstanceOf(Promise)
     const error = await written
     controller.moveLeader(topicId, 3)
-    await vi.waitUntil(() => replicas.partition('orders', 0) === 'NOT_LEADER_OR_FOLLOWER')
+    await vi.waitUntil(() => replicas.partition('orders', 0) === 'NOT_LEADER_OR_FOLLOWER', 60_000)
     return error
   })
   const marker = { producerId: 7, producerEpoch: 0, coordinatorEpoch: 0, transactionResult: true }

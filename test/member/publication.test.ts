@@ -3,6 +3,8 @@ import { describe, expect, test, vi } from 'vitest'
 import { ERROR_CODES } from '../../src/error-codes.ts'
 import { Roles } from '../../src/member/roles.ts'
 import type { Broker } from '../../src/server/broker.ts'
+import { whenReplicated } from '../../src/server/replicas/delayed-produce.ts'
+import type { Partition } from '../../src/server/replicas/partition.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
 import { clientOf, NODE, recordAt, started } from '../support/kafka/mini-cluster.ts'
 import { MiniController } from '../support/kafka/mini-controller.ts'
@@ -67,6 +69,24 @@ test('topics follow their settings and those of the broker when these change', a
   await expect.poll(retention).toBe(2000n)
   set(2, 'orders', 'retention.ms', null)
   await expect.poll(retention).toBe(1000n)
+})
+
+test('what was asked of a leader counts for nothing in a topic that has got its name', async () => {
+  const controller = await MiniController.start()
+  const { replicas } = (await started(controller)).services
+  controller.addBroker(3, 1)
+  const ledIn = (topicId: string): Promise<Partition> =>
+    vi.waitUntil(() => {
+      const led = replicas.partition('orders', 0)
+      return typeof led !== 'string' && led.topicId === topicId && led
+    }, 60_000)
+  const old = await ledIn(controller.createTopic('orders', [NODE, 3]))
+  controller.write({ type: 'RemoveTopicRecord', value: { topicId: old.topicId } })
+  replicas.append(await ledIn(controller.createTopic('orders', [NODE])), recordAt(0n))
+  const errors = await whenReplicated(replicas, [{ partition: old, endOffset: 1n }], 60_000)
+  expect(errors).toEqual(['NOT_LEADER_OR_FOLLOWER'])
+  const position = { brokerId: 3, brokerEpoch: -1n, fetchOffset: 0n, logStartOffset: 0n }
+  expect(old.followers?.fetched(position)).toBe('NOT_LEADER_OR_FOLLOWER')
 })
 
 describe('between a change of the metadata and the new role of a partition', () => {

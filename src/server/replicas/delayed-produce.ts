@@ -24,8 +24,9 @@ export function whenReplicated(
     partition,
     outcome: (now: Partition | ErrorName): ErrorName | undefined => {
       if (typeof now === 'string') return now
-      // Led again after another leader, the log may hold other records at these offsets.
-      if (now.leaderEpoch !== partition.leaderEpoch) return 'NOT_LEADER_OR_FOLLOWER'
+      // Led again after another leader, or created again, the log may hold other records at these offsets.
+      const isSame = now.leaderEpoch === partition.leaderEpoch && now.topicId === partition.topicId
+      if (!isSame) return 'NOT_LEADER_OR_FOLLOWER'
       return now.followers === undefined ? 'NONE' : now.followers.replicationOf(endOffset)
     },
     timedOut: (): ErrorName => 'REQUEST_TIMED_OUT',

@@ -428,7 +428,8 @@ export class ConsumerMembership {
     const late = [...(this.#late.get(groupId) ?? [])]
     this.#late.delete(groupId)
     const { table } = this.options
-    const group = table.isClosed ? undefined : table.find(groupId)
+    // If its partition is read anew, all its members get new timers.
+    const group = table.refusal(groupId) === undefined ? table.find(groupId) : undefined
     if (group?.type !== 'consumer') return
     const members: ConsumerMember[] = []
     let names = 0
