@@ -1,3 +1,4 @@
+import { MAX_INT32 } from '../../bytes/limits.ts'
 import type { Batch } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
@@ -12,7 +13,7 @@ import {
 import { CleanedTransactions } from './cleaned-transactions.ts'
 import type { OpenFile } from '../files/file-system.ts'
 import type { LocalLog } from '../segments/local-log.ts'
-import { OffsetMap } from './offset-map.ts'
+import { OffsetMap, SLOT_BYTES } from './offset-map.ts'
 import type { ProducerState } from '../producers/state.ts'
 import { createCleanedSegment, replaceSegments, setSegmentModified } from '../segments/files.ts'
 import type { Steps } from '../segments/in-one-go.ts'
@@ -42,6 +43,10 @@ export interface CleanResult {
 }
 
 const DEFAULT_DEDUPE_BUFFER_BYTES = 134_217_728
+/** Two slots, so that a map that is large enough stays half empty. */
+const MAP_BYTES_AN_OFFSET = 2 * SLOT_BYTES
+/** Room for the records of a damaged log, which may share offsets. */
+const LEAST_MAP_BYTES = 1024 * 1024
 /** `log.cleaner.io.buffer.load.factor`: how full the map may become. */
 const LOAD_FACTOR = 0.9
 /** So much is written between two syncs: a sync holds up the whole process. */
@@ -77,7 +82,7 @@ export class Cleaner {
     this.#producerState = producerState
     this.#logStartOffset = logStartOffset
     this.#params = params
-    this.#map = new OffsetMap(params.dedupeBufferBytes ?? DEFAULT_DEDUPE_BUFFER_BYTES)
+    this.#map = new OffsetMap(mapBytes(local, params))
   }
 
   /**
@@ -377,4 +382,13 @@ class CleanerFilter implements BatchFilter {
       ? this.#params.retainsLegacyTombstones
       : deleteHorizonMs === undefined || this.now < deleteHorizonMs
   }
+}
+
+/** No more than the dirty records can fill: a few thousand keys touch every page of a large map. Kafka, too, takes 2 GiB at most. */
+function mapBytes(
+  { logEnd }: LocalLog,
+  { firstDirtyOffset, dedupeBufferBytes = DEFAULT_DEDUPE_BUFFER_BYTES }: CleanParams,
+): number {
+  const enough = LEAST_MAP_BYTES + Number(logEnd.offset - firstDirtyOffset) * MAP_BYTES_AN_OFFSET
+  return Math.max(0, Math.min(dedupeBufferBytes, enough, MAX_INT32))
 }

@@ -3,7 +3,7 @@ import { InvalidArgumentError } from '../../errors.ts'
 import { int32Key } from '../../bytes/safe-key.ts'
 
 const HASH_BYTES = 16
-const SLOT_BYTES = HASH_BYTES + 8
+export const SLOT_BYTES = HASH_BYTES + 8
 
 /**
  * The last offset of each key, in a fixed amount of memory: 24 bytes a slot, the key's MD5 and the offset. Keys with the

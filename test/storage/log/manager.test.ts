@@ -9,7 +9,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { basename, join } from 'node:path'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { PartitionLockedError } from '../../../src/errors.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { Log } from '../../../src/storage/index.ts'
@@ -261,6 +261,18 @@ it('compacts all logs that need it, also while others are deleted', () => {
   expect(inOneGo(steps)).toEqual(['state-0', 'state-1'])
   fill(2)
   expect(inOneGo(manager.cleanDirty())).toEqual(['state-2'])
+  manager.close()
+})
+
+it('takes no more memory for keys than a log can fill, whatever is allowed', () => {
+  const config = { 'segment.bytes': '200', 'cleanup.policy': 'compact' }
+  const manager = open(temporaryFolder(), { configOf: () => config, dedupeBufferBytes: 2 ** 40 })
+  const { log } = manager.create({ topic: 'orders', partition: 0 }, TOPIC_ID)
+  for (let i = 0; i < 20; i++) append(log, `value ${i}`)
+  const alloc = vi.spyOn(Buffer, 'alloc')
+  onTestFinished(() => alloc.mockRestore())
+  expect(inOneGo(manager.cleanDirty())).toEqual(['orders-0'])
+  expect(Math.max(...alloc.mock.calls.map(([size]) => size))).toBeLessThan(2 ** 21)
   manager.close()
 })
 
