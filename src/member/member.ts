@@ -201,6 +201,7 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
     const logOptions = {
       areReplicas: true,
       syncsAside: true,
+      onCrowded: failed('segments'),
       onLateFailure: (name: string, failure: unknown): void => replicas.failed(name, failure),
       configOf: (topic: string) =>
         topicProperties(config, metadata.image.topicConfigs.get(topic), topic),

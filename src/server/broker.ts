@@ -316,6 +316,7 @@ export class Broker {
     const logOptions: LogManagerOptions = {
       readOnly,
       syncsAside: true,
+      onCrowded: (notice) => options.onTaskFailure?.('segments', notice),
       toEnd: options.toEnd,
       configOf: (topic) =>
         topicProperties(config, (metadata?.image ?? found)?.topicConfigs.get(topic), topic),

@@ -318,7 +318,7 @@ export class GroupOffsets {
     return errors
   }
 
-  /** Removes the offsets of a deleted topic, in steps. From this call to their end none is told or taken for its name. */
+  /** Removes the offsets of a deleted topic, in steps. From this call to their end its name has no offsets, and takes none. */
   topicDeleted(topic: string): Generator<void, void, void> {
     this.#deleted.add(topic)
     return this.#removeAll(topic)

@@ -57,8 +57,10 @@ export interface LogManagerOptions {
    * `Log.updateHighWatermark` only.
    */
   readonly areReplicas?: boolean | undefined
-  /** For a broker: other threads wait for the disk wherever the caller need not, and steps may have to be waited for. Segments are bounded (`crowding`). */
+  /** For a broker: other threads wait for the disk wherever the caller need not, and steps may have to be waited for. */
   readonly syncsAside?: boolean | undefined
+  /** With it the number of segments is bounded: see `LogOptions.isCrowded`. Called for the first log that meets the bound. */
+  readonly onCrowded?: ((notice: Error) => void) | undefined
   readonly fs?: FileSystem | undefined
   readonly now?: (() => bigint) | undefined
   readonly lockProbe?: LockProbe | undefined

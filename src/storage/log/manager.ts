@@ -79,7 +79,7 @@ export class LogManager {
   readonly #compaction: Compaction
   readonly #checkpoints: Checkpoints
   readonly #upkeep = new Upkeep(this.#logs)
-  readonly #isCrowded = crowding(this.#logs)
+  readonly #crowding = crowding(this.#logs, (notice) => this.#options.onCrowded?.(notice))
   readonly #disk = new DiskQueue()
   readonly #retries = new Retries()
   /** Counts them: a log that opens in steps may miss one. */
@@ -570,7 +570,7 @@ export class LogManager {
       fs,
       now,
       aside: this.#asideOf(topic, name),
-      isCrowded: this.#options.syncsAside === true ? this.#isCrowded : undefined,
+      isCrowded: this.#options.onCrowded && this.#crowding(name),
       ...options,
     })
     try {

@@ -8,17 +8,20 @@ const MOST_OF_A_LOG = 2000
 const COUNT_MS = 1000
 
 /**
- * Returns `LogOptions.isCrowded` for the logs of a data root. With `segment.ms=1` each batch begins a segment; Kafka ends when it cannot map
- * more index files.
+ * Returns `LogOptions.isCrowded` for each log of a data root, by its `topic-partition`. With `segment.ms=1` each batch begins a segment; Kafka
+ * ends when it cannot map more index files.
+ * @param tell called for the first log that is crowded, with what the operator should know
  * @param most segments of all logs together; above it, those with more than their share are crowded
  */
 export function crowding(
   logs: ReadonlyMap<string, { readonly log: { readonly segments: readonly unknown[] } }>,
+  tell: (notice: Error) => void,
   most = getHeapStatistics().heap_size_limit / HEAP_BYTES_A_SEGMENT,
-): (segmentCount: number) => boolean {
+): (name: string) => (segmentCount: number) => boolean {
+  let isTold = false
   let total = 0
   let countedAtMs = -Infinity
-  return (segmentCount) => {
+  const isCrowded = (segmentCount: number): boolean => {
     if (segmentCount >= MOST_OF_A_LOG) return true
     if (segmentCount <= Math.max(2, most / logs.size)) return false
     if (performance.now() - countedAtMs >= COUNT_MS) {
@@ -27,5 +30,13 @@ export function crowding(
       for (const { log } of logs.values()) total += log.segments.length
     }
     return total >= most
+  }
+  return (name) => (segmentCount) => {
+    if (!isCrowded(segmentCount)) return false
+    if (!isTold) {
+      const limit = `${name} has ${segmentCount} segments, and each further one is filled to 16 MiB`
+      tell(new Error(`${limit}; raise its segment.ms and segment.bytes, or lower its retention`))
+    }
+    return (isTold = true)
   }
 }

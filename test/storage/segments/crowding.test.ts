@@ -50,12 +50,15 @@ it('a broker opens a log whose segment.index.bytes was lowered below its index',
   expect(log.segments.map(({ baseOffset }) => baseOffset)).toEqual([0n, 20n])
 })
 
-it('each log keeps its share when all together have too many', () => {
+it('each log keeps its share when all together have too many, and the operator hears of it once', () => {
   const of = (length: number) => ({ log: { segments: new Array<never>(length) } })
   const logs = new Map([
     ['a-0', of(9)],
     ['b-0', of(1)],
   ])
-  expect([5, 9].map(crowding(logs, 10))).toEqual([false, true])
-  expect([9, 1999, 2000].map(crowding(logs, 11))).toEqual([false, false, true])
+  const told: string[] = []
+  const tell = ({ message }: Error): void => void told.push(message)
+  expect([5, 9, 9].map(crowding(logs, tell, 10)('a-0'))).toEqual([false, true, true])
+  expect(told).toEqual([expect.stringMatching(/^a-0 has 9 segments, and each further one/)])
+  expect([9, 1999, 2000].map(crowding(logs, tell, 11)('a-0'))).toEqual([false, false, true])
 })
