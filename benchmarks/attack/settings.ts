@@ -1,5 +1,6 @@
 import { strict as assert } from 'node:assert'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { writeRequest } from '../../src/protocol/frame.ts'
 import type { EndTxnResponse } from '../../src/protocol/messages/end-txn-response.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
 import { BatchBuilder, type BatchBuilderOptions } from '../../src/records/batch-builder.ts'
@@ -20,6 +21,7 @@ import {
   FETCH,
   INCREMENTAL_ALTER_CONFIGS,
   INIT_PRODUCER_ID,
+  LIST_OFFSETS,
   PRODUCE,
   WRITE_TXN_MARKERS,
 } from './exchanges.ts'
@@ -55,6 +57,68 @@ async function withTopic(
   await createTopics(port, ['t'], partitions, configs)
   await fill(port, 't', partitions, 1)
   return connectToCoordinators(port)
+}
+
+/** Of the topic `t`, or of the broker. */
+async function alter(
+  client: AttackClient,
+  resourceName: 't' | '',
+  settings: Readonly<Record<string, string>>,
+): Promise<void> {
+  const configs = Object.entries(settings).map(([name, value]) => {
+    return { name, configOperation: 0, value }
+  })
+  const resources = [{ resourceType: resourceName === '' ? 4 : 2, resourceName, configs }]
+  const answer = await client.call(INCREMENTAL_ALTER_CONFIGS, 1, { resources, validateOnly: false })
+  assert.equal(answer?.responses[0]?.errorCode, 0)
+}
+
+/** Creates `t`, where one transaction stays open while 200,000 others are aborted. */
+async function withAborts(port: number): Promise<AttackClient> {
+  await createTopics(port, ['t'], 1)
+  const client = await AttackClient.connect(port)
+  await alter(client, '', { 'transaction.partition.verification.enable': 'false' })
+  const begin = (ids: readonly number[], producerEpoch: number): void => {
+    const header = { apiVersion: 9, correlationId: 1, clientId: null }
+    const frames = ids.map((id) => {
+      const producer = { producerId: BigInt(id), producerEpoch, baseSequence: 0 }
+      const records = batchOf([KEY], { ...producer, isTransactional: true })
+      const request = { ...produceTo([{ name: 't', records }]), transactionalId: 'x', acks: 0 }
+      return writeRequest(PRODUCE.request, header, request)
+    })
+    client.socket.write(Buffer.concat(frames))
+  }
+  const abort = async (ids: readonly number[], producerEpoch: number): Promise<void> => {
+    const topics = [{ name: 't', partitionIndexes: [0] }]
+    const marker = { producerEpoch, coordinatorEpoch: 0, transactionVersion: 0, topics }
+    const markers = ids.map((id) => ({
+      ...marker,
+      producerId: BigInt(id),
+      transactionResult: false,
+    }))
+    assert(await client.call(WRITE_TXN_MARKERS, 1, { markers }))
+  }
+  begin([9999], 0)
+  for (const epoch of range(100)) {
+    begin(range(2000), epoch)
+    await abort(range(2000), epoch)
+  }
+  await abort([9999], 0)
+  return client
+}
+
+/** Fetches committed records of `t` from its start, with few bytes and with many. */
+async function fetchCommitted(client: AttackClient): Promise<string> {
+  const counts = []
+  for (const maxBytes of [1, 50_000_000]) {
+    const answer = await client.call(FETCH, 12, {
+      ...fetchOf('t', [0]),
+      isolationLevel: 1,
+      maxBytes,
+    })
+    counts.push(answer?.responses[0]?.partitions[0]?.abortedTransactions?.length)
+  }
+  return `${counts.join(' and ')} aborted transactions listed`
 }
 
 /** Attacks by settings of topics that make ordinary requests expensive. */
@@ -129,9 +193,7 @@ export const ATTACKS_BY_SETTINGS: readonly Attack[] = [
       const startedAt = Date.now()
       for (const i of range(2000))
         await produce(client, batchOf([KEY], { timestamp: startedAt + 2 * i }))
-      const configs = [{ name: 'cleanup.policy', configOperation: 0, value: 'compact' }]
-      const resources = [{ resourceType: 2, resourceName: 't', configs }]
-      await client.call(INCREMENTAL_ALTER_CONFIGS, 1, { resources, validateOnly: false })
+      await alter(client, 't', { 'cleanup.policy': 'compact' })
       await sleep(5000)
       const answer = await client.call(FETCH, 12, fetchOf('t', [0]))
       return `error code ${answer?.responses[0]?.partitions[0]?.errorCode}`
@@ -148,6 +210,42 @@ export const ATTACKS_BY_SETTINGS: readonly Attack[] = [
       await produce(client, batchOf([KEY]))
       await client.call(DELETE_TOPICS, 5, { topics: [], topicNames: ['t'], timeoutMs: 30_000 })
       return 'done'
+    },
+  },
+  {
+    name: '200,000 aborted transactions under a long one, fetched and compacted',
+    run: async (port) => {
+      const client = await withAborts(port)
+      const outcome = await fetchCommitted(client)
+      await alter(client, 't', COMPACTED_AT_ONCE)
+      await produce(client, batchOf([KEY], { timestamp: Date.now() + 1000 }))
+      await sleep(9000)
+      return outcome
+    },
+  },
+  {
+    name: '200,000 aborted transactions under a long one, fetched after a kill',
+    beforeKill: async (port) => (await withAborts(port)).close(),
+    run: async (port) => fetchCommitted(await AttackClient.connect(port)),
+  },
+  {
+    name: 'a batch of 80 MB that its topic allows, searched, fetched and compacted',
+    run: async (port) => {
+      const client = await withTopic(port, { 'max.message.bytes': '100000000' })
+      const timestamp = Date.now() + 1000
+      await produce(client, batchOf([Buffer.alloc(80_000_000)], { timestamp }))
+      const partitions = [
+        { partitionIndex: 0, currentLeaderEpoch: -1, timestamp: BigInt(timestamp) },
+      ]
+      const topics = [{ name: 't', partitions }]
+      const asked = { replicaId: -1, isolationLevel: 0, topics, timeoutMs: 30_000 }
+      const found = await client.call(LIST_OFFSETS, 7, asked)
+      const fetchOffset = found?.topics[0]?.partitions[0]?.offset ?? -1n
+      await client.call(FETCH, 12, fetchOf('t', [0], { fetchOffset }))
+      await alter(client, 't', COMPACTED_AT_ONCE)
+      await produce(client, batchOf([KEY], { key: Buffer.of(1), timestamp: timestamp + 1000 }))
+      await sleep(7000)
+      return `found at offset ${fetchOffset}`
     },
   },
 ]
