@@ -72,35 +72,19 @@ export class Checkpoints {
     this.#earlierNames.clear()
   }
 
-  /** Writes recovery points and log starts aside. @param others as for {@link write} */
-  writeRecoveryAside(others: () => Iterable<string>): Promise<void> {
-    return this.#renewAside(others, () => this.#recovery())
-  }
-
-  /** Writes all of them aside, and that of the cleaner. */
+  /** Writes all of them aside, and that of the cleaner. Afterwards no file names a partition that is gone. */
   writeAllAside(cleaned: ReadonlyMap<string, bigint>): Promise<void> {
-    return this.#renewAside(
-      () => cleaned.keys(),
-      () => [...this.#recovery(), this.#highWatermarks(), cleanerCheckpoint(cleaned)],
-    )
+    return this.#writeAside(() => {
+      this.#earlierNames = new Set([...this.#earlierNames, ...this.#names])
+      this.#names = new Set([...this.#logs.keys(), ...this.#waiting.keys(), ...cleaned.keys()])
+      return [...this.#recovery(), this.#highWatermarks(), cleanerCheckpoint(cleaned)]
+    }).then((isDone) => {
+      if (isDone) this.#earlierNames.clear()
+    })
   }
 
   async writeCleanerAside(cleaned: ReadonlyMap<string, bigint>): Promise<void> {
     await this.#writeAside(() => [cleanerCheckpoint(cleaned)])
-  }
-
-  /** Afterwards the files name no partition that is gone. */
-  #renewAside(
-    others: () => Iterable<string>,
-    checkpoints: () => readonly Checkpoint[],
-  ): Promise<void> {
-    return this.#writeAside(() => {
-      this.#earlierNames = new Set([...this.#earlierNames, ...this.#names])
-      this.#names = new Set([...this.#logs.keys(), ...this.#waiting.keys(), ...others()])
-      return checkpoints()
-    }).then((isDone) => {
-      if (isDone) this.#earlierNames.clear()
-    })
   }
 
   async writeHighWatermarksAside(): Promise<void> {

@@ -249,6 +249,8 @@ export class LogManager {
         file: pathIn(this.root, name),
       })
     }
+    // A start may have read what the cleaner knew of a deleted one.
+    this.#compaction.forget(name)
     try {
       // After a crash it must not get the checkpoint entries of a deleted partition of the same name.
       if (this.#checkpoints.mayName(name)) {
@@ -376,9 +378,9 @@ export class LogManager {
     return this.#upkeep.removeExpiredProducers()
   }
 
-  /** Writes recovery points and log starts, as a broker does every minute. */
+  /** Writes all checkpoints, as a broker does every minute. */
   checkpoint(): Promise<void> {
-    return this.#checkpoints.writeRecoveryAside(() => this.#compaction.offsets.keys())
+    return this.#checkpoints.writeAllAside(this.#compaction.offsets)
   }
 
   /** Writes high watermarks, as a broker does every 5 s. */

@@ -1,0 +1,60 @@
+import { expect, it } from 'vitest'
+import { BatchBuilder } from '../../../src/records/batch-builder.ts'
+import { type ConfigProperties, inOneGo, type Log, LogManager } from '../../../src/storage/index.ts'
+import { temporaryFolder } from '../../support/folders/temporary.ts'
+
+const TOPIC_ID = 'AAECAwQFBgcICQoLDA0ODw'
+const ORDERS = { topic: 'orders', partition: 0 }
+
+/** Each look at the clock is an hour later. */
+function opener(root: string, config: ConfigProperties = {}): () => LogManager {
+  let now = 0n
+  return () => LogManager.open(root, { configOf: () => config, now: () => (now += 3_600_000n) })
+}
+
+function orders(logs: LogManager): Log {
+  return logs.logs.get('orders-0')?.log ?? expect.fail('no log')
+}
+
+/** A record for each letter, which is its key; a capital is a tombstone. Then a new segment. */
+function append(log: Log, letters: string): void {
+  for (const letter of letters) {
+    const key = letter.toLowerCase()
+    const builder = new BatchBuilder()
+    builder.append(1n, { key: Buffer.from(key), value: key === letter ? Buffer.from('v') : null })
+    log.appendAsLeader(builder.build() ?? Buffer.alloc(0))
+  }
+  log.roll()
+}
+
+it.each(['a checkpoint', 'a restart'])(
+  'a log is compacted from its start if %s lies between it and its deleted namesake',
+  async (between) => {
+    const open = opener(temporaryFolder(), {
+      'cleanup.policy': 'compact',
+      'min.cleanable.dirty.ratio': '0',
+      'delete.retention.ms': '0',
+    })
+    let logs = open()
+    const restart = (): void => {
+      logs.close()
+      logs = open()
+    }
+    append(logs.create(ORDERS, TOPIC_ID).log, 'xyz')
+    inOneGo(logs.cleanDirty())
+    logs.delete([ORDERS])
+    if (between === 'a checkpoint') await logs.checkpoint()
+    else restart()
+    logs.create(ORDERS, TOPIC_ID)
+    restart()
+    for (const letters of ['aAbcd', 'e']) {
+      append(orders(logs), letters)
+      inOneGo(logs.cleanDirty())
+    }
+    let left = ''
+    for (const batch of orders(logs).batches())
+      for (const { key } of batch.records()) left += String(key)
+    logs.close()
+    expect(left).toBe('bcde')
+  },
+)
