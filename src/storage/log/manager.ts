@@ -249,7 +249,8 @@ export class LogManager {
         file: pathIn(this.root, name),
       })
     }
-    // A start may have read what the cleaner knew of a deleted one.
+    // The start may have read offsets of a deleted one.
+    this.#before.forget(name)
     this.#compaction.forget(name)
     try {
       // After a crash it must not get the checkpoint entries of a deleted partition of the same name.

@@ -13,7 +13,7 @@ import { Log } from './log.ts'
 import type { LogManagerOptions } from './managed-log.ts'
 import { readRootCheckpoint } from './root-checkpoints.ts'
 
-type Offsets = ReadonlyMap<string, bigint>
+type Offsets = Map<string, bigint>
 
 /** What a data root tells of its logs before they are opened. Offsets are by `topic-partition`. */
 export class StateBefore {
@@ -35,6 +35,12 @@ export class StateBefore {
     this.logStarts = read(LOG_START_OFFSET_CHECKPOINT_NAME)
     this.highWatermarks = hasWatermarks ? read(REPLICATION_OFFSET_CHECKPOINT_NAME) : new Map()
     this.soundLogs = options.soundLogs
+  }
+
+  /** A new partition has got the name. */
+  forget(name: string): void {
+    for (const offsets of [this.recoveryPoints, this.logStarts, this.highWatermarks])
+      offsets.delete(name)
   }
 
   /** How a log is opened first. */

@@ -1,3 +1,5 @@
+import { renameSync } from 'node:fs'
+import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { type ConfigProperties, inOneGo, type Log, LogManager } from '../../../src/storage/index.ts'
@@ -58,3 +60,22 @@ it.each(['a checkpoint', 'a restart'])(
     expect(left).toBe('bcde')
   },
 )
+
+it('a log that comes back from being offline does not begin where its deleted namesake did', () => {
+  const root = temporaryFolder()
+  const open = opener(root)
+  const before = open()
+  append(before.create(ORDERS, TOPIC_ID).log, 'abcde')
+  orders(before).deleteRecords(4n)
+  before.close()
+  const logs = open()
+  logs.delete([ORDERS])
+  append(logs.create(ORDERS, TOPIC_ID).log, 'abc')
+  orders(logs).abandon()
+  renameSync(join(root, 'orders-0'), join(root, 'elsewhere'))
+  inOneGo(logs.reopenFailed(() => undefined))
+  renameSync(join(root, 'elsewhere'), join(root, 'orders-0'))
+  inOneGo(logs.reopenFailed(() => undefined))
+  expect([orders(logs).logStartOffset, orders(logs).logEndOffset]).toEqual([0n, 3n])
+  logs.close()
+})
