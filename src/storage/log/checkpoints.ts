@@ -68,7 +68,7 @@ export class Checkpoints {
     for (const [name, offsets] of [...this.#recovery(), this.#highWatermarks()]) {
       writeOffsetCheckpoint(this.#fs, join(this.#root, name), offsets)
     }
-    this.#names = new Set([...this.#logs.keys(), ...others])
+    this.#names = new Set([...this.#logs.keys(), ...this.#waiting.keys(), ...others])
     this.#earlierNames.clear()
   }
 
@@ -88,7 +88,10 @@ export class Checkpoints {
   }
 
   async writeHighWatermarksAside(): Promise<void> {
-    await this.#writeAside(() => [this.#highWatermarks()])
+    await this.#writeAside(() => {
+      for (const name of this.#logs.keys()) this.#names.add(name)
+      return [this.#highWatermarks()]
+    })
   }
 
   /** Nothing is written aside any more. */

@@ -1,4 +1,4 @@
-import { renameSync } from 'node:fs'
+import { readFileSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
@@ -77,5 +77,16 @@ it('a log that comes back from being offline does not begin where its deleted na
   renameSync(join(root, 'elsewhere'), join(root, 'orders-0'))
   inOneGo(logs.reopenFailed(() => undefined))
   expect([orders(logs).logStartOffset, orders(logs).logEndOffset]).toEqual([0n, 3n])
+  logs.close()
+})
+
+it('a new log does not find the high watermark of a namesake that lived between two checkpoints', async () => {
+  const root = temporaryFolder()
+  const logs = opener(root)()
+  append(logs.create(ORDERS, TOPIC_ID).log, 'abc')
+  await logs.checkpointHighWatermarks()
+  logs.delete([ORDERS])
+  logs.create(ORDERS, TOPIC_ID)
+  expect(readFileSync(join(root, 'replication-offset-checkpoint'), 'utf8')).toBe('0\n0\n')
   logs.close()
 })

@@ -207,3 +207,14 @@ describe('the logs of a large root that was not closed', () => {
     expect(readFileSync(join(root, 'orders-1', LOG))).toEqual(before)
   })
 })
+
+it('a new log does not find the recovery point of a namesake that waited while checkpoints were written', () => {
+  const root = copy()
+  const manager = open(root)
+  for (const partition of [0, 1]) {
+    manager.delete([{ topic: 'orders', partition }])
+    manager.create({ topic: 'orders', partition }, TOPIC_ID)
+  }
+  expect(linesOf(root, 'recovery-point-offset-checkpoint')).not.toContain('orders 1 2')
+  manager.close()
+})
