@@ -86,15 +86,25 @@ function* altered(
   const answers = listed(outcomes)
   const results: AlterUserScramCredentialsResult[] = []
   for (let from = 0; from < answers.length; from += WRITTEN_AT_ONCE) {
-    const some = answers.slice(from, from + WRITTEN_AT_ONCE)
-    const changes = some.flatMap(([, outcome]) => ('kind' in outcome ? [outcome] : []))
-    const written = yield* attemptedInSteps(metadata.change(() => changes))
+    let some = answers.slice(from, from + WRITTEN_AT_ONCE)
+    const decide = (): MetadataChange[] => {
+      some = some.map(([user, outcome]) => [user, unlessGone(outcome, metadata.image)])
+      return some.flatMap(([, outcome]) => ('kind' in outcome ? [outcome] : []))
+    }
+    const written = yield* attemptedInSteps(metadata.change(decide))
     for (const [user, outcome] of some) {
       results.push({ user, ...('kind' in outcome ? written : outcome) })
     }
     yield
   }
   return { throttleTimeMs: 0, results }
+}
+
+/** Another request may have been first, and Kafka does not start on a log that removes a credential twice. */
+function unlessGone(outcome: Outcome, image: MetadataImage): Outcome {
+  if (!('kind' in outcome) || outcome.kind !== 'set-scram-credential') return outcome
+  const { user: name, mechanism, credential } = outcome
+  return credential === undefined ? deleted({ name, mechanism }, image) : outcome
 }
 
 /** Users who were removed, changed, and refused: each in the order of one of Kafka's hash tables. */
