@@ -117,12 +117,13 @@ export class GroupCoordinator {
       maxGroups: config.number('kafkats.max.groups'),
       maxMembers: config.number('kafkats.max.group.members'),
       onLoaded: (group) => {
+        if (this.#table.isClosed) return
         if (group.type === 'classic') this.#membership.resume(group)
         else this.#consumers.resume(group)
       },
       expirePending: (group, memberId) => this.#membership.expirePending(group, memberId),
       onWaiting: () => {
-        if (!this.#loader.isRunning) this.#loadRest()
+        if (!this.#loader.isRunning && !this.#table.isClosed) this.#loadRest()
       },
       onFailure,
     })
@@ -412,9 +413,9 @@ export class GroupCoordinator {
     return undisturbed(() => [...table.stateOf(groupId), table.find(groupId)?.commitCount], work)
   }
 
-  /** The topic was removed from the metadata: takes its offsets away, in steps. */
+  /** The topic was removed from the metadata: takes its offsets away, in steps; during a stop, too. */
   topicDeleted(topic: string): Iterable<void> {
-    return this.#table.isClosed ? [] : this.#offsets.topicDeleted(topic)
+    return this.#offsets.topicDeleted(topic)
   }
 
   /** Removes expired offsets; a timer does the same. */

@@ -7,7 +7,8 @@ import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import type { Steps } from '../../../src/storage/index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { served } from '../../support/server/served.ts'
+import { callJson } from '../../support/protocol/json-requests.ts'
+import { connected, served } from '../../support/server/served.ts'
 
 const FOUR = { 'offsets.topic.num.partitions': '4' }
 
@@ -171,4 +172,23 @@ it('a stop finishes a deletion that still waits for the disk', async () => {
   await run(steps, () => !metadata.image.topics.has('orders'))
   await closed
   expect(readdirSync(dir).filter((name) => /^orders-\d+$/.test(name))).toEqual([])
+})
+
+it('and takes the offsets of that topic away', async () => {
+  const dir = temporaryFolder()
+  const options = { dir, topics: { orders: {} }, brokerConfig: FOUR }
+  const broker = await served(options)
+  const { topics, metadata, groups } = broker.services
+  await run(topics.internal('__consumer_offsets'))
+  const partitions = [{ partitionIndex: 0, committedOffset: 7, committedMetadata: '' }]
+  const commit = { groupId: 'readers', topics: [{ name: 'orders', partitions }] }
+  await callJson(await connected(broker), 'OffsetCommit', 8, commit)
+  expect(groups.fetchOffsets('readers', undefined, false)).toHaveLength(1)
+  const steps = topics.deleteInSteps(metadata.image.topics.get('orders') ?? expect.fail('no topic'))
+  steps.next()
+  const closed = broker.close()
+  expect(await run(steps)).toBe(true)
+  await closed
+  const next = await served(options)
+  expect(next.services.groups.fetchOffsets('readers', undefined, false)).toEqual([])
 })
