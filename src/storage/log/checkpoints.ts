@@ -11,6 +11,7 @@ import {
 import type { DescriptorPool } from '../files/descriptor-pool.ts'
 import type { Log } from './log.ts'
 import { readRootCheckpoint } from './root-checkpoints.ts'
+import type { StateBefore } from './state-before.ts'
 import type { WaitingLogs } from './waiting-logs.ts'
 
 /** The offsets of a checkpoint by `topic-partition`, and the name of its file. */
@@ -26,7 +27,7 @@ export class Checkpoints {
   readonly #logs: ReadonlyMap<string, { readonly log: Log }>
   /** Logs that keep what the files have of them. */
   readonly #waiting: WaitingLogs
-  readonly #recoveryPoints: () => ReadonlyMap<string, bigint>
+  readonly #before: StateBefore
   /** Partitions that the files name, */
   #names: Set<string>
   /** and those that they name until the next ones are on the disk. */
@@ -35,21 +36,22 @@ export class Checkpoints {
   #writtenAtOnce = 0
   #isClosed = false
 
-  /** @param options.recoveryPoints as the last stop left them */
+  /** @param options.cleaned partitions that the cleaner's checkpoint names */
   constructor(options: {
     readonly fs: DescriptorPool
     readonly root: string
     readonly logs: ReadonlyMap<string, { readonly log: Log }>
     readonly waiting: WaitingLogs
-    readonly recoveryPoints: () => ReadonlyMap<string, bigint>
-    readonly names: Iterable<string>
+    readonly before: StateBefore
+    readonly cleaned: Iterable<string>
   }) {
     this.#fs = options.fs
     this.#root = options.root
     this.#logs = options.logs
     this.#waiting = options.waiting
-    this.#recoveryPoints = options.recoveryPoints
-    this.#names = new Set(options.names)
+    this.#before = options.before
+    const { recoveryPoints, logStarts } = options.before
+    this.#names = new Set([...recoveryPoints.keys(), ...logStarts.keys(), ...options.cleaned])
   }
 
   /** Whether a file may have an entry for the partition. */
@@ -123,7 +125,7 @@ export class Checkpoints {
   }
 
   #recovery(): readonly Checkpoint[] {
-    const points = this.#waiting.offsetsIn(this.#recoveryPoints)
+    const points = this.#waiting.offsetsIn(() => this.#before.recoveryPoints)
     const starts = new Map<string, bigint>()
     this.#logs.forEach(({ log }, name) => {
       points.set(name, log.recoveryPoint)

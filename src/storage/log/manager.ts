@@ -30,10 +30,9 @@ import type {
   TopicPartition,
 } from './managed-log.ts'
 import type { LogOptions } from '../opening/options.ts'
-import { type ReopenedLogs, reopenFailed, reopeningOf, Retries } from './retries.ts'
+import { abandonBelow, type ReopenedLogs, reopenFailed, reopeningOf, Retries } from './retries.ts'
 import { crowding } from '../segments/crowding.ts'
 import { inOneGo, type Steps } from '../segments/in-one-go.ts'
-import { SoundLogs } from '../segments/sound-logs.ts'
 import type { BatchCodecs } from '../segments/unpacking.ts'
 import { rootFolders } from './root-folders.ts'
 import { openAsLeft, StateBefore } from './state-before.ts'
@@ -96,12 +95,10 @@ export class LogManager {
     this.#deleted = new DeletedFolders(this.#fs, root)
     this.#before = new StateBefore(this.#fs, root, options)
     this.#compaction = new Compaction(this.#fs, root, this.#logs, options.dedupeBufferBytes)
-    const { recoveryPoints, logStarts } = this.#before
-    const checkpoints = [recoveryPoints, logStarts, this.#compaction.offsets]
     this.#checkpoints = new Checkpoints({
       ...{ fs: this.#fs, root, logs: this.#logs, waiting: this.#waiting },
-      recoveryPoints: () => this.#before.recoveryPoints,
-      names: checkpoints.flatMap((of) => [...of.keys()]),
+      before: this.#before,
+      cleaned: this.#compaction.offsets.keys(),
     })
     if (options.syncsAside !== true) return
     this.#compaction.writeAside = (offsets) => this.#checkpoints.writeCleanerAside(offsets)
@@ -254,10 +251,7 @@ export class LogManager {
     this.#compaction.forget(name)
     try {
       // After a crash it must not get the checkpoint entries of a deleted partition of the same name.
-      if (this.#checkpoints.mayName(name)) {
-        this.#checkpoints.write(this.#compaction.offsets.keys())
-        this.#compaction.writeOffsets()
-      }
+      if (this.#checkpoints.mayName(name)) this.#writeCheckpoints()
       const aside = how.aside === true ? this.#asideOf(topic, name, topicId) : undefined
       const id = aside === undefined ? { topicId } : { knownTopicId: topicId, aside }
       // Without the checkpoints of the start: they may name a deleted partition of the same name.
@@ -267,6 +261,11 @@ export class LogManager {
       tryRemoveTree(this.#fs, pathIn(this.root, name))
       throw error
     }
+  }
+
+  #writeCheckpoints(): void {
+    this.#checkpoints.write(this.#compaction.offsets.keys())
+    this.#compaction.writeOffsets()
   }
 
   /**
@@ -456,12 +455,9 @@ export class LogManager {
   }
 
   #canWait(ahead: FileSystem, name: string, partition: TopicPartition): boolean {
-    const { wasClean, recoveryPoints, logStarts, soundLogs = new SoundLogs() } = this.#before
-    const recoveryPoint = recoveryPoints.get(name)
-    // A log that ends below its start would be emptied.
-    if (logStarts.has(name) || (wasClean && recoveryPoint === undefined)) return false
-    const unflushed = wasClean ? undefined : { recoveryPoint: recoveryPoint ?? 0n, soundLogs }
-    return this.#waiting.accept(ahead, pathIn(this.root, name), partition, unflushed)
+    const left = this.#before.waitingOf(name)
+    const dir = pathIn(this.root, name)
+    return left !== undefined && this.#waiting.accept(ahead, dir, partition, left.unflushed)
   }
 
   /** Opens a log of {@link logs} that has waited for that. */
@@ -543,13 +539,7 @@ export class LogManager {
     const name = partitionFolderName(topic, partition)
     const log = this.#logs.get(name)?.log
     if (log === undefined) return false
-    const { recoveryPoint, segments } = log
-    const isBelow = (_: unknown, i: number): boolean =>
-      (segments[i + 1]?.baseOffset ?? logStartOffset + 1n) <= logStartOffset
-    const doomed = segments.filter(isBelow)
-    log.abandon()
-    this.#fs.freeAtOnce(() => doomed.forEach((segment) => segment.deleteFiles()))
-    const recovering = { cleanShutdown: false, recoveryPoint, logStartOffset }
+    const recovering = abandonBelow(log, logStartOffset, this.#fs)
     return inOneGo(this.#tryOpen({ topic, partition }, recovering))
   }
 

@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import { type KafkatsError, PartitionLockedError, StorageIoError } from '../../errors.ts'
+import type { DescriptorPool } from '../files/descriptor-pool.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { partitionFolderName } from '../files/names.ts'
 import { takesData } from '../files/space-probe.ts'
@@ -111,6 +112,17 @@ export function reopeningOf(before: Log | undefined): LogOptions {
   if (before === undefined) return recovering
   const { recoveryPoint, logStartOffset, topicId } = before
   return { ...recovering, recoveryPoint, logStartOffset, topicId }
+}
+
+/** Closes a log as a crash would, and frees the space of its segments below an offset at once. @returns how it is opened again */
+export function abandonBelow(log: Log, logStartOffset: bigint, fs: DescriptorPool): LogOptions {
+  const { recoveryPoint, segments } = log
+  const isBelow = (_: unknown, i: number): boolean =>
+    (segments[i + 1]?.baseOffset ?? logStartOffset + 1n) <= logStartOffset
+  const doomed = segments.filter(isBelow)
+  log.abandon()
+  fs.freeAtOnce(() => doomed.forEach((segment) => segment.deleteFiles()))
+  return { cleanShutdown: false, recoveryPoint, logStartOffset }
 }
 
 /** Whether it may help to open a log again: a damaged one stays as it is. */

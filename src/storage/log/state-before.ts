@@ -6,9 +6,10 @@ import {
 } from '../checkpoints/offset-checkpoint.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { CLEAN_SHUTDOWN_NAME } from '../locks/data-root.ts'
+import type { UnflushedLog } from '../opening/intact-log.ts'
 import type { LogOptions } from '../opening/options.ts'
 import type { Steps } from '../segments/in-one-go.ts'
-import type { SoundLogs } from '../segments/sound-logs.ts'
+import { SoundLogs } from '../segments/sound-logs.ts'
 import { Log } from './log.ts'
 import type { LogManagerOptions } from './managed-log.ts'
 import { readRootCheckpoint } from './root-checkpoints.ts'
@@ -39,8 +40,18 @@ export class StateBefore {
 
   /** A new partition has got the name. */
   forget(name: string): void {
-    for (const offsets of [this.recoveryPoints, this.logStarts, this.highWatermarks])
+    for (const offsets of [this.recoveryPoints, this.logStarts, this.highWatermarks]) {
       offsets.delete(name)
+    }
+  }
+
+  /** What the recovery of a log begins with, if it needs one; undefined if the checkpoints do not let it wait to be opened. */
+  waitingOf(name: string): { readonly unflushed?: Omit<UnflushedLog, 'names'> } | undefined {
+    const { wasClean, soundLogs = new SoundLogs() } = this
+    const recoveryPoint = this.recoveryPoints.get(name)
+    // A log that ends below its start would be emptied.
+    if (this.logStarts.has(name) || (wasClean && recoveryPoint === undefined)) return undefined
+    return wasClean ? {} : { unflushed: { recoveryPoint: recoveryPoint ?? 0n, soundLogs } }
   }
 
   /** How a log is opened first. */
