@@ -27,6 +27,8 @@ export class Checkpoints {
   readonly #logs: ReadonlyMap<string, { readonly log: Log }>
   /** Logs that keep what the files have of them. */
   readonly #waiting: WaitingLogs
+  /** Logs that keep their starts: records that were deleted must not come back with them. */
+  readonly #offline: ReadonlyMap<string, unknown>
   readonly #before: StateBefore
   /** Partitions that the files name, */
   #names: Set<string>
@@ -42,6 +44,7 @@ export class Checkpoints {
     readonly root: string
     readonly logs: ReadonlyMap<string, { readonly log: Log }>
     readonly waiting: WaitingLogs
+    readonly offline: ReadonlyMap<string, unknown>
     readonly before: StateBefore
     readonly cleaned: Iterable<string>
   }) {
@@ -49,6 +52,7 @@ export class Checkpoints {
     this.#root = options.root
     this.#logs = options.logs
     this.#waiting = options.waiting
+    this.#offline = options.offline
     this.#before = options.before
     const { recoveryPoints, logStarts } = options.before
     this.#names = new Set([...recoveryPoints.keys(), ...logStarts.keys(), ...options.cleaned])
@@ -70,7 +74,7 @@ export class Checkpoints {
     for (const [name, offsets] of [...this.#recovery(), this.#highWatermarks()]) {
       writeOffsetCheckpoint(this.#fs, join(this.#root, name), offsets)
     }
-    this.#names = new Set([...this.#logs.keys(), ...this.#waiting.keys(), ...others])
+    this.#names = this.#allNames(others)
     this.#earlierNames.clear()
   }
 
@@ -78,7 +82,7 @@ export class Checkpoints {
   writeAllAside(cleaned: ReadonlyMap<string, bigint>): Promise<void> {
     return this.#writeAside(() => {
       this.#earlierNames = new Set([...this.#earlierNames, ...this.#names])
-      this.#names = new Set([...this.#logs.keys(), ...this.#waiting.keys(), ...cleaned.keys()])
+      this.#names = this.#allNames(cleaned.keys())
       return [...this.#recovery(), this.#highWatermarks(), cleanerCheckpoint(cleaned)]
     }).then((isDone) => {
       if (isDone) this.#earlierNames.clear()
@@ -124,9 +128,18 @@ export class Checkpoints {
     return writing
   }
 
+  #allNames(others: Iterable<string>): Set<string> {
+    const all = [this.#logs, this.#waiting, this.#offline]
+    return new Set([...all.flatMap((logs) => [...logs.keys()]), ...others])
+  }
+
   #recovery(): readonly Checkpoint[] {
     const points = this.#waiting.offsetsIn(() => this.#before.recoveryPoints)
     const starts = new Map<string, bigint>()
+    for (const name of this.#offline.keys()) {
+      const start = this.#before.logStarts.get(name) ?? 0n
+      if (start > 0n) starts.set(name, start)
+    }
     this.#logs.forEach(({ log }, name) => {
       points.set(name, log.recoveryPoint)
       // As Kafka: only a start inside the first segment, because otherwise the segment's name holds it.

@@ -96,7 +96,7 @@ export class LogManager {
     this.#before = new StateBefore(this.#fs, root, options)
     this.#compaction = new Compaction(this.#fs, root, this.#logs, options.dedupeBufferBytes)
     this.#checkpoints = new Checkpoints({
-      ...{ fs: this.#fs, root, logs: this.#logs, waiting: this.#waiting },
+      ...{ fs: this.#fs, root, logs: this.#logs, waiting: this.#waiting, offline: this.#offline },
       before: this.#before,
       cleaned: this.#compaction.offsets.keys(),
     })
@@ -483,6 +483,7 @@ export class LogManager {
   setOffline({ topic, partition }: TopicPartition, error: KafkatsError): void {
     const name = partitionFolderName(topic, partition)
     const log = this.#logs.get(name)?.log
+    if (log !== undefined) this.#before.logStarts.set(name, log.logStartOffset)
     this.#logs.delete(name)
     this.#waiting.delete(name)
     this.#offline.set(name, { topic, partition, dir: pathIn(this.root, name), error })

@@ -21,6 +21,7 @@ export class StateBefore {
   /** The last writer had closed every log. */
   readonly wasClean: boolean
   readonly recoveryPoints: Offsets
+  /** Of a log that has gone offline since, where it began then. */
   readonly logStarts: Offsets
   /** Of replicas, and of a mount: records after them may be on no other replica. */
   readonly highWatermarks: Offsets

@@ -90,3 +90,26 @@ it('a new log does not find the high watermark of a namesake that lived between 
   expect(readFileSync(join(root, 'replication-offset-checkpoint'), 'utf8')).toBe('0\n0\n')
   logs.close()
 })
+
+it.each(['at once', 'after a restart'])(
+  'deleted records stay deleted in a log that was offline and comes back %s',
+  async (when) => {
+    const root = temporaryFolder()
+    const open = opener(root)
+    let logs = open()
+    append(logs.create(ORDERS, TOPIC_ID).log, 'abcde')
+    orders(logs).deleteRecords(4n)
+    orders(logs).abandon()
+    renameSync(join(root, 'orders-0'), join(root, 'elsewhere'))
+    inOneGo(logs.reopenFailed(() => undefined))
+    await logs.checkpoint()
+    renameSync(join(root, 'elsewhere'), join(root, 'orders-0'))
+    if (when === 'at once') inOneGo(logs.reopenFailed(() => undefined))
+    else {
+      logs.close()
+      logs = open()
+    }
+    expect([orders(logs).logStartOffset, orders(logs).logEndOffset]).toEqual([4n, 5n])
+    logs.close()
+  },
+)
