@@ -66,6 +66,18 @@ export class Compaction {
   }
 
   /**
+   * The log is cut at an offset. What follows there is dirty, or its tombstones would expire before the values that they delete.
+   * @returns whether the checkpoint has to be written
+   *
+   * Kafka: LogCleanerManager.maybeTruncateCheckpoint
+   */
+  lowerTo(name: string, offset: bigint): boolean {
+    if ((this.#offsets.get(name) ?? 0n) <= offset) return false
+    this.#offsets.set(name, offset)
+    return true
+  }
+
+  /**
    * Compacts, in short steps, the logs that are dirty enough, the dirtiest first. One that fails does not stop the others, and the
    * failure is thrown in the end; a log whose records cannot be read is left alone from then on, as by Kafka.
    * @param codecs for large batches

@@ -565,6 +565,9 @@ export class LogManager {
       now,
       aside: this.#asideOf(topic, name),
       isCrowded: this.#options.onCrowded && this.#crowding(name),
+      beforeTruncation: (offset) => {
+        if (this.#compaction.lowerTo(name, offset)) this.#writeCheckpoints()
+      },
       ...options,
     })
     try {

@@ -16,6 +16,7 @@ export function truncateTo(state: LogState, offset: bigint): boolean {
     truncateFullyAndStartAt(state, offset, offset)
     return true
   }
+  context.beforeTruncation?.(offset)
   state.endCleaning()
   state.writing(() => {
     settle(state)
@@ -36,6 +37,7 @@ export function truncateFullyAndStartAt(
   offset: bigint,
   logStartOffset: bigint,
 ): void {
+  state.context.beforeTruncation?.(offset)
   state.endCleaning()
   state.writing(() => {
     settle(state)

@@ -72,6 +72,7 @@ function* open(fs: FileSystem, dir: string, options: LogOptions): Steps<OpenedLo
     readOnly,
     rules: engineRulesOf(options.kafkaVersion ?? DEFAULT_KAFKA_VERSION),
     isCrowded: options.isCrowded,
+    beforeTruncation: options.beforeTruncation,
     // A loader may walk a log twice, while it holds the lock.
     soundLogs: options.soundLogs ?? (readOnly ? undefined : new SoundLogs()),
   }

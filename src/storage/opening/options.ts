@@ -53,6 +53,8 @@ export interface LogOptions {
    * it, indexes may outgrow `segment.index.bytes`.
    */
   readonly isCrowded?: ((segmentCount: number) => boolean) | undefined
+  /** Called before the log is cut at an offset. What it throws is thrown, and the log stays as it is. */
+  readonly beforeTruncation?: ((offset: bigint) => void) | undefined
   /** Milliseconds since 1970. */
   readonly now?: (() => bigint) | undefined
   /** From 0 up to but excluding 1. */

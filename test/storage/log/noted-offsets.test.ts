@@ -29,14 +29,41 @@ function append(log: Log, letters: string): void {
   log.roll()
 }
 
+const COMPACTED = {
+  'cleanup.policy': 'compact',
+  'min.cleanable.dirty.ratio': '0',
+  'delete.retention.ms': '0',
+}
+
+/** Appends a value, its tombstone and four more keys, and compacts twice. @returns the keys that are left */
+function compactedKeys(logs: LogManager): string {
+  for (const letters of ['aAbcd', 'e']) {
+    append(orders(logs), letters)
+    inOneGo(logs.cleanDirty())
+  }
+  let left = ''
+  for (const batch of orders(logs).batches()) {
+    for (const { key } of batch.records()) left += String(key)
+  }
+  return left
+}
+
+it('what follows a truncation is compacted, after a crash too', () => {
+  const open = opener(temporaryFolder(), COMPACTED)
+  const before = open()
+  append(before.create(ORDERS, TOPIC_ID).log, 'xyz')
+  inOneGo(before.cleanDirty())
+  orders(before).truncateTo(1n)
+  before.abandon()
+  const logs = open()
+  expect(compactedKeys(logs)).toBe('xbcde')
+  logs.close()
+})
+
 it.each(['a checkpoint', 'a restart'])(
   'a log is compacted from its start if %s lies between it and its deleted namesake',
   async (between) => {
-    const open = opener(temporaryFolder(), {
-      'cleanup.policy': 'compact',
-      'min.cleanable.dirty.ratio': '0',
-      'delete.retention.ms': '0',
-    })
+    const open = opener(temporaryFolder(), COMPACTED)
     let logs = open()
     const restart = (): void => {
       logs.close()
@@ -49,15 +76,8 @@ it.each(['a checkpoint', 'a restart'])(
     else restart()
     logs.create(ORDERS, TOPIC_ID)
     restart()
-    for (const letters of ['aAbcd', 'e']) {
-      append(orders(logs), letters)
-      inOneGo(logs.cleanDirty())
-    }
-    let left = ''
-    for (const batch of orders(logs).batches())
-      for (const { key } of batch.records()) left += String(key)
+    expect(compactedKeys(logs)).toBe('bcde')
     logs.close()
-    expect(left).toBe('bcde')
   },
 )
 
