@@ -35,7 +35,9 @@ export class StateBefore {
     this.wasClean = fs.exists(join(root, CLEAN_SHUTDOWN_NAME))
     this.recoveryPoints = read(RECOVERY_POINT_CHECKPOINT_NAME)
     this.logStarts = read(LOG_START_OFFSET_CHECKPOINT_NAME)
-    this.highWatermarks = hasWatermarks ? read(REPLICATION_OFFSET_CHECKPOINT_NAME) : new Map()
+    this.highWatermarks = hasWatermarks
+      ? read(REPLICATION_OFFSET_CHECKPOINT_NAME)
+      : new Map<string, bigint>()
     this.soundLogs = options.soundLogs
   }
 
