@@ -120,6 +120,12 @@ class PendingOffsets extends OffsetMap<CommittedOffset> {
   writtenCount = 0
 }
 
+/** The transactions over one offset, if there are several. */
+class SharedOffset extends Set<PendingOffsets> {
+  /** How many transactions had ended when these were last looked through. */
+  endings = -1
+}
+
 /** A transaction of more offsets may be settled after its end. */
 const SETTLED_AT_ONCE = 200
 
@@ -135,8 +141,9 @@ export class OffsetStore {
   /** Transactions that have ended, with the offsets that have not been taken over or dropped yet. */
   readonly #ended = new Map<PendingOffsets, 'COMMIT' | 'ABORT'>()
   /** Which transactions are open over a partition's offset; mostly one. */
-  readonly #transactions = new OffsetMap<PendingOffsets | Set<PendingOffsets>>()
+  readonly #transactions = new OffsetMap<PendingOffsets | SharedOffset>()
   #last: CommittedOffset | undefined
+  #endings = 0
   #metadataChars = 0
   #size = 0
 
@@ -193,7 +200,11 @@ export class OffsetStore {
     offsets.writtenCount++
     const others = this.#transactions.get(key) ?? offsets
     if (others instanceof Set) others.add(offsets)
-    else this.#transactions.set(key, others === offsets ? offsets : new Set([others, offsets]))
+    else
+      this.#transactions.set(
+        key,
+        others === offsets ? offsets : new SharedOffset([others, offsets]),
+      )
   }
 
   endTransaction(transaction: OffsetTransaction, outcome: 'COMMIT' | 'ABORT'): void {
@@ -212,6 +223,7 @@ export class OffsetStore {
     this.#pending.delete(owner)
     if (offsets === undefined || offsets.groups.size === 0) return false
     this.#ended.set(offsets, outcome)
+    this.#endings++
     if (offsets.writtenCount > SETTLED_AT_ONCE) return true
     for (const group of offsets.groups.keys()) this.#settle(group)
     return false
@@ -239,6 +251,12 @@ export class OffsetStore {
 
   #settleKey(key: OffsetKey): void {
     if (this.#ended.size === 0) return
+    const open = this.#transactions.get(key)
+    if (open instanceof SharedOffset) {
+      // There may be thousands, and a request may name the offset as often.
+      if (open.endings === this.#endings) return
+      open.endings = this.#endings
+    }
     for (const offsets of this.#transactionsOver(key)) {
       if (this.#ended.has(offsets)) this.#settleOne(offsets, key)
     }
