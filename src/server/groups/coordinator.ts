@@ -33,6 +33,7 @@ import {
 } from './answers.ts'
 import { guarded, RestartableTimer, SYSTEM_CLOCK, type Clock } from '../clock.ts'
 import { undisturbed } from '../steps.ts'
+import { type Leaving, leavingAtOnce } from './leaving.ts'
 import { GroupLog, TOO_LARGE } from './log.ts'
 import { hasLongName, GroupMembership, type JoinRequest, type SyncRequest } from './membership.ts'
 import {
@@ -317,10 +318,22 @@ export class GroupCoordinator {
         )
   }
 
-  leave(
-    groupId: string,
-    members: readonly { readonly memberId: string; readonly groupInstanceId: string | null }[],
-  ): LeaveAnswer {
+  /** {@link leave} of any number of members, some in each step. After an error those of earlier steps have left. */
+  *leaveInSteps(groupId: string, leaving: readonly Leaving[]): Steps<LeaveAnswer> {
+    const rest = [...leaving]
+    const members: LeaveAnswer['members'][number][] = []
+    for (;;) {
+      const group = this.#groupFor(groupId)
+      const count = typeof group === 'string' ? rest.length : leavingAtOnce(group, rest)
+      const answer = this.leave(groupId, rest.splice(0, count))
+      if (answer.error !== 'NONE') return answer
+      for (const member of answer.members) members.push(member)
+      if (rest.length === 0) return { error: 'NONE', members }
+      yield
+    }
+  }
+
+  leave(groupId: string, members: readonly Leaving[]): LeaveAnswer {
     const group = this.#groupFor(groupId)
     if (typeof group !== 'string') {
       return group.type === 'classic'

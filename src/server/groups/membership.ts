@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import type { ErrorName } from '../../error-codes.ts'
 import type { ClassicGroup } from './classic-group.ts'
+import type { Leaving } from './leaving.ts'
 import {
   NO_ASSIGNMENT,
   refusedJoin,
@@ -395,10 +396,7 @@ export class GroupMembership {
     return group.state === 'PreparingRebalance' ? 'REBALANCE_IN_PROGRESS' : 'NONE'
   }
 
-  leave(
-    group: ClassicGroup,
-    leaving: readonly { readonly memberId: string; readonly groupInstanceId: string | null }[],
-  ): LeaveAnswer {
+  leave(group: ClassicGroup, leaving: readonly Leaving[]): LeaveAnswer {
     const members = leaving.map(({ memberId, groupInstanceId }) => {
       const error = this.#leaveOne(group, memberId, groupInstanceId)
       return { memberId, groupInstanceId, error }

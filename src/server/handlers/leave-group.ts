@@ -1,8 +1,16 @@
 import { APIS } from '../../protocol/api-keys.ts'
 import { ERROR_CODES } from '../../error-codes.ts'
-import { LEAVE_GROUP_REQUEST } from '../../protocol/messages/leave-group-request.ts'
-import { LEAVE_GROUP_RESPONSE } from '../../protocol/messages/leave-group-response.ts'
+import {
+  LEAVE_GROUP_REQUEST,
+  type LeaveGroupRequest,
+} from '../../protocol/messages/leave-group-request.ts'
+import {
+  LEAVE_GROUP_RESPONSE,
+  type LeaveGroupResponse,
+} from '../../protocol/messages/leave-group-response.ts'
+import type { Steps } from '../../storage/index.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { inSlices } from '../network/slices.ts'
 import type { BrokerServices } from './broker-services.ts'
 
 /** First version in which several members leave with one request. */
@@ -14,29 +22,35 @@ export function leaveGroupHandler({ groups }: BrokerServices): ApiHandler {
     api: APIS.LeaveGroup,
     request: LEAVE_GROUP_REQUEST,
     response: LEAVE_GROUP_RESPONSE,
-    handle: (request, { apiVersion, rights }) => {
-      if (!rights.may('read', 'group', request.groupId)) {
-        return { errorCode: ERROR_CODES.GROUP_AUTHORIZATION_FAILED, members: [] }
-      }
-      const isBatch = apiVersion >= BATCH_VERSION
-      const leaving = isBatch
-        ? request.members
-        : [{ memberId: request.memberId, groupInstanceId: null }]
-      const { error, members } = groups.leave(request.groupId, leaving)
-      if (isBatch) {
-        return {
-          errorCode: ERROR_CODES[error],
-          members: members.map((member) => ({
-            memberId: member.memberId,
-            groupInstanceId: member.groupInstanceId,
-            errorCode: ERROR_CODES[member.error],
-          })),
-        }
-      }
-      return {
-        errorCode: ERROR_CODES[error === 'NONE' ? (members[0]?.error ?? error) : error],
-        members: [],
-      }
-    },
+    handle: (request, { apiVersion, connection, rights }) =>
+      rights.may('read', 'group', request.groupId)
+        ? inSlices(connection, left(groups, request, apiVersion))
+        : { errorCode: ERROR_CODES.GROUP_AUTHORIZATION_FAILED, members: [] },
   })
+}
+
+function* left(
+  groups: BrokerServices['groups'],
+  request: LeaveGroupRequest,
+  apiVersion: number,
+): Steps<LeaveGroupResponse> {
+  const isBatch = apiVersion >= BATCH_VERSION
+  const leaving = isBatch
+    ? request.members
+    : [{ memberId: request.memberId, groupInstanceId: null }]
+  const { error, members } = yield* groups.leaveInSteps(request.groupId, leaving)
+  if (isBatch) {
+    return {
+      errorCode: ERROR_CODES[error],
+      members: members.map((member) => ({
+        memberId: member.memberId,
+        groupInstanceId: member.groupInstanceId,
+        errorCode: ERROR_CODES[member.error],
+      })),
+    }
+  }
+  return {
+    errorCode: ERROR_CODES[error === 'NONE' ? (members[0]?.error ?? error) : error],
+    members: [],
+  }
 }

@@ -5,6 +5,7 @@ import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
 import type { Clock } from '../../clock.ts'
 import type { MetadataImage } from '../../../cluster/metadata/image.ts'
 import type { ClassicGroup } from '../classic-group.ts'
+import { leavingAtOnce } from '../leaving.ts'
 import { groupTombstone } from '../records.ts'
 import type { GroupTable } from '../table.ts'
 import { inOneGo, type Steps } from '../../../storage/index.ts'
@@ -42,11 +43,6 @@ import { MemberTimers } from './timers.ts'
 
 /** Pause before a member is taken out again, if its records could not be written. */
 const RETRY_MS = 500
-
-/** Members that are taken out together; more would not fit a batch. */
-const FENCED_AT_ONCE = 1000
-/** Fewer are if they subscribe to so many topics together: each name is counted down. */
-const NAMES_AT_ONCE = 10_000
 
 /** Settings of consumer groups; functions because they may be altered. */
 export interface ConsumerGroupSettings {
@@ -431,13 +427,10 @@ export class ConsumerMembership {
     // If its partition is read anew, all its members get new timers.
     const group = table.refusal(groupId) === undefined ? table.find(groupId) : undefined
     if (group?.type !== 'consumer') return
-    const members: ConsumerMember[] = []
-    let names = 0
-    for (const member of late.flatMap((memberId) => group.members.get(memberId) ?? [])) {
-      if (members.length < FENCED_AT_ONCE && names < NAMES_AT_ONCE) members.push(member)
-      else this.expire(groupId, member.memberId)
-      names += member.topicNames.length
-    }
+    const all = late.flatMap((memberId) => group.members.get(memberId) ?? [])
+    const leaving = all.map(({ memberId }) => ({ memberId, groupInstanceId: null }))
+    const members = all.splice(0, leavingAtOnce(group, leaving))
+    for (const { memberId } of all) this.expire(groupId, memberId)
     try {
       this.fence(group, members)
     } catch (error) {

@@ -1,0 +1,32 @@
+import type { Group } from './table.ts'
+
+/** Members that are taken out together; more would not fit a batch. */
+const MEMBERS_AT_ONCE = 1000
+/** Fewer are if they name so many topics or protocols together: each name is counted down. */
+const NAMES_AT_ONCE = 10_000
+
+/** Who leaves a group. An administrator names a static member by its instance id only. */
+export interface Leaving {
+  readonly memberId: string
+  readonly groupInstanceId: string | null
+}
+
+/** How many of those who leave can be taken out in one step, from the first on: at least one, if there is any. */
+export function leavingAtOnce(group: Group, leaving: readonly Leaving[]): number {
+  let names = 0
+  const count = leaving.findIndex((each, i) => {
+    const isFull = i === MEMBERS_AT_ONCE || names >= NAMES_AT_ONCE
+    names += namesOf(group, each)
+    return isFull
+  })
+  return count < 0 ? leaving.length : count
+}
+
+function namesOf(group: Group, { memberId, groupInstanceId }: Leaving): number {
+  if (group.type === 'consumer') {
+    const member = group.members.get(memberId) ?? group.staticMember(groupInstanceId)
+    return member?.topicNames.length ?? 0
+  }
+  const id = memberId === '' ? group.staticMember(groupInstanceId ?? '') : memberId
+  return group.members.get(id ?? '')?.protocols.length ?? 0
+}

@@ -1,0 +1,35 @@
+import { expect, it, onTestFinished } from 'vitest'
+import { inOneGo } from '../../../src/storage/index.ts'
+import { GroupHarness } from '../../support/server/group-harness.ts'
+
+const range = (length: number): string[] => Array.from({ length }, (_, i) => String(i))
+
+function harness(): GroupHarness {
+  const groups = new GroupHarness()
+  onTestFinished(() => groups.close())
+  return groups
+}
+
+it('members of a consumer group that name many topics leave a few at a time', () => {
+  const groups = harness()
+  const join = { rebalanceTimeoutMs: 1000, topicPartitions: [], subscribedTopicNames: range(5000) }
+  for (const memberId of range(5)) groups.heartbeat('g', memberId, 0, join)
+  const leaving = range(6).map((memberId) => ({ memberId, groupInstanceId: null }))
+  const steps = groups.coordinator.leaveInSteps('g', leaving)
+  steps.next()
+  expect(groups.coordinator.describeConsumerGroup('g')).toHaveProperty('members.length', 3)
+  const errors = inOneGo(steps).members.map(({ error }) => error)
+  expect(errors).toEqual([...range(5).map(() => 'NONE'), 'UNKNOWN_MEMBER_ID'])
+  expect(groups.coordinator.describeConsumerGroup('g')).toHaveProperty('state', 'Empty')
+})
+
+it('so do static members of a classic group that name many protocols', () => {
+  const groups = harness()
+  const protocols = range(100).map((name) => ({ name, metadata: Buffer.alloc(0) }))
+  const leaving = range(150).map((groupInstanceId) => ({ memberId: '', groupInstanceId }))
+  for (const member of leaving) groups.join('g', { ...member, protocolType: 'x', protocols })
+  const steps = groups.coordinator.leaveInSteps('g', leaving)
+  steps.next()
+  expect(groups.coordinator.describe('g')).toHaveProperty('members.length', 50)
+  expect(inOneGo(steps).members.map(({ error }) => error)).toEqual(leaving.map(() => 'NONE'))
+})
