@@ -8,7 +8,12 @@ import type { ConsumerGroup } from './group.ts'
 import { isSameProgress, type ConsumerMember } from './member.ts'
 import { reconcile, type Goal } from './reconciliation.ts'
 import { epochRecord, partitionMetadataTombstone, progressRecord } from './records.ts'
-import { membershipWith, metadataHashInSteps, type Membership } from './subscriptions.ts'
+import {
+  membershipWith,
+  metadataHashInSteps,
+  type Membership,
+  topicsRevision,
+} from './subscriptions.ts'
 import { computeTargets } from './target.ts'
 
 /** What a member has said, and what follows from it for the group. */
@@ -39,7 +44,7 @@ export function* advance(change: Advance, records: GroupRecord[]): Steps<Consume
   const gone = new Set(replaced === undefined || replaced === updated.memberId ? [] : [replaced])
   let { epoch } = group
   let membership: Membership | undefined
-  if (change.isChanged || group.comparedTopics !== image.topics) {
+  if (change.isChanged || group.comparedRevision !== topicsRevision(image)) {
     yield
     membership = membershipWith(group, { gone, updated })
     yield

@@ -1,7 +1,6 @@
 import { NOTHING_ASSIGNED, type Assignment } from '../../../assignors/assignment.ts'
 import { hashSetOrder, javaStringHash, TimelineMap } from '../../../bytes/java-order.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
-import type { TopicImage } from '../../../cluster/metadata/image.ts'
 import { sizeOfProtocols } from '../member.ts'
 import {
   LEAVING,
@@ -57,8 +56,8 @@ export class ConsumerGroup {
   #hasPartitionMetadata = false
   /** By member id. */
   readonly timers = new Map<string, MemberTimers>()
-  /** The topics that the metadata hash was last compared with. */
-  comparedTopics: ReadonlyMap<string, TopicImage> | undefined
+  /** `topicsRevision` of the topics that the metadata hash was last compared with. */
+  comparedRevision: object | undefined
   /** Regular expressions are being resolved. */
   isResolving = false
   /** Raised by each commit of offsets. */
@@ -305,7 +304,7 @@ export class ConsumerGroup {
       // An empty group may stay for a week, and counts against no limit of bytes.
       this.#lastNames = []
       this.#topicNames = new SubscriberCounts()
-      this.comparedTopics = undefined
+      this.comparedRevision = undefined
     }
     this.timers.get(memberId)?.stop()
     this.timers.delete(memberId)

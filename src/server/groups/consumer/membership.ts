@@ -38,7 +38,7 @@ import {
   progressRecord,
 } from './records.ts'
 import { GroupRefusal } from './refusal.ts'
-import { membershipWith, metadataHashOf } from './subscriptions.ts'
+import { membershipWith, metadataHashOf, topicsRevision } from './subscriptions.ts'
 import { MemberTimers } from './timers.ts'
 
 /** Pause before a member is taken out again, if its records could not be written. */
@@ -280,7 +280,7 @@ export class ConsumerMembership {
     if (group?.type !== 'consumer')
       throw new Error(`group ${groupId} has not become a consumer group`)
     // Topics that have changed since the plan are noticed by the next heartbeat.
-    group.comparedTopics = (planned?.image ?? image()).topics
+    group.comparedRevision = topicsRevision(planned?.image ?? image())
     return group
   }
 

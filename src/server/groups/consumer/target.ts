@@ -15,7 +15,12 @@ import type { Steps } from '../../../storage/index.ts'
 import type { ConsumerGroup } from './group.ts'
 import { patternOf, type ConsumerMember } from './member.ts'
 import { targetEpochRecord, targetRecord } from './records.ts'
-import { isHomogeneous, subscribedTopics, type Membership } from './subscriptions.ts'
+import {
+  isHomogeneous,
+  subscribedTopics,
+  type Membership,
+  topicsRevision,
+} from './subscriptions.ts'
 
 const NAMES_A_STEP = 1000
 
@@ -113,10 +118,10 @@ export function* computeTargets(
   return { records: [...records, targetEpochRecord(group.groupId, epoch)], targetOf }
 }
 
-/** By a list of names, which members share: the ids, and the topics among which they were found. */
+/** By a list of names, which members share: the ids, and the revision of the topics among which they were found. */
 const idsOfNames = new WeakMap<
   readonly string[],
-  { readonly topics: MetadataImage['topics']; readonly ids: readonly string[] }
+  { readonly revision: object; readonly ids: readonly string[] }
 >()
 
 /** The ids of the topics that a member subscribes to and that exist, the larger of both sets first. */
@@ -129,9 +134,10 @@ function topicIdsOf(
     topicNames.length > matched.length ? [topicNames, matched] : [matched, topicNames]
   if (fewer.length > 0) return idsIn(topics, new Set([...more, ...fewer]))
   const known = idsOfNames.get(more)
-  if (known?.topics === topics) return known.ids
+  const revision = topicsRevision({ topics })
+  if (known?.revision === revision) return known.ids
   const ids = idsIn(topics, more)
-  idsOfNames.set(more, { topics, ids })
+  idsOfNames.set(more, { revision, ids })
   return ids
 }
 
