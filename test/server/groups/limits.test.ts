@@ -169,6 +169,23 @@ it('assigned partitions count with the subscriptions', () => {
   expect(() => groups.heartbeat('b', 'm', 0, JOINING)).not.toThrow()
 })
 
+it('without room a member gets no new partitions of its topic, and stays until there is some', () => {
+  const groups = harness({ maxProtocolBytes: 50_000 })
+  const topicId = randomUuid()
+  groups.createTopic('t', topicId, 1)
+  for (const groupId of ['a', 'b']) groups.heartbeat(groupId, 'm', 0, JOINING)
+  groups.addPartitions(topicId, 1000)
+  const { memberEpoch } = groups.heartbeat('a', 'm', 1)
+  for (let i = 0; i < 2; i++) {
+    groups.clock.advance(30_000)
+    groups.heartbeat('a', 'm', memberEpoch)
+    expect(() => groups.heartbeat('b', 'm', 1)).toThrow('too many partitions')
+  }
+  expect(groups.failures).toHaveLength(1)
+  groups.heartbeat('a', 'm', -1)
+  expect(groups.heartbeat('b', 'm', 1).assignment?.get(topicId)).toHaveLength(1000)
+})
+
 it('a regular expression matches no more topics than there is room for', async () => {
   const groups = harness({ maxProtocolBytes: 1000 })
   for (const name of names(100)) groups.createTopic(name, randomUuid(), 1)

@@ -88,6 +88,11 @@ export class GroupHarness {
     ])
   }
 
+  /** In the metadata only. @param partitionCount the new total */
+  addPartitions(topicId: string, partitionCount: number): void {
+    this.#metadata.apply([{ kind: 'create-partitions', topicId, partitionCount }])
+  }
+
   /** A heartbeat of a member of a consumer group; what is left out has not changed. */
   heartbeat(...heartbeat: Parameters<GroupHarness['heartbeatInSteps']>): HeartbeatAnswer {
     return inOneGo(this.heartbeatInSteps(...heartbeat))

@@ -172,6 +172,7 @@ export class ConsumerMembership {
     const batch = yield* table.encode(groupId, records)
     // Other groups may have taken the room meanwhile.
     this.#checkRoom(group, request)
+    this.#checkGrowth(group, member, next)
     const isStale = patterns.isStale(group, member, updated)
     const written = this.write(group, records, { batch, image })
     if (classic !== undefined) this.#converted(classic, written)
@@ -253,6 +254,18 @@ export class ConsumerMembership {
       throw new GroupRefusal('GROUP_MAX_SIZE_REACHED', 'There are too many groups.')
     }
     this.checkSize(group, memberId)
+  }
+
+  /** Topics grow, too. @throws GroupRefusal if there is no room for more partitions: the member keeps what it has, and asks again */
+  #checkGrowth(group: ConsumerGroup, before: ConsumerMember, next: ConsumerMember): void {
+    const { table, maxProtocolBytes } = this.options
+    if (next.assigned === before.assigned) return
+    const isMore = sizeOfAssignment(next.assigned) > sizeOfAssignment(before.assigned)
+    if (!isMore || table.protocolBytes <= maxProtocolBytes) return
+    const limit = 'the members of all groups have too many partitions, and get no more'
+    table.tellLimit(limit, 'stop some consumers')
+    if (group.members.has(before.memberId)) this.restartSession(group, before)
+    throw new GroupRefusal('COORDINATOR_LOAD_IN_PROGRESS', 'Groups have too many partitions.')
   }
 
   /** @throws GroupRefusal if the group has no place for another member */
@@ -464,6 +477,12 @@ export class ConsumerMembership {
       this.#limitRevocation(group, { ...member }, member)
     }
   }
+}
+
+function sizeOfAssignment(assignment: Assignment): number {
+  let count = 0
+  for (const { length } of assignment.values()) count += length
+  return count
 }
 
 /** A member with what its heartbeat says; what that leaves out stays. */
