@@ -2,7 +2,10 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { afterAll, expect, it } from 'vitest'
-import { TopicPatterns } from '../../../src/server/groups/consumer/topic-patterns.ts'
+import {
+  TOO_MANY_MATCHES,
+  TopicPatterns,
+} from '../../../src/server/groups/consumer/topic-patterns.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 
 /** What Kafka's library, com.google.re2j, makes of regular expressions. */
@@ -45,6 +48,16 @@ it('expressions match the topics that they match in Kafka', async () => {
     return error === undefined ? recorded : { regex: recorded.regex, error }
   })
   expect(seen).toEqual(expected)
+})
+
+it('expressions after the first match no more than they may together', async () => {
+  const all = { topics: ['a', 'b'] }
+  const none = { fault: TOO_MANY_MATCHES }
+  const match = (topics: number, chars: number): Promise<unknown> =>
+    matcher.match(['.', '[ab]', 'a|b'], ['a', 'b'], { topics, chars })
+  expect(await match(6, 6)).toEqual([all, all, all])
+  expect(await match(5, 6)).toEqual([all, all, none])
+  expect(await match(6, 1)).toEqual([all, none, none])
 })
 
 it('an expression is not called invalid because many others wait', async () => {

@@ -7,12 +7,14 @@ import { isSameSet, patternOf, sizeOfNames, type ConsumerMember } from './member
 import { epochRecord, patternRecord, patternTombstone, type ResolvedPattern } from './records.ts'
 import { GroupRefusal } from './refusal.ts'
 import { membershipWith, metadataHashOf } from './subscriptions.ts'
-import type { TopicPatterns } from './topic-patterns.ts'
+import { TOO_MANY_MATCHES, type TopicPatterns } from './topic-patterns.ts'
 
 /** Topics are not searched more often. Kafka: REGEX_BATCH_REFRESH_MIN_INTERVAL_MS */
 const LEAST_INTERVAL_MS = 10_000
 /** After this time they are searched again in any case. Kafka: group.consumer.regex.refresh.interval.ms, an internal setting */
 const REFRESH_INTERVAL_MS = 600_000
+/** What the expressions of a group match is written in one step, and in one batch. */
+const MOST_MATCHED = { topics: 30_000, chars: 1_000_000 }
 
 /**
  * Which topics the regular expressions of groups match. They are searched in the background: the first answer to a new
@@ -136,11 +138,18 @@ export class PatternResolver {
     const found = { version: this.#metadataOffset(), timestamp: BigInt(this.#clock.now()) }
     this.#resolving.add(groupId)
     this.#matcher
-      .match(patterns, [...this.#image().topics.keys()])
+      .match(patterns, [...this.#image().topics.keys()], MOST_MATCHED)
       .then((answers) => {
+        if (answers.some((answer) => 'fault' in answer && answer.fault === TOO_MANY_MATCHES)) {
+          const limit = 'the regular expressions of a group match too many topics together'
+          this.#table.tellLimit(
+            `${limit}, and some match no new ones`,
+            'give its consumers the same one',
+          )
+        }
         const resolved = patterns.map((pattern, i): [string, ResolvedPattern] => {
           const answer = answers[i]
-          // One that took too long this time matches what it did.
+          // One that took too long this time, or matched too much, matches what it did.
           const topics =
             answer !== undefined && 'topics' in answer
               ? answer.topics.filter(maySee)

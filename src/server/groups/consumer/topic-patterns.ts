@@ -6,7 +6,17 @@ import { GroupRefusal } from './refusal.ts'
 interface Question {
   readonly patterns: readonly string[]
   readonly topics: readonly string[]
+  readonly most: MostMatched
 }
+
+/** Of all expressions together. The first that matches anything may match more. */
+export interface MostMatched {
+  readonly topics: number
+  readonly chars: number
+}
+
+/** The fault of an expression that would exceed {@link MostMatched}. */
+export const TOO_MANY_MATCHES = 'it matches too many topics'
 
 /** For each expression why it is not valid, or what it matches. */
 export type PatternAnswer = { readonly fault: string } | { readonly topics: readonly string[] }
@@ -21,11 +31,20 @@ const PROGRAM = `
 const { parentPort, workerData } = require('node:worker_threads')
 const { RE2JS } = require(workerData)
 parentPort.postMessage('ready')
-parentPort.on('message', ({ patterns, topics }) => {
+parentPort.on('message', ({ patterns, topics, most }) => {
+  let count = 0
+  let chars = 0
+  let isFull = false
   parentPort.postMessage(patterns.map((pattern) => {
     try {
+      if (isFull) return { fault: '${TOO_MANY_MATCHES}' }
       const compiled = RE2JS.compile(pattern)
-      return { topics: topics.filter((topic) => compiled.matches(topic)) }
+      const matched = topics.filter((topic) => compiled.matches(topic))
+      const isFirst = count === 0
+      count += matched.length
+      for (const topic of matched) chars += topic.length
+      isFull = !isFirst && matched.length > 0 && (count > most.topics || chars > most.chars)
+      return isFull ? { fault: '${TOO_MANY_MATCHES}' } : { topics: matched }
     } catch (error) {
       return { fault: typeof error.getDescription === 'function' ? error.getDescription() : String(error.message) }
     }
@@ -67,8 +86,12 @@ export class TopicPatterns {
    * Which topics each expression matches. Questions are answered one after the other.
    * @throws GroupRefusal if too many wait, which says nothing about the expressions: clients ask again
    */
-  async match(patterns: readonly string[], topics: readonly string[]): Promise<PatternAnswer[]> {
-    const question = { patterns, topics }
+  async match(
+    patterns: readonly string[],
+    topics: readonly string[],
+    most: MostMatched = { topics: Infinity, chars: Infinity },
+  ): Promise<PatternAnswer[]> {
+    const question = { patterns, topics, most }
     ensureRoom(this.#quick.waiting + this.#slow.waiting < MAX_WAITING)
     const limits = { limitMs: this.#limitMs, workMs: QUICK_MS }
     const answer = await this.#quick.ask(question, limits)
