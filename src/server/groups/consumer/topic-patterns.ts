@@ -60,6 +60,8 @@ const MAX_LENGTH = 16_000
 /** More are refused: each may take its whole time. */
 const MAX_WAITING = 20
 const MAX_SLOW = 5
+/** Without counted repetitions and classes of Unicode, an expression so short is compiled in no time. */
+const PLAIN = /^(?![^]*(?:\{|\\[pP]))[^]{0,256}$/
 
 /**
  * Regular expressions with the meaning that Kafka gives them (RE2), in threads of their own: however long one takes, the
@@ -67,6 +69,8 @@ const MAX_SLOW = 5
  */
 export class TopicPatterns {
   readonly #limitMs: number
+  /** Costly expressions do not keep those that people write from being checked. */
+  readonly #plain = new PatternThread()
   readonly #quick = new PatternThread()
   readonly #slow = new PatternThread()
 
@@ -92,9 +96,12 @@ export class TopicPatterns {
     most: MostMatched = { topics: Infinity, chars: Infinity },
   ): Promise<PatternAnswer[]> {
     const question = { patterns, topics, most }
-    ensureRoom(this.#quick.waiting + this.#slow.waiting < MAX_WAITING)
+    const isPlain = patterns.every((pattern) => PLAIN.test(pattern))
+    const thread = isPlain ? this.#plain : this.#quick
+    // A connection waits for one check at a time.
+    ensureRoom(thread.waiting < MAX_WAITING || (isPlain && topics.length === 0))
     const limits = { limitMs: this.#limitMs, workMs: QUICK_MS }
-    const answer = await this.#quick.ask(question, limits)
+    const answer = await thread.ask(question, limits)
     if (typeof answer !== 'string') return answer
     ensureRoom(this.#slow.waiting < MAX_SLOW)
     const late = await this.#slow.ask(question, { limitMs: this.#limitMs })
@@ -103,6 +110,7 @@ export class TopicPatterns {
 
   /** Ends the threads; a later question starts others. */
   close(): void {
+    this.#plain.close()
     this.#quick.close()
     this.#slow.close()
   }
