@@ -20,6 +20,8 @@ const VERIFICATION = 'transaction.partition.verification.enable'
 /** Tombstones that need not go together are written in batches of about this size. */
 const BATCH_BYTES = 262_144
 const BYTES_A_STEP = 8192
+/** Of a batch of several records, whatever the topic allows: it is appended in one step, and a small request can make it large. */
+const MOST_BYTES = 8 * 1024 * 1024
 
 /** What a client receives if its records do not fit a batch. */
 export const TOO_LARGE = coordinatorError('MESSAGE_TOO_LARGE')
@@ -118,6 +120,7 @@ export class GroupLog {
     const target = this.#replicas.partition(OFFSETS_TOPIC, partition)
     if (typeof target === 'string') return coordinatorError(target)
     const { maxMessageBytes } = target.log.config
+    const mostBytes = items.length > 1 ? Math.min(maxMessageBytes, MOST_BYTES) : maxMessageBytes
     const timestamp = BigInt(this.#clock.now())
     const builder = new BatchBuilder({
       // A transaction's batches all begin at 0: the log does not check a coordinator's sequences.
@@ -127,7 +130,7 @@ export class GroupLog {
     let pauseAt = BYTES_A_STEP
     for (const item of items) {
       builder.append(timestamp, recordOf(item))
-      if (builder.uncompressedSize > maxMessageBytes) return TOO_LARGE
+      if (builder.uncompressedSize > mostBytes) return TOO_LARGE
       if (builder.uncompressedSize < pauseAt) continue
       pauseAt = builder.uncompressedSize + BYTES_A_STEP
       yield

@@ -8,7 +8,8 @@ import { GroupMember } from '../../../src/server/groups/member.ts'
 import type { JoinRequest } from '../../../src/server/groups/membership.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
-import { inOneGo } from '../../../src/storage/index.ts'
+import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
+import { inOneGo, parseLogConfig } from '../../../src/storage/index.ts'
 
 function harness(options: ConstructorParameters<typeof GroupHarness>[0] = {}): GroupHarness {
   const groups = new GroupHarness(options)
@@ -201,4 +202,20 @@ it('a member that comes back with another instance id gives up the old one', () 
   expect(groups.heartbeat('g', 'other', 0, { ...JOINING, instanceId: 'old' }).memberId).toBe(
     'other',
   )
+})
+
+it('a commit makes no batch above 8 MiB, whatever the topic allows', () => {
+  const groups = harness()
+  const groupId = 'g'.repeat(1000)
+  const served = groups.replicas.partition(OFFSETS_TOPIC, groups.coordinator.partitionFor(groupId))
+  if (typeof served === 'string') return expect.fail(served)
+  served.log.updateConfig(parseLogConfig({ 'max.message.bytes': '2000000000' }))
+  const who = { groupId, memberId: '', groupInstanceId: null, generation: -1, retentionMs: -1n }
+  const offset = { topic: 't', partition: 0, offset: 1n, leaderEpoch: -1, metadata: '' }
+  const commit = (length: number): unknown => {
+    const offsets = Array.from({ length }, () => ({ ...offset, topicId: randomUuid() }))
+    return inOneGo(groups.coordinator.commitOffsets({ ...who, apiVersion: 8, offsets }))
+  }
+  expect(commit(2000)).toEqual(Array.from({ length: 2000 }, () => 'NONE'))
+  expect(commit(9000)).toBe('UNKNOWN_SERVER_ERROR')
 })
