@@ -56,8 +56,13 @@ export function reconcileFolders(
   return strays
 }
 
+/** Before a partition is made. A folder that was offline at the start has not been set aside then, whatever topic it belongs to. */
+export function setNamesakeAside(logs: BrokerLogs, partition: TopicPartition): void {
+  if (!isMissing(logs, partition)) logs.setStray(partition)
+}
+
 /** Whether the partition has no folder yet. */
-export function isMissing(logs: BrokerLogs, { topic, partition }: TopicPartition): boolean {
+function isMissing(logs: BrokerLogs, { topic, partition }: TopicPartition): boolean {
   const key = `${topic}-${partition}`
   return !logs.logs.has(key) && !logs.offline.has(key)
 }

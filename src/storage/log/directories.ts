@@ -212,7 +212,7 @@ export class LogDirectories implements BrokerLogs {
     this.#holder(partition)?.logs.forget(partition)
   }
 
-  setStray(partition: ManagedLog): string {
+  setStray(partition: TopicPartition): string {
     return this.#holderOf(partition).setStray(partition)
   }
 

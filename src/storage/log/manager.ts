@@ -305,7 +305,7 @@ export class LogManager {
    * and stays until the user removes it.
    * @returns the folder's new name
    */
-  setStray(partition: ManagedLog): string {
+  setStray(partition: TopicPartition): string {
     this.forget(partition)
     const name = partitionFolderName(partition.topic, partition.partition)
     const aside = putAside(this.#fs, this.root, name, STRAY_FOLDER_SUFFIX)
