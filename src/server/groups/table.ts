@@ -5,6 +5,7 @@ import {
 } from '../../protocol/coordinator-record.ts'
 import type { GroupRecord } from '../../protocol/messages/group-records.ts'
 import type { ErrorName } from '../../error-codes.ts'
+import { StorageIoError } from '../../errors.ts'
 import { ClassicGroup } from './classic-group.ts'
 import type { Clock } from '../clock.ts'
 import { ConsumerGroup } from './consumer/group.ts'
@@ -33,6 +34,9 @@ const CONSUMER_VERSION = 0
 
 /** Records that are read at a time: some milliseconds. */
 const RECORDS_A_SLICE = 2000
+
+/** After the disk has refused to give records. */
+const READ_AGAIN_MS = 5000
 
 /** Of all groups together. */
 const MAX_ID_CHARS = 33_554_432
@@ -65,6 +69,8 @@ export class GroupTable {
   /** Keys of live records of share and streams groups, by group. */
   readonly #otherKeys = new Map<string, Map<string, Buffer>>()
   readonly #partitions = new Map<number, Loading>()
+  /** Partitions that are not served until they may be read again. */
+  readonly #unreadable = new Set<number>()
   readonly #maxGroups: number
   readonly #maxMembers: number
   readonly #onLoaded: (group: Group) => void
@@ -115,10 +121,15 @@ export class GroupTable {
   refusal(groupId: string): ErrorName | undefined {
     if (this.#isClosed) return 'COORDINATOR_NOT_AVAILABLE'
     const partition = this.log.partitionFor(groupId)
-    if (!this.log.serves(partition)) return 'NOT_COORDINATOR'
-    if (this.#load(partition, RECORDS_A_SLICE)) return undefined
+    const isRead = this.#load(partition, RECORDS_A_SLICE)
+    if (!this.#serves(partition)) return 'NOT_COORDINATOR'
+    if (isRead) return undefined
     this.#onWaiting()
     return 'COORDINATOR_LOAD_IN_PROGRESS'
+  }
+
+  #serves(partition: number): boolean {
+    return !this.#unreadable.has(partition) && this.log.serves(partition)
   }
 
   /** Ask for a refusal first, which reads the group's partition. */
@@ -250,7 +261,7 @@ export class GroupTable {
       ...this.#partitions.keys(),
       ...Array(this.log.partitionCount).keys(),
     ]) {
-      if (this.#partitions.get(partition)?.isDone === true || !this.log.serves(partition)) continue
+      if (this.#partitions.get(partition)?.isDone === true || !this.#serves(partition)) continue
       this.#load(partition, RECORDS_A_SLICE)
       return true
     }
@@ -360,7 +371,7 @@ export class GroupTable {
   /** @returns whether the partition has been read to its end; one that is offline is read when it is back */
   #load(partition: number, records: number): boolean {
     let loading = this.#partitions.get(partition)
-    if (loading?.isDone !== true && !this.log.serves(partition)) return true
+    if (loading?.isDone !== true && !this.#serves(partition)) return true
     if (loading === undefined) {
       loading = { nextOffset: undefined, isDone: false, found: new Set() }
       this.#partitions.set(partition, loading)
@@ -376,9 +387,13 @@ export class GroupTable {
         this.#onFailure,
       )
     } catch (error) {
+      this.#onFailure(error)
+      if (error instanceof StorageIoError) {
+        this.#readAgainLater(partition)
+        return true
+      }
       // The file is damaged: the records before the damage count.
       loading.nextOffset = undefined
-      this.#onFailure(error)
     }
     if (loading.nextOffset !== undefined) return false
     loading.isDone = true
@@ -390,6 +405,16 @@ export class GroupTable {
     }
     found.clear()
     return true
+  }
+
+  /** Its groups would get offsets that are too old, or none, and their consumers would read again or skip. */
+  #readAgainLater(partition: number): void {
+    this.unload(partition)
+    this.#unreadable.add(partition)
+    this.clock.after(READ_AGAIN_MS, () => {
+      this.#unreadable.delete(partition)
+      this.#onWaiting()
+    })
   }
 
   /** A partition that is not loaded to its end reads the marker when it gets there. */

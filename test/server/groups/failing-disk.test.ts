@@ -1,0 +1,48 @@
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { ZERO_UUID } from '../../../src/bytes/uuid.ts'
+import { StorageIoError } from '../../../src/errors.ts'
+import type { GroupCoordinator } from '../../../src/server/groups/coordinator.ts'
+import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
+import type { CommitRequest } from '../../../src/server/groups/offsets.ts'
+import type { ReplicaManager } from '../../../src/server/replicas/manager.ts'
+import { inOneGo, type Log } from '../../../src/storage/index.ts'
+import { GroupHarness } from '../../support/server/group-harness.ts'
+
+const PLACE = { topic: 'orders', partition: 0 }
+
+function commitOf(offset: bigint): CommitRequest {
+  return {
+    ...{ groupId: 'g', memberId: '', groupInstanceId: null, generation: -1 },
+    ...{ retentionMs: -1n, apiVersion: 8 },
+    offsets: [{ ...PLACE, offset, leaderEpoch: -1, metadata: '', topicId: ZERO_UUID }],
+  }
+}
+
+function committed(groups: GroupCoordinator): unknown {
+  const found = groups.fetchOffsets('g', [PLACE], false)
+  return typeof found === 'string' ? found : found[0]?.offset
+}
+
+function logOf(groups: GroupCoordinator, replicas: ReplicaManager): Log {
+  const found = replicas.partition(OFFSETS_TOPIC, groups.partitionFor('g'))
+  return typeof found === 'string' ? expect.fail(found) : found.log
+}
+
+it('a partition that the disk does not give is read again, and is not taken for empty', () => {
+  const groups = new GroupHarness()
+  onTestFinished(() => groups.close())
+  inOneGo(groups.coordinator.commitOffsets(commitOf(7n)))
+  groups.restart()
+  const { coordinator, replicas, clock } = groups
+  const read = vi.spyOn(logOf(coordinator, replicas), 'batches').mockImplementation(() => {
+    throw new StorageIoError('too many open files')
+  })
+  expect(committed(coordinator)).toBe('NOT_COORDINATOR')
+  // Who waits for all partitions comes to an end.
+  expect([...coordinator.topicDeleted('other')].length).toBeLessThan(10)
+  expect(committed(coordinator)).toBe('NOT_COORDINATOR')
+  expect(groups.failures).toHaveLength(1)
+  read.mockRestore()
+  clock.advance(10_000)
+  expect(committed(coordinator)).toBe(7n)
+})
