@@ -132,7 +132,8 @@ export class TransactionCoordinator {
       'transaction.abort.timed.out.transaction.cleanup.interval.ms',
       this.#timeouts,
       () => {
-        // A partition that could not be opened may be there by now.
+        // A partition that could not be opened, or read, may be there by now.
+        this.#table.forgetRefusals()
         this.#loadRest()
         this.abortTimedOut()
       },

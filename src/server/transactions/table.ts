@@ -1,4 +1,5 @@
 import type { ErrorName } from '../../error-codes.ts'
+import { StorageIoError } from '../../errors.ts'
 import type { TransactionLog } from './log.ts'
 import { sizeOfTransaction, type Transaction } from './transaction.ts'
 
@@ -23,6 +24,8 @@ interface LoadedPartition {
 export class TransactionTable {
   readonly log: TransactionLog
   readonly #partitions = new Map<number, LoadedPartition>()
+  /** Those that have failed because the disk gave no records. */
+  readonly #refused = new Set<number>()
   readonly #onLoaded: (transaction: Transaction) => void
   readonly #onFailure: (error: unknown) => void
   /** Records of the log so far, by their weight. */
@@ -140,7 +143,13 @@ export class TransactionTable {
   unload(partition: number): readonly string[] {
     const ids = [...(this.#partitions.get(partition)?.transactions.keys() ?? [])]
     this.#partitions.delete(partition)
+    this.#refused.delete(partition)
     return ids
+  }
+
+  /** What the disk has refused is read again. */
+  forgetRefusals(): void {
+    for (const partition of this.#refused) this.unload(partition)
   }
 
   *#served(): Generator<number, void, void> {
@@ -168,6 +177,7 @@ export class TransactionTable {
       )
     } catch (error) {
       loading.status = 'failed'
+      if (error instanceof StorageIoError) this.#refused.add(partition)
       transactions.clear()
       loading.bytes = 0
       this.#onFailure(error)
