@@ -446,7 +446,10 @@ export class Broker {
             : undefined,
         reopenFailed: () => {
           if (store instanceof ReopeningMetadataStore) store.retry()
-          return logs.reopenFailed((key) => replicas.reopened(key))
+          return logs.reopenFailed((key, partition) => {
+            groups.reopened(partition)
+            replicas.reopened(key)
+          })
         },
         onFailure: options.onTaskFailure,
       })

@@ -3,7 +3,7 @@ import type { BrokerConfig } from '../config/broker-config.ts'
 import { metadataLevel } from '../../cluster/metadata/releases.ts'
 import type { MetadataImage } from '../../cluster/metadata/image.ts'
 import type { PartitionAppends } from '../replicas/manager.ts'
-import { inOneGo, resultOf, type Steps } from '../../storage/index.ts'
+import { inOneGo, resultOf, type Steps, type TopicPartition } from '../../storage/index.ts'
 import { ClassicGroup, CONSUMER_PROTOCOL_TYPE } from './classic-group.ts'
 import { ClassicMembers } from './consumer/classic-members.ts'
 import {
@@ -34,7 +34,7 @@ import {
 import { guarded, RestartableTimer, SYSTEM_CLOCK, type Clock } from '../clock.ts'
 import { undisturbed } from '../steps.ts'
 import { type Leaving, leavingAtOnce } from './leaving.ts'
-import { GroupLog, TOO_LARGE } from './log.ts'
+import { GroupLog, OFFSETS_TOPIC, TOO_LARGE } from './log.ts'
 import { hasLongName, GroupMembership, type JoinRequest, type SyncRequest } from './membership.ts'
 import {
   GroupOffsets,
@@ -390,6 +390,11 @@ export class GroupCoordinator {
       if (group.type === 'classic') this.#membership.dismiss(group, 'NOT_COORDINATOR')
       else group.stopTimers()
     }
+  }
+
+  /** A log was opened again. It may have a record that was refused, or lack some that were not durable. */
+  reopened({ topic, partition }: TopicPartition): void {
+    if (topic === OFFSETS_TOPIC) this.leaderChanged(partition)
   }
 
   /** Where a group's records belong: a partition of `__consumer_offsets`. */

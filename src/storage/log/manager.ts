@@ -519,7 +519,7 @@ export class LogManager {
    * from being opened, without space on the disk for reading. Damaged ones stay as they are.
    * @param onReopened called for each partition that can be written again, as `topic-partition`
    */
-  reopenFailed(onReopened: (name: string) => void): Steps<void> {
+  reopenFailed(onReopened: (name: string, partition: TopicPartition) => void): Steps<void> {
     const logs: ReopenedLogs = {
       ...{ root: this.root, fs: this.#fs, logs: this.#logs, offline: this.#offline },
       retries: this.#retries,

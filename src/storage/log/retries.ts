@@ -79,7 +79,10 @@ export interface ReopenedLogs {
 }
 
 /** See `LogManager.reopenFailed`. */
-export function* reopenFailed(of: ReopenedLogs, onReopened: (name: string) => void): Steps<void> {
+export function* reopenFailed(
+  of: ReopenedLogs,
+  onReopened: (name: string, partition: TopicPartition) => void,
+): Steps<void> {
   const { root, fs, retries, now } = of
   const failed = [...of.logs.values(), ...of.offline.values()].filter(hasFailedOnDisk)
   let hasSpace: boolean | undefined
@@ -102,7 +105,7 @@ export function* reopenFailed(of: ReopenedLogs, onReopened: (name: string) => vo
     }
     if (!(yield* retries.attempt(name, of.open(name, { topic, partition }, before)))) continue
     retries.end(name)
-    onReopened(name)
+    onReopened(name, { topic, partition })
   }
 }
 

@@ -1,12 +1,15 @@
+import { truncateSync } from 'node:fs'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { ZERO_UUID } from '../../../src/bytes/uuid.ts'
 import { StorageIoError } from '../../../src/errors.ts'
 import type { GroupCoordinator } from '../../../src/server/groups/coordinator.ts'
 import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
 import type { CommitRequest } from '../../../src/server/groups/offsets.ts'
+import type { BrokerServices } from '../../../src/server/handlers/broker-services.ts'
 import type { ReplicaManager } from '../../../src/server/replicas/manager.ts'
 import { inOneGo, type Log } from '../../../src/storage/index.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
+import { served } from '../../support/server/served.ts'
 
 const PLACE = { topic: 'orders', partition: 0 }
 
@@ -45,4 +48,41 @@ it('a partition that the disk does not give is read again, and is not taken for 
   read.mockRestore()
   clock.advance(10_000)
   expect(committed(coordinator)).toBe(7n)
+})
+
+/** What the group has after a transaction has committed an offset. */
+function afterTransaction({ groups, transactions }: BrokerServices, offset: bigint): unknown {
+  const producer = { producerId: 5n, producerEpoch: 0 }
+  const request = { ...commitOf(offset), ...producer }
+  expect(inOneGo(groups.commitTransactionalOffsets(request))).toEqual(['NONE'])
+  const marker = { ...producer, coordinatorEpoch: 0, outcome: 'COMMIT' } as const
+  expect(transactions.writeMarker(OFFSETS_TOPIC, groups.partitionFor('g'), marker)).toBe('NONE')
+  return committed(groups)
+}
+
+/** The group has committed 1, 2 and 3. */
+async function servedGroup(): Promise<BrokerServices> {
+  const brokerConfig = {
+    'offsets.topic.num.partitions': '2',
+    'transaction.partition.verification.enable': 'false',
+  }
+  const { services } = await served({ brokerConfig, topics: { orders: {} } })
+  services.topics.create(OFFSETS_TOPIC, 2, new Map())
+  for (const offset of [1n, 2n, 3n]) inOneGo(services.groups.commitOffsets(commitOf(offset)))
+  expect(committed(services.groups)).toBe(3n)
+  return services
+}
+
+it('groups are read again from a log that was opened again', async () => {
+  const services = await servedGroup()
+  const { groups, replicas } = services
+  const log = logOf(groups, replicas)
+  const [first] = Array.from(log.batches(), ({ buffer }) => buffer.length)
+  // A sync has failed, and the last commits never reached the disk.
+  const file = log.segments[0]?.logPath ?? ''
+  log.abandon()
+  truncateSync(file, first)
+  await expect.poll(() => committed(groups), { timeout: 10_000 }).toBeTypeOf('bigint')
+  expect.soft(committed(groups)).toBe(1n)
+  expect(afterTransaction(services, 9n)).toBe(9n)
 })
