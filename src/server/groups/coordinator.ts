@@ -433,7 +433,14 @@ export class GroupCoordinator {
 
   /** The topic was removed from the metadata: takes its offsets away, in steps; during a stop, too. */
   topicDeleted(topic: string): Iterable<void> {
-    return this.#offsets.topicDeleted(topic)
+    return topic === OFFSETS_TOPIC ? this.#unloadAll() : this.#offsets.topicDeleted(topic)
+  }
+
+  *#unloadAll(): Generator<void, void, void> {
+    for (let partition = 0; partition < this.#table.log.partitionCount; partition++) {
+      this.leaderChanged(partition)
+      yield
+    }
   }
 
   /** Removes expired offsets; a timer does the same. */

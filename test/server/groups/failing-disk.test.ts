@@ -86,3 +86,12 @@ it('groups are read again from a log that was opened again', async () => {
   expect.soft(committed(groups)).toBe(1n)
   expect(afterTransaction(services, 9n)).toBe(9n)
 })
+
+it('groups are forgotten with the topic of their records', async () => {
+  const services = await servedGroup()
+  const { groups, topics, metadata } = services
+  topics.delete(metadata.image.topics.get(OFFSETS_TOPIC) ?? expect.fail('no topic'))
+  topics.create(OFFSETS_TOPIC, 2, new Map())
+  expect.soft(committed(groups)).toBe(-1n)
+  expect(afterTransaction(services, 9n)).toBe(9n)
+})
