@@ -13,6 +13,9 @@ const ASIDE_NAME = /^\.lock\.\d+\.tmp$/
 /** A lock that was being written when its writer died. */
 const NEW_NAME = /^\.lock\.\d+\.new$/
 
+/** Locks that this process has given up, and that still name it, because the disk did not let it empty them. */
+const stuckPaths = new Set<string>()
+
 /** A process as a lock names it. */
 export interface LockOwner {
   readonly pid: number
@@ -49,11 +52,15 @@ export class PartitionLock {
   static acquire(fs: FileSystem, dir: string, options: LockOptions = {}): PartitionLock {
     const path = join(dir, PARTITION_LOCK_NAME)
     const owner = options.owner ?? thisProcess()
-    const isAlive = options.isAlive ?? isOwnerAlive
+    const isAlive = (holder: LockOwner): boolean | 'unknown' =>
+      stuckPaths.has(path) && lockText(holder).equals(lockText(owner))
+        ? false
+        : (options.isAlive ?? isOwnerAlive)(holder)
     // Before anything is written: a folder that is refused stays as it is.
     const existing = lockAt(fs, path)
     if (existing !== undefined) ensureDead(dir, path, existing, isAlive)
     if (!writeLock(fs, path, owner)) takeOver(fs, dir, path, owner, isAlive)
+    stuckPaths.delete(path)
     try {
       const names = fs.list(dir)
       const aside = names.filter((name) => ASIDE_NAME.test(name))
@@ -75,6 +82,15 @@ export class PartitionLock {
 
   /** The log was not closed: the lock stays after as that of a dead writer. */
   abandon(): void {
+    try {
+      this.#empty()
+    } catch (error) {
+      stuckPaths.add(this.#path)
+      throw error
+    }
+  }
+
+  #empty(): void {
     if (!this.#isOurs()) return
     const file = this.#fs.open(this.#path, 'read-write')
     try {

@@ -141,3 +141,18 @@ describe('a change in steps', () => {
     },
   )
 })
+
+it('a lock that the failing disk has kept does not keep its own process out', () => {
+  const fs = new FaultFileSystem()
+  fs.makeDirectory(ROOT)
+  const open = (): KraftMetadataStore => KraftMetadataStore.open(ROOT, { fs })
+  const store = ReopeningMetadataStore.open({ open, isThere: () => true }, undefined)
+  fs.failWhen((operation) => operation === 'sync' || operation === 'truncate')
+  expect(() => store.apply(creationOf('a'))).toThrow(StorageIoError)
+  store.retry()
+  fs.failWhen(undefined)
+  store.apply(creationOf('b'))
+  expect(store.image.topics.has('b')).toBe(true)
+  expect(open).toThrow('is being written by process')
+  store.close()
+})
