@@ -82,7 +82,7 @@ it('groups are read again from a log that was opened again', async () => {
   const file = log.segments[0]?.logPath ?? ''
   log.abandon()
   truncateSync(file, first)
-  await expect.poll(() => committed(groups), { timeout: 10_000 }).toBeTypeOf('bigint')
+  await expect.poll(() => committed(groups)).toBeTypeOf('bigint')
   expect.soft(committed(groups)).toBe(1n)
   expect(afterTransaction(services, 9n)).toBe(9n)
 })
