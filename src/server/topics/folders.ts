@@ -56,9 +56,15 @@ export function reconcileFolders(
   return strays
 }
 
-/** Before a partition is made. A folder that was offline at the start has not been set aside then, whatever topic it belongs to. */
-export function setNamesakeAside(logs: BrokerLogs, partition: TopicPartition): void {
-  if (!isMissing(logs, partition)) logs.setStray(partition)
+/**
+ * Before a partition is made. A folder that was offline at the start has not been set aside then, whatever topic it belongs to.
+ * @returns false if the partition has its own log already
+ */
+export function makeWayFor(logs: BrokerLogs, partition: TopicPartition, topicId: string): boolean {
+  if (isMissing(logs, partition)) return true
+  if (logs.logs.get(`${partition.topic}-${partition.partition}`)?.topicId === topicId) return false
+  logs.setStray(partition)
+  return true
 }
 
 /** Whether the partition has no folder yet. */

@@ -12,7 +12,7 @@ import {
   type TopicPartition,
 } from '../../storage/index.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import { reconcileFolders, setNamesakeAside, type StrayFolder } from './folders.ts'
+import { makeWayFor, reconcileFolders, type StrayFolder } from './folders.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { Lock } from '../lock.ts'
 import { MetricNames } from './metric-names.ts'
@@ -138,8 +138,7 @@ export class TopicManager {
     for (let partition = from; partition < to && this.#exists(topic); partition++) {
       const wanted = { topic: topic.name, partition }
       if (durability === 'awaited') yield* this.#prepareCreation(wanted)
-      if (this.#exists(topic)) {
-        setNamesakeAside(logs, wanted)
+      if (this.#exists(topic) && makeWayFor(logs, wanted, topic.topicId)) {
         const { log } = logs.create(wanted, topic.topicId, { aside: durability !== 'at once' })
         if (durability === 'awaited') unsynced.push(log)
       }
