@@ -444,12 +444,13 @@ export class Broker {
                 finishDeletions: () => services.topics.finishDeletions(),
               })
             : undefined,
-        reopenFailed: () => {
+        reopenFailed: function* () {
           if (store instanceof ReopeningMetadataStore) store.retry()
-          return logs.reopenFailed((key, partition) => {
+          yield* logs.reopenFailed((key, partition) => {
             groups.reopened(partition)
             replicas.reopened(key)
           })
+          yield* services.topics.makeLackingLogs()
         },
         onFailure: options.onTaskFailure,
       })

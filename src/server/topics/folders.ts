@@ -68,7 +68,7 @@ export function makeWayFor(logs: BrokerLogs, partition: TopicPartition, topicId:
 }
 
 /** Whether the partition has no folder yet. */
-function isMissing(logs: BrokerLogs, { topic, partition }: TopicPartition): boolean {
+export function isMissing(logs: BrokerLogs, { topic, partition }: TopicPartition): boolean {
   const key = `${topic}-${partition}`
   return !logs.logs.has(key) && !logs.offline.has(key)
 }

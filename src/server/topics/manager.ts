@@ -12,7 +12,7 @@ import {
   type TopicPartition,
 } from '../../storage/index.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import { makeWayFor, reconcileFolders, type StrayFolder } from './folders.ts'
+import { isMissing, makeWayFor, reconcileFolders, type StrayFolder } from './folders.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { Lock } from '../lock.ts'
 import { MetricNames } from './metric-names.ts'
@@ -60,6 +60,8 @@ export class TopicManager {
   readonly #deletions = new Map<string, Generator<void, void, void>>()
   /** Held while a topic of the coordinators is made. */
   readonly #creations = new Map<InternalTopic, Lock>()
+  /** Ids of topics with partitions whose folders could not be made. */
+  readonly #lackingLogs = new Set<string>()
   /** Called for each deleted topic; does its work in steps. */
   onDelete: (topic: TopicImage) => Iterable<void> = () => []
 
@@ -313,8 +315,33 @@ export class TopicManager {
     const change = { kind: 'create-partitions', topicId, partitionCount } as const
     const isUnchanged = (): boolean => this.#metadata.image.topicsById.get(topicId) === topic
     if (!(yield* this.#change(change, isUnchanged, durability))) return false
-    yield* this.#makeLogs(topic, topic.partitions.length, partitionCount, durability)
+    try {
+      yield* this.#makeLogs(topic, topic.partitions.length, partitionCount, durability)
+    } catch (error) {
+      this.#lackingLogs.add(topicId)
+      throw error
+    }
     return true
+  }
+
+  /** Makes the logs of partitions that were added while the disk refused their folders, as far as it takes them now. */
+  *makeLackingLogs(): Steps<void> {
+    for (const topicId of this.#lackingLogs) {
+      const topic = this.#metadata.image.topicsById.get(topicId)
+      try {
+        if (topic !== undefined) yield* this.#makeMissing(topic)
+        this.#lackingLogs.delete(topicId)
+      } catch (error) {
+        if (!(error instanceof StorageIoError)) throw error
+      }
+    }
+  }
+
+  *#makeMissing(topic: TopicImage): Steps<void> {
+    for (const partition of topic.partitions.keys()) {
+      if (!isMissing(this.#logs, { topic: topic.name, partition })) continue
+      yield* this.#makeLogs(topic, partition, partition + 1, 'awaited')
+    }
   }
 
   /** {@link reconcileFolders} */
