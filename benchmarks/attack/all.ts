@@ -3,6 +3,7 @@ import { ATTACKS_BY_CHOICE } from './chosen.ts'
 import { ATTACKS_ON_COORDINATORS } from './coordinators.ts'
 import { ATTACKS_BY_CROWDS } from './crowds.ts'
 import { ATTACKS_ON_THE_DISK } from './disk.ts'
+import { ATTACKS_ON_GROUPS } from './groups.ts'
 import { ATTACKS_BY_NUMBER } from './many.ts'
 import { ATTACKS_BY_SETTINGS } from './settings.ts'
 import { ATTACKS_BY_TEXTS } from './texts.ts'
@@ -18,4 +19,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_ON_THE_DISK,
   ...ATTACKS_BY_CHOICE,
   ...ATTACKS_BY_SETTINGS,
+  ...ATTACKS_ON_GROUPS,
 ]

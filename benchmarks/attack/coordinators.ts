@@ -2,7 +2,10 @@ import { strict as assert } from 'node:assert'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ERROR_CODES } from '../../src/error-codes.ts'
 import { INIT_PRODUCER_ID_REQUEST } from '../../src/protocol/messages/init-producer-id-request.ts'
-import { OFFSET_COMMIT_REQUEST } from '../../src/protocol/messages/offset-commit-request.ts'
+import {
+  OFFSET_COMMIT_REQUEST,
+  type OffsetCommitRequest,
+} from '../../src/protocol/messages/offset-commit-request.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
 import { ProtocolWriter } from '../../src/protocol/writer.ts'
 import { type Attack, connectAll, createTopics, createWide, range } from './attacks.ts'
@@ -26,7 +29,7 @@ import {
 
 const PARTITIONS = 10_000
 /** Who commits without being a member. */
-const OUTSIDER = { generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null }
+export const OUTSIDER = { generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null }
 export const NEW_PRODUCER = {
   ...{ transactionTimeoutMs: 60_000, producerId: -1n, producerEpoch: -1 },
   ...{ enable2Pc: false, keepPreparedTxn: false },
@@ -36,13 +39,13 @@ const ALL_TRANSACTIONS = {
   ...{ durationFilter: -1n, transactionalIdPattern: null },
 }
 const OFFSET = { committedOffset: 7n, committedLeaderEpoch: -1, committedMetadata: '' }
-const ALL_OFFSETS = [
-  {
-    name: 'wide',
-    topicId: ZERO_UUID,
-    partitions: range(PARTITIONS).map((partitionIndex) => ({ ...OFFSET, partitionIndex })),
-  },
-]
+const ALL_OFFSETS = offsetsOf(range(PARTITIONS))
+
+/** Of the topic `wide`, as a commit has them. */
+export function offsetsOf(partitions: readonly number[]): OffsetCommitRequest['topics'] {
+  const offsets = partitions.map((partitionIndex) => ({ ...OFFSET, partitionIndex }))
+  return [{ name: 'wide', topicId: ZERO_UUID, partitions: offsets }]
+}
 
 /** A client whose broker has both coordinators. */
 export async function connectToCoordinators(port: number): Promise<AttackClient> {

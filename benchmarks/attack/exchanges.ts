@@ -39,6 +39,8 @@ import { INIT_PRODUCER_ID_REQUEST } from '../../src/protocol/messages/init-produ
 import { INIT_PRODUCER_ID_RESPONSE } from '../../src/protocol/messages/init-producer-id-response.ts'
 import { JOIN_GROUP_REQUEST } from '../../src/protocol/messages/join-group-request.ts'
 import { JOIN_GROUP_RESPONSE } from '../../src/protocol/messages/join-group-response.ts'
+import { LEAVE_GROUP_REQUEST } from '../../src/protocol/messages/leave-group-request.ts'
+import { LEAVE_GROUP_RESPONSE } from '../../src/protocol/messages/leave-group-response.ts'
 import { LIST_GROUPS_REQUEST } from '../../src/protocol/messages/list-groups-request.ts'
 import { LIST_GROUPS_RESPONSE } from '../../src/protocol/messages/list-groups-response.ts'
 import { LIST_OFFSETS_REQUEST } from '../../src/protocol/messages/list-offsets-request.ts'
@@ -118,6 +120,7 @@ export const INIT_PRODUCER_ID = {
   response: INIT_PRODUCER_ID_RESPONSE,
 }
 export const JOIN_GROUP = { request: JOIN_GROUP_REQUEST, response: JOIN_GROUP_RESPONSE }
+export const LEAVE_GROUP = { request: LEAVE_GROUP_REQUEST, response: LEAVE_GROUP_RESPONSE }
 export const LIST_GROUPS = { request: LIST_GROUPS_REQUEST, response: LIST_GROUPS_RESPONSE }
 export const LIST_OFFSETS = { request: LIST_OFFSETS_REQUEST, response: LIST_OFFSETS_RESPONSE }
 export const LIST_TRANSACTIONS = {

@@ -1,0 +1,215 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { ConsumerGroupHeartbeatRequest } from '../../src/protocol/messages/consumer-group-heartbeat-request.ts'
+import type { ConsumerGroupHeartbeatResponse } from '../../src/protocol/messages/consumer-group-heartbeat-response.ts'
+import { type Attack, connectAll, createTopics, createWide, range } from './attacks.ts'
+import { type AttackClient, frameOf } from './client.ts'
+import { connectToCoordinators, NEW_PRODUCER, offsetsOf, OUTSIDER } from './coordinators.ts'
+import {
+  CONSUMER_GROUP_HEARTBEAT,
+  CREATE_PARTITIONS,
+  END_TXN,
+  INCREMENTAL_ALTER_CONFIGS,
+  INIT_PRODUCER_ID,
+  JOIN_GROUP,
+  LEAVE_GROUP,
+  OFFSET_COMMIT,
+  TXN_OFFSET_COMMIT,
+} from './exchanges.ts'
+
+/** What a member says once it has joined. */
+const UNCHANGED = { subscribedTopicNames: null, topicPartitions: null, rebalanceTimeoutMs: -1 }
+
+/** A first heartbeat of `m` in `g`, unless `request` says otherwise. */
+function heartbeat(
+  client: AttackClient,
+  request: Partial<ConsumerGroupHeartbeatRequest>,
+): Promise<ConsumerGroupHeartbeatResponse | undefined> {
+  return client.call(CONSUMER_GROUP_HEARTBEAT, 1, {
+    ...{ groupId: 'g', memberId: 'm', memberEpoch: 0, instanceId: null, rackId: null },
+    ...{ serverAssignor: null, rebalanceTimeoutMs: 60_000, topicPartitions: [] },
+    ...{ subscribedTopicNames: [], subscribedTopicRegex: null },
+    ...request,
+  })
+}
+
+async function widen(client: AttackClient, name: string, count: number): Promise<void> {
+  const topics = [{ name, count, assignments: null }]
+  await client.call(CREATE_PARTITIONS, 3, { topics, timeoutMs: 60_000, validateOnly: false })
+}
+
+function errorCodes(answers: readonly ({ readonly errorCode: number } | undefined)[] = []): string {
+  return `error codes ${[...new Set(answers.map((answer) => answer?.errorCode))].join(', ')}`
+}
+
+/** Attacks by what groups keep, and by giving it up. */
+export const ATTACKS_ON_GROUPS: readonly Attack[] = [
+  {
+    name: '1500 consumer groups whose topic then grows to 10,000 partitions',
+    run: async (port) => {
+      await createWide(port, 1)
+      const client = await connectToCoordinators(port)
+      const groups = range(1500).map((i) => ({ groupId: `g${i}` }))
+      for (const group of groups)
+        await heartbeat(client, { ...group, subscribedTopicNames: ['wide'] })
+      await widen(client, 'wide', 10_000)
+      const answers = []
+      const end = performance.now() + 30_000
+      for (const group of groups) {
+        if (performance.now() > end) break
+        const answer = await heartbeat(client, { ...group, ...UNCHANGED, memberEpoch: 1 })
+        answers.push({ errorCode: answer?.errorCode ?? -1 })
+      }
+      return `${answers.length} asked; ${errorCodes(answers)}`
+    },
+  },
+  {
+    name: '1200 consumer groups that each begin after another change of 4200 topics',
+    run: async (port) => {
+      await createTopics(
+        port,
+        range(4200).map((i) => `t${i}`),
+      )
+      const client = await connectToCoordinators(port)
+      const answers = []
+      for (const i of range(1200)) {
+        await widen(client, `t${i}`, 2)
+        answers.push(await heartbeat(client, { groupId: `g${i}`, subscribedTopicNames: ['light'] }))
+      }
+      return errorCodes(answers)
+    },
+  },
+  {
+    name: '300 members with an expression each, which match 1000 topics',
+    run: async (port) => {
+      const client = await connectToCoordinators(port)
+      for (const i of range(300)) {
+        await heartbeat(client, { memberId: `m${i}`, subscribedTopicRegex: `t.*|x${i}` })
+      }
+      await createTopics(
+        port,
+        range(1000).map((i) => `t${i}`.padEnd(20, 'x')),
+      )
+      const answers = []
+      for (const _ of range(15)) {
+        answers.push(await heartbeat(client, { memberId: 'm0', subscribedTopicRegex: 't.*|x0' }))
+        await sleep(1000)
+      }
+      return errorCodes(answers)
+    },
+  },
+  {
+    name: '25 clients with costly expressions, beside one with a plain one',
+    run: async (port) => {
+      const honest = await connectToCoordinators(port)
+      const end = performance.now() + 8000
+      const attacks = (await connectAll(port, 25)).map(async (client, i) => {
+        for (let k = 0; performance.now() < end; k++) {
+          const subscribedTopicRegex = `${k}${'\\pL{1000}'.repeat(1700)}`
+          await heartbeat(client, { groupId: `a${i}`, subscribedTopicRegex })
+        }
+      })
+      const answers = []
+      for (let k = 0; performance.now() < end; k++) {
+        await sleep(300)
+        answers.push(await heartbeat(honest, { groupId: `h${k}`, subscribedTopicRegex: 'li.*' }))
+      }
+      await Promise.all(attacks)
+      return `the plain one: ${errorCodes(answers)}`
+    },
+  },
+  {
+    name: 'LeaveGroup of 100 members with 9000 topics of their own each',
+    run: async (port) => {
+      const client = await connectToCoordinators(port)
+      const members = range(100).map((i) => ({
+        memberId: `m${i}`,
+        groupInstanceId: null,
+        reason: null,
+      }))
+      for (const { memberId } of members) {
+        const subscribedTopicNames = range(9000).map((k) => `${memberId}-${k}`)
+        await heartbeat(client, { memberId, subscribedTopicNames })
+      }
+      const answer = await client.call(LEAVE_GROUP, 5, { groupId: 'g', memberId: '', members })
+      return errorCodes(answer?.members)
+    },
+  },
+  {
+    name: 'LeaveGroup of 9000 static members with 90 protocols each',
+    run: async (port) => {
+      const client = await connectToCoordinators(port)
+      const metadata = Buffer.alloc(0)
+      const protocols = range(90).map((i) => ({ name: `${i}`.padStart(20, 'p'), metadata }))
+      const members = range(9000).map((i) => ({
+        memberId: '',
+        groupInstanceId: `i${i}`,
+        reason: null,
+      }))
+      const join = { groupId: 'g', protocolType: 'x', protocols }
+      const times = { sessionTimeoutMs: 600_000, rebalanceTimeoutMs: 600_000 }
+      for (let from = 0; from < members.length; from += 100) {
+        const clients = await connectAll(port, 100)
+        for (const [i, member] of members.slice(from, from + 100).entries()) {
+          clients[i]?.socket.write(frameOf(JOIN_GROUP.request, 9, { ...join, ...times, ...member }))
+        }
+        await sleep(100)
+        for (const each of clients) each.close()
+      }
+      await sleep(2000)
+      const answer = await client.call(LEAVE_GROUP, 5, { groupId: 'g', memberId: '', members })
+      return errorCodes(answer?.members)
+    },
+  },
+  {
+    name: '10,000 open transactions over one offset, named as often while another one ends',
+    run: async (port) => {
+      await createWide(port, 1000)
+      const client = await connectToCoordinators(port)
+      const commit = async (
+        transactionalId: string,
+        groupIds: readonly string[],
+        count: number,
+      ) => {
+        const asked = { ...NEW_PRODUCER, transactionTimeoutMs: 900_000, transactionalId }
+        const { producerId = -1n, producerEpoch = -1 } =
+          (await client.call(INIT_PRODUCER_ID, 4, asked)) ?? {}
+        const producer = { transactionalId, producerId, producerEpoch }
+        const topics = offsetsOf(range(count))
+        for (const groupId of groupIds) {
+          await client.call(TXN_OFFSET_COMMIT, 5, { ...producer, ...OUTSIDER, groupId, topics })
+        }
+        return producer
+      }
+      for (const i of range(10_000)) await commit(`t${i}`, ['g'], 1)
+      const large = await commit(
+        'large',
+        range(100).map((i) => `h${i}`),
+        1000,
+      )
+      await client.call(END_TXN, 5, { ...large, committed: true })
+      const topics = offsetsOf(range(10_000).fill(0))
+      const answer = await client.call(OFFSET_COMMIT, 8, {
+        ...OUTSIDER,
+        groupId: 'g',
+        retentionTimeMs: -1n,
+        topics,
+      })
+      return errorCodes(answer?.topics[0]?.partitions)
+    },
+  },
+  {
+    name: '24,000 offsets of a group with an id of 3 KB, to a topic that takes any batch',
+    run: async (port) => {
+      await createWide(port, 1)
+      const client = await connectToCoordinators(port)
+      const configs = [{ name: 'max.message.bytes', configOperation: 0, value: '2000000000' }]
+      const resources = [{ resourceType: 2, resourceName: '__consumer_offsets', configs }]
+      await client.call(INCREMENTAL_ALTER_CONFIGS, 1, { resources, validateOnly: false })
+      const answer = await client.call(OFFSET_COMMIT, 8, {
+        ...{ ...OUTSIDER, groupId: '€'.repeat(1000), retentionTimeMs: -1n },
+        topics: offsetsOf(range(24_000).fill(0)),
+      })
+      return errorCodes(answer?.topics[0]?.partitions)
+    },
+  },
+]
