@@ -15,9 +15,8 @@ export interface Leaving {
 export function leavingAtOnce(group: Group, leaving: readonly Leaving[]): number {
   let names = 0
   const count = leaving.findIndex((each, i) => {
-    const isFull = i === MEMBERS_AT_ONCE || names >= NAMES_AT_ONCE
     names += namesOf(group, each)
-    return isFull
+    return i === MEMBERS_AT_ONCE || (i > 0 && names > NAMES_AT_ONCE)
   })
   return count < 0 ? leaving.length : count
 }

@@ -14,7 +14,7 @@ const LEAST_INTERVAL_MS = 10_000
 /** After this time they are searched again in any case. Kafka: group.consumer.regex.refresh.interval.ms, an internal setting */
 const REFRESH_INTERVAL_MS = 600_000
 /** What the expressions of a group match is written in one step, and in one batch. */
-const MOST_MATCHED = { topics: 30_000, chars: 1_000_000 }
+const MOST_MATCHED = { topics: 20_000, chars: 1_000_000 }
 
 /**
  * Which topics the regular expressions of groups match. They are searched in the background: the first answer to a new
