@@ -8,9 +8,15 @@ export interface GroupProtocol {
   readonly metadata: Buffer
 }
 
-/** Names and metadata. */
+/** Clients name up to five. */
+const FEW_PROTOCOLS = 8
+/** Far more than its memory: a collection of the heap takes 0.2 s with the objects of a million. */
+const FURTHER_PROTOCOL_BYTES = 4096
+
+/** Names and metadata, and a charge for each protocol beyond a few. */
 export function sizeOfProtocols(protocols: readonly GroupProtocol[]): number {
-  return protocols.reduce((sum, { name, metadata }) => sum + name.length + metadata.length, 0)
+  const charge = Math.max(0, protocols.length - FEW_PROTOCOLS) * FURTHER_PROTOCOL_BYTES
+  return protocols.reduce((sum, { name, metadata }) => sum + name.length + metadata.length, charge)
 }
 
 /** The fields of a member's join. */

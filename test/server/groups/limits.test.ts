@@ -219,3 +219,12 @@ it('a commit makes no batch above 8 MiB, whatever the topic allows', () => {
   expect(commit(2000)).toEqual(Array.from({ length: 2000 }, () => 'NONE'))
   expect(commit(9000)).toBe('UNKNOWN_SERVER_ERROR')
 })
+
+it('many protocols count, even if they say nothing', () => {
+  const groups = harness({ maxProtocolBytes: 100_000 })
+  const join = (count: number): unknown => {
+    const protocols = names(count).map((name) => ({ name, metadata: Buffer.alloc(0) }))
+    return groups.join(`g${count}`, { protocolType: 'x', protocols })?.error
+  }
+  expect([join(30), join(20), join(8)]).toEqual(['NONE', 'GROUP_MAX_SIZE_REACHED', 'NONE'])
+})
