@@ -110,7 +110,7 @@ it('members with thousands of topics that fall silent together are taken out a f
   const subscribedTopicNames = Array.from({ length: 6000 }, (_, i) => `topic-${i}`)
   for (const id of ['b', 'c', 'd']) groups.heartbeat('g', id, 0, { ...JOIN, subscribedTopicNames })
   groups.clock.advance(SESSION_MS)
-  expect(described(groups)).toMatchObject({ members: [], epoch: 4 + 2 })
+  expect(described(groups)).toMatchObject({ members: [], epoch: 4 + 3 })
 })
 
 it('a classic member makes a classic group if the last consumer is taken out during its join', () => {
