@@ -1,9 +1,11 @@
 import { readFileSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
+import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { type ConfigProperties, inOneGo, type Log, LogManager } from '../../../src/storage/index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { runs } from '../../support/part.ts'
 
 const TOPIC_ID = 'AAECAwQFBgcICQoLDA0ODw'
 const ORDERS = { topic: 'orders', partition: 0 }
@@ -133,3 +135,68 @@ it.each(['at once', 'after a restart'])(
     logs.close()
   },
 )
+
+/** The keys that have a value for who reads the log from its start. */
+function keysOf(log: Log): Set<string> {
+  const keys = new Set<string>()
+  for (const batch of log.batches()) {
+    for (const { key, value } of batch.records()) {
+      if (value === null) keys.delete(String(key))
+      else keys.add(String(key))
+    }
+  }
+  return keys
+}
+
+it('whatever was noted of a log, only appends, deletions and truncations change what its readers get', async () => {
+  const event = fc.constantFrom(
+    ...(['append', 'append', 'clean', 'clean', 'trim', 'truncate', 'create again'] as const),
+    ...(['checkpoint', 'restart', 'kill', 'offline'] as const),
+  )
+  const letters = fc.string({ unit: fc.constantFrom(...'abAB'), minLength: 1, maxLength: 4 })
+  const events = fc.array(fc.tuple(event, letters), { minLength: 30, maxLength: 40 })
+  const property = fc.asyncProperty(events, async (all) => {
+    const root = temporaryFolder()
+    const open = opener(root, { ...COMPACTED, 'cleanup.policy': 'compact,delete' })
+    let logs = open()
+    logs.create(ORDERS, TOPIC_ID)
+    let expected = new Set<string>()
+    for (const [what, keys] of all) {
+      const log = orders(logs)
+      const middle = (log.logStartOffset + log.logEndOffset) / 2n
+      if (what === 'append') {
+        append(log, keys)
+        for (const key of keys) {
+          if (key === key.toLowerCase()) expected.add(key)
+          else expected.delete(key.toLowerCase())
+        }
+      } else if (what === 'clean') inOneGo(logs.cleanDirty())
+      else if (what === 'trim') log.deleteRecords(middle)
+      else if (what === 'truncate') log.truncateTo(middle)
+      else if (what === 'create again') {
+        logs.delete([ORDERS])
+        logs.create(ORDERS, TOPIC_ID)
+        expected.clear()
+      } else if (what === 'offline') {
+        log.abandon()
+        for (const [from, to] of [
+          ['orders-0', 'away'],
+          ['away', 'orders-0'],
+        ] as const) {
+          renameSync(join(root, from), join(root, to))
+          inOneGo(logs.reopenFailed(() => undefined))
+        }
+      } else if (what !== 'checkpoint') {
+        if (what === 'kill') logs.abandon()
+        else logs.close()
+        logs = open()
+      }
+      // As in Kafka, a log start is durable with the next checkpoint.
+      if (what === 'checkpoint' || what === 'trim') await logs.checkpoint()
+      if (what === 'trim' || what === 'truncate') expected = keysOf(log)
+      expect(keysOf(orders(logs))).toEqual(expected)
+    }
+    logs.close()
+  })
+  await fc.assert(property, { numRuns: runs(20) })
+})
