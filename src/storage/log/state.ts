@@ -242,11 +242,17 @@ export class LogState {
     if (this.#cleaning === steps) this.#cleaning = undefined
   }
 
-  /** Called before segments are taken away or closed. */
+  /** Called before segments are taken away or closed. The log is unusable if the disk keeps what the pass has begun to write. */
   endCleaning(): void {
     const steps = this.#cleaning
     this.#cleaning = undefined
-    steps?.return(undefined)
+    try {
+      steps?.return(undefined)
+    } catch (error) {
+      // A `.cleaned` file that stays would undo a later swap after a crash. The next opening removes it.
+      this.#status = 'failed'
+      if (!(error instanceof StorageIoError)) throw error
+    }
   }
 
   /** What is in memory may no longer agree with the files. */
@@ -258,10 +264,10 @@ export class LogState {
   /** See `Log.close`. */
   close(sync: boolean, flush: boolean): void {
     const { context, local } = this
+    this.endCleaning()
     if (flush) this.checkWritable()
     if (this.#status === 'failed' || context.readOnly) this.abandon()
     if (this.#status === 'closed') return
-    this.endCleaning()
     this.#status = 'failed' // until everything below has been done
     const syncs = sync && !this.#isAsClosed
     if (syncs) this.backlog?.settle()

@@ -199,3 +199,27 @@ test('a compaction of a large batch is many short steps, and the log grows betwe
   expect(content(log).offsets.slice(0, 3)).toEqual([19_998n, 19_999n, 20_000n])
   log.close()
 })
+
+test.each<[string, (log: Log) => unknown]>([
+  ['a flush', (log) => expect(() => log.flush()).toThrow(StorageIoError)],
+  ['another policy', (log) => log.updateConfig({ ...log.config, compact: false })],
+])('a log is unusable if %s ends a compaction whose files cannot be removed', (_, interrupt) => {
+  const fs = new FaultFileSystem()
+  const log = open(fs)
+  fill(log)
+  const builder = new BatchBuilder()
+  builder.append(1767225600000n, { key: Buffer.from('last'), value: Buffer.from('unflushed') })
+  log.appendAsLeader(builder.build() ?? Buffer.alloc(0))
+  const firstUncleanableOffset = log.segments.at(-1)?.baseOffset ?? 0n
+  const steps = log.cleanInSteps({ firstDirtyOffset: 0n, firstUncleanableOffset })
+  while (!fs.list(DIR).some((name) => name.endsWith('.cleaned'))) steps.next()
+  fs.failWhen(() => true)
+  interrupt(log)
+  fs.failWhen(undefined)
+  // A second sync would succeed without the record, and what is left would undo a later swap after a crash.
+  expect(log.isOpen).toBe(false)
+  log.abandon()
+  expect(fs.openFiles).toEqual([])
+  open(fs).close()
+  expect(fs.list(DIR).filter((name) => name.endsWith('.cleaned'))).toEqual([])
+})
