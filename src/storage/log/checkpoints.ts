@@ -9,6 +9,7 @@ import {
   writeOffsetCheckpoint,
 } from '../checkpoints/offset-checkpoint.ts'
 import type { DescriptorPool } from '../files/descriptor-pool.ts'
+import type { Compaction } from './compaction.ts'
 import type { Log } from './log.ts'
 import { readRootCheckpoint } from './root-checkpoints.ts'
 import type { StateBefore } from './state-before.ts'
@@ -30,6 +31,7 @@ export class Checkpoints {
   /** Logs that keep their starts: records that were deleted must not come back with them. */
   readonly #offline: ReadonlyMap<string, unknown>
   readonly #before: StateBefore
+  readonly #compaction: Compaction
   /** Partitions that the files name, */
   #names: Set<string>
   /** and those that they name until the next ones are on the disk. */
@@ -38,7 +40,6 @@ export class Checkpoints {
   #writtenAtOnce = 0
   #isClosed = false
 
-  /** @param options.cleaned partitions that the cleaner's checkpoint names */
   constructor(options: {
     readonly fs: DescriptorPool
     readonly root: string
@@ -46,7 +47,7 @@ export class Checkpoints {
     readonly waiting: WaitingLogs
     readonly offline: ReadonlyMap<string, unknown>
     readonly before: StateBefore
-    readonly cleaned: Iterable<string>
+    readonly compaction: Compaction
   }) {
     this.#fs = options.fs
     this.#root = options.root
@@ -54,8 +55,10 @@ export class Checkpoints {
     this.#waiting = options.waiting
     this.#offline = options.offline
     this.#before = options.before
+    this.#compaction = options.compaction
     const { recoveryPoints, logStarts } = options.before
-    this.#names = new Set([...recoveryPoints.keys(), ...logStarts.keys(), ...options.cleaned])
+    const cleaned = options.compaction.offsets.keys()
+    this.#names = new Set([...recoveryPoints.keys(), ...logStarts.keys(), ...cleaned])
   }
 
   /** Whether a file may have an entry for the partition. */
@@ -109,9 +112,13 @@ export class Checkpoints {
   #writeAside(checkpoints: () => readonly Checkpoint[]): Promise<boolean> {
     const writing = this.#lastAside.then(async () => {
       const before = this.#writtenAtOnce
-      const isWanted = (): boolean => !this.#isClosed && this.#writtenAtOnce === before
-      if (!isWanted()) return false
+      const cleanerBefore = this.#compaction.writeCount
+      if (this.#isClosed) return false
       for (const [name, offsets] of checkpoints()) {
+        const isWanted = (): boolean =>
+          !this.#isClosed &&
+          this.#writtenAtOnce === before &&
+          (name !== CLEANER_OFFSET_CHECKPOINT_NAME || this.#compaction.writeCount === cleanerBefore)
         const steps = encodeOffsetCheckpoint(offsets)
         let step = steps.next()
         for (; step.done !== true; step = steps.next()) await nextTurn()

@@ -36,6 +36,7 @@ export class Compaction {
   readonly #dedupeBufferBytes: number | undefined
   readonly #offsets: Map<string, bigint>
   readonly #uncleanable = new Set<string>()
+  #writeCount = 0
   /** Takes the place of {@link writeOffsets} in steps that can be waited for. */
   writeAside: ((offsets: ReadonlyMap<string, bigint>) => Promise<void>) | undefined
 
@@ -57,6 +58,11 @@ export class Compaction {
   /** Where the dirty part of each log begins, by `topic-partition`. */
   get offsets(): ReadonlyMap<string, bigint> {
     return this.#offsets
+  }
+
+  /** Calls of {@link writeOffsets}. */
+  get writeCount(): number {
+    return this.#writeCount
   }
 
   /** The log was deleted. */
@@ -143,6 +149,7 @@ export class Compaction {
 
   /** What is known of deleted logs goes from the checkpoint. */
   writeOffsets(): void {
+    this.#writeCount++
     const path = join(this.#root, CLEANER_OFFSET_CHECKPOINT_NAME)
     writeOffsetCheckpoint(this.#fs, path, this.#offsets)
   }

@@ -98,7 +98,7 @@ export class LogManager {
     this.#checkpoints = new Checkpoints({
       ...{ fs: this.#fs, root, logs: this.#logs, waiting: this.#waiting, offline: this.#offline },
       before: this.#before,
-      cleaned: this.#compaction.offsets.keys(),
+      compaction: this.#compaction,
     })
     if (options.syncsAside !== true) return
     this.#compaction.writeAside = (offsets) => this.#checkpoints.writeCleanerAside(offsets)

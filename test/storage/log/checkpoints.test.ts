@@ -5,7 +5,7 @@ import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import type { OpenFile, OpenMode } from '../../../src/storage/files/file-system.ts'
 import { ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
-import type { ConfigProperties, Log } from '../../../src/storage/index.ts'
+import { inOneGo, type ConfigProperties, type Log } from '../../../src/storage/index.ts'
 import { LogManager } from '../../../src/storage/log/manager.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
@@ -18,6 +18,7 @@ class CountedSyncs extends ForwardingFileSystem {
   count = 0
   /** Files that another thread has synced first. */
   readonly ahead = new Set<string>()
+  onAhead: ((name: string) => void) | undefined
 
   override open(path: string, mode: OpenMode): OpenFile {
     const file = super.open(path, mode)
@@ -30,6 +31,7 @@ class CountedSyncs extends ForwardingFileSystem {
       },
       syncAhead: async () => {
         this.ahead.add(basename(path))
+        this.onAhead?.(basename(path))
         await syncAhead?.()
       },
     })
@@ -102,5 +104,19 @@ it('a compaction waits for the disk in another thread', async () => {
   const unused = (): Promise<Buffer> => Promise.reject(new Error('the batches are small'))
   for (const step of logs.cleanDirty({ compress: unused, decompress: unused })) await step
   expect([...fs.ahead]).toEqual(['00000000000000000000.log.cleaned'])
+  logs.close()
+})
+
+it("a compaction may write the cleaner's checkpoint at once while that is written aside", async () => {
+  const { root, logs, fs } = opened({ 'cleanup.policy': 'compact' })
+  const { log } = logs.create(orders, TOPIC_ID)
+  for (let i = 0; i < 5; i++) append(log)
+  log.roll()
+  const name = 'cleaner-offset-checkpoint'
+  fs.onAhead = (synced) => {
+    if (synced === `${name}.tmp`) inOneGo(logs.cleanDirty())
+  }
+  await logs.checkpoint()
+  expect(readFileSync(join(root, name), 'utf8')).toBe('0\n1\norders 0 5\n')
   logs.close()
 })
