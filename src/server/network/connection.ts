@@ -61,6 +61,8 @@ const GRACE_MS = 10_000
 const SLOWEST_BYTES_PER_MS = 8
 /** How long a request waits while its socket is not read, and nobody would see the client leave. */
 const UNSEEN_MS = 3000
+/** How long a request waits for other clients after its own has closed its side: a join could keep its place for minutes. */
+const ABANDONED_MS = 10_000
 /** How long a client may take to close its side and to read the last answer. */
 const END_MS = 1000
 /** Why signals are aborted: one for all, because an error of its own with its stack takes most of the time in which a client is let go. */
@@ -136,6 +138,7 @@ export class Connection {
     socket.on('end', () => {
       CLOSING.run(() => {
         this.#ended = true
+        this.#lastProgress = performance.now()
         this.#left.abort(GONE)
         this.#next()
       })
@@ -232,10 +235,12 @@ export class Connection {
     if (this.#isWaiting || this.#isHeldBack) this.#lastProgress = now
     const still = now - this.#lastProgress
     const isSending = this.#unsent !== undefined
-    const isReceiving = !this.#busy && !this.#isMuted && this.#assembler.bytes > 0
+    // What a throttled client has sent before it left is not taken any later.
+    const isReceiving = !this.#busy && (this.#ended || !this.#isMuted) && this.#assembler.bytes > 0
+    const isAbandoned = this.#ended && this.#busy && !this.#isInUse && !isSending
     if ((isSending || isReceiving) && still > stalledMs) this.close()
     else if (!this.#busy && !isSending && still > idleMs) this.close()
-    else if (this.#isTooSlow(now)) this.close()
+    else if (this.#isTooSlow(now) || (isAbandoned && still > ABANDONED_MS)) this.close()
     else if (this.#busy && !isSending && this.socket.isPaused() && still > UNSEEN_MS)
       this.#hurry(now)
   }

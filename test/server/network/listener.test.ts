@@ -671,3 +671,25 @@ it('a request that waits is hurried if so much follows it that a close would not
   await expect.poll(() => signals.length).toBeGreaterThan(1)
   expect(signals[1]).not.toBe(signals[0])
 })
+
+it.each([
+  ['waits for others', 10_000],
+  ['is throttled', 60_000],
+])('a client that has left while it %s gives its place up', async (how, afterMs) => {
+  const listener = await listen((_, connection) => {
+    connection.releaseFrame()
+    if (how === 'waits for others') return new Promise(() => undefined)
+    connection.mute(1, { after: () => () => undefined })
+    return 'none'
+  })
+  const client = new Client(listener)
+  client.send('first', 'second')
+  const before = performance.now()
+  client.socket.end()
+  await expect.poll(() => [...listener.connections][0]?.leaving.aborted).toBe(true)
+  const [connection = expect.fail('no connection')] = listener.connections
+  connection.sweep(before + afterMs - 1)
+  expect(connection.isClosed).toBe(false)
+  connection.sweep(performance.now() + afterMs + 1)
+  expect(connection.isClosed).toBe(true)
+})
