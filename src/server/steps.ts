@@ -38,20 +38,20 @@ export function* filterInSteps<Item>(
 /**
  * Does work as if it had no pauses: it begins again if what it depends on has changed in one of them.
  * @param stateOf what it depends on, as values that are compared by identity
- * @param work changes nothing before its last step
+ * @param work changes nothing before its last step; it learns whether this attempt has no pauses
  */
 export function* undisturbed<Result>(
   stateOf: () => readonly unknown[],
-  work: () => Steps<Result>,
+  work: (isUninterrupted: boolean) => Steps<Result>,
 ): Steps<Result> {
   for (let attempt = 0; attempt < MOST_ATTEMPTS; attempt++) {
     const before = stateOf()
-    const steps = work()
+    const steps = work(false)
     do {
       const step = steps.next()
       if (step.done === true) return step.value
       yield step.value
     } while (stateOf().every((value, i) => value === before[i]))
   }
-  return inOneGo(work())
+  return inOneGo(work(true))
 }

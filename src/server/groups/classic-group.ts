@@ -58,6 +58,7 @@ export class ClassicGroup {
   /** When the state was entered; −1 if an old record does not hold it. */
   #stateTimestamp: bigint
   #awaitingJoinCount = 0
+  #revision = 0
   generation = 0
   /** Raised by each commit of offsets. */
   commitCount = 0
@@ -104,6 +105,11 @@ export class ClassicGroup {
     return group
   }
 
+  /** Raised by each change of its members, or of what they say or have. */
+  get revision(): number {
+    return this.#revision
+  }
+
   get state(): GroupState {
     return this.#state
   }
@@ -134,6 +140,7 @@ export class ClassicGroup {
 
   /** @param by 1 for who comes, −1 for who leaves */
   #count({ protocols, assignment }: GroupMember, by: 1 | -1): void {
+    this.#revision++
     this.#protocolBytes += by * (sizeOfProtocols(protocols) + assignment.length)
     const supporters = (this.#supporters ??= new Map<string, number>())
     for (const name of new Set(protocols.map((protocol) => protocol.name))) {
@@ -144,6 +151,7 @@ export class ClassicGroup {
   }
 
   assign(member: GroupMember, assignment: Buffer): void {
+    this.#revision++
     this.#protocolBytes += assignment.length - member.assignment.length
     member.assignment = assignment
   }
@@ -267,6 +275,7 @@ export class ClassicGroup {
       },
     )
     this.#members.set(newMemberId, replaced)
+    this.#revision++
     if (this.leader === oldMemberId) this.leader = newMemberId
     this.#staticMembers.set(groupInstanceId, newMemberId)
     return replaced

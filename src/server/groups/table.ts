@@ -137,13 +137,13 @@ export class GroupTable {
     return this.#groups.get(groupId)
   }
 
-  /** What changes with a consumer group, and with the state and generation of a classic one. */
+  /** What changes with a group, but not with its offsets. */
   stateOf(groupId: string): readonly unknown[] {
     const group = this.refusal(groupId) ?? this.find(groupId)
     if (typeof group !== 'object') return [group]
     return group.type === 'consumer'
       ? [group, group.revision]
-      : [group, group.state, group.generation]
+      : [group, group.state, group.generation, group.revision]
   }
 
   /** Whether a group can be added. If not, stderr says so. */

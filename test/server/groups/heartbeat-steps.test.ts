@@ -130,3 +130,34 @@ it('a classic member makes a classic group if the last consumer is taken out dur
   expect(answers).toMatchObject([{ error: 'NONE', generation: 1 }])
   expect(groups.coordinator.describeConsumerGroup('g')).toBe('classic')
 })
+
+it('an upgrade during which a static member comes back has its new id', () => {
+  const upgrading = (): [GroupHarness, ReturnType<GroupHarness['heartbeatInSteps']>] => {
+    const groups = harness()
+    groups.join('classic', { groupInstanceId: 'i' })
+    return [groups, groups.heartbeatInSteps('classic', 'b', 0, JOIN)]
+  }
+  const { length } = [...upgrading()[1]]
+  expect(length).toBeGreaterThan(5)
+  for (let pause = 1; pause <= length; pause++) {
+    const [groups, steps] = upgrading()
+    for (let i = 0; i < pause; i++) steps.next()
+    const { memberId } = groups.join('classic', { groupInstanceId: 'i' }) ?? {}
+    inOneGo(steps)
+    const group = groups.coordinator.describeConsumerGroup('classic')
+    const ids = typeof group === 'object' ? group.members.map((each) => each.memberId) : group
+    expect(new Set(ids)).toEqual(new Set(['b', memberId]))
+  }
+})
+
+it('a large classic group that changes in every pause is upgraded later', () => {
+  const groups = harness()
+  let count = 0
+  const join = (): unknown => groups.join('classic', { groupInstanceId: `i${count++}` })
+  while (count < 101) join()
+  const steps = groups.heartbeatInSteps('classic', 'b', 0, JOIN)
+  expect(() => {
+    while (steps.next().done !== true) join()
+  }).toThrow(expect.objectContaining({ code: 'COORDINATOR_LOAD_IN_PROGRESS' }))
+  expect(groups.heartbeat('classic', 'b', 0, JOIN).memberId).toBe('b')
+})

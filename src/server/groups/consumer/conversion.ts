@@ -3,6 +3,8 @@ import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
 import { messageOf } from '../../../system-errors.ts'
 import type { Clock } from '../../clock.ts'
 import type { MetadataImage } from '../../../cluster/metadata/image.ts'
+import type { Steps } from '../../../storage/index.ts'
+import { mapInSteps } from '../../steps.ts'
 import { CONSUMER_PROTOCOL_TYPE, ClassicGroup } from '../classic-group.ts'
 import { GroupMember } from '../member.ts'
 import { MAX_TOPICS, topicCountOf } from '../subscribed-topics.ts'
@@ -17,10 +19,11 @@ import {
   targetRecord,
 } from './records.ts'
 import { GroupRefusal } from './refusal.ts'
-import { membershipWith, metadataHashOf } from './subscriptions.ts'
+import { membershipWith, metadataHashInSteps } from './subscriptions.ts'
 
-/** An upgrade is one step, and one batch. With the default `max.message.bytes` that holds less. */
+/** An upgrade is one batch, which is taken over in one step. With the default `max.message.bytes` that holds less. */
 const MAX_UPGRADED_BYTES = 2 * 1024 * 1024
+const MAX_UPGRADED_MEMBERS = 3000
 
 /** Reads nothing but the beginning of each subscription. */
 export function isTooLargeToUpgrade({
@@ -28,6 +31,7 @@ export function isTooLargeToUpgrade({
   protocolBytes,
   protocolName,
 }: ClassicGroup): boolean {
+  if (members.size > MAX_UPGRADED_MEMBERS) return true
   let topics = 0
   for (const { protocols } of members.values()) {
     const chosen = protocols.find(({ name }) => name === protocolName) ?? protocols[0]
@@ -43,22 +47,23 @@ export function isTooLargeToUpgrade({
  * @returns the records of the new group
  * @throws GroupRefusal if the members' assignments hold more than partitions
  */
-export function upgraded(classic: ClassicGroup, image: MetadataImage): GroupRecord[] {
+export function* upgraded(classic: ClassicGroup, image: MetadataImage): Steps<GroupRecord[]> {
   const { groupId, generation } = classic
   const group = new ConsumerGroup(groupId)
   for (const member of classic.members.values()) {
     const converted = consumerMember(classic, member, image)
     group.replay(memberRecord(groupId, converted))
     group.replay(progressRecord(groupId, converted))
+    yield
   }
   const members = group.members.values()
-  const hash = metadataHashOf(membershipWith(group, {}), image)
+  const hash = yield* metadataHashInSteps(membershipWith(group, {}), image)
   return [
-    ...members.map((member) => memberRecord(groupId, member)),
+    ...(yield* mapInSteps(members, (member) => memberRecord(groupId, member))),
     epochRecord(groupId, generation, hash),
-    ...members.map((member) => targetRecord(groupId, member.memberId, member.assigned)),
+    ...(yield* mapInSteps(members, (each) => targetRecord(groupId, each.memberId, each.assigned))),
     targetEpochRecord(groupId, generation),
-    ...members.map((member) => progressRecord(groupId, member)),
+    ...(yield* mapInSteps(members, (member) => progressRecord(groupId, member))),
   ]
 }
 

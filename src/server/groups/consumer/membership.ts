@@ -8,7 +8,7 @@ import type { ClassicGroup } from '../classic-group.ts'
 import { leavingAtOnce } from '../leaving.ts'
 import { groupTombstone } from '../records.ts'
 import type { GroupTable } from '../table.ts'
-import { inOneGo, type Steps } from '../../../storage/index.ts'
+import type { Steps } from '../../../storage/index.ts'
 import { undisturbed } from '../../steps.ts'
 import type { GroupBatch } from '../log.ts'
 import { admit, staticMemberOf, unknownMember } from './admission.ts'
@@ -43,6 +43,8 @@ import { MemberTimers } from './timers.ts'
 
 /** Pause before a member is taken out again, if its records could not be written. */
 const RETRY_MS = 500
+/** A larger classic group is upgraded only while it does not change. */
+const UPGRADED_AT_ONCE = 100
 
 /** Settings of consumer groups; functions because they may be altered. */
 export interface ConsumerGroupSettings {
@@ -109,7 +111,7 @@ export class ConsumerMembership {
 
   /** @throws GroupRefusal */
   heartbeat(request: HeartbeatRequest): Steps<HeartbeatAnswer> {
-    return this.inOrder(request, () => this.#handle(request))
+    return this.inOrder(request, (isUninterrupted) => this.#handle(request, isUninterrupted))
   }
 
   /**
@@ -118,22 +120,23 @@ export class ConsumerMembership {
    */
   inOrder<Result>(
     request: { readonly groupId: string; readonly memberId: string },
-    work: () => Steps<Result>,
+    work: (isUninterrupted: boolean) => Steps<Result>,
   ): Steps<Result> {
     const { table } = this.options
     const stateOf = (): readonly unknown[] => table.stateOf(request.groupId)
     return this.#queue.inOrder(request, undisturbed(stateOf, work))
   }
 
-  *#handle(request: HeartbeatRequest): Steps<HeartbeatAnswer> {
+  *#handle(request: HeartbeatRequest, isUninterrupted: boolean): Steps<HeartbeatAnswer> {
     const { groupId, memberEpoch } = request
     const refusal = this.options.table.refusal(groupId)
     if (refusal !== undefined) throw new GroupRefusal(refusal, '')
     if (memberEpoch === LEAVING || memberEpoch === LEAVING_STATIC) return this.#leave(request)
     const known = this.options.table.find(groupId)
-    // The members of a classic group change without a record, so that a plan cannot be known to hold.
-    const isUpgrade = known?.type === 'classic' && known.state !== 'Empty'
-    return isUpgrade ? inOneGo(this.#stay(request)) : yield* this.#stay(request)
+    if (isUninterrupted && known?.type === 'classic' && known.members.size > UPGRADED_AT_ONCE) {
+      throw new GroupRefusal('COORDINATOR_LOAD_IN_PROGRESS', 'The group is changing.')
+    }
+    return yield* this.#stay(request)
   }
 
   /** A member joins, or is heard of again. */
@@ -144,7 +147,7 @@ export class ConsumerMembership {
     const { groupId, instanceId, topicPartitions: owned } = request
     const isJoining = memberEpoch === JOINING
     const records: GroupRecord[] = []
-    const { group, classic } = this.#groupFor(groupId, isJoining, records)
+    const { group, classic } = yield* this.#groupFor(groupId, isJoining, records)
     this.#checkRoom(group, request)
     const memberId = request.memberId === '' ? randomUuid() : request.memberId
     const claim = { memberId, epoch: memberEpoch, instanceId, owned, isJoining }
@@ -196,11 +199,11 @@ export class ConsumerMembership {
    * The group that a heartbeat is for. An empty classic group gives way to a new one, one with members becomes a consumer group.
    * @param records gets what that takes
    */
-  #groupFor(
+  *#groupFor(
     groupId: string,
     isJoining: boolean,
     records: GroupRecord[],
-  ): { readonly group: ConsumerGroup; readonly classic?: ClassicGroup } {
+  ): Steps<{ readonly group: ConsumerGroup; readonly classic?: ClassicGroup }> {
     const { table, settings, image } = this.options
     const known = table.find(groupId)
     if (known?.type === 'consumer') return { group: known }
@@ -228,9 +231,10 @@ export class ConsumerMembership {
     }
     if (isTooLargeToUpgrade(known)) throw refuse('its members do not fit into one batch of records')
     const group = new ConsumerGroup(groupId)
-    for (const record of upgraded(known, image())) {
+    for (const record of yield* upgraded(known, image())) {
       records.push(record)
       group.replay(record)
+      yield
     }
     return { group, classic: known }
   }
