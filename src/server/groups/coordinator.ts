@@ -495,16 +495,21 @@ export class GroupCoordinator {
   #write(group: ClassicGroup, assignments: GroupAssignments): ErrorName | undefined {
     const { log } = this.#table
     const partition = log.partitionFor(group.groupId)
+    const mostBytes = log.maxBatchBytes(partition)
     let recordBytes = 0
     let addedBytes = 0
     for (const [memberId, member] of group.members) {
       const assignedBytes = assignments.get(memberId)?.length ?? 0
       recordBytes += assignedBytes + member.metadata(group.protocolName).length
+      for (const id of [memberId, member.groupInstanceId ?? '', member.clientId]) {
+        recordBytes += Buffer.byteLength(id)
+      }
+      // Hundreds of megabytes are not copied into a record only to be refused.
+      if (recordBytes > mostBytes) return TOO_LARGE
       addedBytes += assignedBytes - member.assignment.length
     }
     const isFull = addedBytes > 0 && this.#table.protocolBytes + addedBytes > this.#maxProtocolBytes
-    // Hundreds of megabytes are not copied into a record only to be refused.
-    if (isFull || recordBytes > log.maxBatchBytes(partition)) return TOO_LARGE
+    if (isFull) return TOO_LARGE
     const appended = log.append(partition, [groupRecord(group, assignments)])
     return typeof appended === 'string' ? appended : undefined
   }

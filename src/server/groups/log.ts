@@ -22,6 +22,8 @@ const BATCH_BYTES = 262_144
 const BYTES_A_STEP = 8192
 /** Of a batch of several records, whatever the topic allows: it is appended in one step, and a small request can make it large. */
 const MOST_BYTES = 8 * 1024 * 1024
+/** Of a classic group's record, which each return of a static member writes anew. */
+const MOST_RECORD_BYTES = 16 * 1024 * 1024
 
 /** What a client receives if its records do not fit a batch. */
 export const TOO_LARGE = coordinatorError('MESSAGE_TOO_LARGE')
@@ -97,7 +99,7 @@ export class GroupLog {
     const target = this.#replicas.partition(OFFSETS_TOPIC, partition)
     return this.#readOnly || typeof target === 'string'
       ? Infinity
-      : target.log.config.maxMessageBytes
+      : Math.min(target.log.config.maxMessageBytes, MOST_RECORD_BYTES)
   }
 
   /** Appends in one batch, whole or not at all. */

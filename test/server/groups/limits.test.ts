@@ -228,3 +228,27 @@ it('many protocols count, even if they say nothing', () => {
   }
   expect([join(30), join(20), join(8)]).toEqual(['NONE', 'GROUP_MAX_SIZE_REACHED', 'NONE'])
 })
+
+it("a classic group's record has 16 MiB at most, whatever the topic allows", () => {
+  const groups = harness()
+  const served = groups.replicas.partition(OFFSETS_TOPIC, groups.coordinator.partitionFor('g'))
+  if (typeof served === 'string') return expect.fail(served)
+  served.log.updateConfig(parseLogConfig({ 'max.message.bytes': '2000000000' }))
+  const sync = (bytes: number): unknown => {
+    const { memberId = '', generation = 0 } = groups.join('g', { groupInstanceId: 'i' }) ?? {}
+    const assignments = new Map([[memberId, Buffer.alloc(bytes)]])
+    const who = {
+      memberId,
+      generation,
+      groupInstanceId: 'i',
+      protocolType: null,
+      protocolName: null,
+    }
+    let error
+    groups.coordinator.sync('g', { ...who, assignments }, (answer) => (error = answer.error))
+    return error
+  }
+  // With the ids.
+  expect(sync(16 * 1024 * 1024 - 30)).toBe('UNKNOWN_SERVER_ERROR')
+  expect(sync(10_000_000)).toBe('NONE')
+})
