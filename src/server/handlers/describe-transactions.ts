@@ -12,7 +12,7 @@ import { mapInSlices } from '../network/slices.ts'
 import type { BrokerServices } from './broker-services.ts'
 
 /** Recorded conversations with Kafka name one twice. The answer is long only for a transaction of many partitions. */
-const MOST_REPETITIONS = 10
+const MOST_REPETITIONS = 2
 
 /** Transactions by their ids. Kafka: coordinator/transaction/TransactionCoordinator.scala, handleDescribeTransactions */
 export function describeTransactionsHandler({ transactions }: BrokerServices): ApiHandler {
