@@ -1,8 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ConsumerGroupHeartbeatRequest } from '../../src/protocol/messages/consumer-group-heartbeat-request.ts'
 import type { ConsumerGroupHeartbeatResponse } from '../../src/protocol/messages/consumer-group-heartbeat-response.ts'
+import type { JoinGroupRequest } from '../../src/protocol/messages/join-group-request.ts'
+import { ProtocolWriter } from '../../src/protocol/writer.ts'
 import { type Attack, connectAll, createTopics, createWide, range } from './attacks.ts'
-import { type AttackClient, frameOf } from './client.ts'
+import { AttackClient, frameOf } from './client.ts'
 import { connectToCoordinators, NEW_PRODUCER, offsetsOf, OUTSIDER } from './coordinators.ts'
 import {
   CONSUMER_GROUP_HEARTBEAT,
@@ -13,6 +15,7 @@ import {
   JOIN_GROUP,
   LEAVE_GROUP,
   OFFSET_COMMIT,
+  SYNC_GROUP,
   TXN_OFFSET_COMMIT,
 } from './exchanges.ts'
 
@@ -35,6 +38,47 @@ function heartbeat(
 async function widen(client: AttackClient, name: string, count: number): Promise<void> {
   const topics = [{ name, count, assignments: null }]
   await client.call(CREATE_PARTITIONS, 3, { topics, timeoutMs: 60_000, validateOnly: false })
+}
+
+/**
+ * Makes `g` a stable classic group of static members, as far as the broker takes them. All but the first have lost their connections.
+ * @param ownOf what a member says in place of a subscription to `wide`
+ */
+async function classicGroup(
+  port: number,
+  count: number,
+  ownOf: (i: number) => Partial<JoinGroupRequest>,
+): Promise<AttackClient> {
+  const joinOf = (i: number): JoinGroupRequest => ({ ...staticJoin(i), ...ownOf(i) })
+  const client = await connectToCoordinators(port)
+  const { memberId = '' } = (await client.call(JOIN_GROUP, 9, joinOf(0))) ?? {}
+  for (let from = 1; from < count; from += 100) {
+    const clients = await connectAll(port, Math.min(100, count - from))
+    for (const [i, { socket }] of clients.entries()) {
+      socket.write(frameOf(JOIN_GROUP.request, 9, joinOf(from + i)))
+    }
+    await sleep(100)
+    for (const each of clients) each.close()
+  }
+  await sleep(1000)
+  const first = { ...joinOf(0), memberId }
+  const { generationId = 0, protocolName = '' } = (await client.call(JOIN_GROUP, 9, first)) ?? {}
+  await client.call(SYNC_GROUP, 5, { ...first, generationId, protocolName, assignments: [] })
+  return client
+}
+
+function staticJoin(i: number): JoinGroupRequest {
+  return {
+    ...{ groupId: 'g', memberId: '', groupInstanceId: `${i}`, reason: null },
+    ...{ protocolType: 'consumer', protocols: subscribedTo(['wide']) },
+    ...{ sessionTimeoutMs: 600_000, rebalanceTimeoutMs: 600_000 },
+  }
+}
+
+function subscribedTo(topics: readonly string[]): JoinGroupRequest['protocols'] {
+  const writer = new ProtocolWriter().int16(0).int32(topics.length)
+  for (const topic of topics) writer.string(topic)
+  return [{ name: 'range', metadata: Buffer.from(writer.int32(-1).view()) }]
 }
 
 function errorCodes(answers: readonly ({ readonly errorCode: number } | undefined)[] = []): string {
@@ -137,25 +181,14 @@ export const ATTACKS_ON_GROUPS: readonly Attack[] = [
   {
     name: 'LeaveGroup of 9000 static members with 90 protocols each',
     run: async (port) => {
-      const client = await connectToCoordinators(port)
       const metadata = Buffer.alloc(0)
       const protocols = range(90).map((i) => ({ name: `${i}`.padStart(20, 'p'), metadata }))
+      const client = await classicGroup(port, 9000, () => ({ protocols }))
       const members = range(9000).map((i) => ({
         memberId: '',
-        groupInstanceId: `i${i}`,
+        groupInstanceId: `${i}`,
         reason: null,
       }))
-      const join = { groupId: 'g', protocolType: 'x', protocols }
-      const times = { sessionTimeoutMs: 600_000, rebalanceTimeoutMs: 600_000 }
-      for (let from = 0; from < members.length; from += 100) {
-        const clients = await connectAll(port, 100)
-        for (const [i, member] of members.slice(from, from + 100).entries()) {
-          clients[i]?.socket.write(frameOf(JOIN_GROUP.request, 9, { ...join, ...times, ...member }))
-        }
-        await sleep(100)
-        for (const each of clients) each.close()
-      }
-      await sleep(2000)
       const answer = await client.call(LEAVE_GROUP, 5, { groupId: 'g', memberId: '', members })
       return errorCodes(answer?.members)
     },
@@ -210,6 +243,42 @@ export const ATTACKS_ON_GROUPS: readonly Attack[] = [
         topics: offsetsOf(range(24_000).fill(0)),
       })
       return errorCodes(answer?.topics[0]?.partitions)
+    },
+  },
+  {
+    name: 'an upgrade of a classic group of 2000 members with a topic of 10,000 partitions',
+    run: async (port) => {
+      await createWide(port, 10_000)
+      const client = await classicGroup(port, 2000, (i) => ({
+        protocols: subscribedTo(['wide', `x${i}`]),
+      }))
+      return errorCodes([await heartbeat(client, { subscribedTopicNames: ['wide'] })])
+    },
+  },
+  {
+    name: 'a classic group of 9000 members with ids of 3 KB, and its upgrade',
+    run: async (port) => {
+      const client = await classicGroup(port, 9000, (i) => ({
+        groupInstanceId: `${i}`.padEnd(1000, '€'),
+      }))
+      return errorCodes([await heartbeat(client, { subscribedTopicNames: ['wide'] })])
+    },
+  },
+  {
+    name: '10,000 joins that wait after their clients have left, and a new client',
+    run: async (port) => {
+      const client = await connectToCoordinators(port)
+      await client.call(JOIN_GROUP, 9, staticJoin(0))
+      for (const hundred of range(101)) {
+        for (const [i, { socket }] of (await connectAll(port, 100)).entries()) {
+          socket.end(frameOf(JOIN_GROUP.request, 9, staticJoin(1 + 100 * hundred + i)))
+        }
+        await sleep(60)
+      }
+      await sleep(12_000)
+      const late = await AttackClient.connect(port)
+      const answer = await heartbeat(late, { groupId: 'other', memberEpoch: -1 })
+      return answer === undefined ? 'it is refused' : 'it is answered'
     },
   },
 ]
