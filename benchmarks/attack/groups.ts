@@ -134,7 +134,7 @@ export const ATTACKS_ON_GROUPS: readonly Attack[] = [
         range(1000).map((i) => `t${i}`.padEnd(20, 'x')),
       )
       const answers = []
-      for (const _ of range(15)) {
+      for (let i = 0; i < 15; i++) {
         answers.push(await heartbeat(client, { memberId: 'm0', subscribedTopicRegex: 't.*|x0' }))
         await sleep(1000)
       }
