@@ -45,8 +45,6 @@ export interface CleanResult {
 const DEFAULT_DEDUPE_BUFFER_BYTES = 134_217_728
 /** Two slots, so that a map that is large enough stays half empty. */
 const MAP_BYTES_AN_OFFSET = 2 * SLOT_BYTES
-/** Room for the records of a damaged log, which may share offsets. */
-const LEAST_MAP_BYTES = 1024 * 1024
 /** `log.cleaner.io.buffer.load.factor`: how full the map may become. */
 const LOAD_FACTOR = 0.9
 /** So much is written between two syncs: a sync holds up the whole process. */
@@ -384,11 +382,15 @@ class CleanerFilter implements BatchFilter {
   }
 }
 
-/** No more than the dirty records can fill: a few thousand keys touch every page of a large map. Kafka, too, takes 2 GiB at most. */
+/**
+ * More than the default only if the dirty records can fill it; Kafka, too, takes 2 GiB at most. Maps of a MiB for small logs doubled
+ * the resident memory of a busy broker (benchmarks/RESULTS.md, "A day in half an hour").
+ */
 function mapBytes(
   { logEnd }: LocalLog,
   { firstDirtyOffset, dedupeBufferBytes = DEFAULT_DEDUPE_BUFFER_BYTES }: CleanParams,
 ): number {
-  const enough = LEAST_MAP_BYTES + Number(logEnd.offset - firstDirtyOffset) * MAP_BYTES_AN_OFFSET
+  const filled = Number(logEnd.offset - firstDirtyOffset) * MAP_BYTES_AN_OFFSET
+  const enough = Math.max(filled, DEFAULT_DEDUPE_BUFFER_BYTES)
   return Math.max(0, Math.min(dedupeBufferBytes, enough, MAX_INT32))
 }
