@@ -97,7 +97,7 @@ describe('what a request names more than once', () => {
   })
 })
 
-it('what may have a long answer is described once, a transaction ten times, however often it is named', async () => {
+it('what may have a long answer is described once, a transaction twice, however often it is named', async () => {
   const broker = await served({ topics: { orders: {} } })
   const client = await connected(broker)
   const many = <Item>(item: Item): Item[] => Array.from({ length: 1000 }, () => item)
@@ -111,7 +111,7 @@ it('what may have a long answer is described once, a transaction ten times, howe
   })
   expect(consumers.groups).toHaveLength(2)
   const transactions = await client.call(DESCRIBE_TRANSACTIONS, 0, { transactionalIds: ids })
-  expect(transactions.transactionStates).toHaveLength(11)
+  expect(transactions.transactionStates).toHaveLength(3)
   const topic = { name: 'orders', partitionIndexes: many(0) }
   const producers = await client.call(DESCRIBE_PRODUCERS, 0, { topics: [topic, topic] })
   expect(producers.topics.map(({ partitions }) => partitions.length)).toEqual([1, 0])
