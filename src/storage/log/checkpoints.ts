@@ -71,29 +71,29 @@ export class Checkpoints {
     this.#names.add(partition)
   }
 
-  /** Writes all of them. @param others partitions that {@link addName} would name */
-  write(others: Iterable<string>): void {
+  /** Writes all of them but that of the cleaner. */
+  write(): void {
     this.#writtenAtOnce++
     for (const [name, offsets] of [...this.#recovery(), this.#highWatermarks()]) {
       writeOffsetCheckpoint(this.#fs, join(this.#root, name), offsets)
     }
-    this.#names = this.#allNames(others)
+    this.#names = this.#allNames()
     this.#earlierNames.clear()
   }
 
   /** Writes all of them aside, and that of the cleaner. Afterwards no file names a partition that is gone. */
-  writeAllAside(cleaned: ReadonlyMap<string, bigint>): Promise<void> {
+  writeAllAside(): Promise<void> {
     return this.#writeAside(() => {
       this.#earlierNames = new Set([...this.#earlierNames, ...this.#names])
-      this.#names = this.#allNames(cleaned.keys())
-      return [...this.#recovery(), this.#highWatermarks(), cleanerCheckpoint(cleaned)]
+      this.#names = this.#allNames()
+      return [...this.#recovery(), this.#highWatermarks(), this.#cleaned()]
     }).then((isDone) => {
       if (isDone) this.#earlierNames.clear()
     })
   }
 
-  async writeCleanerAside(cleaned: ReadonlyMap<string, bigint>): Promise<void> {
-    await this.#writeAside(() => [cleanerCheckpoint(cleaned)])
+  async writeCleanerAside(): Promise<void> {
+    await this.#writeAside(() => [this.#cleaned()])
   }
 
   async writeHighWatermarksAside(): Promise<void> {
@@ -135,9 +135,13 @@ export class Checkpoints {
     return writing
   }
 
-  #allNames(others: Iterable<string>): Set<string> {
-    const all = [this.#logs, this.#waiting, this.#offline]
-    return new Set([...all.flatMap((logs) => [...logs.keys()]), ...others])
+  #allNames(): Set<string> {
+    const all = [this.#logs, this.#waiting, this.#offline, this.#compaction.offsets]
+    return new Set(all.flatMap((named) => [...named.keys()]))
+  }
+
+  #cleaned(): Checkpoint {
+    return [CLEANER_OFFSET_CHECKPOINT_NAME, new Map(this.#compaction.offsets)]
   }
 
   #recovery(): readonly Checkpoint[] {
@@ -165,8 +169,4 @@ export class Checkpoints {
     this.#logs.forEach(({ log }, key) => offsets.set(key, log.highWatermark))
     return [name, offsets]
   }
-}
-
-function cleanerCheckpoint(offsets: ReadonlyMap<string, bigint>): Checkpoint {
-  return [CLEANER_OFFSET_CHECKPOINT_NAME, new Map(offsets)]
 }

@@ -38,7 +38,7 @@ export class Compaction {
   readonly #uncleanable = new Set<string>()
   #writeCount = 0
   /** Takes the place of {@link writeOffsets} in steps that can be waited for. */
-  writeAside: ((offsets: ReadonlyMap<string, bigint>) => Promise<void>) | undefined
+  writeAside: (() => Promise<void>) | undefined
 
   constructor(
     fs: FileSystem,
@@ -143,7 +143,7 @@ export class Compaction {
     this.#offsets.set(name, result.endOffset)
     yield
     if (codecs === undefined || this.writeAside === undefined) this.writeOffsets()
-    else yield* resultOf(this.writeAside(this.#offsets))
+    else yield* resultOf(this.writeAside())
     return true
   }
 

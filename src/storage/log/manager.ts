@@ -101,7 +101,7 @@ export class LogManager {
       compaction: this.#compaction,
     })
     if (options.syncsAside !== true) return
-    this.#compaction.writeAside = (offsets) => this.#checkpoints.writeCleanerAside(offsets)
+    this.#compaction.writeAside = () => this.#checkpoints.writeCleanerAside()
   }
 
   /**
@@ -230,7 +230,7 @@ export class LogManager {
   /** Writes aside the checkpoints that {@link create} would have to write; undefined if there are none. */
   prepareCreation({ topic, partition }: TopicPartition): Promise<void> | undefined {
     if (!this.#checkpoints.mayName(partitionFolderName(topic, partition))) return undefined
-    return this.#checkpoints.writeAllAside(this.#compaction.offsets)
+    return this.#checkpoints.writeAllAside()
   }
 
   /**
@@ -264,7 +264,7 @@ export class LogManager {
   }
 
   #writeCheckpoints(): void {
-    this.#checkpoints.write(this.#compaction.offsets.keys())
+    this.#checkpoints.write()
     this.#compaction.writeOffsets()
   }
 
@@ -380,7 +380,7 @@ export class LogManager {
 
   /** Writes all checkpoints, as a broker does every minute. */
   checkpoint(): Promise<void> {
-    return this.#checkpoints.writeAllAside(this.#compaction.offsets)
+    return this.#checkpoints.writeAllAside()
   }
 
   /** Writes high watermarks, as a broker does every 5 s. */
@@ -411,7 +411,7 @@ export class LogManager {
     const failures = this.#closing?.failures ?? []
     try {
       if (failures.length === 0 && this.#options.readOnly !== true) {
-        this.#checkpoints.write([])
+        this.#checkpoints.write()
         // An offline log still needs its recovery, and so does one that waits for it.
         const isRecovered = this.#before.wasClean || this.#waiting.size === 0
         if (this.#offline.size === 0 && isRecovered)
