@@ -49,8 +49,8 @@ const revisions = new WeakMap<MetadataImage['topics'], object>()
 
 /** The same as long as the topics are. To keep it does not keep them: each of thousands of groups may have seen others. */
 export function topicsRevision({ topics }: Pick<MetadataImage, 'topics'>): object {
-  const revision = revisions.get(topics) ?? {}
-  revisions.set(topics, revision)
+  let revision = revisions.get(topics)
+  if (revision === undefined) revisions.set(topics, (revision = {}))
   return revision
 }
 
