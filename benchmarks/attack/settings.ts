@@ -229,11 +229,13 @@ export const ATTACKS_BY_SETTINGS: readonly Attack[] = [
     run: async (port) => fetchCommitted(await AttackClient.connect(port)),
   },
   {
-    name: 'a batch of 80 MB that its topic allows, searched, fetched and compacted',
+    name: 'batches of 80 and 20 MB that their topic allows, searched, fetched and compacted',
     run: async (port) => {
       const client = await withTopic(port, { 'max.message.bytes': '100000000' })
       const timestamp = Date.now() + 1000
-      await produce(client, batchOf([Buffer.alloc(80_000_000)], { timestamp }))
+      for (const bytes of [80_000_000, 20_900_000]) {
+        await produce(client, batchOf([Buffer.alloc(bytes)], { timestamp }))
+      }
       const partitions = [
         { partitionIndex: 0, currentLeaderEpoch: -1, timestamp: BigInt(timestamp) },
       ]

@@ -1,4 +1,5 @@
-import { expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
+import { ERROR_CODES } from '../../src/error-codes.ts'
 import { writeRequest } from '../../src/protocol/frame.ts'
 import { METADATA_REQUEST } from '../../src/protocol/messages/metadata-request.ts'
 import { PRODUCE_REQUEST } from '../../src/protocol/messages/produce-request.ts'
@@ -55,4 +56,54 @@ it('the batches of a request have 10,000 errors of records together, and then on
   )
   const counts = responses[0]?.partitionResponses?.map(({ recordErrors }) => recordErrors?.length)
   expect(counts).toEqual([6000, 4000, 1])
+})
+
+describe('a batch that its topic allows', () => {
+  const MIB = 2 ** 20
+  const config = { 'max.message.bytes': '100000000', 'compression.type': 'uncompressed' }
+
+  async function outcome(
+    brokerConfig: Record<string, string>,
+    valueBytes: number,
+    compressionType?: 'zstd',
+  ): Promise<unknown> {
+    const client = await connected(await served({ brokerConfig, topics: { large: { config } } }))
+    const builder = new BatchBuilder({ compressionType })
+    builder.append(BigInt(Date.now()), { key: null, value: Buffer.alloc(valueBytes) })
+    const partitionData = [{ index: 0, records: builder.build() ?? null }]
+    const { responses = [] } = await client.call(
+      { request: PRODUCE_REQUEST, response: PRODUCE_RESPONSE },
+      9,
+      {
+        ...{ transactionalId: null, acks: 1, timeoutMs: 1000 },
+        topicData: [{ name: 'large', topicId: ZERO_UUID, partitionData }],
+      },
+    )
+    const { errorCode, errorMessage } = responses[0]?.partitionResponses?.[0] ?? {}
+    return errorCode === ERROR_CODES.MESSAGE_TOO_LARGE ? errorMessage : errorCode
+  }
+
+  it('is refused above 20 MiB, with the name of the setting', async () => {
+    expect(await outcome({}, 20 * MIB)).toBe(
+      'This broker takes batches of up to 20971520 bytes. Start it with a higher kafkats.max.batch.bytes.',
+    )
+  })
+
+  it.each(['kafkats.max.batch.bytes', 'message.max.bytes'])(
+    'is taken by a broker that was started with a higher %s',
+    async (name) => {
+      expect(await outcome({ [name]: String(21 * MIB) }, 20 * MIB)).toBe(0)
+    },
+  )
+
+  it.each([
+    [1000, undefined],
+    [1000, 'zstd'],
+    [2 * MIB, 'zstd'],
+  ] as const)('counts as it is stored: %i bytes, codec %s', async (bytes, codec) => {
+    const within = (limit: number): Promise<unknown> =>
+      outcome({ 'kafkats.max.batch.bytes': String(limit) }, bytes, codec)
+    expect(await within(bytes + 100)).toBe(0)
+    expect(await within(bytes)).toContain(`up to ${bytes} bytes`)
+  })
 })

@@ -141,6 +141,7 @@ const OWN: readonly Entry[] = [
   ['log.retention.hours', 'INT', 'log.retention.ms in hours.', { fallback: '168' }],
   ['log.roll.hours', 'INT', 'log.roll.ms in hours.', { fallback: '168' }],
   ['log.roll.jitter.hours', 'INT', 'log.roll.jitter.ms in hours.', { fallback: '0' }],
+  ['kafkats.max.batch.bytes', 'INT', 'Of a batch, whatever its topic allows.', LIMIT],
   ['kafkats.max.request.partitions', 'INT', 'Topics and partitions that a request names.', LIMIT],
   [
     'kafkats.max.fetch.partitions',

@@ -66,6 +66,7 @@ export const BROKER_DEFAULTS = {
   'producer.id.expiration.ms': '86400000',
   'producer.id.expiration.check.interval.ms': '600000',
   // Limits that Kafka does not have.
+  'kafkats.max.batch.bytes': '20971520',
   'kafkats.max.request.partitions': '25000',
   'kafkats.max.fetch.partitions': '200000',
   'kafkats.max.queued.response.bytes': '67108864',
@@ -190,6 +191,17 @@ export class BrokerConfig {
       }
     }
     return this.#defaults
+  }
+
+  /**
+   * The largest batch that a client may append, whatever its topic allows: the event loop writes it in one call. Without
+   * `kafkats.max.batch.bytes` it is as large as the default of topics with which the broker was started, at least.
+   */
+  get maxBatchBytes(): number {
+    const limit = this.number('kafkats.max.batch.bytes')
+    if (this.given.has('kafkats.max.batch.bytes')) return limit
+    const name = 'max.message.bytes'
+    return Math.max(limit, Number(this.#ownDefaults[name] ?? this.#givenDefaults[name] ?? 0))
   }
 
   /** What was given for topics by their own names, not by the broker's. */

@@ -64,6 +64,7 @@ interface Part {
  */
 export function produceHandler(services: BrokerServices): ApiHandler {
   const { replicas } = services
+  const { maxBatchBytes } = services.config
   return serveApi({
     api: APIS.Produce,
     request: PRODUCE_REQUEST,
@@ -145,7 +146,12 @@ export function produceHandler(services: BrokerServices): ApiHandler {
     const result =
       data.records === null
         ? refused('INVALID_RECORD')
-        : replicas.appendFromClient(partition, data.records, { requireVerified }, connection)
+        : replicas.appendFromClient(
+            partition,
+            data.records,
+            { requireVerified, maxBatchBytes },
+            connection,
+          )
     if (result instanceof Promise) {
       const appended = result.then((late) => void (part.result = shorten(late)))
       appended.catch(() => undefined) // thrown when it is waited for, some turns later
@@ -361,15 +367,27 @@ function refused(name: ErrorName): AppendResult {
   }
 }
 
+/** A client that has raised `max.message.bytes` in vain learns which limit applies. */
+function limitMessage(
+  { errorCode }: AppendResult,
+  partition: Partition | undefined,
+  config: BrokerServices['config'],
+): string | undefined {
+  if (errorCode !== ERROR_CODES.MESSAGE_TOO_LARGE || partition === undefined) return undefined
+  const { maxBatchBytes } = config
+  if (partition.log.config.maxMessageBytes <= maxBatchBytes) return undefined
+  return `This broker takes batches of up to ${maxBatchBytes} bytes. Start it with a higher kafkats.max.batch.bytes.`
+}
+
 function respond(
-  { nodes }: BrokerServices,
+  { nodes, config }: BrokerServices,
   topics: readonly TopicProduceData[],
   parts: readonly Part[],
   { apiVersion, advertised }: RequestContext,
   throttleTimeMs: number,
 ): ProduceResponse {
   const leaders = new Set<number>()
-  const responseOf = ({ name = '', data, result }: Part): PartitionProduceResponse => {
+  const responseOf = ({ name = '', data, partition, result }: Part): PartitionProduceResponse => {
     const answer = result ?? refused('UNKNOWN_SERVER_ERROR')
     const isNotLeader = answer.errorCode === ERROR_CODES.NOT_LEADER_OR_FOLLOWER
     const leader =
@@ -385,7 +403,7 @@ function respond(
         batchIndex,
         batchIndexErrorMessage: message,
       })),
-      errorMessage: answer.errorMessage,
+      errorMessage: answer.errorMessage ?? limitMessage(answer, partition, config),
       currentLeader: leader,
     }
   }

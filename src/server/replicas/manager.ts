@@ -6,16 +6,8 @@ import {
 } from '../../errors.ts'
 import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
 import {
-  COMPRESSION_MASK,
-  LOG_OVERHEAD_BYTES,
-  LOW_ATTRIBUTES_POSITION,
-  RECORDS_COUNT_POSITION,
-  SIZE_POSITION,
-} from '../../records/layout.ts'
-import {
   type AppendInfo,
   type BatchCodecs,
-  COMPRESSED_A_STEP,
   type FetchData,
   type Isolation,
   type Log,
@@ -24,6 +16,7 @@ import {
   PreparationThread,
 } from '../../storage/index.ts'
 import { errorNameOf } from './api-error.ts'
+import { looksQuick, quickLimits, slowLimits, type BatchLimits } from './client-batches.ts'
 import type { MetadataImage } from '../../cluster/metadata/image.ts'
 import type { Followers } from './followers.ts'
 import { keyIn, partitionKey, type Partition } from './partition.ts'
@@ -72,19 +65,9 @@ export interface ReadResult {
 
 type AppendOptions = Pick<LogAppend, 'origin' | 'requireVerified' | 'transactionVersion'>
 
-/** A batch above it that has to be unpacked or compressed is left to another thread; below it that depends on what it unpacks to. */
-const QUICK_BYTES = 64 * 1024
-/** Any batch above it: each two bytes may be a header. */
-const QUICK_COPIED_BYTES = 4 * 1024 * 1024
-const QUICK_DECOMPRESSED_BYTES = 1024 * 1024
-/** A batch of more records, too: to check one takes up to 0.7 µs, and to write it anew 2 µs. */
-const QUICK_RECORDS = 4000
-
-const BOUNDS = { headers: 10_000, keyBytes: 8 * 1024 * 1024, rebuiltItems: 1_000_000 }
-const QUICK_BOUNDS = {
-  ...BOUNDS,
-  rebuiltItems: 2 * QUICK_RECORDS,
-  compressedBytes: COMPRESSED_A_STEP,
+interface ClientAppendOptions extends AppendOptions {
+  /** No batch may be larger, whatever its topic allows; no bound by default. */
+  readonly maxBatchBytes?: number
 }
 
 /** Nothing was appended, because another node leads by now. */
@@ -238,7 +221,7 @@ export class ReplicaManager {
     return logEndOffset + 1n - recoveryPoint < config.flushMessages ||
       partition.followers?.areEnough === false
       ? this.append(partition, records, options)
-      : this.#appendQuickly(partition, records, options, false)
+      : this.#appendQuickly(partition, records, logAppendOf(partition, options))
   }
 
   /** `Log.prepareAppend` of a partition, before an {@link append} of up to `bytes`; undefined, too, if it takes no records here. */
@@ -263,48 +246,39 @@ export class ReplicaManager {
   appendFromClient(
     partition: Partition,
     records: Buffer,
-    options: AppendOptions,
+    options: ClientAppendOptions,
     client?: { readonly signal: AbortSignal },
   ): AppendResult | Promise<AppendResult> | (() => Promise<AppendResult>) {
-    const isPacked = isCompressed(records)
-    const { compressionType, maxMessageBytes } = partition.log.config
-    const isCopied = !isPacked && (compressionType === 'producer' || compressionType === 'none')
-    // One that is too large is refused for that alone.
-    const isTooLong = records.readInt32BE(SIZE_POSITION) + LOG_OVERHEAD_BYTES > maxMessageBytes
-    if (isTooLong) return this.append(partition, records, options)
-    if (
-      records.readInt32BE(RECORDS_COUNT_POSITION) <= QUICK_RECORDS &&
-      records.length <= (isCopied ? QUICK_COPIED_BYTES : QUICK_BYTES)
-    ) {
+    const { maxBatchBytes = Infinity } = options
+    if (looksQuick(records, partition.log.config, maxBatchBytes)) {
+      const limits = quickLimits(records, maxBatchBytes)
       try {
-        return this.#appendQuickly(partition, records, options, isPacked)
+        return this.#appendQuickly(partition, records, logAppendOf(partition, options, limits))
       } catch (error) {
         if (!isTooLarge(error)) throw error
       }
     }
-    return () => this.#appendSlowly(partition, records, options, client?.signal)
+    return () => {
+      const appending = partition.log.appendPrepared(
+        records,
+        logAppendOf(partition, options, slowLimits(maxBatchBytes)),
+        this.#preparation.until(client?.signal),
+        () => this.#ensureLed(partition),
+      )
+      return this.#whenAppended(partition, appending)
+    }
   }
 
   /** @throws DecompressedTooLargeError if it is not quick after all */
   #appendQuickly(
     partition: Partition,
     records: Buffer,
-    options: AppendOptions,
-    isPacked: boolean,
+    options: Omit<LogAppend, 'bytes'>,
   ): AppendResult | Promise<AppendResult> {
     const refused = this.#refusalOfAll(partition)
     if (refused !== undefined) return refused
     try {
-      const info = partition.log.appendPatiently(
-        records,
-        logAppendOf(
-          partition,
-          options,
-          QUICK_BOUNDS,
-          isPacked ? QUICK_DECOMPRESSED_BYTES : undefined,
-        ),
-        () => this.#ensureLed(partition),
-      )
+      const info = partition.log.appendPatiently(records, options, () => this.#ensureLed(partition))
       return info instanceof Promise
         ? this.#whenAppended(partition, info)
         : this.#accepted(partition, info)
@@ -312,21 +286,6 @@ export class ReplicaManager {
       if (isTooLarge(error)) throw error
       return this.#refused(partition, error)
     }
-  }
-
-  #appendSlowly(
-    partition: Partition,
-    records: Buffer,
-    options: AppendOptions,
-    signal: AbortSignal | undefined,
-  ): Promise<AppendResult> {
-    const appending = partition.log.appendPrepared(
-      records,
-      logAppendOf(partition, options, BOUNDS),
-      this.#preparation.until(signal),
-      () => this.#ensureLed(partition),
-    )
-    return this.#whenAppended(partition, appending)
   }
 
   async #whenAppended(partition: Partition, appending: Promise<AppendInfo>): Promise<AppendResult> {
@@ -516,15 +475,9 @@ export class ReplicaManager {
 function logAppendOf(
   { leaderEpoch }: Partition,
   { origin = 'client', requireVerified, transactionVersion }: AppendOptions,
-  bounds?: LogAppend['bounds'],
-  maxDecompressedBytes?: number,
+  { bounds, maxDecompressedBytes }: BatchLimits = {},
 ): Omit<LogAppend, 'bytes'> {
   return { leaderEpoch, origin, requireVerified, transactionVersion, bounds, maxDecompressedBytes }
-}
-
-function isCompressed(records: Buffer): boolean {
-  const attributes = records[LOW_ATTRIBUTES_POSITION] ?? 0
-  return (attributes & COMPRESSION_MASK) !== 0
 }
 
 function isTooLarge(error: unknown): boolean {

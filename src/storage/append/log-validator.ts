@@ -28,6 +28,8 @@ import { checkOrdinaryRecords } from './ordinary-records.ts'
 
 /** What a broker allows a client's batch. */
 export interface AppendBounds extends RecordBounds {
+  /** Lowers `max.message.bytes`. */
+  readonly batchBytes?: number
   /** Records and headers of a batch that has to be rebuilt; each becomes an object. More are a DecompressedTooLargeError. */
   readonly rebuiltItems: number
   /** Bytes of records that have to be compressed. More are a DecompressedTooLargeError; no bound by default. */

@@ -38,6 +38,7 @@ export function planPlainAppend(bytes: Buffer, params: LeaderAppendParams): Appe
   if (params.origin !== 'client' || config.messageTimestampType !== 'CreateTime') return undefined
   if (config.compressionType !== 'producer' && config.compressionType !== 'none') return undefined
   if (length < RECORD_BATCH_OVERHEAD || length > config.maxMessageBytes) return undefined
+  if (length > (params.bounds?.batchBytes ?? Infinity)) return undefined
   if (
     bytes[MAGIC_POSITION] !== MAGIC_VALUE_V2 ||
     bytes.readInt32BE(SIZE_POSITION) + LOG_OVERHEAD_BYTES !== length ||

@@ -47,7 +47,7 @@ export function planLeaderAppend(
   params: LeaderAppendParams,
 ): AppendPlan | undefined {
   const { config, origin, leaderEpoch, logEndOffset } = params
-  const { maxMessageBytes } = config
+  const maxMessageBytes = Math.min(config.maxMessageBytes, params.bounds?.batchBytes ?? Infinity)
   const analyzed = analyzeRecords(bytes, {
     origin,
     leaderEpoch,

@@ -1,0 +1,58 @@
+/** What a client's batch may cost, and whether the event loop or another thread checks it. */
+import {
+  COMPRESSION_MASK,
+  LOG_OVERHEAD_BYTES,
+  LOW_ATTRIBUTES_POSITION,
+  RECORDS_COUNT_POSITION,
+  SIZE_POSITION,
+} from '../../records/layout.ts'
+import { COMPRESSED_A_STEP, type LogAppend, type LogConfig } from '../../storage/index.ts'
+
+export type BatchLimits = Pick<LogAppend, 'bounds' | 'maxDecompressedBytes'>
+
+/** A batch above it that has to be unpacked or compressed is left to another thread; below it that depends on what it unpacks to. */
+const QUICK_BYTES = 64 * 1024
+/** Any batch above it: each two bytes may be a header. */
+const QUICK_COPIED_BYTES = 4 * 1024 * 1024
+const QUICK_DECOMPRESSED_BYTES = 1024 * 1024
+/** A batch of more records, too: to check one takes up to 0.7 µs, and to write it anew 2 µs. */
+const QUICK_RECORDS = 4000
+
+const HEADERS = 10_000
+const KEY_BYTES = 8 * 1024 * 1024
+
+/** For another thread. @param batchBytes `kafkats.max.batch.bytes` */
+export function slowLimits(batchBytes: number): BatchLimits {
+  return { bounds: { headers: HEADERS, keyBytes: KEY_BYTES, batchBytes, rebuiltItems: 1_000_000 } }
+}
+
+/** For the event loop. A batch that turns out to need more throws DecompressedTooLargeError. */
+export function quickLimits(records: Buffer, batchBytes: number): BatchLimits {
+  return {
+    bounds: {
+      headers: HEADERS,
+      keyBytes: KEY_BYTES,
+      batchBytes,
+      rebuiltItems: 2 * QUICK_RECORDS,
+      compressedBytes: COMPRESSED_A_STEP,
+    },
+    maxDecompressedBytes: isCompressed(records) ? QUICK_DECOMPRESSED_BYTES : undefined,
+  }
+}
+
+/** Whether its header lets the event loop try it. One that is too large is refused for that alone, which is quick. */
+export function looksQuick(records: Buffer, config: LogConfig, batchBytes: number): boolean {
+  const { compressionType, maxMessageBytes } = config
+  const bytes = records.readInt32BE(SIZE_POSITION) + LOG_OVERHEAD_BYTES
+  if (bytes > Math.min(maxMessageBytes, batchBytes)) return true
+  const isCopied =
+    !isCompressed(records) && (compressionType === 'producer' || compressionType === 'none')
+  return (
+    records.readInt32BE(RECORDS_COUNT_POSITION) <= QUICK_RECORDS &&
+    records.length <= (isCopied ? QUICK_COPIED_BYTES : QUICK_BYTES)
+  )
+}
+
+function isCompressed(records: Buffer): boolean {
+  return ((records[LOW_ATTRIBUTES_POSITION] ?? 0) & COMPRESSION_MASK) !== 0
+}
