@@ -18,6 +18,8 @@ const HANDSHAKE_RECORD = 22
 /** The type of a message, and its length. */
 const MESSAGE_HEADER_BYTES = 4
 
+type Hello = 'complete' | 'incomplete' | 'too long'
+
 /**
  * Begins the TLS handshakes of a server, one in each turn of the event loop: to sign with the key of a certificate takes
  * milliseconds, and a crowd of clients would hold up all others.
@@ -39,19 +41,23 @@ export class Handshakes {
   /** Waits for the client's first message, so that the server's answer is what a turn is for. */
   add(socket: Socket): void {
     let received = Buffer.alloc(0)
+    let hello: Hello = 'incomplete'
     const timer = setTimeout(() => socket.destroy(), HANDSHAKE_MS)
     const stopTimer = (): void => clearTimeout(timer)
+    // The first messages of a thousand clients may arrive together.
+    const onReadable = (): void => TURNS.lane('reading').run(look)
     const look = (): void => {
+      if (hello === 'complete') return
       const chunk = socket.read() as Buffer | null
       if (chunk === null) return
       received = Buffer.concat([received, chunk])
-      const hello = helloIn(received)
+      hello = helloIn(received)
       if (hello !== 'complete') {
         if (hello === 'too long' || received.length > MAX_HELLO_BYTES) socket.destroy()
         return
       }
       stopTimer()
-      socket.off('readable', look)
+      socket.off('readable', onReadable)
       socket.unshift(received)
       TURNS.lane('handshakes').enter(() => {
         if (socket.destroyed) return
@@ -63,12 +69,12 @@ export class Handshakes {
     socket.on('error', () => undefined)
     socket.once('close', stopTimer)
     socket.once('end', () => socket.destroy())
-    socket.on('readable', look)
+    socket.on('readable', onReadable)
   }
 }
 
 /** Whether a client's first message, which may come in several records, is there. What is no handshake is refused at once. */
-function helloIn(bytes: Buffer): 'complete' | 'incomplete' | 'too long' {
+function helloIn(bytes: Buffer): Hello {
   const parts: Buffer[] = []
   for (let at = 0; at < bytes.length;) {
     if (bytes[at] !== HANDSHAKE_RECORD) return 'complete'
