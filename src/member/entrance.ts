@@ -1,4 +1,5 @@
-import { type BrokerOptions, type Entrance, listen, type ListenerShares } from '../server/broker.ts'
+import type { BrokerOptions } from '../server/broker-options.ts'
+import { type Entrance, listen, type ListenerShares } from '../server/listen.ts'
 import type { BrokerConfig } from '../server/config/broker-config.ts'
 import type { RequestDispatcher } from '../server/network/request-dispatcher.ts'
 import { SECURITY_PROTOCOLS, securityProtocolOf } from '../server/security/protocol.ts'

@@ -2,7 +2,8 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Broker, type BrokerOptions } from './broker.ts'
+import { Broker } from './broker.ts'
+import type { BrokerOptions } from './broker-options.ts'
 
 export {
   adopt,
@@ -11,7 +12,8 @@ export {
   type Adoption,
   type AdoptOptions,
 } from './adopt/adopt.ts'
-export { Broker, type BrokerOptions, type TlsIdentity } from './broker.ts'
+export { Broker } from './broker.ts'
+export type { BrokerOptions, TlsIdentity } from './broker-options.ts'
 export { type BrokerSettings, withServerProperties } from './config/settings-file.ts'
 export type { FailableApi } from './network/failed-answers.ts'
 export type { Clock } from './clock.ts'

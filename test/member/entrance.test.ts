@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import { expect, test } from 'vitest'
 import { openEntrance } from '../../src/member/entrance.ts'
-import { sharesOf } from '../../src/server/broker.ts'
+import { sharesOf } from '../../src/server/listen.ts'
 import { BrokerConfig } from '../../src/server/config/broker-config.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
 

@@ -1,0 +1,72 @@
+import type { SecureVersion } from 'node:tls'
+import type { ConfigProperties } from '../storage/index.ts'
+import type { Clock } from './clock.ts'
+import type { Connection } from './network/connection.ts'
+import type { FirstTopic } from './first-topics.ts'
+import type { Endpoint } from './network/listener.ts'
+import type { PartitionObserver } from './replicas/manager.ts'
+import type { SaslOptions } from './security/authentication.ts'
+
+/** What a listener shows to clients that connect with TLS. */
+export interface TlsIdentity {
+  readonly cert: string | Buffer
+  readonly key: string | Buffer
+  /** Of an encrypted key. */
+  readonly passphrase?: string | undefined
+  readonly minVersion?: SecureVersion | undefined
+}
+
+export interface BrokerOptions {
+  /** The data root; created if missing. */
+  readonly dir: string
+  /** 127.0.0.1 unless given. */
+  readonly host?: string | undefined
+  /** 9092 unless given; 0 takes a free port. */
+  readonly port?: number | undefined
+  /** The address that Metadata returns to clients; the bound address by default. */
+  readonly advertised?: Endpoint | undefined
+  /** Kafka's broker settings. */
+  readonly brokerConfig?: ConfigProperties | undefined
+  /** Defaults of topics, by their own names. */
+  readonly config?: ConfigProperties | undefined
+  /** Accept a replication factor above 1, as applications written for clusters ask for; a topic still has one replica. */
+  readonly lenientReplication?: boolean | undefined
+  /** The release of Kafka whose metadata.version a new folder gets, such as `4.1`; default: the newest. */
+  readonly releaseVersion?: string | undefined
+  /** `node.id`: of a new folder, 1 unless given; another folder must belong to it. */
+  readonly nodeId?: number | undefined
+  /** Nothing is written, and Produce is refused. Committed offsets are kept in memory only. */
+  readonly readOnly?: boolean | undefined
+  /** With `readOnly`: also serve records after the checkpointed high watermark, which other replicas may not have had. */
+  readonly toEnd?: boolean | undefined
+  /** Certificate chain and key in PEM; without it clients connect without TLS. */
+  readonly tls?: TlsIdentity | undefined
+  /** Without it every client may connect. */
+  readonly sasl?: SaslOptions | undefined
+  /** Needed for a host that others can reach, without `sasl`. */
+  readonly allowAnonymous?: boolean | undefined
+  /**
+   * Start even if more records are lost than kept, by damage or because no topic claims their folders; otherwise
+   * that is refused, and nothing is changed.
+   */
+  readonly acceptLoss?: boolean | undefined
+  /** Keep what recovery cuts from logs, in the folder of the partition; true by default. */
+  readonly backup?: boolean | undefined
+  /** Created at the start if missing. */
+  readonly topics?: Readonly<Record<string, FirstTopic>> | undefined
+  /** The time that client quotas and the coordinators of groups and transactions go by; the machine's unless given. */
+  readonly clock?: Clock | undefined
+  /** Called with what a background task threw; the task runs again at its next time. */
+  readonly onTaskFailure?: ((task: string, error: unknown) => void) | undefined
+  /** Called when appends to a partition begin to fail on disk, and with undefined when they work again. */
+  readonly onWritability?: PartitionObserver | undefined
+  /**
+   * Called for each partition of a large root that is found to be unservable after the start. Those that the start itself
+   * has found are in `Broker.logs.offline`.
+   */
+  readonly onOffline?: ((partition: string, reason: unknown) => void) | undefined
+  /** Called when everything is closed. */
+  readonly onClosed?: (() => void) | undefined
+  /** Called for each request that failed, which closes its connection. */
+  readonly onFailure?: ((error: unknown, connection: Connection) => void) | undefined
+}

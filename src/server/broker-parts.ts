@@ -1,0 +1,26 @@
+import type { BrokerLogs } from '../storage/index.ts'
+import type { BackgroundWork } from './background-work.ts'
+import type { BrokerServices } from './handlers/broker-services.ts'
+import type { Metric } from './metrics/text.ts'
+import type { Interceptors } from './network/interceptors.ts'
+import type { Entrance } from './listen.ts'
+
+/** What a running broker consists of. */
+export interface BrokerParts extends Entrance {
+  readonly services: BrokerServices
+  readonly logs: BrokerLogs
+  /** Further listeners. */
+  readonly moreEntrances?: readonly Entrance[] | undefined
+  readonly background: BackgroundWork
+  readonly interceptors: Interceptors
+  readonly openMs: number
+  readonly recovered: boolean
+  readonly notes: readonly string[]
+  readonly losses: readonly string[]
+  readonly upcoming?: readonly string[]
+  readonly onClosed: (() => void) | undefined
+  /** What a member of a cluster adds to the broker's metrics. */
+  readonly metrics?: (() => Iterable<Metric>) | undefined
+  /** What a member of a cluster does first when it stops, while it still serves. */
+  readonly leave?: (() => Promise<void>) | undefined
+}

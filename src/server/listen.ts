@@ -1,0 +1,75 @@
+import { descriptorShares } from '../storage/index.ts'
+import type { BrokerConfig } from './config/broker-config.ts'
+import { Listener } from './network/listener.ts'
+import { RequestBudget } from './network/request-budget.ts'
+import type { RequestDispatcher } from './network/request-dispatcher.ts'
+import {
+  UNAUTHENTICATED_BUDGET_BYTES,
+  UNAUTHENTICATED_FRAME_BYTES,
+} from './security/authentication.ts'
+import type { BrokerOptions } from './broker-options.ts'
+
+export const DEFAULT_HOST = '127.0.0.1'
+export const DEFAULT_PORT = 9092
+const STALLED_MS = 60_000
+
+/** A listener, and what answers its clients. */
+export interface Entrance {
+  readonly listener: Listener
+  readonly dispatcher: RequestDispatcher
+}
+
+/** What the listeners of a broker share: the connections that there may be, in all and from an address, and the memory for requests. */
+export interface ListenerShares {
+  readonly count: number
+  readonly perAddress: Map<string, number>
+  readonly budget: RequestBudget
+}
+
+export function sharesOf(config: BrokerConfig, count: number): ListenerShares {
+  const budget = new RequestBudget(config.number('queued.max.request.bytes'), {
+    reserveBytes: config.number('socket.request.max.bytes'),
+  })
+  return { count, perAddress: new Map(), budget }
+}
+
+/** Binds the address and begins to accept clients. Rejects with the system's error, such as EADDRINUSE. */
+export async function listen(
+  options: Omit<BrokerOptions, 'dir'>,
+  config: BrokerConfig,
+  dispatcher: Pick<RequestDispatcher, 'dispatch'>,
+  { count, perAddress, budget } = sharesOf(config, 1),
+): Promise<Listener> {
+  const maxConnections = Math.min(config.number('max.connections'), descriptorShares().connections)
+  const listener: Listener = await Listener.open({
+    host: options.host ?? DEFAULT_HOST,
+    port: options.port ?? DEFAULT_PORT,
+    advertised: options.advertised,
+    tls: options.tls,
+    limits: {
+      maxFrameBytes:
+        options.sasl === undefined
+          ? config.number('socket.request.max.bytes')
+          : UNAUTHENTICATED_FRAME_BYTES,
+      idleMs: config.number('connections.max.idle.ms'),
+      stalledMs: STALLED_MS,
+    },
+    // Clients can never take the descriptors that the logs need.
+    maxConnections: Math.ceil(maxConnections / count),
+    maxConnectionsPerAddress: config.number('max.connections.per.ip'),
+    perAddress,
+    budget,
+    maxResponseBytes: config.number('kafkats.max.queued.response.bytes'),
+    unauthenticatedBudget:
+      options.sasl === undefined
+        ? undefined
+        : new RequestBudget(UNAUTHENTICATED_BUDGET_BYTES, {
+            reserveBytes: UNAUTHENTICATED_FRAME_BYTES,
+            maxWaiting: 0,
+          }),
+    handler: (frame, connection) => dispatcher.dispatch(frame, connection, listener.advertised),
+    onFailure: options.onFailure,
+    onListenerFailure: (error) => options.onTaskFailure?.('listener', error),
+  })
+  return listener
+}

@@ -1,0 +1,279 @@
+import { join } from 'node:path'
+import { createSecureContext } from 'node:tls'
+import {
+  diskFileSystem,
+  LogManager,
+  type LogManagerOptions,
+  parseLogConfig,
+  UntouchedFileSystem,
+} from '../../storage/index.ts'
+import { InvalidConfigError } from '../../errors.ts'
+import { BackgroundWork } from '../background-work.ts'
+import { checkBrokerSettings } from '../config/broker-config-table.ts'
+import { BrokerConfig } from '../config/broker-config.ts'
+import type { BrokerServices } from '../handlers/broker-services.ts'
+import { ConfigDescriber } from '../topics/config-description.ts'
+import { ConfigManager } from '../topics/config-manager.ts'
+import { fetchSessionsOf } from '../replicas/fetch-session.ts'
+import { GroupCoordinator } from '../groups/coordinator.ts'
+import { apiHandlers } from '../handlers/index.ts'
+import { createFirstTopics } from '../first-topics.ts'
+import { Interceptors } from '../network/interceptors.ts'
+import { adoptFolders, imageOfFolders } from '../metadata/folder-image.ts'
+import { METADATA_FOLDER, readMetadataLog } from '../../cluster/metadata/log.ts'
+import { ReopeningMetadataStore } from '../metadata/reopening-metadata-store.ts'
+import { MetadataSnapshots } from '../metadata/snapshots.ts'
+import { KraftMetadataStore } from '../metadata/kraft-metadata-store.ts'
+import { MemoryMetadataStore } from '../metadata/memory-metadata-store.ts'
+import type { MetadataStore } from '../../cluster/metadata/image.ts'
+import { damagedMetadataNotes, metadataNotes, sideFileNotes } from '../metadata/notes.ts'
+import { readMetadata, readReadableMetadata } from '../../cluster/metadata/read-metadata-image.ts'
+import { levelOfRelease } from '../../cluster/metadata/releases.ts'
+import { ensureFree } from '../network/free-address.ts'
+import { OnlyNode } from '../nodes.ts'
+import { lossText, shortenedText, strayText } from './keep.ts'
+import { FolderChangedError, openPlanned } from './open.ts'
+import { planStart } from './plan.ts'
+import { retentionNotes } from './retention.ts'
+import { openRest } from './turns.ts'
+import { clientQuotas } from '../quotas/client-quotas.ts'
+import { ProducerIdManager } from '../replicas/producer-id-manager.ts'
+import { ReplicaManager } from '../replicas/manager.ts'
+import { RequestDispatcher } from '../network/request-dispatcher.ts'
+import { authenticationOf } from '../security/authentication.ts'
+import { securityProtocolOf } from '../security/protocol.ts'
+import { saltSecret } from '../security/salt-secret.ts'
+import { storedVerifiers } from '../security/stored-verifiers.ts'
+import { checkListener } from '../security/listener-rules.ts'
+import { TopicManager, topicProperties } from '../topics/manager.ts'
+import { TransactionCoordinator } from '../transactions/coordinator.ts'
+import { ownCoordinator, TransactionVerification } from '../transactions/verification.ts'
+import type { BrokerOptions } from '../broker-options.ts'
+import type { BrokerParts } from '../broker-parts.ts'
+import { DEFAULT_HOST, DEFAULT_PORT, listen } from '../listen.ts'
+
+const UNKNOWN_TOPICS =
+  'the settings of the topics are unknown, so retention is off for them, and only compaction was recognized'
+/** To start over a folder that others write to. */
+const MOST_ATTEMPTS = 3
+
+/** See `Broker.start`. */
+export async function startSingleNode(options: BrokerOptions): Promise<BrokerParts> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await startOnce(options)
+    } catch (error) {
+      if (!(error instanceof FolderChangedError) || attempt === MOST_ATTEMPTS) throw error
+    }
+  }
+}
+
+async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
+  const config = new BrokerConfig(options.brokerConfig, options.config)
+  checkBrokerSettings(config.given)
+  parseLogConfig(config.topicDefaults)
+  if (config.get('authorizer.class.name') !== '') {
+    throw new InvalidConfigError('only a broker of a cluster has an authorizer', {
+      hint: 'without authorizer.class.name every user may do everything',
+    })
+  }
+  const readOnly = options.readOnly === true
+  checkListener({
+    host: options.host ?? DEFAULT_HOST,
+    isAdvertised: options.advertised !== undefined,
+    hasUsers: options.sasl !== undefined,
+    allowAnonymous: options.allowAnonymous === true,
+  })
+  if (options.tls !== undefined) createSecureContext(options.tls)
+  const startedAt = performance.now()
+  await ensureFree({ host: options.host ?? DEFAULT_HOST, port: options.port ?? DEFAULT_PORT })
+  const { nodeId, releaseVersion, topics = {} } = options
+  const level = releaseVersion === undefined ? undefined : levelOfRelease(releaseVersion)
+  const disk = new UntouchedFileSystem(diskFileSystem)
+  // Read before the store is opened, so that logs open with their topics' settings.
+  const metadataLog = readOnly ? undefined : readMetadataLog(disk, options.dir)
+  const readable = readOnly
+    ? readReadableMetadata(options.dir)
+    : { found: readMetadata(options.dir, disk, metadataLog), notes: [], error: undefined }
+  const found = readable.found?.image
+  let metadata: MetadataStore | undefined
+  let isOpen = false
+  let onLateFailure: LogManagerOptions['onLateFailure']
+  const noConfigs: ReadonlyMap<string, string> = new Map()
+  config.useDynamic(() => (metadata?.image ?? found)?.brokerConfigs ?? noConfigs)
+  const logOptions: LogManagerOptions = {
+    readOnly,
+    syncsAside: true,
+    onCrowded: (notice) => options.onTaskFailure?.('segments', notice),
+    toEnd: options.toEnd,
+    configOf: (topic) =>
+      topicProperties(config, (metadata?.image ?? found)?.topicConfigs.get(topic), topic),
+    dedupeBufferBytes: config.number('log.cleaner.dedupe.buffer.size'),
+    onLateFailure: (name, failure) => onLateFailure?.(name, failure),
+  }
+  // Refuses a folder before anything of it changes.
+  const plan = readOnly
+    ? undefined
+    : planStart(options.dir, {
+        config,
+        metadataLog,
+        logs: logOptions,
+        level,
+        nodeId,
+        topics,
+        acceptLoss: options.acceptLoss === true,
+        disk,
+      })
+  const { logs, kept } =
+    plan === undefined
+      ? { logs: LogManager.open(options.dir, logOptions), kept: new Map<string, string>() }
+      : openPlanned(options.dir, plan, {
+          logs: logOptions,
+          disk,
+          backup: options.backup !== false,
+        })
+  const recovered = !logs.wasClosedCleanly && logs.logs.size + logs.offline.size > 0
+  try {
+    const store: MetadataStore = readOnly
+      ? new MemoryMetadataStore(found ?? imageOfFolders(logs))
+      : ReopeningMetadataStore.open(
+          {
+            open: (isFirst) =>
+              KraftMetadataStore.open(options.dir, {
+                known: isFirst ? { log: metadataLog } : undefined,
+                folders: () => adoptFolders(logs),
+                level,
+                nodeId,
+              }),
+            isThere: () => diskFileSystem.exists(join(options.dir, METADATA_FOLDER)),
+          },
+          found,
+        )
+    metadata = store
+    const hasUnknownTopics = found === undefined && !readOnly && store.image.topics.size > 0
+    if (hasUnknownTopics) {
+      for (const [topic, configs] of store.image.topicConfigs) {
+        logs.updateConfig(topic, topicProperties(config, configs, topic))
+      }
+    }
+    const replicas = new ReplicaManager(logs, () => store.image, options.onWritability)
+    const producerIds = new ProducerIdManager(store)
+    const groups = new GroupCoordinator({
+      config,
+      replicas,
+      image: () => store.image,
+      metadataOffset: () => store.lastOffset ?? 0n,
+      readOnly,
+      clock: options.clock,
+      onFailure: (error) => options.onTaskFailure?.('groups', error),
+    })
+    const transactions = new TransactionCoordinator({
+      config,
+      replicas,
+      image: () => store.image,
+      producerIds,
+      groups,
+      readOnly,
+      clock: options.clock,
+      onFailure: (error) => options.onTaskFailure?.('transactions', error),
+    })
+    const services: BrokerServices = {
+      config,
+      configs: new ConfigManager({ config, metadata: store, logs }),
+      descriptions: new ConfigDescriber(config, () => store.image),
+      logs,
+      lenientReplication: options.lenientReplication === true,
+      metadata: store,
+      nodes: new OnlyNode(replicas, () => store.image),
+      replicas,
+      topics: new TopicManager({ metadata: store, logs, replicas, config }),
+      fetchSessions: fetchSessionsOf(config),
+      quotas: clientQuotas(config, () => store.image, options.clock),
+      producerIds,
+      groups,
+      transactions,
+      node: { roles: 'broker,controller', listenerName: securityProtocolOf(options) },
+      verification: new TransactionVerification(ownCoordinator(transactions), config),
+      readOnly,
+    }
+    services.topics.onDelete = ({ name }) => {
+      replicas.traffic.removed(name)
+      return groups.topicDeleted(name)
+    }
+    const strays = readOnly ? [] : services.topics.reconcile()
+    createFirstTopics(services, topics)
+    isOpen = true
+    const openMs = performance.now() - startedAt
+    const interceptors = new Interceptors()
+    const gate = authenticationOf(options, config.number('socket.request.max.bytes'), () => ({
+      saltSecret: saltSecret(options.dir, { readOnly }),
+      stored: storedVerifiers(() => store.image),
+    }))
+    const dispatcher = new RequestDispatcher(apiHandlers(services, gate), { gate, interceptors })
+    const listener = await listen(options, config, dispatcher)
+    groups.start()
+    transactions.start()
+    onLateFailure = (name, failure) => {
+      if (logs.offline.has(name)) options.onOffline?.(name, failure)
+      else replicas.failed(name, failure)
+    }
+    void openRest(logs)
+    const background = BackgroundWork.start({
+      logs,
+      config,
+      readOnly,
+      codecs: replicas.codecs,
+      snapshots:
+        store instanceof ReopeningMetadataStore
+          ? new MetadataSnapshots({
+              root: options.dir,
+              store,
+              bytesBetween: config.number('metadata.log.max.record.bytes.between.snapshots'),
+              finishDeletions: () => services.topics.finishDeletions(),
+            })
+          : undefined,
+      reopenFailed: function* () {
+        if (store instanceof ReopeningMetadataStore) store.retry()
+        yield* logs.reopenFailed((key, partition) => {
+          groups.reopened(partition)
+          replicas.reopened(key)
+        })
+        yield* services.topics.makeLackingLogs()
+      },
+      onFailure: options.onTaskFailure,
+    })
+    const { onClosed } = options
+    const notes = [
+      ...metadataNotes(options.dir, readable.found),
+      ...damagedMetadataNotes(readable),
+      ...(readOnly ? sideFileNotes(logs) : []),
+      ...(hasUnknownTopics ? [UNKNOWN_TOPICS] : []),
+    ]
+    const losses = [
+      ...(plan?.losses ?? []).map((loss) => lossText(loss, kept.get(loss.name))),
+      ...(plan?.shortened ?? []).map(shortenedText),
+      ...strays.map(strayText),
+    ]
+    const upcoming = readOnly ? [] : retentionNotes(logs, BigInt(Date.now()))
+    return {
+      services,
+      logs,
+      listener,
+      dispatcher,
+      background,
+      interceptors,
+      openMs,
+      recovered,
+      notes,
+      losses,
+      upcoming,
+      onClosed,
+    }
+  } catch (error) {
+    metadata?.close()
+    // If only the address was taken, the next start need not recover.
+    if (readOnly || isOpen) logs.close({ brokerEpoch: metadata?.brokerEpoch })
+    else logs.abandon()
+    throw error
+  }
+}
