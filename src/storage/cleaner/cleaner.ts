@@ -66,6 +66,7 @@ export class Cleaner {
   readonly #params: CleanParams
   readonly #backlog: Backlog | undefined
   readonly #map: OffsetMap
+  #isTakenBack = false
 
   /** @param backlog of the log, if the steps can wait for it */
   constructor(
@@ -81,6 +82,11 @@ export class Cleaner {
     this.#logStartOffset = logStartOffset
     this.#params = params
     this.#map = new OffsetMap(mapBytes(local, params))
+  }
+
+  /** The pass has ended while it wrote a new segment, and nothing of that is left. */
+  get isTakenBack(): boolean {
+    return this.#isTakenBack
   }
 
   /**
@@ -252,6 +258,7 @@ export class Cleaner {
       isWhole = true
     } finally {
       if (!isWhole) cleaned.deleteFiles()
+      this.#isTakenBack = !isWhole
     }
     const gone = replaceSegments(context, segments, [cleaned], group, this.#backlog === undefined)
     for (const { baseOffset } of gone) this.#producerState.removeSnapshotOf(baseOffset)

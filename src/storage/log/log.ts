@@ -21,6 +21,7 @@ import {
 } from '../append/plan.ts'
 import { Cleaner, type CleanParams, type CleanResult } from '../cleaner/cleaner.ts'
 import { collectAbortedTxns, fetch, type FetchData } from '../segments/fetch.ts'
+import { isOutOfSpace } from '../files/io-errors.ts'
 import { parsePartitionFolder } from '../files/names.ts'
 import type { EpochEndOffset, LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import {
@@ -552,14 +553,15 @@ export class Log {
     this.#state.ensureWritable()
     if (backlog === undefined) this.#state.writing(() => this.#state.backlog?.settle())
     const all = { ...params, highWatermark, now }
-    const steps = new Cleaner(local, producerState, logStartOffset, all, backlog).run()
+    const cleaner = new Cleaner(local, producerState, logStartOffset, all, backlog)
+    const steps = cleaner.run()
     this.#state.beginCleaning(steps)
     try {
       return yield* steps
     } catch (error) {
-      // Records that cannot be read leave the segments as they were.
-      const isUnchanged = error instanceof KafkatsError && !(error instanceof StorageIoError)
-      if (!isUnchanged) this.#state.fail()
+      // Records that cannot be read leave the segments as they were, and so does a copy that finds no space.
+      const isUnreadable = error instanceof KafkatsError && !(error instanceof StorageIoError)
+      if (!isUnreadable && !(isOutOfSpace(error) && cleaner.isTakenBack)) this.#state.fail()
       throw error
     } finally {
       this.#state.cleaned(steps)

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { StorageIoError } from '../../../src/errors.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
+import { storageIoError } from '../../../src/storage/files/io-errors.ts'
 import { Log } from '../../../src/storage/log/log.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
 import { isTaken } from '../../support/part.ts'
@@ -223,3 +224,32 @@ test.each<[string, (log: Log) => unknown]>([
   open(fs).close()
   expect(fs.list(DIR).filter((name) => name.endsWith('.cleaned'))).toEqual([])
 })
+
+test.each([
+  { refused: ['write'], isOpen: true },
+  { refused: ['sync'], isOpen: true },
+  { refused: ['write', 'remove'], isOpen: false },
+  { refused: ['rename'], isOpen: false },
+])(
+  'after a compaction without space to $refused the log is open: $isOpen',
+  ({ refused, isOpen }) => {
+    const fs = new FaultFileSystem()
+    const log = open(fs)
+    fill(log)
+    const before = content(log)
+    let isFull = false
+    fs.onOperation = (operation, _, path) => {
+      isFull ||= operation === refused[0] && path.endsWith('.log.cleaned')
+      if (isFull && refused.includes(operation))
+        throw storageIoError(operation, path, Object.assign(new Error('full'), { code: 'ENOSPC' }))
+    }
+    expect(() => clean(log)).toThrow('ENOSPC')
+    fs.onOperation = undefined
+    expect(log.isOpen).toBe(isOpen)
+    if (!isOpen) return
+    expect(fs.list(DIR).filter((name) => name.endsWith('.cleaned'))).toEqual([])
+    expect(content(log)).toEqual(before)
+    clean(log)
+    expect(content(log).last).toEqual(before.last)
+  },
+)
