@@ -30,6 +30,16 @@ type Soon<Value> = Value | Promise<Value>
 /** Of a batch that nobody was asked about. */
 const UNGUARDED: VerificationGuard = { entry: undefined }
 
+/** A producer does not send its batch again after these. After others the log keeps its sequence, so that no later batch overtakes it. */
+const FINAL: ReadonlySet<ErrorName> = new Set<ErrorName>([
+  'INVALID_PRODUCER_EPOCH',
+  'INVALID_PRODUCER_ID_MAPPING',
+  'INVALID_REQUEST',
+  'INVALID_TXN_STATE',
+  'PRODUCER_FENCED',
+  'TRANSACTION_ABORTABLE',
+])
+
 /** Asks the coordinator of a transactional id whether partitions are part of its transaction, or to add them. `NONE` for each that is. */
 export type CoordinatorQuestion = (
   producer: TransactionalProducer,
@@ -70,8 +80,11 @@ export class TransactionVerification {
       const answered = asked.length === 0 ? [] : this.#ask(producer, asked, supportsEpochBump)
       return after(answered, (answers) => {
         let next = 0
-        return started.map(({ isAsked, verdict }) => {
+        return started.map(({ partition, isAsked, verdict }) => {
           const error = isAsked ? (answers[next++] ?? 'COORDINATOR_NOT_AVAILABLE') : 'NONE'
+          if (FINAL.has(error) && typeof verdict !== 'string') {
+            partition.log.producerState.refuseVerification(producer.producerId, verdict)
+          }
           return error === 'NONE' ? verdict : fenced(error)
         })
       })

@@ -14,7 +14,7 @@ import {
   type ProducerSnapshotEntry,
 } from './snapshot.ts'
 import { ProducerStateEntry } from './state-entry.ts'
-import { Verifications, type VerificationRequest } from './verification.ts'
+import { Verifications, type VerificationGuard, type VerificationRequest } from './verification.ts'
 
 interface Txn {
   readonly producerId: bigint
@@ -135,7 +135,12 @@ export class ProducerState {
     return true
   }
 
-  /** Of producers that were verified, or refused by their coordinator, and have written nothing since. */
+  /** {@link Verifications.refuse} */
+  refuseVerification(producerId: bigint, guard: VerificationGuard): void {
+    this.#verifications.refuse(producerId, guard)
+  }
+
+  /** Of producers that were verified, or told to ask again, and have written nothing since. */
   get verificationCount(): number {
     return this.#verifications.size
   }

@@ -29,6 +29,8 @@ interface VerificationEntry {
   readonly supportsEpochBump: boolean
   /** Milliseconds since 1970. */
   readonly createdMs: bigint
+  /** Requests that have asked, without those that were refused. */
+  requestCount: number
 }
 
 /**
@@ -59,13 +61,24 @@ export class Verifications {
         lowestSequence: baseSequence,
         supportsEpochBump,
         createdMs: now,
+        requestCount: 1,
       })
-    } else if (producerEpoch > known.producerEpoch) {
+      return
+    }
+    known.requestCount++
+    if (producerEpoch > known.producerEpoch) {
       known.producerEpoch = producerEpoch
       known.lowestSequence = baseSequence
     } else if (producerEpoch === known.producerEpoch && baseSequence < known.lowestSequence) {
       known.lowestSequence = baseSequence
     }
+  }
+
+  /** The batch of one request will not come. The entry stays while another request relies on it. */
+  refuse(producerId: bigint, guard: VerificationGuard): void {
+    const known = this.#entries.get(int64Key(producerId))
+    if (known === undefined || known !== guard.entry) return
+    if (--known.requestCount === 0) this.#entries.delete(int64Key(producerId))
   }
 
   /**

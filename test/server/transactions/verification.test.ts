@@ -1,4 +1,12 @@
-import { expect, it } from 'vitest'
+import { describe, expect, it } from 'vitest'
+import type { ErrorName } from '../../../src/error-codes.ts'
+import { OutOfOrderSequenceError } from '../../../src/errors.ts'
+import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
+import {
+  TransactionVerification,
+  type Verdict,
+} from '../../../src/server/transactions/verification.ts'
+import type { Log } from '../../../src/storage/index.ts'
 import { served } from '../../support/server/served.ts'
 
 it('the logs of a wide request note its producer in later turns', async () => {
@@ -11,4 +19,69 @@ it('the logs of a wide request note its producer in later turns', async () => {
   expect(partition.log.producerState.verificationCount).toBe(0)
   const [error] = await verification.verifyPatiently(producer, appends.slice(1), true)
   expect(await wide).toEqual(appends.map(() => error))
+})
+
+describe('a verification that is refused', () => {
+  const producer = { transactionalId: 'id', producerId: 7n, producerEpoch: 0 }
+
+  async function asking(): Promise<{
+    log: Log
+    ask: (answer: ErrorName | Promise<ErrorName>, baseSequence?: number) => Promise<Verdict>
+    append: (verdict: Verdict, baseSequence: number) => unknown
+  }> {
+    const { replicas, config } = (await served({ topics: { orders: {} } })).services
+    const partition = replicas.partition('orders', 0)
+    if (typeof partition === 'string') return expect.fail(partition)
+    return {
+      log: partition.log,
+      ask: async (answer, baseSequence = 0) => {
+        const verification = new TransactionVerification(async () => [await answer], config)
+        const [verdict] = await verification.verify(producer, [{ partition, baseSequence }], false)
+        return verdict ?? expect.fail('no verdict')
+      },
+      append: (verdict, baseSequence) => {
+        if (typeof verdict === 'string') return expect.fail(verdict)
+        const builder = new BatchBuilder({ ...producer, baseSequence, isTransactional: true })
+        builder.append(0n, { key: null, value: null })
+        const batch = builder.build() ?? expect.fail('no batch')
+        return partition.log.appendAsLeader(batch, { requireVerified: verdict })
+      },
+    }
+  }
+
+  it('leaves nothing in the log when the last request has its answer', async () => {
+    const { log, ask } = await asking()
+    await Promise.all([ask('INVALID_PRODUCER_ID_MAPPING'), ask('TRANSACTION_ABORTABLE')])
+    expect(log.producerState.verificationCount).toBe(0)
+  })
+
+  it('does not end that of another request', async () => {
+    const { ask, append } = await asking()
+    const [, verdict] = await Promise.all([ask('TRANSACTION_ABORTABLE'), ask('NONE')])
+    await ask('PRODUCER_FENCED')
+    expect(() => append(verdict, 0)).not.toThrow()
+  })
+
+  it('does not end one that began after a marker', async () => {
+    const { log, ask, append } = await asking()
+    let refuse: (error: ErrorName) => void = () => undefined
+    const late = ask(new Promise((resolve) => (refuse = resolve)))
+    append(await ask('NONE'), 0)
+    const marker = buildEndTransactionMarker(
+      { type: 'ABORT', coordinatorEpoch: 0 },
+      { ...producer, timestamp: 0n },
+    )
+    log.appendAsLeader(marker, { origin: 'coordinator' })
+    const verdict = await ask('NONE', 1)
+    refuse('TRANSACTION_ABORTABLE')
+    await late
+    expect(() => append(verdict, 1)).not.toThrow()
+  })
+
+  it('keeps a later batch from overtaking one that will be sent again', async () => {
+    const { ask, append } = await asking()
+    await ask('CONCURRENT_TRANSACTIONS', 0)
+    const verdict = await ask('NONE', 1)
+    expect(() => append(verdict, 1)).toThrow(OutOfOrderSequenceError)
+  })
 })
