@@ -10,6 +10,7 @@ import {
 } from '../../protocol/messages/create-partitions-response.ts'
 import type { Steps } from '../../storage/index.ts'
 import { apiError, attemptedInSteps, NO_ERROR, type ApiError } from '../replicas/api-error.ts'
+import { isInternalTopic } from '../replicas/partition.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { inSlices } from '../network/slices.ts'
 import type { BrokerServices } from './broker-services.ts'
@@ -68,6 +69,13 @@ function* add(
     return apiError(
       'INVALID_PARTITIONS',
       `The topic ${name} currently has ${before} partition(s); ${count} would not be an increase.`,
+    )
+  }
+  // Kafka allows it, and its groups and transactional ids are in other partitions than their records from its next start on.
+  if (isInternalTopic(name)) {
+    return apiError(
+      'INVALID_PARTITIONS',
+      `The coordinators find their records in ${name} by its number of partitions, which cannot be changed.`,
     )
   }
   if (assignments !== null) {

@@ -4,6 +4,7 @@ import { PRODUCE_REQUEST } from '../../../src/protocol/messages/produce-request.
 import { PRODUCE_RESPONSE } from '../../../src/protocol/messages/produce-response.ts'
 import { ZERO_UUID } from '../../../src/protocol/reader.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
+import { callJson } from '../../support/protocol/json-requests.ts'
 import { connected, served } from '../../support/server/served.ts'
 
 const name = '__consumer_offsets'
@@ -24,4 +25,14 @@ it('no client id may write to the topic of a coordinator, and its log compresses
   )
   expect(responses[0]?.partitionResponses[0]?.errorCode).toBe(ERROR_CODES.INVALID_TOPIC_EXCEPTION)
   expect(broker.logs.logs.get(`${name}-0`)?.log.config.compressionType).toBe('producer')
+})
+
+it.each([name, '__transaction_state'])('%s gets no more partitions', async (name) => {
+  const broker = await served()
+  broker.services.topics.create(name, 1, new Map())
+  const request = { topics: [{ name, count: 2, assignments: null }], timeoutMs: 1000 }
+  expect(await callJson(await connected(broker), 'CreatePartitions', 3, request)).toMatchObject({
+    results: [{ errorCode: ERROR_CODES.INVALID_PARTITIONS }],
+  })
+  expect(broker.services.metadata.image.topics.get(name)?.partitions).toHaveLength(1)
 })
