@@ -79,6 +79,10 @@ export class GroupLog {
     this.#readOnly = options.readOnly
   }
 
+  get isReadOnly(): boolean {
+    return this.#readOnly
+  }
+
   /** While there is no topic, what it will have. */
   get partitionCount(): number {
     const topic = this.#image().topics.get(OFFSETS_TOPIC)
@@ -190,7 +194,7 @@ export class GroupLog {
     const { startOffset } = range
     let left = range.records
     const isolation = target.followers === undefined ? 'read_uncommitted' : 'log_end'
-    for (const batch of target.log.batches({ startOffset, isolation })) {
+    for (const batch of target.log.batches({ startOffset, isolation, missesNothing: true })) {
       if (left <= 0) return batch.baseOffset
       for (const record of batch.records()) {
         left -= weightOf(record)

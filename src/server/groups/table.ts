@@ -277,6 +277,7 @@ export class GroupTable {
   /** Forgets what a partition holds. It is read again when one of its groups is asked for. @returns its groups */
   unload(partition: number): readonly Group[] {
     this.#partitions.delete(partition)
+    this.#unreadable.delete(partition)
     const groups = [...this.#groups.values()].filter(
       ({ groupId }) => this.log.partitionFor(groupId) === partition,
     )
@@ -388,11 +389,12 @@ export class GroupTable {
       )
     } catch (error) {
       this.#onFailure(error)
-      if (error instanceof StorageIoError) {
-        this.#readAgainLater(partition)
+      const isDamaged = !(error instanceof StorageIoError)
+      if (!isDamaged || !this.log.isReadOnly) {
+        this.#refuse(partition, isDamaged)
         return true
       }
-      // The file is damaged: the records before the damage count.
+      // A mount shows what is left of a backup: the records before the damage count.
       loading.nextOffset = undefined
     }
     if (loading.nextOffset !== undefined) return false
@@ -408,9 +410,11 @@ export class GroupTable {
   }
 
   /** Its groups would get offsets that are too old, or none, and their consumers would read again or skip. */
-  #readAgainLater(partition: number): void {
+  #refuse(partition: number, isDamaged: boolean): void {
     this.unload(partition)
     this.#unreadable.add(partition)
+    // Damage stays until the log is opened again, or gets another leader.
+    if (isDamaged) return
     this.clock.after(READ_AGAIN_MS, () => {
       this.#unreadable.delete(partition)
       this.#onWaiting()

@@ -1,3 +1,4 @@
+import { CorruptBatchError } from '../../errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { AbortedFilter } from '../segments/aborted-filter.ts'
 import { collectAbortedTxns } from '../segments/fetch.ts'
@@ -13,6 +14,7 @@ export interface IterationParams {
   readonly logEndOffset: bigint
   /** Leaves out batches of aborted transactions. */
   readonly committedOnly: boolean
+  readonly missesNothing: boolean
 }
 
 /** Walks batches over all segments in offset order; see `Log.batches`. */
@@ -24,10 +26,21 @@ export function* iterateBatches(params: IterationParams): Generator<Batch, void,
     const start = startPosition(segment, startOffset)
     if (start !== undefined) {
       const scanner = segment.scanner({ start, read: 'whole' })
+      let nextOffset = segment.baseOffset
       try {
         for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
           if (endOffset !== undefined && beginsAtOrAbove(batch, endOffset)) return
+          if (params.missesNothing) nextOffset = batch.lastOffset + 1n
           if (filter?.isAborted(batch) !== true) yield batch
+        }
+        const { position } = scanner
+        const isCutShort = params.missesNothing && position < scanner.end
+        if (isCutShort && nextOffset < endOf(segment, params)) {
+          throw new CorruptBatchError('a batch reaches beyond the end of its segment', {
+            file: segment.logPath,
+            position,
+            hint: '"kafkats verify" shows how much of the file is intact',
+          })
         }
       } finally {
         scanner.close()
@@ -47,9 +60,13 @@ function beginsAtOrAbove(batch: Batch, offset: bigint): boolean {
   return batch.lastOffset >= offset && batch.baseOffset >= offset
 }
 
+function endOf(segment: LogSegment, { segments, logEndOffset }: IterationParams): bigint {
+  return segments.higher(segment.baseOffset)?.baseOffset ?? logEndOffset
+}
+
 function abortedFilter(segment: LogSegment, params: IterationParams): AbortedFilter {
-  const { segments, startOffset, logEndOffset } = params
+  const { segments, startOffset } = params
   const from = startOffset > segment.baseOffset ? startOffset : segment.baseOffset
-  const end = segments.higher(segment.baseOffset)?.baseOffset ?? logEndOffset
+  const end = endOf(segment, params)
   return new AbortedFilter(collectAbortedTxns(segments, segment, from, end, abortedTxnAt))
 }

@@ -445,6 +445,7 @@ export class Log {
         endOffset !== undefined && (bound === undefined || endOffset < bound) ? endOffset : bound,
       logEndOffset: this.logEndOffset,
       committedOnly: options.isolation === 'read_committed',
+      missesNothing: options.missesNothing === true,
     })
   }
 

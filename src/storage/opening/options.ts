@@ -100,4 +100,6 @@ export interface IterateOptions {
   /** Reading stops below it; the isolation's bound by default. */
   readonly endOffset?: bigint | undefined
   readonly isolation?: Isolation | undefined
+  /** A batch that reaches beyond its segment throws CorruptBatchError if it hides offsets. Otherwise the rest of the segment is left out. */
+  readonly missesNothing?: boolean | undefined
 }

@@ -1,4 +1,4 @@
-import { truncateSync } from 'node:fs'
+import { readFileSync, truncateSync, writeFileSync } from 'node:fs'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { ZERO_UUID } from '../../../src/bytes/uuid.ts'
 import { StorageIoError } from '../../../src/errors.ts'
@@ -94,4 +94,31 @@ it('groups are forgotten with the topic of their records', async () => {
   topics.create(OFFSETS_TOPIC, 2, new Map())
   expect.soft(committed(groups)).toBe(-1n)
   expect(afterTransaction(services, 9n)).toBe(9n)
+})
+
+it.each([
+  { what: 'length', position: 8 },
+  { what: 'first record', position: 61 },
+])('groups get no old offsets from a partition with a damaged $what', ({ position }) => {
+  const groups = new GroupHarness()
+  onTestFinished(() => groups.close())
+  for (const offset of [1n, 2n, 3n]) inOneGo(groups.coordinator.commitOffsets(commitOf(offset)))
+  const file = logOf(groups.coordinator, groups.replicas).segments[0]?.logPath ?? ''
+  const sound = readFileSync(file)
+  const damaged = Buffer.from(sound)
+  damaged[sound.length / 3 + position] = 0x7f
+  writeFileSync(file, damaged)
+  groups.restart()
+  const { coordinator, clock } = groups
+  expect(committed(coordinator)).toBe('NOT_COORDINATOR')
+  clock.advance(60_000)
+  expect(committed(coordinator)).toBe('NOT_COORDINATOR')
+  expect(groups.failures).toHaveLength(1)
+  writeFileSync(file, sound)
+  coordinator.reopened({ topic: OFFSETS_TOPIC, partition: coordinator.partitionFor('g') })
+  expect(committed(coordinator)).toBe(3n)
+  // A mount shows what is left of a backup.
+  writeFileSync(file, damaged)
+  groups.restart({ readOnly: true })
+  expect(committed(groups.coordinator)).toBe(1n)
 })
