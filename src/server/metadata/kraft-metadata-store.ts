@@ -92,6 +92,8 @@ export class KraftMetadataStore implements FallibleStore {
   #lastBatch: { readonly isInTransaction: boolean } | undefined
   /** Of the image, while a change is under way. */
   #lastOffset: bigint | undefined
+  /** Where a batch begins whose sync has failed, until it is cut off. */
+  #refused: { readonly path: string; readonly size: number } | undefined
   #isClosed = false
 
   private constructor(params: {
@@ -261,12 +263,25 @@ export class KraftMetadataStore implements FallibleStore {
     if (this.#isClosed) return
     this.#isClosed = true
     try {
+      this.cutRefused()
       this.#endWrite()
       this.#write([this.#fenced(1)], OWN_TRANSACTION)
       this.#log.close()
     } catch (error) {
       this.#log.abandon()
       throw error
+    }
+  }
+
+  cutRefused(): void {
+    const refused = this.#refused
+    if (refused === undefined || !this.#fs.exists(refused.path)) return
+    const file = this.#fs.open(refused.path, 'read-write')
+    try {
+      file.truncate(refused.size)
+      this.#refused = undefined
+    } finally {
+      file.close()
     }
   }
 
@@ -398,7 +413,14 @@ export class KraftMetadataStore implements FallibleStore {
       if (syncs === 'aside') yield* this.#log.flushInSteps()
       else this.#log.flush()
     } catch (error) {
-      if (error instanceof StorageIoError) cutOff(this.#fs, logPath, size - batch.length)
+      if (!(error instanceof StorageIoError)) throw error
+      this.#refused = { path: logPath, size: size - batch.length }
+      try {
+        this.cutRefused()
+      } catch (second) {
+        // The caller reports the first failure.
+        if (!(second instanceof StorageIoError)) throw second
+      }
       throw error
     }
     this.#log.ensureInPlace()
@@ -434,20 +456,6 @@ const [CLUSTER_MIN_ISR] = configRecords(
   '',
   new Map([['min.insync.replicas', '1']]),
 ) as [MetadataRecord]
-
-function cutOff(fs: FileSystem, path: string, size: number): void {
-  try {
-    const file = fs.open(path, 'read-write')
-    try {
-      file.truncate(size)
-    } finally {
-      file.close()
-    }
-  } catch (error) {
-    // The caller reports the first failure.
-    if (!(error instanceof StorageIoError)) throw error
-  }
-}
 
 /** A log whose first batch never became durable has not lived in its epoch. */
 function nextEpoch(found: MetadataLog | undefined): number {

@@ -10,6 +10,8 @@ export interface FallibleStore extends Omit<MetadataStore, 'change'> {
   readonly log: Log
   /** {@link apply} in steps. No other change may begin before they end. */
   applyInSteps(changes: readonly MetadataChange[]): Steps<void>
+  /** Cuts off a change that has failed and is still in the log, where the next opening would take it for valid. */
+  cutRefused(): void
   abandon(): void
 }
 
@@ -133,6 +135,7 @@ export class ReopeningMetadataStore implements MetadataStore {
     if (this.#isClosed) throw new StorageIoError('the metadata log is closed')
     if (this.#store?.isOpen === true) return this.#store
     if (this.#store !== undefined) {
+      this.#store.cutRefused()
       this.#image = this.#store.image
       this.#store.abandon()
       this.#store = undefined

@@ -156,3 +156,26 @@ it('a lock that the failing disk has kept does not keep its own process out', ()
   expect(open).toThrow('is being written by process')
   store.close()
 })
+
+it.each(['retry', 'close'] as const)(
+  'a change that could neither be synced nor cut off does not count after a %s',
+  (next) => {
+    const fs = new FaultFileSystem()
+    fs.makeDirectory(ROOT)
+    const open = (disk = fs): KraftMetadataStore =>
+      KraftMetadataStore.open(ROOT, { fs: disk, lock: LOCK })
+    const store = ReopeningMetadataStore.open(
+      { open: () => open(), isThere: () => true },
+      undefined,
+    )
+    const { topicId } = store.apply(creationOf('a')).topics.get('a') ?? expect.fail('no topic')
+    fs.failWhen((operation) => operation === 'sync' || operation === 'truncate')
+    expect(() => store.apply([{ kind: 'delete-topic', topicId }])).toThrow(StorageIoError)
+    if (next === 'retry') store.retry()
+    fs.failWhen(undefined)
+    if (next === 'retry') store.retry()
+    else expect(() => store.close()).toThrow('is closed')
+    expect([...store.image.topics.keys()]).toEqual(['a'])
+    expect([...open(fs.processDeath()).image.topics.keys()]).toEqual(['a'])
+  },
+)
