@@ -9,6 +9,8 @@ import {
   writeOffsetCheckpoint,
 } from '../checkpoints/offset-checkpoint.ts'
 import type { DescriptorPool } from '../files/descriptor-pool.ts'
+import type { Steps } from '../segments/in-one-go.ts'
+import { resultOf } from '../segments/unpacking.ts'
 import type { Compaction } from './compaction.ts'
 import type { Log } from './log.ts'
 import { readRootCheckpoint } from './root-checkpoints.ts'
@@ -37,7 +39,8 @@ export class Checkpoints {
   /** and those that they name until the next ones are on the disk. */
   #earlierNames = new Set<string>()
   #lastAside = Promise.resolve()
-  #writtenAtOnce = 0
+  /** How often, by the name of the file. */
+  readonly #writtenAtOnce = new Map<string, number>()
   #isClosed = false
 
   constructor(options: {
@@ -73,10 +76,7 @@ export class Checkpoints {
 
   /** Writes all of them but that of the cleaner. */
   write(): void {
-    this.#writtenAtOnce++
-    for (const [name, offsets] of [...this.#recovery(), this.#highWatermarks()]) {
-      writeOffsetCheckpoint(this.#fs, join(this.#root, name), offsets)
-    }
+    this.#writeAtOnce([...this.#recovery(), this.#highWatermarks()])
     this.#names = this.#allNames()
     this.#earlierNames.clear()
   }
@@ -92,8 +92,10 @@ export class Checkpoints {
     })
   }
 
-  async writeCleanerAside(): Promise<void> {
-    await this.#writeAside(() => [this.#cleaned()])
+  /** What is known of deleted logs goes from the cleaner's file. */
+  *writeCleaner(isAside: boolean): Steps<void> {
+    if (isAside) yield* resultOf(this.#writeAside(() => [this.#cleaned()]))
+    else this.#writeAtOnce([this.#cleaned()])
   }
 
   async writeHighWatermarksAside(): Promise<void> {
@@ -108,17 +110,21 @@ export class Checkpoints {
     this.#isClosed = true
   }
 
+  #writeAtOnce(checkpoints: readonly Checkpoint[]): void {
+    for (const [name, offsets] of checkpoints) {
+      this.#writtenAtOnce.set(name, (this.#writtenAtOnce.get(name) ?? 0) + 1)
+      writeOffsetCheckpoint(this.#fs, join(this.#root, name), offsets)
+    }
+  }
+
   /** One after the other. @returns false if they have become needless */
   #writeAside(checkpoints: () => readonly Checkpoint[]): Promise<boolean> {
     const writing = this.#lastAside.then(async () => {
-      const before = this.#writtenAtOnce
-      const cleanerBefore = this.#compaction.writeCount
+      const before = new Map(this.#writtenAtOnce)
       if (this.#isClosed) return false
       for (const [name, offsets] of checkpoints()) {
         const isWanted = (): boolean =>
-          !this.#isClosed &&
-          this.#writtenAtOnce === before &&
-          (name !== CLEANER_OFFSET_CHECKPOINT_NAME || this.#compaction.writeCount === cleanerBefore)
+          !this.#isClosed && this.#writtenAtOnce.get(name) === before.get(name)
         const steps = encodeOffsetCheckpoint(offsets)
         let step = steps.next()
         for (; step.done !== true; step = steps.next()) await nextTurn()

@@ -1,15 +1,8 @@
-import { join } from 'node:path'
 import { LogClosedError, StorageIoError } from '../../errors.ts'
-import {
-  CLEANER_OFFSET_CHECKPOINT_NAME,
-  writeOffsetCheckpoint,
-} from '../checkpoints/offset-checkpoint.ts'
-import type { FileSystem } from '../files/file-system.ts'
 import type { Steps } from '../segments/in-one-go.ts'
-import { resultOf, type BatchCodecs } from '../segments/unpacking.ts'
+import type { BatchCodecs } from '../segments/unpacking.ts'
 import { cleanableRange } from './cleanable.ts'
 import type { Log } from './log.ts'
-import { readRootCheckpoint } from './root-checkpoints.ts'
 
 interface CompactedLog {
   readonly log: Log
@@ -30,39 +23,31 @@ interface Candidate {
  * Kafka: storage/internals/log/LogCleanerManager.java
  */
 export class Compaction {
-  readonly #fs: FileSystem
-  readonly #root: string
   readonly #logs: ReadonlyMap<string, CompactedLog>
   readonly #dedupeBufferBytes: number | undefined
   readonly #offsets: Map<string, bigint>
   readonly #uncleanable = new Set<string>()
-  #writeCount = 0
-  /** Takes the place of {@link writeOffsets} in steps that can be waited for. */
-  writeAside: (() => Promise<void>) | undefined
+  readonly #write: (canWait: boolean) => Steps<void>
 
   constructor(
-    fs: FileSystem,
-    root: string,
+    /** As the checkpoint has them. */
+    offsets: Map<string, bigint>,
     /** By `topic-partition`. */
     logs: ReadonlyMap<string, CompactedLog>,
     /** `log.cleaner.dedupe.buffer.size` of one pass. */
     dedupeBufferBytes: number | undefined,
+    /** Writes the checkpoint. */
+    write: (canWait: boolean) => Steps<void>,
   ) {
-    this.#fs = fs
-    this.#root = root
+    this.#write = write
     this.#logs = logs
     this.#dedupeBufferBytes = dedupeBufferBytes
-    this.#offsets = readRootCheckpoint(fs, root, CLEANER_OFFSET_CHECKPOINT_NAME)
+    this.#offsets = offsets
   }
 
   /** Where the dirty part of each log begins, by `topic-partition`. */
   get offsets(): ReadonlyMap<string, bigint> {
     return this.#offsets
-  }
-
-  /** Calls of {@link writeOffsets}. */
-  get writeCount(): number {
-    return this.#writeCount
   }
 
   /** The log was deleted. */
@@ -142,15 +127,7 @@ export class Compaction {
     if (result === undefined) return false
     this.#offsets.set(name, result.endOffset)
     yield
-    if (codecs === undefined || this.writeAside === undefined) this.writeOffsets()
-    else yield* resultOf(this.writeAside())
+    yield* this.#write(codecs !== undefined)
     return true
-  }
-
-  /** What is known of deleted logs goes from the checkpoint. */
-  writeOffsets(): void {
-    this.#writeCount++
-    const path = join(this.#root, CLEANER_OFFSET_CHECKPOINT_NAME)
-    writeOffsetCheckpoint(this.#fs, path, this.#offsets)
   }
 }

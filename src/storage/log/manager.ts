@@ -38,7 +38,8 @@ import { rootFolders } from './root-folders.ts'
 import { openAsLeft, StateBefore } from './state-before.ts'
 import { isOutOfSpace } from '../files/io-errors.ts'
 import { Checkpoints } from './checkpoints.ts'
-import { markClosed, markOpen } from './root-checkpoints.ts'
+import { markClosed, markOpen, readRootCheckpoint } from './root-checkpoints.ts'
+import { CLEANER_OFFSET_CHECKPOINT_NAME } from '../checkpoints/offset-checkpoint.ts'
 import { writePartitionMetadata } from '../checkpoints/partition-metadata.ts'
 import { lockDataRoot, type RootLock } from '../locks/root-lock.ts'
 import { Upkeep } from './upkeep.ts'
@@ -94,14 +95,15 @@ export class LogManager {
     this.#lock = lock
     this.#deleted = new DeletedFolders(this.#fs, root)
     this.#before = new StateBefore(this.#fs, root, options)
-    this.#compaction = new Compaction(this.#fs, root, this.#logs, options.dedupeBufferBytes)
+    const cleaned = readRootCheckpoint(this.#fs, root, CLEANER_OFFSET_CHECKPOINT_NAME)
+    this.#compaction = new Compaction(cleaned, this.#logs, options.dedupeBufferBytes, (canWait) =>
+      this.#checkpoints.writeCleaner(canWait && options.syncsAside === true),
+    )
     this.#checkpoints = new Checkpoints({
       ...{ fs: this.#fs, root, logs: this.#logs, waiting: this.#waiting, offline: this.#offline },
       before: this.#before,
       compaction: this.#compaction,
     })
-    if (options.syncsAside !== true) return
-    this.#compaction.writeAside = () => this.#checkpoints.writeCleanerAside()
   }
 
   /**
@@ -265,7 +267,7 @@ export class LogManager {
 
   #writeCheckpoints(): void {
     this.#checkpoints.write()
-    this.#compaction.writeOffsets()
+    inOneGo(this.#checkpoints.writeCleaner(false))
   }
 
   /**
