@@ -53,6 +53,8 @@ export class ClassicGroup {
   readonly pendingSync = new Set<string>()
   readonly joinTimer: RestartableTimer
   readonly syncTimer: RestartableTimer
+  /** Runs after a join phase until the sessions of all members have started. */
+  readonly sessionsTimer: RestartableTimer
   #state: GroupState = 'Empty'
   #previousState: GroupState | undefined
   /** When the state was entered; −1 if an old record does not hold it. */
@@ -81,6 +83,7 @@ export class ClassicGroup {
     this.#stateTimestamp = BigInt(clock.now())
     this.joinTimer = new RestartableTimer(clock)
     this.syncTimer = new RestartableTimer(clock)
+    this.sessionsTimer = new RestartableTimer(clock)
   }
 
   /** A group as its record has it: with members it is Stable, without Empty. */
@@ -381,6 +384,7 @@ export class ClassicGroup {
   stopTimers(): void {
     this.joinTimer.stop()
     this.syncTimer.stop()
+    this.sessionsTimer.stop()
     for (const { session } of this.#members.values()) session.stop()
     for (const timer of this.pendingMembers.values()) timer.stop()
   }

@@ -24,6 +24,8 @@ const SKIP_ASSIGNMENT_VERSION = 9
 const NEW_MEMBER_JOIN_TIMEOUT_MS = 300_000
 /** A rebalance timeout of 0 would keep the broker busy until the member's session is over. */
 const LEAST_RETRY_MS = 1000
+/** The timers of so many take a millisecond or two. */
+const SESSIONS_AT_ONCE = 500
 
 export interface MembershipSettings {
   readonly initialRebalanceDelayMs: number
@@ -300,14 +302,25 @@ export class GroupMembership {
       this.#write(group, new Map())
       return
     }
-    for (const member of group.members.values()) {
+    const members = [...group.members.values()]
+    for (const member of members) {
       group.answerJoin(member, joined(group, member.memberId))
-      this.restartSession(group, member)
+      member.session.stop()
       member.isNew = false
       group.pendingSync.add(member.memberId)
     }
+    this.#startSessions(group, members)
     const { generation } = group
     group.syncTimer.start(group.rebalanceTimeoutMs, () => this.#expireSync(group, generation))
+  }
+
+  /** Starts the sessions of members, those of a large group some at a time. Who has gone or was heard of meanwhile is left out. */
+  #startSessions(group: ClassicGroup, members: GroupMember[]): void {
+    for (const member of members.splice(0, SESSIONS_AT_ONCE)) {
+      const isThere = group.members.get(member.memberId) === member
+      if (isThere && !member.session.isRunning) this.restartSession(group, member)
+    }
+    if (members.length > 0) group.sessionsTimer.start(0, () => this.#startSessions(group, members))
   }
 
   sync(group: ClassicGroup, request: SyncRequest, answer: (answer: SyncAnswer) => void): void {
@@ -493,12 +506,17 @@ export class GroupMembership {
 }
 
 function joined(group: ClassicGroup, memberId: string): JoinAnswer {
+  // Without a spread, which takes several times as long: it is made for each member in one step.
+  const { generation, protocolType, protocolName, leader } = group
   return {
     error: 'NONE',
     memberId,
-    ...namesOf(group),
+    generation,
+    protocolType,
+    protocolName,
+    leader: leader ?? '',
     skipAssignment: false,
-    members: group.leader === memberId ? group.joinedMembers() : [],
+    members: leader === memberId ? group.joinedMembers() : [],
   }
 }
 

@@ -10,6 +10,7 @@ import type { BrokerServices } from './broker-services.ts'
 import { clientHost } from '../groups/client-host.ts'
 import { type JoinAnswer, refusedJoin } from '../groups/answers.ts'
 import { inSlices } from '../network/slices.ts'
+import type { Lane } from '../network/turns.ts'
 import { MAX_METADATA_BYTES } from '../groups/coordinator.ts'
 import { sizeOfProtocols } from '../groups/member.ts'
 
@@ -52,7 +53,7 @@ export function joinGroupHandler({ groups }: BrokerServices): ApiHandler {
             clientId: clientId ?? '',
             clientHost: clientHost(connection.socket.remoteAddress),
           },
-          answering(resolve, apiVersion),
+          answering(resolve, apiVersion, connection.lane),
         )
         const joined = inSlices(connection, steps)
         // A join that takes steps keeps its frame until it is answered.
@@ -63,12 +64,16 @@ export function joinGroupHandler({ groups }: BrokerServices): ApiHandler {
   })
 }
 
-/** Made where it cannot see the request, which has views of the frame: a member may wait for minutes. */
+/**
+ * Made where it cannot see the request, which has views of the frame: a member may wait for minutes.
+ * The end of a join phase decides thousands of answers in one step; they are delivered as the lane has time.
+ */
 function answering(
   resolve: (response: JoinGroupResponse) => void,
   apiVersion: number,
+  lane: Lane,
 ): (answer: JoinAnswer) => void {
-  return (answer) => resolve(responseOf(answer, apiVersion))
+  return (answer) => lane.run(() => resolve(responseOf(answer, apiVersion)))
 }
 
 function responseOf(answer: JoinAnswer, apiVersion: number): JoinGroupResponse {

@@ -584,3 +584,37 @@ it('a stop answers all who wait, and nothing is left to happen', () => {
   expect(syncing.answer?.error).toBe('COORDINATOR_NOT_AVAILABLE')
   expect(clock.pending).toBe(0)
 })
+
+describe('the sessions of a large group', () => {
+  /** Ends a join phase of 502 members, and lets no time pass. */
+  function joinAll(): void {
+    begin({ maxGroupSize: 1000 })
+    const first = join({ apiVersion: 3 })
+    clock.advance(0)
+    for (let i = 0; i < 501; i++) join({ apiVersion: 3 })
+    join({ memberId: first.answer?.memberId ?? '' })
+  }
+  const running = (): number =>
+    [...group.members.values()].filter(({ session }) => session.isRunning).length
+
+  it('start some at a time', () => {
+    joinAll()
+    expect([group.state, running()]).toEqual(['CompletingRebalance', 500])
+    clock.advance(0)
+    expect(running()).toBe(502)
+  })
+
+  it('do not start for a member that has left', () => {
+    joinAll()
+    const last = [...group.members.values()].at(-1)
+    membership.leave(group, [{ memberId: last?.memberId ?? '', groupInstanceId: null }])
+    clock.advance(0)
+    expect([last?.session.isRunning, running()]).toEqual([false, 501])
+  })
+
+  it('do not start once the group is dismissed', () => {
+    joinAll()
+    membership.dismiss(group, 'NOT_COORDINATOR')
+    expect(clock.pending).toBe(0)
+  })
+})
