@@ -2,6 +2,8 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { randomUuid } from '../../../src/bytes/uuid.ts'
 import { TopicPatterns } from '../../../src/server/groups/consumer/topic-patterns.ts'
+import { GroupTable } from '../../../src/server/groups/table.ts'
+import { TURNS } from '../../../src/server/network/turns.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 
 it('the topics of an expression are not written for a group that is half read', async () => {
@@ -34,4 +36,28 @@ it('the topics of an expression are not written for a group that is half read', 
   await nextTurn()
   await expect.poll(epoch).toBeTypeOf('number')
   expect(epoch()).toBeGreaterThanOrEqual(Number(before))
+})
+
+it('the topics of an expression are not written if its member leaves while they are encoded', async () => {
+  const groups = new GroupHarness()
+  onTestFinished(() => groups.close())
+  groups.createTopic('orders', randomUuid(), 1)
+  const match = vi.spyOn(TopicPatterns.prototype, 'match')
+  match.mockResolvedValue([{ topics: ['orders'] }])
+  const encode = vi.spyOn(GroupTable.prototype, 'encode')
+  onTestFinished(() => void vi.restoreAllMocks())
+  const says = { rebalanceTimeoutMs: 300_000, topicPartitions: [], subscribedTopicRegex: 'ord.*' }
+  for (const step of groups.heartbeatInSteps('g', 'a', 0, says)) await step
+  const count = await new Promise<number>((resolve) => {
+    encode.mockImplementationOnce(function* (this: GroupTable, groupId, records) {
+      const batch = yield* this.encode(groupId, records)
+      groups.heartbeat('g', 'a', -1)
+      resolve(groups.batches().length)
+      return batch
+    })
+  })
+  do await nextTurn()
+  while (TURNS.lane('background').isReady)
+  expect(groups.batches()).toHaveLength(count)
+  expect(groups.failures).toEqual([])
 })

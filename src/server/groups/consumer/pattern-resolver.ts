@@ -1,20 +1,25 @@
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
 import type { Clock } from '../../clock.ts'
 import type { MetadataImage, TopicImage } from '../../../cluster/metadata/image.ts'
+import type { Steps } from '../../../storage/index.ts'
+import { inSlices } from '../../network/slices.ts'
+import { TURNS } from '../../network/turns.ts'
+import { undisturbed } from '../../steps.ts'
 import type { GroupTable } from '../table.ts'
 import type { ConsumerGroup } from './group.ts'
 import { isSameSet, patternOf, sizeOfNames, type ConsumerMember } from './member.ts'
 import { epochRecord, patternRecord, patternTombstone, type ResolvedPattern } from './records.ts'
 import { GroupRefusal } from './refusal.ts'
-import { membershipWith, metadataHashOf } from './subscriptions.ts'
+import { membershipWith, metadataHashInSteps } from './subscriptions.ts'
 import { TOO_MANY_MATCHES, type TopicPatterns } from './topic-patterns.ts'
 
 /** Topics are not searched more often. Kafka: REGEX_BATCH_REFRESH_MIN_INTERVAL_MS */
 const LEAST_INTERVAL_MS = 10_000
 /** After this time they are searched again in any case. Kafka: group.consumer.regex.refresh.interval.ms, an internal setting */
 const REFRESH_INTERVAL_MS = 600_000
-/** What the expressions of a group match is written in one step, and in one batch. */
+/** What the expressions of a group match is written in one batch, and taken over in one step. */
 const MOST_MATCHED = { topics: 20_000, chars: 1_000_000 }
+const BACKGROUND = { lane: TURNS.lane('background') }
 
 /**
  * Which topics the regular expressions of groups match. They are searched in the background: the first answer to a new
@@ -139,7 +144,7 @@ export class PatternResolver {
     this.#resolving.add(groupId)
     this.#matcher
       .match(patterns, [...this.#image().topics.keys()], MOST_MATCHED)
-      .then((answers) => {
+      .then(async (answers) => {
         if (answers.some((answer) => 'fault' in answer && answer.fault === TOO_MANY_MATCHES)) {
           const limit = 'the regular expressions of a group match too many topics together'
           this.#table.tellLimit(
@@ -153,11 +158,15 @@ export class PatternResolver {
           const topics =
             answer !== undefined && 'topics' in answer
               ? answer.topics.filter(maySee)
-              : (group.patterns.get(pattern)?.topics ?? [])
+              : matchedBy(group, pattern)
           return [pattern, { ...found, topics }]
         })
+        const stateOf = (): unknown[] => [...this.#table.stateOf(groupId), this.#image().topics]
+        await inSlices(
+          BACKGROUND,
+          undisturbed(stateOf, () => this.#write(groupId, new Map(resolved))),
+        )
         this.#resolving.delete(groupId)
-        this.#write(groupId, new Map(resolved))
       })
       .catch((error: unknown) => {
         this.#resolving.delete(groupId)
@@ -166,40 +175,60 @@ export class PatternResolver {
       })
   }
 
-  /** Without room for more topics, each expression matches what it did until the next search. */
-  #keepWithinLimit(group: ConsumerGroup, resolved: Map<string, ResolvedPattern>): void {
-    const before = (pattern: string): readonly string[] => group.patterns.get(pattern)?.topics ?? []
+  /** Whether there is room for what the expressions match now. If not, stderr says so. */
+  #hasRoom(group: ConsumerGroup, resolved: ReadonlyMap<string, ResolvedPattern>): boolean {
     let addedBytes = 0
     for (const [pattern, { topics }] of resolved) {
-      addedBytes += sizeOfNames(topics) - sizeOfNames(before(pattern))
+      addedBytes += sizeOfNames(topics) - sizeOfNames(matchedBy(group, pattern))
     }
-    if (addedBytes <= 0 || this.#table.protocolBytes + addedBytes <= this.#maxProtocolBytes) return
+    if (addedBytes <= 0 || this.#table.protocolBytes + addedBytes <= this.#maxProtocolBytes) {
+      return true
+    }
     const limit = 'groups subscribe to too many topics, and regular expressions match no new ones'
     this.#table.tellLimit(limit, 'stop some consumers')
-    for (const [pattern, each] of resolved)
-      resolved.set(pattern, { ...each, topics: before(pattern) })
+    return false
   }
 
-  /** Kafka: handleRegularExpressionsResult */
-  #write(groupId: string, found: ReadonlyMap<string, ResolvedPattern>): void {
+  /**
+   * Plans in steps and writes in the last one. Neither the group nor the topics may change before that.
+   *
+   * Kafka: handleRegularExpressionsResult
+   */
+  *#write(groupId: string, found: ReadonlyMap<string, ResolvedPattern>): Steps<void> {
     // Its partition may be read anew since the search began.
     if (this.#table.refusal(groupId) !== undefined) return
     const group = this.#table.find(groupId)
     if (group?.type !== 'consumer') return
     const resolved = new Map([...found].filter(([pattern]) => group.subscribersOf(pattern) > 0))
-    this.#keepWithinLimit(group, resolved)
-    const topicsOf = (pattern: string): readonly string[] =>
-      (resolved.get(pattern) ?? group.patterns.get(pattern))?.topics ?? []
-    const hash = metadataHashOf({ ...membershipWith(group, {}), topicsOf }, this.#image())
-    const isChanged = [...resolved].some(
-      ([pattern, { topics }]) => !isSameSet(topics, group.patterns.get(pattern)?.topics ?? []),
-    )
-    const records = Array.from(resolved, ([pattern, each]) => patternRecord(groupId, pattern, each))
-    if (isChanged || hash !== group.metadataHash) {
-      records.push(epochRecord(groupId, group.epoch + 1, hash))
+    if (!this.#hasRoom(group, resolved)) {
+      // Each expression matches what it did until the next search.
+      for (const [pattern, each] of resolved) {
+        resolved.set(pattern, { ...each, topics: matchedBy(group, pattern) })
+      }
     }
-    this.#table.write(groupId, records)
+    const topicsOf = (pattern: string): readonly string[] =>
+      resolved.get(pattern)?.topics ?? matchedBy(group, pattern)
+    yield
+    const membership = { ...membershipWith(group, {}), topicsOf }
+    const hash = yield* metadataHashInSteps(membership, this.#image())
+    let isChanged = hash !== group.metadataHash
+    const records: GroupRecord[] = []
+    for (const [pattern, each] of resolved) {
+      yield
+      isChanged ||= !isSameSet(each.topics, matchedBy(group, pattern))
+      records.push(patternRecord(groupId, pattern, each))
+    }
+    if (isChanged) records.push(epochRecord(groupId, group.epoch + 1, hash))
+    const batch = yield* this.#table.encode(groupId, records)
+    yield
+    // Other groups may have taken the room meanwhile; a later heartbeat searches again then.
+    if (this.#hasRoom(group, resolved)) this.#table.write(groupId, records, batch)
   }
+}
+
+/** The topics that an expression has matched so far. */
+function matchedBy(group: ConsumerGroup, pattern: string): readonly string[] {
+  return group.patterns.get(pattern)?.topics ?? []
 }
 
 /** All expressions of a group. */
