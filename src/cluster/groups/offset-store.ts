@@ -243,6 +243,17 @@ export class OffsetStore {
     return true
   }
 
+  /** Does the work that transactions which have ended by now have left for a group. Anything may happen in its pauses. */
+  *settleInSteps(group: string): Generator<void, void, void> {
+    let count = 0
+    for (const offsets of [...this.#ended.keys()]) {
+      for (const key of offsets.keysOf(group)) {
+        this.#settleOne(offsets, key)
+        if (++count % SETTLED_AT_ONCE === 0) yield
+      }
+    }
+  }
+
   #settle(group: string): void {
     for (const offsets of this.#ended.keys()) {
       for (const key of offsets.keysOf(group)) this.#settleOne(offsets, key)

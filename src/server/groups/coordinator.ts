@@ -407,6 +407,11 @@ export class GroupCoordinator {
     this.#table.transactionEnded(partition, producerId, outcome)
   }
 
+  /** Changes no answer, but leaves {@link fetchOffsets} less to do after a large transaction. */
+  settleOffsets(groupId: string): Steps<void> {
+    return this.#table.offsets.settleInSteps(groupId)
+  }
+
   /** @param member names itself and its epoch, if it is one of a consumer group */
   fetchOffsets(
     groupId: string,

@@ -15,7 +15,7 @@ import {
 } from '../../protocol/messages/offset-fetch-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { partitionsWithoutRepetitions, withoutRepetitions } from '../network/repetitions.ts'
-import { inSlices } from '../network/slices.ts'
+import { inSlices, MANY_ELEMENTS } from '../network/slices.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from './broker-services.ts'
 import type { FetchedOffset } from '../groups/offsets.ts'
@@ -57,6 +57,7 @@ export function offsetFetchHandler({ groups, metadata }: BrokerServices): ApiHan
     const wanted = topics?.flatMap(({ name, topicId = ZERO_UUID, partitionIndexes }) =>
       partitionIndexes.map((partition) => ({ topic: name, topicId, partition })),
     )
+    if (wanted === undefined || wanted.length > MANY_ELEMENTS) yield* groups.settleOffsets(groupId)
     yield
     // The offsets of a group are those of one moment.
     const fetched = rights.may('describe', 'group', groupId)

@@ -223,3 +223,21 @@ it('of a large transaction over one group, a step settles 200 offsets and a look
   store.settleNext()
   expect(store.size).toBe(799)
 })
+
+it("a group's offsets are settled in steps, and a commit between two of them stays", () => {
+  const store = new OffsetStore()
+  const transaction = { producerId: 1n, coordinatorPartition: 0 }
+  const valueAt = (at: bigint): CommittedOffset =>
+    committedOffset({ offset: at, metadata: '', commitTimestamp: 0n }, at)
+  const keyAt = (partition: number): OffsetKey => ({ group: 'g', topic: 'a', partition })
+  for (let i = 0; i < 500; i++) store.commitInTransaction(transaction, keyAt(i), valueAt(1n))
+  store.endTransactionLazily(transaction, 'COMMIT')
+  const steps = store.settleInSteps('g')
+  expect(steps.next().done).toBe(false)
+  store.commit(keyAt(300), valueAt(2n))
+  store.remove(keyAt(301))
+  expect([...steps]).toHaveLength(1)
+  expect(store.settleNext()).toBe(false)
+  expect([300, 301, 302].map((i) => store.get(keyAt(i))?.offset)).toEqual([2n, undefined, 1n])
+  expect(store.size).toBe(499)
+})
