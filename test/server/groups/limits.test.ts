@@ -170,6 +170,13 @@ it('assigned partitions count with the subscriptions', () => {
   expect(() => groups.heartbeat('b', 'm', 0, JOINING)).not.toThrow()
 })
 
+it('an assigned partition counts as 128 bytes', () => {
+  const groups = harness({ maxProtocolBytes: 128_000 })
+  groups.createTopic('t', randomUuid(), 500)
+  for (const groupId of ['a', 'b']) groups.heartbeat(groupId, 'm', 0, JOINING)
+  expect(() => groups.heartbeat('c', 'm', 0, JOINING)).toThrow('subscribe to too many topics')
+})
+
 it('without room a member gets no new partitions of its topic, and stays until there is some', () => {
   const groups = harness({ maxProtocolBytes: 50_000 })
   const topicId = randomUuid()

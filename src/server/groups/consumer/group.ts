@@ -21,9 +21,10 @@ import type { MemberTimers } from './timers.ts'
  */
 export type ConsumerGroupState = 'Empty' | 'Assigning' | 'Reconciling' | 'Stable'
 
-/** About the memory of an assigned topic and partition: as a target, in a member, and with its holder. */
+/** About the memory of an assigned topic: as a target, in a member, and with its holders. */
 const TOPIC_BYTES = 400
-const PARTITION_BYTES = 56
+/** Of a partition there. It is twice what stays in the heap, as the process grows by that much. */
+const PARTITION_BYTES = 128
 
 /**
  * A group of the consumer protocol (KIP-848). It changes only by its records, those that are read at the start as those that
