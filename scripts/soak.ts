@@ -31,6 +31,7 @@ const PAGE_BYTES = 4096
 /** Of the medians of a whole run, beyond those after five minutes. */
 const MOST_GROWTH = 1.1
 const KEYS = 2000
+const TRANSACTION_MS = 5000
 /** The broker aborts a transaction without its client in this time. Until then readers do not get what was committed after its begin. */
 const ABORTED_MS = 10_000
 
@@ -117,6 +118,7 @@ await admin.createTopics({
 /** What every client must find after the kill: the last value of a key, and what was committed. */
 const latest = new Map<string, number>()
 const committed = new Set<string>()
+const problems: string[] = []
 
 /** Does one thing again and again, and counts what fails. */
 async function repeat(what: string, work: (n: number) => Promise<void>): Promise<void> {
@@ -157,18 +159,28 @@ const transactions = (): Promise<void> =>
   repeat('transactions', async (n) => {
     const { kafka: own, die } = client(`payer-${n}`)
     const producer: Producer = own.producer({
-      ...{ transactionalId: `payer-${n % 997}`, transactionTimeout: 5000 },
+      ...{ transactionalId: `payer-${n % 997}`, transactionTimeout: TRANSACTION_MS },
       ...{ idempotent: true, maxInFlightRequests: 1 },
     })
     await producer.connect()
     const transaction = await producer.transaction()
     const values = [0, 1, 2, 3].map((partition) => ({ partition, value: `${n}.${partition}` }))
-    await transaction.send({ topic: 'ledger', messages: values })
+    const begunAt = Date.now()
+    // Only its time limit may end a transaction against the will of its client.
+    const failed = (error: unknown): never => {
+      const ms = Date.now() - begunAt
+      const line = `transaction ${n} failed after ${ms} ms: ${String(error)}`
+      if (ms < TRANSACTION_MS) problems.push(line)
+      else console.log(line)
+      throw error
+    }
+    await transaction.send({ topic: 'ledger', messages: values }).catch(failed)
     const choice = random()
     if (choice < 0.7) {
-      await transaction.commit()
+      await transaction.commit().catch(failed)
       for (const { value } of values) committed.add(value)
-    } else if (choice < 0.85 || Date.now() + ABORTED_MS > end) await transaction.abort()
+    } else if (choice < 0.85 || Date.now() + ABORTED_MS > end)
+      await transaction.abort().catch(failed)
     else die()
     await Promise.race([producer.disconnect(), sleep(1000)])
   })
@@ -213,7 +225,6 @@ const observe = async (): Promise<void> => {
   }
 }
 
-const problems: string[] = []
 async function verify(when: string): Promise<void> {
   const child = spawn(process.execPath, [program, 'verify', dir], {
     stdio: ['ignore', 'pipe', 'inherit'],
