@@ -107,7 +107,11 @@ export class TransactionLog {
     if (typeof target === 'string') return undefined
     const { startOffset } = range
     let left = range.records
-    for (const batch of target.log.batches({ startOffset, isolation: 'log_end' })) {
+    for (const batch of target.log.batches({
+      startOffset,
+      isolation: 'log_end',
+      missesNothing: true,
+    })) {
       if (left <= 0) return batch.baseOffset
       batch.ensureValid()
       if (batch.isControl) continue
