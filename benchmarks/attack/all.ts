@@ -1,3 +1,4 @@
+import { ATTACKS_BY_ADMINISTRATION } from './administration.ts'
 import { ATTACKS } from './attacks.ts'
 import { ATTACKS_BY_CHOICE } from './chosen.ts'
 import { ATTACKS_ON_COORDINATORS } from './coordinators.ts'
@@ -20,4 +21,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_CHOICE,
   ...ATTACKS_BY_SETTINGS,
   ...ATTACKS_ON_GROUPS,
+  ...ATTACKS_BY_ADMINISTRATION,
 ]

@@ -122,6 +122,20 @@ it('what may have a long answer is described once, a transaction twice, however 
   expect(offsets.groups).toHaveLength(1)
 })
 
+it('Metadata answers a topic id once, whatever names come with it', async () => {
+  const broker = await served({ topics: { orders: {} } })
+  const topicId = broker.services.metadata.image.topics.get('orders')?.topicId ?? ''
+  const { topics } = await (
+    await connected(broker)
+  ).call(METADATA, 12, {
+    topics: ['a', 'b', null].map((name) => ({ name, topicId })),
+    allowAutoTopicCreation: false,
+    includeClusterAuthorizedOperations: false,
+    includeTopicAuthorizedOperations: false,
+  })
+  expect(topics.map(({ name }) => name)).toEqual(['orders'])
+})
+
 it('Produce answers each topic in its place, repeated ones too', async () => {
   const client = await connected(await served({ topics: { orders: {} } }))
   const names = Array.from({ length: 3000 }, (_, i) => (i % 3 === 0 ? 'orders' : `none-${i}`))

@@ -113,10 +113,11 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
     return finish(answers)
   }
 
-  /** A topic that is named more than once is answered once. */
+  /** A topic that is named more than once is answered once. Beside an id a name does not count. */
   function once(wanted: readonly MetadataRequestTopic[]): readonly MetadataRequestTopic[] {
-    const byName = new Map(wanted.map((topic) => [`${topic.topicId} ${topic.name ?? ''}`, topic]))
-    return [...byName.values()]
+    const keyOf = ({ topicId, name }: MetadataRequestTopic): string =>
+      topicId === ZERO_UUID ? ` ${name ?? ''}` : topicId
+    return [...new Map(wanted.map((topic) => [keyOf(topic), topic])).values()]
   }
 
   /** Partitions that the request would create at most. */

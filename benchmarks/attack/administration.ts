@@ -1,0 +1,38 @@
+import { ZERO_UUID } from '../../src/protocol/reader.ts'
+import { type Attack, createWide, range } from './attacks.ts'
+import { AttackClient, frameOf } from './client.ts'
+import { METADATA } from './exchanges.ts'
+
+const QUERY = {
+  allowAutoTopicCreation: false,
+  ...{ includeClusterAuthorizedOperations: false, includeTopicAuthorizedOperations: false },
+}
+
+/** Sends a request, and leaves when the answer begins. */
+async function sizeOfAnswer(client: AttackClient, frame: Buffer): Promise<string> {
+  client.socket.write(frame)
+  const bytes = await new Promise<number>((resolve, reject) => {
+    client.socket.once('data', (chunk: Buffer) => resolve(chunk.readInt32BE(0)))
+    client.socket.once('close', () => reject(new Error('no answer')))
+  })
+  client.close()
+  return `an answer of ${(bytes / 1e6).toFixed(1)} MB`
+}
+
+/** Attacks with what tools of administration ask. */
+export const ATTACKS_BY_ADMINISTRATION: readonly Attack[] = [
+  {
+    name: 'Metadata of one topic id with 10,000 different names',
+    run: async (port) => {
+      await createWide(port, 1000)
+      const client = await AttackClient.connect(port)
+      const wide = await client.call(METADATA, 12, {
+        ...QUERY,
+        topics: [{ name: 'wide', topicId: ZERO_UUID }],
+      })
+      const topicId = wide?.topics[0]?.topicId ?? ZERO_UUID
+      const topics = range(10_000).map((i) => ({ name: `${i}`, topicId }))
+      return sizeOfAnswer(client, frameOf(METADATA.request, 12, { ...QUERY, topics }))
+    },
+  },
+]
