@@ -1,7 +1,8 @@
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
+import { RESOURCE_TYPES } from '../../src/server/config/resource.ts'
 import { type Attack, createWide, range } from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
-import { METADATA } from './exchanges.ts'
+import { DESCRIBE_CONFIGS, INCREMENTAL_ALTER_CONFIGS, METADATA } from './exchanges.ts'
 
 const QUERY = {
   allowAutoTopicCreation: false,
@@ -19,6 +20,21 @@ async function sizeOfAnswer(client: AttackClient, frame: Buffer): Promise<string
   return `an answer of ${(bytes / 1e6).toFixed(1)} MB`
 }
 
+function describing(resourceType: number, names: readonly string[]): Buffer {
+  return frameOf(DESCRIBE_CONFIGS.request, 4, {
+    resources: names.map((resourceName) => ({
+      resourceType,
+      resourceName,
+      configurationKeys: null,
+    })),
+    ...{ includeSynonyms: true, includeDocumentation: true },
+  })
+}
+
+async function nodeIdOf(client: AttackClient): Promise<string> {
+  return String((await client.call(METADATA, 12, { ...QUERY, topics: [] }))?.brokers[0]?.nodeId)
+}
+
 /** Attacks with what tools of administration ask. */
 export const ATTACKS_BY_ADMINISTRATION: readonly Attack[] = [
   {
@@ -33,6 +49,22 @@ export const ATTACKS_BY_ADMINISTRATION: readonly Attack[] = [
       const topicId = wide?.topics[0]?.topicId ?? ZERO_UUID
       const topics = range(10_000).map((i) => ({ name: `${i}`, topicId }))
       return sizeOfAnswer(client, frameOf(METADATA.request, 12, { ...QUERY, topics }))
+    },
+  },
+  {
+    name: 'DescribeConfigs of the broker, whose id is written in 1400 ways',
+    run: async (port) => {
+      const client = await AttackClient.connect(port)
+      const id = await nodeIdOf(client)
+      const configs = range(490).map((i) => ({
+        name: `${i}`.padEnd(1000, 'x'),
+        configOperation: 0,
+        value: '1',
+      }))
+      const resources = [{ resourceType: RESOURCE_TYPES.broker, resourceName: id, configs }]
+      await client.call(INCREMENTAL_ALTER_CONFIGS, 1, { resources, validateOnly: false })
+      const names = range(700).flatMap((i) => ['', '+'].map((sign) => sign + '0'.repeat(i) + id))
+      return sizeOfAnswer(client, describing(RESOURCE_TYPES.broker, names))
     },
   },
 ]

@@ -136,6 +136,20 @@ it('Metadata answers a topic id once, whatever names come with it', async () => 
   expect(topics.map(({ name }) => name)).toEqual(['orders'])
 })
 
+it('DescribeConfigs answers the broker once, however its id is written', async () => {
+  const broker = await served()
+  const id = broker.services.metadata.image.nodeId
+  const { results } = await (
+    await connected(broker)
+  ).call(DESCRIBE, 4, {
+    resources: [`${id}`, `0${id}`, `+00${id}`, ''].map((resourceName) => {
+      return { resourceType: 4, resourceName, configurationKeys: null }
+    }),
+    ...{ includeSynonyms: false, includeDocumentation: false },
+  })
+  expect(results.map(({ resourceName }) => resourceName)).toEqual([`${id}`, ''])
+})
+
 it('Produce answers each topic in its place, repeated ones too', async () => {
   const client = await connected(await served({ topics: { orders: {} } }))
   const names = Array.from({ length: 3000 }, (_, i) => (i % 3 === 0 ? 'orders' : `none-${i}`))

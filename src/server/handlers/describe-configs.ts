@@ -28,6 +28,7 @@ import { topicNameFault } from '../topics/names.ts'
 const TYPE_VERSION = 3
 /** Of resources. */
 const KNOWN_TYPES: ReadonlySet<number> = new Set(Object.values(RESOURCE_TYPES))
+const INTEGER = /^[+-]?\d+$/
 
 /** Kafka: core/server/ConfigHelper.scala, handleDescribeConfigsRequest */
 export function describeConfigsHandler(services: BrokerServices): ApiHandler {
@@ -59,7 +60,7 @@ export function describeConfigsHandler(services: BrokerServices): ApiHandler {
       // A resource that is named more than once is answered once.
       const resources = new Map<string, DescribeConfigsResource>()
       for (const resource of request.resources) {
-        const key = `${resource.resourceType} ${resource.resourceName}`
+        const key = keyOf(resource)
         if (!resources.has(key)) resources.set(key, resource)
       }
       return mapInSlices(connection, [...resources.values()], one, (results) => ({
@@ -68,6 +69,12 @@ export function describeConfigsHandler(services: BrokerServices): ApiHandler {
       }))
     },
   })
+}
+
+/** `1`, `01` and `+1` are the same broker. */
+function keyOf({ resourceType, resourceName: name }: DescribeConfigsResource): string {
+  const isNode = resourceType === RESOURCE_TYPES.broker && INTEGER.test(name)
+  return `${resourceType} ${isNode ? Number(name) : name}`
 }
 
 function refusalOf(
@@ -146,7 +153,7 @@ function describe(
 }
 
 function checkNode(name: string, expectation: string, nodeId: number): ApiError {
-  if (!/^[+-]?\d+$/.test(name)) {
+  if (!INTEGER.test(name)) {
     return apiError('INVALID_REQUEST', `Broker id must be an integer, but it is: ${name}`)
   }
   return Number(name) === nodeId
