@@ -1,6 +1,6 @@
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
 import { RESOURCE_TYPES } from '../../src/server/config/resource.ts'
-import { type Attack, createWide, range } from './attacks.ts'
+import { type Attack, connectAll, createWide, range } from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
 import { DESCRIBE_CONFIGS, INCREMENTAL_ALTER_CONFIGS, METADATA } from './exchanges.ts'
 
@@ -65,6 +65,18 @@ export const ATTACKS_BY_ADMINISTRATION: readonly Attack[] = [
       await client.call(INCREMENTAL_ALTER_CONFIGS, 1, { resources, validateOnly: false })
       const names = range(700).flatMap((i) => ['', '+'].map((sign) => sign + '0'.repeat(i) + id))
       return sizeOfAnswer(client, describing(RESOURCE_TYPES.broker, names))
+    },
+  },
+  {
+    name: 'eight clients that ask for the settings of 24,000 groups which do not exist',
+    run: async (port) => {
+      const frame = describing(
+        RESOURCE_TYPES.group,
+        range(24_000).map((i) => `g${i}`),
+      )
+      const clients = await connectAll(port, 8)
+      const [first = ''] = await Promise.all(clients.map((client) => sizeOfAnswer(client, frame)))
+      return first
     },
   },
 ]

@@ -150,6 +150,30 @@ it('DescribeConfigs answers the broker once, however its id is written', async (
   expect(results.map(({ resourceName }) => resourceName)).toEqual([`${id}`, ''])
 })
 
+it('DescribeConfigs describes groups without settings once for all', async () => {
+  const broker = await served()
+  const values = new Map([['consumer.session.timeout.ms', '50000']])
+  broker.services.metadata.apply([
+    { kind: 'configure', resource: { type: 'group', name: 'own' }, values },
+  ])
+  const described = vi.spyOn(broker.services.descriptions, 'group')
+  const names = ['a', 'own', 'b', 'c']
+  const { results } = await (
+    await connected(broker)
+  ).call(DESCRIBE, 4, {
+    resources: names.map((resourceName) => ({
+      resourceType: 32,
+      resourceName,
+      configurationKeys: null,
+    })),
+    ...{ includeSynonyms: false, includeDocumentation: false },
+  })
+  expect(results.map(({ resourceName }) => resourceName)).toEqual(names)
+  const isSet = results.map(({ configs }) => configs.some(({ value }) => value === '50000'))
+  expect(isSet).toEqual([false, true, false, false])
+  expect(described).toHaveBeenCalledTimes(2)
+})
+
 it('Produce answers each topic in its place, repeated ones too', async () => {
   const client = await connected(await served({ topics: { orders: {} } }))
   const names = Array.from({ length: 3000 }, (_, i) => (i % 3 === 0 ? 'orders' : `none-${i}`))

@@ -57,13 +57,25 @@ export function describeConfigsHandler(services: BrokerServices): ApiHandler {
           configs: entries.map((entry) => entryOf(entry, request, apiVersion)),
         }
       }
+      // Groups need not exist, so a request may name thousands: those without settings share their kilobytes.
+      let ofPlainGroup: DescribeConfigsResult | undefined
+      const shared = (resource: DescribeConfigsResource): DescribeConfigsResult => {
+        const { resourceType, resourceName, configurationKeys } = resource
+        const isPlainGroup =
+          resourceType === RESOURCE_TYPES.group &&
+          resourceName !== '' &&
+          (configurationKeys ?? []).length === 0 &&
+          !services.metadata.image.groupConfigs.has(resourceName) &&
+          refusalOf(resource, rights) === undefined
+        return isPlainGroup ? { ...(ofPlainGroup ??= one(resource)), resourceName } : one(resource)
+      }
       // A resource that is named more than once is answered once.
       const resources = new Map<string, DescribeConfigsResource>()
       for (const resource of request.resources) {
         const key = keyOf(resource)
         if (!resources.has(key)) resources.set(key, resource)
       }
-      return mapInSlices(connection, [...resources.values()], one, (results) => ({
+      return mapInSlices(connection, [...resources.values()], shared, (results) => ({
         throttleTimeMs: 0,
         results,
       }))
