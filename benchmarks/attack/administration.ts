@@ -2,7 +2,12 @@ import { ZERO_UUID } from '../../src/protocol/reader.ts'
 import { RESOURCE_TYPES } from '../../src/server/config/resource.ts'
 import { type Attack, connectAll, createWide, range } from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
-import { DESCRIBE_CONFIGS, INCREMENTAL_ALTER_CONFIGS, METADATA } from './exchanges.ts'
+import {
+  ALTER_USER_SCRAM_CREDENTIALS,
+  DESCRIBE_CONFIGS,
+  INCREMENTAL_ALTER_CONFIGS,
+  METADATA,
+} from './exchanges.ts'
 
 const QUERY = {
   allowAutoTopicCreation: false,
@@ -77,6 +82,19 @@ export const ATTACKS_BY_ADMINISTRATION: readonly Attack[] = [
       const clients = await connectAll(port, 8)
       const [first = ''] = await Promise.all(clients.map((client) => sizeOfAnswer(client, frame)))
       return first
+    },
+  },
+  {
+    name: 'AlterUserScramCredentials with a salted password of 100 MB',
+    run: async (port) => {
+      const client = await AttackClient.connect(port)
+      const secrets = { salt: Buffer.alloc(16), saltedPassword: Buffer.alloc(100_000_000) }
+      const upsertions = [{ name: 'u', mechanism: 2, iterations: 4096, ...secrets }]
+      const answer = await client.call(ALTER_USER_SCRAM_CREDENTIALS, 0, {
+        deletions: [],
+        upsertions,
+      })
+      return `error code ${answer?.results[0]?.errorCode}`
     },
   },
 ]

@@ -21,6 +21,7 @@ import {
 } from '../../protocol/messages/describe-user-scram-credentials-response.ts'
 import type { MetadataChange, MetadataImage, MetadataStore } from '../../cluster/metadata/image.ts'
 import { METADATA_VERSION_FEATURE, RECORD_LEVELS } from '../../cluster/metadata/releases.ts'
+import { MAX_NAME_LENGTH } from '../long-names.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { inSlices } from '../network/slices.ts'
 import {
@@ -157,6 +158,10 @@ function upserted(
   }
   if (iterations > MAX_ITERATIONS) {
     return apiError('UNACCEPTABLE_CREDENTIAL', 'Too many iterations')
+  }
+  if (Math.max(salt.length, saltedPassword.length) > MAX_NAME_LENGTH) {
+    const message = `a salt and a salted password have ${MAX_NAME_LENGTH} bytes at most`
+    return apiError('POLICY_VIOLATION', message)
   }
   // The salt is copied, because it is a view of the request.
   const credential = verifierOfSalted(name, saltedPassword, { iterations, salt: Buffer.from(salt) })

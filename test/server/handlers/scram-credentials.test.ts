@@ -1,5 +1,7 @@
 import { expect, it, vi } from 'vitest'
 import { ERROR_CODES } from '../../../src/error-codes.ts'
+import { ALTER_USER_SCRAM_CREDENTIALS_REQUEST } from '../../../src/protocol/messages/alter-user-scram-credentials-request.ts'
+import { ALTER_USER_SCRAM_CREDENTIALS_RESPONSE } from '../../../src/protocol/messages/alter-user-scram-credentials-response.ts'
 import { callJson, type JsonObject } from '../../support/protocol/json-requests.ts'
 import { connected, served } from '../../support/server/served.ts'
 
@@ -33,3 +35,26 @@ it('of two requests that remove a credential at once, one writes a record', asyn
     before + 1n,
   ])
 })
+
+it.each(['salt', 'saltedPassword'])(
+  'refuses a %s above 1024 bytes, and takes other users',
+  async (field) => {
+    const upsertions = [1025, 1024].map((bytes) => ({
+      ...{ name: `${bytes}`, mechanism: 1, iterations: 4096 },
+      ...{ salt: Buffer.alloc(16), saltedPassword: Buffer.alloc(32), [field]: Buffer.alloc(bytes) },
+    }))
+    const client = await connected()
+    const { results } = await client.call(
+      {
+        request: ALTER_USER_SCRAM_CREDENTIALS_REQUEST,
+        response: ALTER_USER_SCRAM_CREDENTIALS_RESPONSE,
+      },
+      0,
+      { deletions: [], upsertions },
+    )
+    expect(results).toMatchObject([
+      { user: '1024', errorCode: 0 },
+      { user: '1025', errorCode: ERROR_CODES.POLICY_VIOLATION },
+    ])
+  },
+)
