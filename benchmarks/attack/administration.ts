@@ -1,6 +1,8 @@
+import { ALTER_REPLICA_LOG_DIRS_REQUEST } from '../../src/protocol/messages/alter-replica-log-dirs-request.ts'
+import { ALTER_REPLICA_LOG_DIRS_RESPONSE } from '../../src/protocol/messages/alter-replica-log-dirs-response.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
 import { RESOURCE_TYPES } from '../../src/server/config/resource.ts'
-import { type Attack, connectAll, createWide, range } from './attacks.ts'
+import { type Attack, connectAll, createWide, fill, range } from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
 import {
   ALTER_USER_SCRAM_CREDENTIALS,
@@ -95,6 +97,28 @@ export const ATTACKS_BY_ADMINISTRATION: readonly Attack[] = [
         upsertions,
       })
       return `error code ${answer?.results[0]?.errorCode}`
+    },
+  },
+  {
+    name: 'AlterReplicaLogDirs of 9900 logs that wait to be opened after a kill',
+    beforeKill: async (port) => {
+      await createWide(port, 9900)
+      await fill(port, 'wide', 9900, 100)
+    },
+    run: async (port) => {
+      const client = await AttackClient.connect(port)
+      const node = { resourceType: RESOURCE_TYPES.broker, resourceName: await nodeIdOf(client) }
+      const described = await client.call(DESCRIBE_CONFIGS, 4, {
+        resources: [{ ...node, configurationKeys: ['log.dirs'] }],
+        ...{ includeSynonyms: false, includeDocumentation: false },
+      })
+      const path = described?.results[0]?.configs[0]?.value ?? ''
+      const answer = await client.call(
+        { request: ALTER_REPLICA_LOG_DIRS_REQUEST, response: ALTER_REPLICA_LOG_DIRS_RESPONSE },
+        2,
+        { dirs: [{ path, topics: [{ name: 'wide', partitions: range(9900) }] }] },
+      )
+      return `error code ${answer?.results[0]?.partitions[0]?.errorCode}`
     },
   },
 ]

@@ -6,6 +6,7 @@ import {
   type AlterReplicaLogDirPartitionResult,
 } from '../../protocol/messages/alter-replica-log-dirs-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { mapPartitionsInSlices } from '../network/slices.ts'
 import { partitionKey } from '../replicas/partition.ts'
 import type { BrokerServices } from './broker-services.ts'
 import { int32Key } from '../../bytes/safe-key.ts'
@@ -39,7 +40,7 @@ export function alterReplicaLogDirsHandler({ logs, replicas }: BrokerServices): 
     request: ALTER_REPLICA_LOG_DIRS_REQUEST,
     response: ALTER_REPLICA_LOG_DIRS_RESPONSE,
     writes: true,
-    handle: ({ dirs }, { rights }) => {
+    handle: ({ dirs }, { connection, rights }) => {
       const isAllowed = rights.may('alter', 'cluster')
       // A partition that is named twice goes to the directory that is named last.
       const wanted = new Map<string, Map<number, [partition: number, dir: string]>>()
@@ -50,24 +51,23 @@ export function alterReplicaLogDirsHandler({ logs, replicas }: BrokerServices): 
           for (const partition of partitions) own.set(int32Key(partition), [partition, path])
         }
       }
-      return {
-        throttleTimeMs: 0,
-        results: Array.from(wanted, ([topicName, partitions]) => ({
-          topicName,
-          partitions: Array.from(
-            partitions.values(),
-            ([partitionIndex, dir]): AlterReplicaLogDirPartitionResult => ({
-              partitionIndex,
-              errorCode:
-                ERROR_CODES[
-                  isAllowed
-                    ? outcome(dir, topicName, partitionIndex)
-                    : 'CLUSTER_AUTHORIZATION_FAILED'
-                ],
-            }),
-          ),
-        })),
-      }
+      const topics = Array.from(wanted, ([name, own]) => ({ name, partitions: [...own.values()] }))
+      // Looking at a log may open it.
+      return mapPartitionsInSlices(
+        connection,
+        topics,
+        ([partitionIndex, dir], { name }): AlterReplicaLogDirPartitionResult => ({
+          partitionIndex,
+          errorCode:
+            ERROR_CODES[
+              isAllowed ? outcome(dir, name, partitionIndex) : 'CLUSTER_AUTHORIZATION_FAILED'
+            ],
+        }),
+        (answers) => ({
+          throttleTimeMs: 0,
+          results: topics.map(({ name }, i) => ({ topicName: name, partitions: answers[i] ?? [] })),
+        }),
+      )
     },
   })
 }

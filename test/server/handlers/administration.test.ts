@@ -1,6 +1,8 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { ALTER_PARTITION_REASSIGNMENTS_REQUEST } from '../../../src/protocol/messages/alter-partition-reassignments-request.ts'
 import { ALTER_PARTITION_REASSIGNMENTS_RESPONSE } from '../../../src/protocol/messages/alter-partition-reassignments-response.ts'
+import { ALTER_REPLICA_LOG_DIRS_REQUEST } from '../../../src/protocol/messages/alter-replica-log-dirs-request.ts'
+import { ALTER_REPLICA_LOG_DIRS_RESPONSE } from '../../../src/protocol/messages/alter-replica-log-dirs-response.ts'
 import { API_VERSIONS_REQUEST } from '../../../src/protocol/messages/api-versions-request.ts'
 import { API_VERSIONS_RESPONSE } from '../../../src/protocol/messages/api-versions-response.ts'
 import { DELETE_RECORDS_REQUEST } from '../../../src/protocol/messages/delete-records-request.ts'
@@ -194,6 +196,29 @@ it.each([1, 2, 3, 4])('DescribeLogDirs returns sizes, version %d', async (versio
   expect(await ask([{ topic: 'orders', partitions: [0, 7] }])).toEqual([orders])
   expect(await ask(null)).toMatchObject([orders, { name: 'other' }])
   expect(await ask([])).toEqual([])
+})
+
+it('AlterReplicaLogDirs gives others a turn between logs that take long to open', async () => {
+  const path = temporaryFolder()
+  const broker = await served({ dir: path })
+  const { topics, logs } = broker.services
+  topics.create('orders', 3, new Map())
+  const client = await connected(broker)
+  const events: string[] = []
+  const get = logs.logs.get.bind(logs.logs)
+  vi.spyOn(logs.logs, 'get').mockImplementation((key) => {
+    events.push(key)
+    setImmediate(() => events.push('turn'))
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5)
+    return get(key)
+  })
+  const { results } = await client.call(
+    { request: ALTER_REPLICA_LOG_DIRS_REQUEST, response: ALTER_REPLICA_LOG_DIRS_RESPONSE },
+    2,
+    { dirs: [{ path, topics: [{ name: 'orders', partitions: [0, 1, 2] }] }] },
+  )
+  expect(results[0]?.partitions.map(({ errorCode }) => errorCode)).toEqual([0, 0, 0])
+  expect(events.slice(events.indexOf('orders-0'), events.indexOf('orders-2'))).toContain('turn')
 })
 
 it('DescribeProducers returns active producers', async () => {
