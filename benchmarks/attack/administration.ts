@@ -4,11 +4,14 @@ import { ZERO_UUID } from '../../src/protocol/reader.ts'
 import { RESOURCE_TYPES } from '../../src/server/config/resource.ts'
 import { type Attack, connectAll, createWide, fill, range } from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
+import { connectToCoordinators, offsetsOf, OUTSIDER } from './coordinators.ts'
 import {
   ALTER_USER_SCRAM_CREDENTIALS,
+  DELETE_TOPICS,
   DESCRIBE_CONFIGS,
   INCREMENTAL_ALTER_CONFIGS,
   METADATA,
+  OFFSET_COMMIT,
 } from './exchanges.ts'
 
 const QUERY = {
@@ -119,6 +122,27 @@ export const ATTACKS_BY_ADMINISTRATION: readonly Attack[] = [
         { dirs: [{ path, topics: [{ name: 'wide', partitions: range(9900) }] }] },
       )
       return `error code ${answer?.results[0]?.partitions[0]?.errorCode}`
+    },
+  },
+  {
+    name: '500,000 offsets in one partition of __consumer_offsets, and the deletion of that topic',
+    run: async (port) => {
+      await createWide(port, 2000)
+      const client = await connectToCoordinators(port)
+      const commit = { ...OUTSIDER, retentionTimeMs: -1n, topics: offsetsOf(range(2000)) }
+      for (const i of range(250)) {
+        // Java gives both the same hash.
+        const groupId = range(8)
+          .map((bit) => ((i >> bit) & 1 ? 'Aa' : 'BB'))
+          .join('')
+        await client.call(OFFSET_COMMIT, 8, { ...commit, groupId })
+      }
+      const answer = await client.call(DELETE_TOPICS, 5, {
+        topics: [],
+        topicNames: ['__consumer_offsets'],
+        timeoutMs: 30_000,
+      })
+      return `error code ${answer?.responses[0]?.errorCode}`
     },
   },
 ]

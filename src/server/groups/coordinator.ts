@@ -386,10 +386,12 @@ export class GroupCoordinator {
 
   /** A partition of `__consumer_offsets` has another leader, or leader epoch: whoever waits for its groups asks anew. */
   leaderChanged(partition: number): void {
-    for (const group of this.#table.unload(partition)) {
-      if (group.type === 'classic') this.#membership.dismiss(group, 'NOT_COORDINATOR')
-      else group.stopTimers()
-    }
+    for (const group of this.#table.unload(partition)) this.#dismiss(group)
+  }
+
+  #dismiss(group: Group): void {
+    if (group.type === 'classic') this.#membership.dismiss(group, 'NOT_COORDINATOR')
+    else group.stopTimers()
   }
 
   /** A log was opened again. It may have a record that was refused, or lack some that were not durable. */
@@ -442,6 +444,9 @@ export class GroupCoordinator {
   }
 
   *#unloadAll(): Generator<void, void, void> {
+    // One partition may hold all groups. Nobody sees half of one while there is no topic; in a cluster a new one may come.
+    const steps = this.#table.forgetAll((group) => this.#dismiss(group))
+    while (!this.#image().topics.has(OFFSETS_TOPIC) && steps.next().done !== true) yield
     for (let partition = 0; partition < this.#table.log.partitionCount; partition++) {
       this.leaderChanged(partition)
       yield

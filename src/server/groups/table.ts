@@ -6,6 +6,7 @@ import {
 import type { GroupRecord } from '../../protocol/messages/group-records.ts'
 import type { ErrorName } from '../../error-codes.ts'
 import { StorageIoError } from '../../errors.ts'
+import { eachInSteps } from '../steps.ts'
 import { ClassicGroup } from './classic-group.ts'
 import type { Clock } from '../clock.ts'
 import { ConsumerGroup } from './consumer/group.ts'
@@ -286,6 +287,16 @@ export class GroupTable {
       this.forget(groupId)
     }
     return groups
+  }
+
+  /** Leaves {@link unload} nothing to go through, in steps. No partition may be served meanwhile. */
+  *forgetAll(onGone: (group: Group) => void): Steps<void> {
+    for (const group of this.#groups.values()) {
+      yield* eachInSteps(this.offsets.eachOf(group.groupId), (key) => this.offsets.remove(key))
+      this.forget(group.groupId)
+      onGone(group)
+      yield
+    }
   }
 
   /** Forgets the group, not its offsets. */

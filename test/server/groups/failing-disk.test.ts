@@ -96,6 +96,24 @@ it('groups are forgotten with the topic of their records', async () => {
   expect(afterTransaction(services, 9n)).toBe(9n)
 })
 
+it('the offsets of one partition are forgotten in steps with their topic', async () => {
+  const { groups, topics, metadata } = await servedGroup()
+  const request = commitOf(1n)
+  const offsets = request.offsets.flatMap((each) =>
+    Array.from({ length: 2000 }, (_, partition) => ({ ...each, partition })),
+  )
+  inOneGo(groups.commitOffsets({ ...request, offsets }))
+  let steps = 0
+  topics.onDelete = ({ name }) => {
+    steps = [...groups.topicDeleted(name)].length
+    return []
+  }
+  topics.delete(metadata.image.topics.get(OFFSETS_TOPIC) ?? expect.fail('no topic'))
+  expect(steps).toBeGreaterThan(10)
+  topics.create(OFFSETS_TOPIC, 2, new Map())
+  expect(groups.fetchOffsets('g', undefined, false)).toEqual([])
+})
+
 it.each([
   { what: 'length', position: 8 },
   { what: 'first record', position: 61 },
