@@ -1,6 +1,8 @@
 import { ALTER_REPLICA_LOG_DIRS_REQUEST } from '../../src/protocol/messages/alter-replica-log-dirs-request.ts'
 import { ALTER_REPLICA_LOG_DIRS_RESPONSE } from '../../src/protocol/messages/alter-replica-log-dirs-response.ts'
+import { DELETE_RECORDS_REQUEST } from '../../src/protocol/messages/delete-records-request.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
+import { ProtocolWriter } from '../../src/protocol/writer.ts'
 import { RESOURCE_TYPES } from '../../src/server/config/resource.ts'
 import { type Attack, connectAll, createWide, fill, range } from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
@@ -143,6 +145,26 @@ export const ATTACKS_BY_ADMINISTRATION: readonly Attack[] = [
         timeoutMs: 30_000,
       })
       return `error code ${answer?.responses[0]?.errorCode}`
+    },
+  },
+  {
+    name: 'DeleteRecords of 22,500 partitions with 100 tagged fields each',
+    run: async (port) => {
+      // A number and a size of 0, both in five bytes.
+      const field = (tag: number): Buffer =>
+        Buffer.of(0x80 + tag, 0x80, 0x80, 0x80, 1, 0x80, 0x80, 0x80, 0x80, 0)
+      const tags = Buffer.concat([Buffer.of(100), ...range(100).map(field)])
+      const empty = frameOf(DELETE_RECORDS_REQUEST, 2, { topics: [], timeoutMs: 0 })
+      // The number of topics is followed by the timeout and the request's own tags.
+      const writer = new ProtocolWriter().bytes(empty.subarray(0, -6)).unsignedVarint(1500 + 1)
+      for (let topic = 0; topic < 1500; topic++) {
+        writer.unsignedVarint(1).unsignedVarint(15 + 1)
+        for (const partition of range(15)) writer.int32(partition).int64(0n).bytes(tags)
+        writer.bytes(tags)
+      }
+      const frame = writer.bytes(empty.subarray(-5)).view()
+      frame.writeInt32BE(frame.length - 4)
+      return sizeOfAnswer(await AttackClient.connect(port), frame)
     },
   },
 ]

@@ -16,6 +16,8 @@ const MAX_LONG_STRINGS = 32
 const ELEMENTS_AT_ONCE = 1000
 /** So much text counts as another element. */
 const ELEMENT_TEXT_BYTES = 256
+/** And so many tagged fields. */
+const ELEMENT_TAGS = 4
 /** After a pause a shorter array is read again. */
 const REMEMBERED_ELEMENTS = 16
 /** Thrown through the generated readers, which know nothing of pauses. */
@@ -68,6 +70,8 @@ export class ProtocolReader extends Reader {
   #flexible = false
   /** Until {@link readSome} pauses. */
   #elementsToPause = Infinity
+  /** Tagged fields that were read so far. */
+  #tags = 0
   /** Where the message that has paused begins. */
   #paused: Progress | undefined
   /** What {@link readSome} has of the long arrays, by the index of their first element. */
@@ -280,7 +284,9 @@ export class ProtocolReader extends Reader {
     try {
       while (elements.length < count) {
         if (this.#elementsToPause <= 0) throw PAUSE
+        const tagsBefore = this.#tags
         elements.push(readElement(this, version))
+        this.#elementsToPause -= Math.floor((this.#tags - tagsBefore) / ELEMENT_TAGS)
         // Without bounds the difference is not a number.
         const textBytes = end.textBytesLeft - this.#textBytesLeft || 0
         this.#elementsToPause -= 1 + Math.floor(textBytes / ELEMENT_TEXT_BYTES)
@@ -313,6 +319,7 @@ export class ProtocolReader extends Reader {
     if (count > MAX_TAGS) {
       throw this.error(`a struct has ${count} tagged fields, at most ${MAX_TAGS} are allowed`)
     }
+    this.#tags += count
     return count
   }
 

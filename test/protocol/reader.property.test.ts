@@ -75,3 +75,18 @@ it('long strings make pauses come sooner', () => {
   const bytes = bytesOf([Array<number>(100).fill(0)], 'x'.repeat(256 * 24))
   expect(inSteps(new ProtocolReader(bytes, { maxElements: 1000 })).pauses).toBe(2)
 })
+
+it('tagged fields count towards a pause', () => {
+  const writer = new ProtocolWriter()
+  writer.startMessage(OFFSET_FETCH_REQUEST, VERSION)
+  writer.unsignedVarint(200 + 1)
+  for (let group = 0; group < 200; group++) {
+    // Its id, its member, the member's epoch, no topics.
+    writer.string('g').nullableString(null).int32(-1).unsignedVarint(0).tagCount(100)
+    for (let tag = 0; tag < 100; tag++) writer.tag(tag, () => undefined)
+  }
+  writer.bool(false).tagCount(0)
+  const { message, pauses } = inSteps(new ProtocolReader(writer.view()))
+  expect(message).toEqual(read(new ProtocolReader(writer.view()), VERSION))
+  expect(pauses).toBeGreaterThanOrEqual(4)
+})
