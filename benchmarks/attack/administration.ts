@@ -14,6 +14,7 @@ import {
   INCREMENTAL_ALTER_CONFIGS,
   METADATA,
   OFFSET_COMMIT,
+  OFFSET_FETCH,
 } from './exchanges.ts'
 
 const QUERY = {
@@ -165,6 +166,29 @@ export const ATTACKS_BY_ADMINISTRATION: readonly Attack[] = [
       const frame = writer.bytes(empty.subarray(-5)).view()
       frame.writeInt32BE(frame.length - 4)
       return sizeOfAnswer(await AttackClient.connect(port), frame)
+    },
+  },
+  {
+    name: '30 clients that each ask for 200 MB of committed offsets',
+    run: async (port) => {
+      await createWide(port, 128)
+      const client = await connectToCoordinators(port)
+      const committedMetadata = '€'.repeat(2600)
+      const topics = offsetsOf(range(128)).map((topic) => ({
+        ...topic,
+        partitions: topic.partitions.map((partition) => ({ ...partition, committedMetadata })),
+      }))
+      const groupIds = range(200).map((i) => `g${i}`)
+      for (const groupId of groupIds) {
+        await client.call(OFFSET_COMMIT, 8, { ...OUTSIDER, groupId, retentionTimeMs: -1n, topics })
+      }
+      const all = { memberId: null, memberEpoch: -1, topics: null }
+      const frame = frameOf(OFFSET_FETCH.request, 8, {
+        ...{ groupId: '', topics: [], requireStable: false },
+        groups: groupIds.map((groupId) => ({ groupId, ...all })),
+      })
+      const clients = await connectAll(port, 30)
+      return (await Promise.all(clients.map((each) => sizeOfAnswer(each, frame))))[0] ?? ''
     },
   },
 ]

@@ -9,7 +9,7 @@ import {
 } from './messages/request-header.ts'
 import { readResponseHeader, writeResponseHeader } from './messages/response-header.ts'
 import { ProtocolReader } from './reader.ts'
-import { ProtocolWriter, type Records, sizeOf } from './writer.ts'
+import { ProtocolWriter, type Records, sizeOf, type Tail } from './writer.ts'
 
 /**
  * Frames of a connection: an int32 size, then that many bytes, which are a header and a body.
@@ -72,20 +72,23 @@ export function readRequestStart(
 /** What a request is answered with, in the order in which it is sent: bytes, and large data and slices of records between them. */
 export interface ResponseFrame {
   readonly chunks: readonly Records[]
-  /** Bytes of all chunks together: the size before them, and as many bytes as it states. */
+  /** Follows the chunks; only with `keptBytes`. */
+  readonly tail?: Tail | undefined
+  /** Bytes of all of it: the size before it, and as many bytes as that states. */
   readonly totalBytes: number
 }
 
 /**
  * A whole response: size, header of the right version, body.
  * @param options.bodyVersion version of the body, if it is not the request's: ApiVersions answers versions it does not know with 0
+ * @param options.keptBytes no more than about so many are held at a time: the rest is the frame's tail
  * @returns a long response as steps, which write some 64 KiB each
  */
 export function writeResponseInSteps<T>(
   message: Message<T>,
   request: { readonly apiVersion: number; readonly correlationId: number },
   value: T,
-  options: { readonly bodyVersion?: number } = {},
+  options: { readonly bodyVersion?: number; readonly keptBytes?: number } = {},
 ): ResponseFrame | Generator<void, ResponseFrame, void> {
   const api = apiOf(message)
   const version = options.bodyVersion ?? request.apiVersion
@@ -98,19 +101,20 @@ export function writeResponseInSteps<T>(
   )
   message.write(writer, value, version)
   const chunks = writer.chunks()
-  return chunks === undefined ? rest(writer) : frameOf(writer, chunks)
+  return chunks === undefined ? rest(writer, options.keptBytes) : frameOf(writer, chunks)
 }
 
-function* rest(writer: ProtocolWriter): Generator<void, ResponseFrame, void> {
-  return frameOf(writer, yield* writer.chunksInSteps())
+function* rest(writer: ProtocolWriter, keptBytes?: number): Generator<void, ResponseFrame, void> {
+  const { chunks, tail } = yield* writer.chunksInSteps(keptBytes)
+  return frameOf(writer, chunks, tail)
 }
 
 /** @param writer began the response */
-function frameOf(writer: ProtocolWriter, chunks: readonly Records[]): ResponseFrame {
-  let totalBytes = 0
+function frameOf(writer: ProtocolWriter, chunks: readonly Records[], tail?: Tail): ResponseFrame {
+  let totalBytes = tail?.sizeInBytes ?? 0
   for (const chunk of chunks) totalBytes += sizeOf(chunk)
   writer.view().writeInt32BE(totalBytes - FRAME_SIZE_BYTES)
-  return { chunks, totalBytes }
+  return { chunks, tail, totalBytes }
 }
 
 /** {@link writeResponseInSteps} without a pause. */

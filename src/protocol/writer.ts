@@ -23,6 +23,13 @@ export type Records = Buffer | RecordsSlice
 /** Elements of an array that are not written yet. */
 type Rest = (writer: ProtocolWriter) => void
 
+/** The end of a long message. It was written once for its size, and is written again while it is sent. */
+export interface Tail {
+  readonly sizeInBytes: number
+  /** Each takes a step to write. The message must not have changed since its size was taken. */
+  readonly pieces: Iterable<readonly Records[]>
+}
+
 /**
  * Writes the fields of one message: the mirror of ProtocolReader, method by method.
  *
@@ -260,28 +267,45 @@ export class ProtocolWriter extends Writer {
       : (this.#parts() as Records[])
   }
 
-  /** {@link chunks} of everything; each step writes a piece. */
-  *chunksInSteps(): Generator<void, Records[], void> {
+  /**
+   * {@link chunks} of everything; each step writes a piece.
+   * @param keptBytes what follows about so many bytes in memory is left to the tail
+   */
+  *chunksInSteps(keptBytes = Infinity): Generator<void, { chunks: Records[]; tail?: Tail }, void> {
     const chunks: Records[] = []
-    /** What is to come, the next part last. */
-    const parts: (Records | Rest)[] = []
-    const cut = (writer: ProtocolWriter): void => {
-      for (const part of writer.#parts().reverse()) parts.push(part)
-    }
-    cut(this)
-    for (let part = parts.pop(); part !== undefined; part = parts.pop()) {
-      if (typeof part !== 'function') {
-        chunks.push(part)
-        continue
+    const coming = this.#parts().reverse()
+    let room = keptBytes
+    for (const piece of this.#pieces(coming)) {
+      for (const chunk of piece) {
+        chunks.push(chunk)
+        if (Buffer.isBuffer(chunk)) room -= chunk.length
       }
+      if (coming.length === 0) return { chunks }
+      if (room <= 0) break
       yield
-      const next = new ProtocolWriter(this.#pieceBytes + ROOM_BYTES, this.#pieceBytes)
-      next.#message = this.#message
-      next.#flexible = this.#flexible
-      part(next)
-      cut(next)
     }
-    return chunks
+    let sizeInBytes = 0
+    for (const piece of this.#pieces([...coming])) {
+      for (const chunk of piece) sizeInBytes += sizeOf(chunk)
+      yield
+    }
+    return { chunks, tail: { sizeInBytes, pieces: this.#pieces(coming) } }
+  }
+
+  /** @param coming the next part last; it holds what follows each piece */
+  *#pieces(coming: (Records | Rest)[]): Generator<Records[], void, void> {
+    for (let part = coming.at(-1); part !== undefined; part = coming.at(-1)) {
+      if (typeof part === 'function') {
+        const next = new ProtocolWriter(this.#pieceBytes + ROOM_BYTES, this.#pieceBytes)
+        next.#message = this.#message
+        next.#flexible = this.#flexible
+        part(next)
+        coming.pop()
+        for (const each of next.#parts().reverse()) coming.push(each)
+      }
+      const rest = coming.findLastIndex((each) => typeof each === 'function')
+      yield coming.splice(rest + 1).reverse() as Records[]
+    }
   }
 
   #parts(): (Records | Rest)[] {

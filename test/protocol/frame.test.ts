@@ -1,3 +1,4 @@
+import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { APIS } from '../../src/protocol/api-keys.ts'
 import {
@@ -15,6 +16,7 @@ import { API_VERSIONS_RESPONSE } from '../../src/protocol/messages/api-versions-
 import { DESCRIBE_GROUPS_RESPONSE } from '../../src/protocol/messages/describe-groups-response.ts'
 import { FETCH_RESPONSE } from '../../src/protocol/messages/fetch-response.ts'
 import { METADATA_REQUEST } from '../../src/protocol/messages/metadata-request.ts'
+import { OFFSET_FETCH_RESPONSE } from '../../src/protocol/messages/offset-fetch-response.ts'
 import { METADATA_RESPONSE } from '../../src/protocol/messages/metadata-response.ts'
 import { PRODUCE_REQUEST, readProduceRequest } from '../../src/protocol/messages/produce-request.ts'
 import { ProtocolWriter, sizeOf } from '../../src/protocol/writer.ts'
@@ -160,6 +162,29 @@ it('writes a long response in steps, and the same bytes', () => {
   // 64 KiB each: the rest of an array, then the rest of the array around it.
   expect(count).toBeGreaterThan(4)
   expect(Math.max(...step.value.chunks.map(sizeOf))).toBeLessThan(67_000)
+})
+
+it('a response has the same bytes, however few of them are kept at a time', () => {
+  const partition = fc.constantFrom(0, 10, 30_000).map((length) => ({
+    ...{ partitionIndex: length, committedOffset: 1n, committedLeaderEpoch: 0, errorCode: 0 },
+    metadata: 'm'.repeat(length),
+  }))
+  const topic = fc.record({ name: fc.string(), partitions: fc.array(partition) })
+  const keptBytes = fc.integer({ min: 0, max: 300_000 })
+  const request = { apiVersion: 7, correlationId: 1 }
+  fc.assert(
+    fc.property(fc.array(topic), keptBytes, (topics, keptBytes) => {
+      const value = { throttleTimeMs: 0, errorCode: 0, topics, groups: [] }
+      const whole = writeResponse(OFFSET_FETCH_RESPONSE, request, value)
+      const { chunks, tail } = writeResponse(OFFSET_FETCH_RESPONSE, request, value, { keptBytes })
+      const kept = Buffer.concat(chunks as Buffer[])
+      const later = Buffer.concat([...(tail?.pieces ?? [])].flat() as Buffer[])
+      expect(Buffer.concat([kept, later])).toEqual(Buffer.concat(whole.chunks as Buffer[]))
+      expect(later.length).toBe(tail?.sizeInBytes ?? 0)
+      expect(kept.length).toBeLessThan(keptBytes + 100_000)
+    }),
+    { numRuns: 50 },
+  )
 })
 
 it('answers ApiVersions with header 0 in every version, and what it does not know in version 0', () => {

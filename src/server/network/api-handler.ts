@@ -82,6 +82,9 @@ type RequestHook = (body: unknown) => Promise<void> | void
 /** About what a request takes to name an element. */
 const ELEMENT_BYTES = 32
 
+/** A short request can ask for all that the broker keeps, and dozens of such answers can be under way. */
+const ENCODING = { keptBytes: 8 * 1024 * 1024 }
+
 /** Puts the codecs around a handler. */
 export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): ApiHandler {
   const { api, request, response, handle, endsConnection } = spec
@@ -93,7 +96,7 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     if (reply === NO_RESPONSE) return 'none'
     if (reply === CLOSE_CONNECTION) return 'close'
     const { apiVersion, connection } = context
-    const written = writeResponseInSteps(response, { apiVersion, correlationId }, reply)
+    const written = writeResponseInSteps(response, { apiVersion, correlationId }, reply, ENCODING)
     const thenClose = endsConnection?.(reply) === true
     if ('chunks' in written) return answerOf(written, thenClose)
     // Retention, compaction and deletion may close files between two steps.
@@ -180,9 +183,13 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
   }
 }
 
-function answerOf({ chunks }: ResponseFrame, thenClose: boolean): Exclude<Answer, string> {
+function answerOf({ chunks, tail }: ResponseFrame, thenClose: boolean): Exclude<Answer, string> {
   const parts = chunks.map(partOf)
-  return thenClose ? { parts, thenClose } : { parts }
+  if (tail === undefined) return thenClose ? { parts, thenClose } : { parts }
+  const pieces = function* (): Generator<readonly ResponsePart[], void, void> {
+    for (const piece of tail.pieces) yield piece.map(partOf)
+  }
+  return { parts, tail: { length: tail.sizeInBytes, pieces: pieces() }, thenClose }
 }
 
 function partOf(chunk: Records): ResponsePart {

@@ -4,7 +4,15 @@ import type { Clock } from '../clock.ts'
 import { FrameAssembler } from './frame-assembler.ts'
 import type { Admission, RequestBudget } from './request-budget.ts'
 import type { ResponseBudget, UnsentResponse } from './response-budget.ts'
-import { lengthOf, memoryOf, Pace, transferParts, writeBytes } from './response.ts'
+import {
+  lengthOf,
+  memoryOf,
+  Pace,
+  type ResponseTail,
+  transferParts,
+  transferTail,
+  writeBytes,
+} from './response.ts'
 import { readSocket } from './socket-reader.ts'
 import { type Lane, requestLane, TURNS } from './turns.ts'
 import type { ResponsePart } from './whole-response.ts'
@@ -12,8 +20,9 @@ import type { ResponsePart } from './whole-response.ts'
 /** The outcome of a request: a response, none (acks 0), or the end of the connection. */
 export type Answer =
   | {
-      /** The whole frame, with its size. */
+      /** The frame, with its size; without a tail all of it. */
       readonly parts: readonly ResponsePart[]
+      readonly tail?: ResponseTail | undefined
       /** Called once, when the parts are sent or never will be. */
       readonly release?: (() => void) | undefined
       /** The connection ends after this answer. */
@@ -447,13 +456,14 @@ export class Connection {
       answer.release?.()
       this.#done(answer.thenClose === true)
     }
-    const sent = this.#closed ? undefined : this.#send(answer.parts)
+    const sent = this.#closed ? undefined : this.#send(answer.parts, answer.tail)
     if (sent === undefined) {
       finish()
       return
     }
     this.#unsent = {
-      bytes: memoryOf(answer.parts),
+      // A tail keeps what it is written from.
+      bytes: memoryOf(answer.parts) + (answer.tail?.length ?? 0),
       lane: this.lane,
       unreadSince: () => this.#pace.startedAt,
       close: () => this.close(),
@@ -474,13 +484,13 @@ export class Connection {
   }
 
   /** @returns undefined if the socket has taken everything already */
-  #send(parts: readonly ResponsePart[]): Promise<unknown> | undefined {
+  #send(parts: readonly ResponsePart[], tail?: ResponseTail): Promise<unknown> | undefined {
     const { socket, signal } = this
     // TLS keeps the memory of a connection's largest write, so a crowd gets small pieces.
     if ('encrypted' in socket)
       this.#pace.maxBytes = TLS_PIECE_READS * this.#options.readAheadBytes()
     // A large answer goes in pieces, as a file does: of one write nobody sees whether the client takes it.
-    const isShort = lengthOf(parts) <= this.#pace.pieceBytes
+    const isShort = tail === undefined && lengthOf(parts) <= this.#pace.pieceBytes
     if (isShort && parts.every((part) => part instanceof Uint8Array)) {
       const written = writeBytes(socket, parts, signal)
       if (written !== undefined) this.#pace.begin()
@@ -490,7 +500,9 @@ export class Connection {
     const onProgress = (): void => {
       this.#lastProgress = performance.now()
     }
-    return transferParts(socket, parts, { signal, pace: this.#pace, onProgress })
+    const options = { signal, pace: this.#pace, onProgress }
+    const sent = transferParts(socket, parts, options)
+    return tail === undefined ? sent : sent.then(() => transferTail(socket, tail, options))
   }
 
   #end(): void {

@@ -71,6 +71,40 @@ export class Pace {
   }
 }
 
+interface TransferOptions {
+  readonly signal: AbortSignal
+  readonly pace: Pace
+  readonly onProgress: () => void
+}
+
+/** The end of a long response, which is encoded while it is sent. */
+export interface ResponseTail {
+  /** Of all pieces. */
+  readonly length: number
+  readonly pieces: Iterable<readonly ResponsePart[]>
+}
+
+/** Encodes and sends as fast as the client reads. Rejects if the pieces do not have the length that the client was told. */
+export async function transferTail(
+  socket: Socket,
+  tail: ResponseTail,
+  options: TransferOptions,
+): Promise<void> {
+  let left = tail.length
+  let parts: ResponsePart[] = []
+  for (const piece of tail.pieces) {
+    options.signal.throwIfAborted()
+    left -= lengthOf(piece)
+    if (left < 0) break
+    parts = parts.concat(piece)
+    if (left === 0 || lengthOf(parts) >= FIRST_PIECE_BYTES) {
+      await transferParts(socket, parts.splice(0), options)
+    }
+    await new Promise<void>((goOn) => SENDING.run(goOn))
+  }
+  if (left !== 0) throw new Error('a response has changed since its size was sent')
+}
+
 /**
  * Sends a response that has ranges of files: at once if the reader's pace and memory allow it, else in pieces, so that a slow
  * reader makes progress that can be seen.
@@ -78,11 +112,7 @@ export class Pace {
 export async function transferParts(
   socket: Socket,
   parts: readonly ResponsePart[],
-  options: {
-    readonly signal: AbortSignal
-    readonly pace: Pace
-    readonly onProgress: () => void
-  },
+  options: TransferOptions,
 ): Promise<void> {
   const { signal, pace, onProgress } = options
   const bytes = lengthOf(parts)
