@@ -1,4 +1,4 @@
-import { describe, expect, it, vi } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { ERROR_CODES } from '../../src/error-codes.ts'
 import { CONSUMER_GROUP_DESCRIBE_REQUEST } from '../../src/protocol/messages/consumer-group-describe-request.ts'
 import { CONSUMER_GROUP_DESCRIBE_RESPONSE } from '../../src/protocol/messages/consumer-group-describe-response.ts'
@@ -150,13 +150,14 @@ it('DescribeConfigs answers the broker once, however its id is written', async (
   expect(results.map(({ resourceName }) => resourceName)).toEqual([`${id}`, ''])
 })
 
-it('DescribeConfigs describes groups without settings once for all', async () => {
+it('DescribeConfigs keeps a default once for all groups that have it', async () => {
   const broker = await served()
   const values = new Map([['consumer.session.timeout.ms', '50000']])
   broker.services.metadata.apply([
     { kind: 'configure', resource: { type: 'group', name: 'own' }, values },
   ])
-  const described = vi.spyOn(broker.services.descriptions, 'group')
+  const written = vi.spyOn(DESCRIBE.response, 'write')
+  onTestFinished(() => written.mockRestore())
   const names = ['a', 'own', 'b', 'c']
   const { results } = await (
     await connected(broker)
@@ -171,7 +172,8 @@ it('DescribeConfigs describes groups without settings once for all', async () =>
   expect(results.map(({ resourceName }) => resourceName)).toEqual(names)
   const isSet = results.map(({ configs }) => configs.some(({ value }) => value === '50000'))
   expect(isSet).toEqual([false, true, false, false])
-  expect(described).toHaveBeenCalledTimes(2)
+  const entries = written.mock.calls[0]?.[1].results.flatMap(({ configs }) => configs)
+  expect(new Set(entries).size).toBe((results[0]?.configs.length ?? 0) + 1)
 })
 
 it('Produce answers each topic in its place, repeated ones too', async () => {

@@ -17,7 +17,11 @@ import {
 } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { BrokerServices } from './broker-services.ts'
-import type { BrokerFacts, ConfigDescription } from '../topics/config-description.ts'
+import {
+  type BrokerFacts,
+  CONFIG_SOURCES,
+  type ConfigDescription,
+} from '../topics/config-description.ts'
 import { RESOURCE_TYPES } from '../config/resource.ts'
 import type { Endpoint } from '../network/listener.ts'
 import { mapInSlices } from '../network/slices.ts'
@@ -43,6 +47,18 @@ export function describeConfigsHandler(services: BrokerServices): ApiHandler {
       const fault = request.resources.some(({ resourceType }) => !KNOWN_TYPES.has(resourceType))
         ? apiError('INVALID_REQUEST', DEFAULT_MESSAGES.INVALID_REQUEST)
         : undefined
+      // Thousands of topics or groups have the same defaults, which take 10 KB for each.
+      const inherited = new Map<string, DescribeConfigsResourceResult>()
+      const sharedEntry = (
+        type: number,
+        setting: ConfigDescription,
+      ): DescribeConfigsResourceResult => {
+        if (!isInherited(type, setting)) return entryOf(setting, request, apiVersion)
+        const key = `${type} ${setting.name}`
+        const entry = inherited.get(key) ?? entryOf(setting, request, apiVersion)
+        inherited.set(key, entry)
+        return entry
+      }
       const one = (resource: DescribeConfigsResource): DescribeConfigsResult => {
         const { resourceType, resourceName, configurationKeys } = resource
         const found = fault ?? refusalOf(resource, rights) ?? describe(services, resource, facts)
@@ -54,20 +70,8 @@ export function describeConfigsHandler(services: BrokerServices): ApiHandler {
           ...(isError ? found : { ...NO_ERROR, errorMessage: '' }),
           resourceType,
           resourceName,
-          configs: entries.map((entry) => entryOf(entry, request, apiVersion)),
+          configs: entries.map((entry) => sharedEntry(resourceType, entry)),
         }
-      }
-      // Groups need not exist, so a request may name thousands: those without settings share their kilobytes.
-      let ofPlainGroup: DescribeConfigsResult | undefined
-      const shared = (resource: DescribeConfigsResource): DescribeConfigsResult => {
-        const { resourceType, resourceName, configurationKeys } = resource
-        const isPlainGroup =
-          resourceType === RESOURCE_TYPES.group &&
-          resourceName !== '' &&
-          (configurationKeys ?? []).length === 0 &&
-          !services.metadata.image.groupConfigs.has(resourceName) &&
-          refusalOf(resource, rights) === undefined
-        return isPlainGroup ? { ...(ofPlainGroup ??= one(resource)), resourceName } : one(resource)
       }
       // A resource that is named more than once is answered once.
       const resources = new Map<string, DescribeConfigsResource>()
@@ -75,7 +79,7 @@ export function describeConfigsHandler(services: BrokerServices): ApiHandler {
         const key = keyOf(resource)
         if (!resources.has(key)) resources.set(key, resource)
       }
-      return mapInSlices(connection, [...resources.values()], shared, (results) => ({
+      return mapInSlices(connection, [...resources.values()], one, (results) => ({
         throttleTimeMs: 0,
         results,
       }))
@@ -87,6 +91,12 @@ export function describeConfigsHandler(services: BrokerServices): ApiHandler {
 function keyOf({ resourceType, resourceName: name }: DescribeConfigsResource): string {
   const isNode = resourceType === RESOURCE_TYPES.broker && INTEGER.test(name)
   return `${resourceType} ${isNode ? Number(name) : name}`
+}
+
+/** The same for all resources of the type that do not set it. */
+function isInherited(type: number, { source }: ConfigDescription): boolean {
+  if (type === RESOURCE_TYPES.topic) return source !== CONFIG_SOURCES.topic
+  return type !== RESOURCE_TYPES.broker && source === CONFIG_SOURCES.fallback
 }
 
 function refusalOf(
