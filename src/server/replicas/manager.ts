@@ -152,11 +152,14 @@ export class ReplicaManager {
 
   /** Whether {@link partition} returns one. A log that still waits to be opened is taken for sound: thousands may be asked about at once. */
   isAvailable(topic: string, partition: number): boolean {
-    if (this.#logs.waitingCount > 0) {
-      const key = partitionKey(topic, partition)
-      if (this.#logs.logs.has(key) && !this.#logs.opened.has(key)) return true
-    }
-    return typeof this.partition(topic, partition) !== 'string'
+    return this.isUnopened(topic, partition) || typeof this.partition(topic, partition) !== 'string'
+  }
+
+  /** Whether {@link partition} would have to open its log, which takes up to 20 ms. */
+  isUnopened(topic: string, partition: number): boolean {
+    if (this.#logs.waitingCount === 0) return false
+    const key = partitionKey(topic, partition)
+    return this.#logs.logs.has(key) && !this.#logs.opened.has(key)
   }
 
   /** {@link partition}, or one that this broker follows. */

@@ -15,7 +15,7 @@ const MARKERS_AT_ONCE = 100
 export const MARKER_BYTES = 78
 
 export type MarkerAppends = PartitionAppends &
-  Pick<ReplicaManager, 'appendAndFlush' | 'producers' | 'prepareAppend'>
+  Pick<ReplicaManager, 'appendAndFlush' | 'isUnopened' | 'producers' | 'prepareAppend'>
 
 type Partitions = readonly { readonly topic: string; readonly partition: number }[]
 
@@ -82,13 +82,19 @@ export class TransactionMarkers {
     return stepsInTurns(steps(), () => false).then(() => whenWritten(answers))
   }
 
-  /** Resolves when {@link writeAll} need not wait for the disk; undefined if that is so now, or they are too many for one step. */
+  /** Resolves when {@link writeAll} need not wait for the disk, or open logs; undefined if that is so now, or they are too many for one step. */
   prepare(partitions: Iterable<Partitions[number]>): Promise<unknown> | undefined {
     const few: Partitions[number][] = []
     for (const each of partitions) if (few.push(each) > MARKERS_AT_ONCE) return undefined
-    const waits = few.flatMap(
-      ({ topic, partition }) => this.#replicas.prepareAppend(topic, partition, MARKER_BYTES) ?? [],
-    )
+    const prepareOne = ({ topic, partition }: Partitions[number]): Promise<void> | undefined =>
+      this.#replicas.prepareAppend(topic, partition, MARKER_BYTES)
+    if (few.some(({ topic, partition }) => this.#replicas.isUnopened(topic, partition))) {
+      const steps = function* (): Steps<void> {
+        for (const each of few) yield prepareOne(each)
+      }
+      return stepsInTurns(steps(), () => false)
+    }
+    const waits = few.flatMap((each) => prepareOne(each) ?? [])
     return waits.length === 0 ? undefined : Promise.all(waits)
   }
 

@@ -5,6 +5,8 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { ERROR_CODES } from '../../../src/error-codes.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { startBroker } from '../../../src/server/index.ts'
+import { TransactionMarkers } from '../../../src/server/transactions/markers.ts'
+import { ManualClock } from '../../support/manual-clock.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { callJson, errorsOf, type JsonObject } from '../../support/protocol/json-requests.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
@@ -74,6 +76,19 @@ describe('a start over many partitions that were closed cleanly', () => {
     expect(JSON.stringify(ends).match(/"offset":1,/g)).toHaveLength(COUNT)
     expect(JSON.stringify(sizes).match(/"partitionSize":[1-9]/g)).toHaveLength(COUNT + 1)
     expect(broker.logs.opened.size).toBe(COUNT + 1)
+  })
+
+  it('does not open the logs of a transaction in one step to end it', async () => {
+    await using broker = await startBroker({ dir: closedRoot(), brokerConfig })
+    const { replicas, groups, logs } = broker.services
+    const markers = new TransactionMarkers({ replicas, groups, clock: new ManualClock() })
+    const partitions = INDEXES.slice(0, 100).map((partition) => ({ topic: 'many', partition }))
+    const { waitingCount } = logs
+    expect(waitingCount).toBeGreaterThan(COUNT - 100)
+    const marker = { producerId: 7n, producerEpoch: 0, coordinatorEpoch: 0 }
+    const written = markers.writeAll(partitions, { ...marker, outcome: 'ABORT' })
+    expect(logs.waitingCount).toBe(waitingCount)
+    expect(await written).toEqual(partitions.map(() => 'NONE'))
   })
 
   it('tells clients of all partitions before they are open', async () => {
