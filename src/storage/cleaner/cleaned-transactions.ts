@@ -1,6 +1,10 @@
+import { int64Key } from '../../bytes/safe-key.ts'
 import type { Batch } from '../../records/batch.ts'
 import { readControlRecordType } from '../../records/control-record.ts'
 import type { AbortedTxn, TransactionIndex } from '../segments/txn-index.ts'
+
+/** Hundreds of thousands may be open where a segment begins. */
+const ABORTS_A_STEP = 500
 
 interface OngoingAbort {
   readonly txn: AbortedTxn
@@ -16,8 +20,8 @@ interface OngoingAbort {
  */
 export class CleanedTransactions {
   /** Producers of which data of a committed transaction was seen since its last marker. */
-  readonly #committed = new Set<bigint>()
-  readonly #aborted = new Map<bigint, OngoingAbort>()
+  readonly #committed = new Set<string>()
+  readonly #aborted = new Map<string, OngoingAbort>()
   /** Not reached yet: a binary heap, with the smallest first offset first. */
   readonly #pending: AbortedTxn[] = []
   /** Where the aborted transactions that stay are listed again. */
@@ -53,12 +57,12 @@ export class CleanedTransactions {
   onDataBatch(batch: Batch): boolean {
     this.#consumeUpTo(batch.lastOffset)
     if (!batch.isTransactional) return false
-    const aborted = this.#aborted.get(batch.producerId)
+    const aborted = this.#aborted.get(int64Key(batch.producerId))
     if (aborted !== undefined) {
       aborted.isObserved = true
       return true
     }
-    this.#committed.add(batch.producerId)
+    this.#committed.add(int64Key(batch.producerId))
     return false
   }
 
@@ -67,29 +71,35 @@ export class CleanedTransactions {
     this.#consumeUpTo(batch.lastOffset)
     const first = batch.records().next()
     if (first.done === true) return true
-    const { producerId } = batch
+    const producer = int64Key(batch.producerId)
     switch (readControlRecordType(first.value.key, batch.place)) {
       case 'ABORT': {
-        const aborted = this.#aborted.get(producerId)
-        this.#aborted.delete(producerId)
+        const aborted = this.#aborted.get(producer)
+        this.#aborted.delete(producer)
         if (aborted?.isObserved !== true) return true
         this.cleanedIndex?.append(aborted.txn)
         return false
       }
       case 'COMMIT':
-        return !this.#committed.delete(producerId)
+        return !this.#committed.delete(producer)
       default:
         return false
     }
   }
 
-  #consumeUpTo(offset: bigint): void {
+  /** Before a batch that ends at `offset`, takes note of a step's worth of the aborts that have begun. @returns whether more are left */
+  catchUp(offset: bigint): boolean {
+    return this.#consumeUpTo(offset, ABORTS_A_STEP)
+  }
+
+  #consumeUpTo(offset: bigint, most = Infinity): boolean {
     for (let txn = this.#pending[0]; txn !== undefined; txn = this.#pending[0]) {
-      if (txn.firstOffset > offset) return
+      if (txn.firstOffset > offset) break
+      if (most-- === 0) return true
       this.#removeFirst()
-      if (!this.#aborted.has(txn.producerId)) {
-        this.#aborted.set(txn.producerId, { txn, isObserved: false })
-      }
+      const producer = int64Key(txn.producerId)
+      if (!this.#aborted.has(producer)) this.#aborted.set(producer, { txn, isObserved: false })
     }
+    return false
   }
 }

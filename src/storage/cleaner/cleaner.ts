@@ -163,7 +163,8 @@ export class Cleaner {
     const scanner = segment.scanner({ start, read: 'whole' })
     try {
       for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
-        yield
+        do yield
+        while (transactions.catchUp(batch.lastOffset))
         if (batch.isControl) transactions.onControlBatch(batch)
         else if (!transactions.onDataBatch(batch)) {
           const whole = batch
@@ -302,7 +303,8 @@ export class Cleaner {
     const scanner = source.scanner({ read: 'whole' })
     try {
       for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
-        yield
+        do yield
+        while (transactions.catchUp(batch.lastOffset))
         const bytes = yield* filterBatch(batch, filter, this.#params.codecs)
         if (bytes === undefined) continue
         const kept = batchAt(bytes)
