@@ -6,6 +6,9 @@ import type { Partition } from './partition.ts'
 import type { DelayedOperation } from './purgatory.ts'
 import { failedRead, type ReadResult, type ReplicaManager } from './manager.ts'
 
+/** For partitions that have changed while a fetch was read. */
+const REREAD_MS = 10
+
 /** A partition of a fetch: the partition to read, or the answer if it cannot be read. */
 export interface FetchPart {
   readonly target: FetchTarget
@@ -50,13 +53,16 @@ export function readFetch<Whole>(
     parts,
     (part) => ({ part, end: endOf(part, limits), result: reader.read(part) }),
     (reads) => {
-      // Nothing wakes the fetch for what was appended between two turns.
-      const results = reads.map(({ part, end, result }) =>
-        result.data?.slice === undefined && endOf(part, limits) !== end
-          ? reader.read(part)
-          : result,
-      )
-      return finish({ results, isComplete: parts.length === 0 || reader.isComplete })
+      // Nothing wakes the fetch for what was appended between two turns. If that is too much for this one, the client asks again.
+      let endMs: number | undefined
+      let mayWait = parts.length > 0
+      const results = reads.map(({ part, end, result }) => {
+        if (result.data?.slice !== undefined || endOf(part, limits) === end) return result
+        endMs ??= performance.now() + REREAD_MS
+        mayWait &&= performance.now() < endMs
+        return mayWait ? reader.read(part) : result
+      })
+      return finish({ results, isComplete: !mayWait || reader.isComplete })
     },
   )
 }

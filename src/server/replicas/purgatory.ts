@@ -1,4 +1,4 @@
-import { type Lane, TURNS } from '../network/turns.ts'
+import { type Lane, TURN_MS, TURNS } from '../network/turns.ts'
 
 /** A request that waits for an event, or for its time to pass. */
 export interface DelayedOperation {
@@ -75,7 +75,7 @@ export class Purgatory {
       return
     }
     const drop = (): void => this.#remove(waiting)
-    const expire = (): void => lane.run(() => this.#expire(waiting))
+    const expire = (): void => lane.run(() => this.#try(waiting, () => this.#expire(waiting)))
     const waiting: Waiting = {
       operation,
       lane,
@@ -110,11 +110,10 @@ export class Purgatory {
   /** Expires all operations at once, also those that come later; for a stop. */
   expireAll(): void {
     this.#isStopped = true
-    for (const waiting of [...this.#waiting]) this.#expire(waiting)
+    for (const waiting of [...this.#waiting]) this.#try(waiting, () => this.#expire(waiting))
   }
 
   #expire(waiting: Waiting): void {
-    this.#try(waiting)
     if (!this.#waiting.has(waiting)) return
     this.#remove(waiting)
     attempt(waiting.operation, () => waiting.operation.expire())
@@ -132,14 +131,24 @@ export class Purgatory {
     for (const waiting of due) waiting.lane.run(() => this.#try(waiting))
   }
 
-  #try(waiting: Waiting): void {
-    const { operation, events = [] } = waiting
-    waiting.events = undefined
-    for (const key of events) {
+  /**
+   * Tries it for the events so far, in several turns if that takes long.
+   * @param then called after `left` events at the latest, however many come meanwhile
+   */
+  #try(waiting: Waiting, then?: () => void, left = waiting.events?.size ?? 0): void {
+    const { operation, events, lane } = waiting
+    const endMs = performance.now() + TURN_MS
+    for (const key of events ?? []) {
       // The completion of another may have completed this one, too.
       if (!this.#waiting.has(waiting)) return
-      if (attempt(operation, () => operation.tryComplete(key))) this.#remove(waiting)
+      if (then !== undefined && left-- === 0) break
+      events?.delete(key)
+      if (attempt(operation, () => operation.tryComplete(key))) return this.#remove(waiting)
+      if (performance.now() >= endMs && events?.size !== 0 && !this.#isStopped)
+        return lane.run(() => this.#try(waiting, then, left))
     }
+    if (waiting.events?.size === 0) waiting.events = undefined
+    then?.()
   }
 
   #remove(waiting: Waiting): void {

@@ -88,3 +88,19 @@ it('many partitions are read in turns, and what is appended between them is foun
   expect(isComplete).toBe(true)
   expect(results.map(({ data }) => data?.slice !== undefined).indexOf(true)).toBe(7)
 })
+
+it('is answered at once if what was appended between its turns takes long to read', async () => {
+  const { replicas, parts, partitionOf } = await servedParts(PARTITIONS)
+  const limits = { minBytes: 1e6, maxBytes: 1e6, isolation: 'read_uncommitted' } as const
+  const waiting: (() => void)[] = []
+  const lane = { wait: (work: () => void): void => void waiting.push(work) }
+  const reads = vi.spyOn(replicas, 'read')
+  const now = vi.spyOn(performance, 'now').mockImplementation(() => 6 * reads.mock.calls.length)
+  const read = readFetch({ replicas, connection: { lane } }, parts, limits, (all) => all)
+  while (reads.mock.calls.length < PARTITIONS) waiting.shift()?.()
+  for (const index of parts.keys()) replicas.append(partitionOf(index), batch(50))
+  while (waiting.length > 0) waiting.shift()?.()
+  now.mockRestore()
+  expect(reads).toHaveBeenCalledTimes(PARTITIONS + 2)
+  expect((await read).isComplete).toBe(true)
+})

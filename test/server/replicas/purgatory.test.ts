@@ -133,3 +133,35 @@ it('nothing begins to wait after a stop', () => {
   purgatory.tryCompleteElseWatch(probe, 10_000)
   expect([probe.events, purgatory.size]).toEqual([['expired'], 0])
 })
+
+it('events that take long are tried in several turns, and those so far before the time is over', async () => {
+  const turns: (() => void)[] = []
+  const purgatory = new Purgatory({ run: (work) => turns.push(work) })
+  const probe = new Probe('a', 'b', 'c')
+  purgatory.tryCompleteElseWatch(probe, 10_000)
+  let nowMs = 0
+  const now = vi.spyOn(performance, 'now').mockImplementation(() => nowMs)
+  probe.tryComplete = (key?: string): boolean => {
+    nowMs += 10
+    probe.events.push(key ?? '')
+    return false
+  }
+  const report = async (): Promise<void> => {
+    for (const key of probe.keys) purgatory.check(key)
+    await pass(0)
+  }
+  await report()
+  turns.shift()?.()
+  expect(probe.events).toEqual(['a'])
+  while (turns.length > 0) turns.shift()?.()
+  expect(probe.events).toEqual(['a', 'b', 'c'])
+  await pass(10_000)
+  // Events that never end do not keep it from expiring.
+  for (let i = 0; i < 10; i++) {
+    await report()
+    turns.shift()?.()
+  }
+  now.mockRestore()
+  expect(probe.events.slice(3, 6)).toEqual(['a', 'b', 'c'])
+  expect([probe.events.at(-1), purgatory.size]).toEqual(['expired', 0])
+})
