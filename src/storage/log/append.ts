@@ -138,7 +138,8 @@ export function prepareAppend(
   return state.waitingAppends.join(prepare).catch(() => undefined)
 }
 
-async function prepareRoll(state: LogState, backlog: Backlog): Promise<void> {
+/** Does what takes long of a roll. For who has its turn in `waitingAppends`. */
+export async function prepareRoll(state: LogState, backlog: Backlog): Promise<void> {
   const snapshot = state.producerState.prepareSnapshot()
   while (snapshot.next().done !== true) await nextTurn()
   await backlog.prepareRoll()

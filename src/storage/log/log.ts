@@ -529,7 +529,7 @@ export class Log {
   /** {@link deleteOldSegments}; with `LogOptions.aside` other threads wait for the disk. */
   *deleteOldSegmentsInSteps(most: number): Steps<number> {
     yield* prepareDeletion(this.#state, this)
-    return this.deleteOldSegments({ most })
+    return deleteOldSegments(this.#state, this, most, this.#state.backlog === undefined)
   }
 
   /** One pass of the log cleaner; see {@link Cleaner}. */

@@ -1,4 +1,5 @@
 import { OffsetOutOfRangeError } from '../../errors.ts'
+import { prepareRoll } from './append.ts'
 import { roll } from './roll.ts'
 import type { LogState } from './state.ts'
 import {
@@ -31,15 +32,26 @@ export function incrementLogStartOffset(state: LogState, offset: bigint): boolea
   return true
 }
 
-/** Removes the oldest segments that nothing keeps any longer; see `Log.deleteOldSegments`. */
-export function deleteOldSegments(state: LogState, log: RetainedLog, most: number): number {
+/**
+ * Removes the oldest segments that nothing keeps any longer; see `Log.deleteOldSegments`.
+ * @param mayRoll false leaves the active segment to the next {@link prepareDeletion}
+ */
+export function deleteOldSegments(
+  state: LogState,
+  log: RetainedLog,
+  most: number,
+  mayRoll = true,
+): number {
   state.checkWritable()
-  let deleted = deletePrefix(state, deletableByLogStart(log), most)
+  let deleted = 0
+  const remove = (candidates: readonly LogSegment[]): void => {
+    const allowed = mayRoll ? candidates : candidates.slice(0, state.local.segments.count - 1)
+    deleted += deletePrefix(state, allowed, most - deleted)
+  }
+  remove(deletableByLogStart(log))
   if (state.config.delete && deleted < most) {
-    deleted += deletePrefix(state, deletableBySize(log), most - deleted)
-    if (deleted < most) {
-      deleted += deletePrefix(state, deletableByTime(log, state.context.now()), most - deleted)
-    }
+    remove(deletableBySize(log))
+    if (deleted < most) remove(deletableByTime(log, state.context.now()))
   }
   return deleted
 }
@@ -62,8 +74,12 @@ export function* prepareDeletion(state: LogState, log: RetainedLog): Steps<void>
   if (count === 0) return
   if (count === local.segments.count && local.activeSegment.size > 0) {
     state.ensureWritable()
-    yield* resultOf(backlog.prepareRoll())
-    if (deletableCount() === local.segments.count) roll(state, 0n)
+    // In the line of the appends, each of which would spoil the prepared snapshot.
+    const rolling = state.waitingAppends.join(async () => {
+      await prepareRoll(state, backlog)
+      if (deletableCount() === local.segments.count) roll(state, 0n)
+    })
+    yield* resultOf(rolling)
   }
   yield backlog.done
 }

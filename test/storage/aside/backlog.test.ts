@@ -224,3 +224,15 @@ it.each([
   })
   expect(prepared).toEqual(plain)
 })
+
+it('the snapshot is encoded before retention rolls, and an append meanwhile causes no other roll', async () => {
+  const { log, syncs } = await withRecords(1, { 'retention.ms': '1' })
+  const prepares = vi.spyOn(log.producerState, 'prepareSnapshot')
+  const steps = log.deleteOldSegmentsInSteps(5)
+  const first = steps.next().value
+  const appended = produce(log, 1)
+  await Promise.all([first, appended, syncs.release()])
+  await finish(steps, syncs)
+  expect(prepares).toHaveBeenCalledOnce()
+  expect([await appended, log.segments.map(({ baseOffset }) => baseOffset)]).toEqual([1, [1n]])
+})
