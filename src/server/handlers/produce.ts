@@ -348,7 +348,7 @@ function check(
       part.result = refused('NOT_ENOUGH_REPLICAS')
     } else if (
       partition.writeFailure === undefined &&
-      !replicas.producers.admits(partition.log, batch.producerId)
+      !replicas.producers.admits(partition.log, batch.producerId, batch.isTransactional)
     ) {
       part.result = refused('THROTTLING_QUOTA_EXCEEDED')
     } else {

@@ -5,6 +5,8 @@ import type { BrokerLogs, Log } from '../../storage/index.ts'
 const HEAP_BYTES_A_PRODUCER = 2000
 /** Their table grows in one step, and their snapshot is one write. */
 const MOST_OF_A_PARTITION = 350_000
+/** A fetch of committed records lists in one step all that were open at its offset and aborted. */
+const MOST_OPEN_TRANSACTIONS = 10_000
 /** To count them takes a look at every log. */
 const COUNT_MS = 1000
 
@@ -24,10 +26,16 @@ export class ProducerLimit {
     this.#most = most
   }
 
-  /** Whether the log knows the producer, or there is room for it. @param producerId −1 for none */
-  admits(log: Log, producerId: bigint): boolean {
+  /**
+   * Whether the log knows the producer, or there is room for it.
+   * @param producerId −1 for none
+   * @param isTransactional the same for its transaction
+   */
+  admits(log: Log, producerId: bigint, isTransactional = false): boolean {
     if (producerId < 0n) return true
     const known = log.producerState
+    const isFull = isTransactional && known.ongoingCount >= MOST_OPEN_TRANSACTIONS
+    if (isFull) return known.producer(producerId)?.currentTxnFirstOffset !== undefined
     if ((known.producer(producerId) ?? known.verification(producerId)) !== undefined) return true
     if (known.size + known.verificationCount >= MOST_OF_A_PARTITION) return false
     const now = performance.now()

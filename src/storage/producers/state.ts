@@ -89,6 +89,11 @@ export class ProducerState {
     return this.#producers.get(producerId)
   }
 
+  /** The number of open transactions. */
+  get ongoingCount(): number {
+    return this.#ongoing.size
+  }
+
   /** Open transactions by first offset, oldest first. */
   ongoingTransactions(): readonly { readonly producerId: bigint; readonly firstOffset: bigint }[] {
     return [...this.#ongoing.values()]
