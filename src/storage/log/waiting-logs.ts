@@ -39,9 +39,7 @@ export class WaitingLogs extends Map<string, IdentifiedPartition> {
     try {
       const names = fs.list(dir)
       if (names.length > MAX_FILES || name !== basename(dir) || !looksClosed(names)) return false
-      const snapshot = names.findLast((each) => each.endsWith(SNAPSHOT_SUFFIX))
-      const producers = snapshot === undefined ? undefined : fs.stat(`${dir}/${snapshot}`)
-      if ((producers?.size ?? 0) > MAX_SNAPSHOT_BYTES) return false
+      if (snapshotBytes(fs, dir, names, unflushed?.recoveryPoint) > MAX_SNAPSHOT_BYTES) return false
       if (unflushed !== undefined && !isIntact(fs, dir, { names, ...unflushed })) return false
       const { topicId } = readPartitionMetadata(fs, pathIn(dir, PARTITION_METADATA_NAME))
       this.set(name, { topic, partition, topicId })
@@ -57,6 +55,20 @@ export class WaitingLogs extends Map<string, IdentifiedPartition> {
     if (this.size === 0) return new Map()
     return new Map([...read()].filter(([name]) => this.has(name)))
   }
+}
+
+/** Of the snapshots that an opening reads: the last one, and with a recovery one for each segment. */
+function snapshotBytes(
+  fs: FileSystem,
+  dir: string,
+  names: readonly string[],
+  recoveryPoint = MAX_INT64,
+): number {
+  const firstStem = offsetInFileName(recoveryPoint)
+  return names
+    .filter((name) => name.endsWith(SNAPSHOT_SUFFIX))
+    .filter((name, i, all) => name >= firstStem || i === all.length - 1)
+    .reduce((sum, name) => sum + (fs.stat(`${dir}/${name}`)?.size ?? 0), 0)
 }
 
 const STEM = /^\d{20}$/

@@ -194,6 +194,18 @@ describe('the logs of a large root that was not closed', () => {
     expect(diskFileSystem.exists(join(root, '.kafka_cleanshutdown'))).toBe(true)
   })
 
+  it('do not wait if their recovery reads large snapshots, which are small one by one', () => {
+    const root = killed()
+    for (const offset of ['3', '4'])
+      writeFileSync(
+        join(root, 'orders-1', `${offset.padStart(20, '0')}.snapshot`),
+        Buffer.alloc(3e5),
+      )
+    const manager = openKilled(root)
+    expect(openedIn(manager)).toEqual(['orders-1'])
+    manager.close()
+  })
+
   it('are not cut if they were damaged after that was checked', () => {
     const root = killed()
     const manager = openKilled(root)
