@@ -1,5 +1,6 @@
 import { ATTACKS_BY_ADMINISTRATION } from './administration.ts'
 import { ATTACKS } from './attacks.ts'
+import { ATTACKS_IN_THE_BACKGROUND } from './background.ts'
 import { ATTACKS_BY_CHOICE } from './chosen.ts'
 import { ATTACKS_ON_COORDINATORS } from './coordinators.ts'
 import { ATTACKS_BY_CROWDS } from './crowds.ts'
@@ -22,4 +23,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_SETTINGS,
   ...ATTACKS_ON_GROUPS,
   ...ATTACKS_BY_ADMINISTRATION,
+  ...ATTACKS_IN_THE_BACKGROUND,
 ]

@@ -60,7 +60,7 @@ async function withTopic(
 }
 
 /** Of the topic `t`, or of the broker. */
-async function alter(
+export async function alter(
   client: AttackClient,
   resourceName: 't' | '',
   settings: Readonly<Record<string, string>>,

@@ -34,6 +34,6 @@ it('aborted transactions that are open where a segment begins are noted in steps
   sets.mockRestore()
   expect(most).toBeLessThan(600)
   expect(hasNumbers).toBe(false)
-  const hasData = Array.from(log.batches(), ({ isControl, count }) => !isControl && count > 0)
+  const hasData = Array.from(log.batches(), ({ isControl, count }) => !isControl && count !== 0)
   expect(hasData.includes(true)).toBe(false)
 })

@@ -1,0 +1,89 @@
+import { strict as assert } from 'node:assert'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { BatchBuilder, type BatchBuilderOptions } from '../../src/records/batch-builder.ts'
+import { type Attack, COMPACTED_AT_ONCE, createTopics, produceTo, range } from './attacks.ts'
+import { AttackClient, frameOf } from './client.ts'
+import { PRODUCE, WRITE_TXN_MARKERS } from './exchanges.ts'
+import { alter } from './settings.ts'
+
+const KEY = Buffer.from('k')
+const NEVER = { 'segment.ms': '100000000' }
+const UNVERIFIED = { 'transaction.partition.verification.enable': 'false' }
+
+function tiny(options: BatchBuilderOptions = {}, laterMs = 0): Buffer {
+  const builder = new BatchBuilder(options)
+  builder.append(BigInt(Date.now() + laterMs), { key: KEY, value: KEY })
+  return builder.build() ?? assert.fail('no batch')
+}
+
+async function produce(client: AttackClient, laterMs = 0): Promise<void> {
+  const request = produceTo([{ name: 't', records: tiny({}, laterMs) }])
+  const answer = await client.call(PRODUCE, 9, request)
+  assert.equal(answer?.responses[0]?.partitionResponses[0]?.errorCode, 0)
+}
+
+/** A client of the topic `t`, which has got a batch of each producer. */
+async function withProducers(
+  port: number,
+  ids: readonly bigint[],
+  isTransactional: boolean,
+): Promise<AttackClient> {
+  await createTopics(port, ['t'])
+  const client = await AttackClient.connect(port)
+  await alter(client, '', UNVERIFIED)
+  const transactionalId = isTransactional ? 'x' : null
+  const frames = ids.map((producerId) => {
+    const records = tiny({ producerId, producerEpoch: 0, baseSequence: 0, isTransactional })
+    const request = { ...produceTo([{ name: 't', records }]), transactionalId, acks: 0 }
+    return frameOf(PRODUCE.request, 9, request)
+  })
+  client.socket.write(Buffer.concat(frames))
+  await produce(client)
+  return client
+}
+
+async function abort(client: AttackClient, ids: readonly bigint[]): Promise<void> {
+  const topics = [{ name: 't', partitionIndexes: [0] }]
+  const marker = { producerEpoch: 0, coordinatorEpoch: 0, transactionVersion: 0, topics }
+  for (let at = 0; at < ids.length; at += 2000) {
+    const markers = ids
+      .slice(at, at + 2000)
+      .map((producerId) => ({ ...marker, producerId, transactionResult: false }))
+    assert(await client.call(WRITE_TXN_MARKERS, 1, { markers }))
+  }
+}
+
+/** V8's hash of a bigint (ComputeLongHash), backwards. */
+function idsOfOneHash(count: number): bigint[] {
+  const divided = (value: bigint, odd: bigint): bigint => {
+    const inverse = range(6).reduce((x) => BigInt.asUintN(64, x * (2n - odd * x)), odd)
+    return BigInt.asUintN(64, value * inverse)
+  }
+  const unshifted = (value: bigint, bits: number): bigint =>
+    range(6).reduce((x, i) => x ^ (value >> BigInt((i + 1) * bits)), value)
+  const ids = range(3 * count).map((i) => {
+    const third = divided(unshifted(BigInt(i) << 30n, 22), 65n)
+    const second = divided(unshifted(third, 11), 21n)
+    return divided(unshifted(second, 31) + 1n, (1n << 18n) - 1n)
+  })
+  return ids.filter((id) => id < 1n << 63n).slice(0, count)
+}
+
+/** Attacks on what a broker does between requests. */
+export const ATTACKS_IN_THE_BACKGROUND: readonly Attack[] = [
+  {
+    name: 'compaction of 6000 aborted transactions whose producer ids have one hash in V8',
+    run: async (port) => {
+      const ids = idsOfOneHash(6000)
+      const client = await withProducers(port, ids, true)
+      await alter(client, 't', { 'segment.ms': '1' })
+      await produce(client, 100)
+      await alter(client, 't', NEVER)
+      await abort(client, ids)
+      await alter(client, 't', COMPACTED_AT_ONCE)
+      await produce(client, 5000)
+      await sleep(14_000)
+      return 'done'
+    },
+  },
+]
