@@ -230,7 +230,10 @@ export class ProducerState {
       }
       if (++count % PRODUCERS_A_STEP === 0) yield
     }
-    this.#verifications.expire(now - this.#options.producerIdExpirationMs)
+    const steps = this.#verifications.expire(now - this.#options.producerIdExpirationMs)
+    while (steps.next().done !== true) {
+      if (++count % PRODUCERS_A_STEP === 0) yield
+    }
   }
 
   #isExpired(entry: ProducerStateEntry, now: bigint): boolean {

@@ -94,10 +94,11 @@ export class Verifications {
     if (!endsEarlier) this.#entries.delete(int64Key(producerId))
   }
 
-  /** Forgets entries made at or before `before`, in milliseconds since 1970. */
-  expire(before: bigint): void {
+  /** Forgets entries made at or before `before`, in milliseconds since 1970. Yields after each entry. */
+  *expire(before: bigint): Generator<void, void, void> {
     for (const [key, { createdMs }] of this.#entries) {
       if (createdMs <= before) this.#entries.delete(key)
+      yield
     }
   }
 

@@ -7,6 +7,7 @@ import {
 } from '../../../src/errors.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import { Log } from '../../../src/storage/index.ts'
+import { inOneGo } from '../../../src/storage/segments/in-one-go.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const PRODUCER_ID = 7n
@@ -119,6 +120,24 @@ describe('a transactional batch', () => {
     now += 100n
     log.removeExpiredProducers()
     expect(() => append({ sequence: 1 })).toThrow(InvalidTxnStateError)
+  })
+
+  it('is forgotten in steps if there are many', () => {
+    const { producerState } = log
+    for (let producerId = 0n; producerId < 20_000n; producerId++) {
+      producerState.startVerification({
+        producerId,
+        producerEpoch: 0,
+        baseSequence: 0,
+        supportsEpochBump: false,
+      })
+    }
+    now += 100n
+    const steps = producerState.removeExpiredProducers()
+    steps.next()
+    expect(producerState.verificationCount).toBeGreaterThan(0)
+    inOneGo(steps)
+    expect(producerState.verificationCount).toBe(0)
   })
 
   it('of a caller that does not ask for it is appended without a check', () => {
