@@ -20,6 +20,8 @@ const ELEMENT_TEXT_BYTES = 256
 const ELEMENT_TAGS = 4
 /** After a pause a shorter array is read again. */
 const REMEMBERED_ELEMENTS = 16
+/** But not after so much text: short arrays in each other can hold megabytes. */
+const REREAD_TEXT_BYTES = 256 * 1024
 /** Thrown through the generated readers, which know nothing of pauses. */
 const PAUSE = new Error('a pause in reading')
 
@@ -261,7 +263,8 @@ export class ProtocolReader extends Reader {
       const { maxElements, setting } = this.#elementLimit
       throw this.error(`the arrays have too many elements: ${setting} is ${maxElements}`)
     }
-    if (count >= REMEMBERED_ELEMENTS && this.#elementsToPause !== Infinity) {
+    const isAfterMuchText = this.#textBytesLeft < MAX_TEXT_BYTES - REREAD_TEXT_BYTES
+    if ((count >= REMEMBERED_ELEMENTS || isAfterMuchText) && this.#elementsToPause !== Infinity) {
       return this.#longArray(count, readElement, version)
     }
     const elements: T[] = []

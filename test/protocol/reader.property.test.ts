@@ -90,3 +90,11 @@ it('tagged fields count towards a pause', () => {
   expect(message).toEqual(read(new ProtocolReader(writer.view()), VERSION))
   expect(pauses).toBeGreaterThanOrEqual(4)
 })
+
+it('much text in short arrays is read with pauses', () => {
+  const shape = Array.from({ length: 15 }, () => Array<number>(15).fill(2))
+  const bytes = bytesOf(shape, 'x'.repeat(7900))
+  const { message, pauses } = inSteps(new ProtocolReader(bytes, { maxElements: 1000 }))
+  expect(message).toEqual(read(new ProtocolReader(bytes), VERSION))
+  expect(pauses).toBeGreaterThanOrEqual(4)
+})
