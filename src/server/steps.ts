@@ -35,6 +35,20 @@ export function* filterInSteps<Item>(
   return wanted
 }
 
+/** In the order of `Array.sort`. Names that differ only at their ends take long to compare. */
+export function* sortInSteps(names: readonly string[]): Steps<string[]> {
+  if (names.length <= ITEMS_A_STEP) return names.toSorted()
+  const half = names.length >>> 1
+  const left = yield* sortInSteps(names.slice(0, half))
+  const right = yield* sortInSteps(names.slice(half))
+  let [inLeft, inRight] = [0, 0]
+  return yield* mapInSteps(names, () => {
+    const [a, b] = [left[inLeft], right[inRight]]
+    const isLeft = b === undefined || (a !== undefined && a <= b)
+    return (isLeft ? left[inLeft++] : right[inRight++]) ?? ''
+  })
+}
+
 /**
  * Does work as if it had no pauses: it begins again if what it depends on has changed in one of them.
  * @param stateOf what it depends on, as values that are compared by identity

@@ -18,7 +18,7 @@ import { isInternalTopic } from '../replicas/partition.ts'
 import type { Steps } from '../../storage/index.ts'
 import { inSlices } from '../network/slices.ts'
 import type { RequestContext } from '../network/request-context.ts'
-import { filterInSteps } from '../steps.ts'
+import { filterInSteps, sortInSteps } from '../steps.ts'
 
 /**
  * Describes topics in the order of their names, a page at a time; the cursor is the start of the next page.
@@ -52,7 +52,7 @@ export function describeTopicPartitionsHandler(services: BrokerServices): ApiHan
       services.config.number('max.request.partition.size.limit'),
       request.responsePartitionLimit,
     )
-    const wanted = [...names].filter((name) => name >= from).sort()
+    const wanted = yield* sortInSteps(yield* filterInSteps(names, (name) => name >= from))
     const isAllowed = (name: string): boolean => rights.may('describe', 'topic', name)
     const found = yield* page(services, yield* filterInSteps(wanted, isAllowed), {
       limit: Math.max(1, limit),
