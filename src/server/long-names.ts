@@ -8,3 +8,9 @@ export const MAX_NAME_LENGTH = 1024
 export function isLongName(name: string | null): boolean {
   return name !== null && name.length > MAX_NAME_LENGTH
 }
+
+/** What a request keeps of a name while it waits. A long one stays long, and so differs from all that the broker knows. */
+export function keptName(name: string): string {
+  // A slice would keep the whole.
+  return isLongName(name) ? Buffer.from(name.slice(0, MAX_NAME_LENGTH + 1)).toString() : name
+}

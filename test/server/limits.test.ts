@@ -253,3 +253,14 @@ it('a fetch for which there is no room is answered instead of waiting, and the n
   expect(performance.now() - startedAt).toBeGreaterThan(300)
   expect(fetches.size).toBe(0)
 })
+
+it('a fetch keeps only the beginning of a long client id and rack', async () => {
+  const broker = await served({ topics: { orders: {} } })
+  const client = await connected(broker)
+  const concerns = vi.spyOn(broker.services.quotas.fetch, 'concerns')
+  const read = vi.spyOn(broker.services.replicas, 'read')
+  client.clientId = 'c'.repeat(32_000)
+  await client.call(FETCH, 12, { ...fetchOf([0n], 0), rackId: 'r'.repeat(32_000) })
+  expect(concerns.mock.calls[0]?.[0].clientId).toBe('c'.repeat(1025))
+  expect(read.mock.calls[0]?.[0].rackId).toBe('r'.repeat(1025))
+})

@@ -34,14 +34,12 @@ export function apiVersionsHandler(
     request: API_VERSIONS_REQUEST,
     response: API_VERSIONS_RESPONSE,
     maxElements: FEW_ELEMENTS,
-    handle: (request, { apiVersion, session }): ApiVersionsResponse => {
+    handle: (request, { apiVersion }): ApiVersionsResponse => {
       if (apiVersion >= FEATURES_VERSION) {
         const { clientSoftwareName, clientSoftwareVersion } = request
         if (!SOFTWARE_NAME.test(clientSoftwareName) || !SOFTWARE_NAME.test(clientSoftwareVersion)) {
           return { errorCode: ERROR_CODES.INVALID_REQUEST, apiKeys: [] }
         }
-        session.softwareName = clientSoftwareName
-        session.softwareVersion = clientSoftwareVersion
       }
       if (apiVersion >= NODE_VERSION && isForAnother(request, metadata().image)) {
         return { errorCode: ERROR_CODES.REBOOTSTRAP_REQUIRED, apiKeys: [] }

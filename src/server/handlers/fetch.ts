@@ -29,6 +29,7 @@ import { FileRecords } from '../network/file-records.ts'
 import { failedRead, type ReadResult } from '../replicas/manager.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { inOwnTurn, mapInSlices } from '../network/slices.ts'
+import { keptName } from '../long-names.ts'
 import { endpointsOf } from '../nodes.ts'
 import { int32Key } from '../../bytes/safe-key.ts'
 
@@ -105,7 +106,8 @@ function handleFetch(
   }
   const follower = followerOf(request, apiVersion)
   const isConsumer = follower === undefined
-  const rackId = isConsumer && apiVersion >= RACK_VERSION ? (request.rackId ?? '') : undefined
+  const rackId =
+    isConsumer && apiVersion >= RACK_VERSION ? keptName(request.rackId ?? '') : undefined
   return mapInSlices(
     connection,
     session.targets,

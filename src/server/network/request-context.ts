@@ -3,11 +3,8 @@ import type { Rights } from '../security/authorizer.ts'
 import type { Connection } from './connection.ts'
 import type { Endpoint } from './listener.ts'
 
-/** The client of a connection: its software and its user. It lives as long as the connection. */
+/** The client of a connection. It lives as long as the connection. */
 export interface ClientSession {
-  /** From ApiVersions 3 and newer. */
-  softwareName: string | undefined
-  softwareVersion: string | undefined
   /** `ANONYMOUS` until a user has authenticated. */
   principal: string
 }
@@ -18,6 +15,7 @@ export interface RequestContext {
   readonly apiVersion: number
   /** Of the whole request, without the size in front of it. */
   readonly requestBytes: number
+  /** See `keptName`. */
   readonly clientId: string | null
   readonly connection: Connection
   readonly session: ClientSession

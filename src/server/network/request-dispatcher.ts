@@ -8,6 +8,7 @@ import type { Answer, Connection } from './connection.ts'
 import type { Interceptors } from './interceptors.ts'
 import type { Endpoint } from './listener.ts'
 import type { ClientSession, RequestContext } from './request-context.ts'
+import { keptName } from '../long-names.ts'
 import { ALL_RIGHTS, type Authorizer } from '../security/authorizer.ts'
 
 /** Checks requests before the handlers: unauthenticated clients are rejected. */
@@ -76,7 +77,7 @@ export class RequestDispatcher {
       api,
       apiVersion,
       requestBytes: frame.length,
-      clientId: clientId ?? null,
+      clientId: typeof clientId === 'string' ? keptName(clientId) : null,
       connection,
       session,
       rights:
@@ -99,7 +100,7 @@ export class RequestDispatcher {
   sessionOf(connection: Connection): ClientSession {
     let session = this.#sessions.get(connection)
     if (session === undefined) {
-      session = { softwareName: undefined, softwareVersion: undefined, principal: 'ANONYMOUS' }
+      session = { principal: 'ANONYMOUS' }
       this.#sessions.set(connection, session)
     }
     return session
