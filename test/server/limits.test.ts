@@ -264,3 +264,19 @@ it('a fetch keeps only the beginning of a long client id and rack', async () => 
   expect(concerns.mock.calls[0]?.[0].clientId).toBe('c'.repeat(1025))
   expect(read.mock.calls[0]?.[0].rackId).toBe('r'.repeat(1025))
 })
+
+it('Metadata describes no partition before its new topics are created', async () => {
+  const broker = await served({ topics: { orders: {} } })
+  const { nodes, metadata: store } = broker.services
+  const partitionRow = nodes.partitionRow.bind(nodes)
+  const wasCreated: boolean[] = []
+  vi.spyOn(nodes, 'partitionRow').mockImplementation((...asked) => {
+    wasCreated.push(store.image.topics.has('new'))
+    return partitionRow(...asked)
+  })
+  expect(await metadata(await connected(broker), ['orders', 'new'])).toEqual([
+    ['orders', ERROR_CODES.NONE],
+    ['new', ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION],
+  ])
+  expect(wasCreated).toEqual([true])
+})

@@ -87,9 +87,18 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
         controllers === undefined &&
         createdPartitions(services, wanted) <= MAX_PARTITIONS
       const answered = function* (): Steps<MetadataResponse> {
-        const answers: MetadataResponseTopic[] = []
+        // A crowd may wait for new topics: none of it has described a partition by then, and few go on at a time.
+        const found: (TopicImage | MetadataResponseTopic)[] = []
         for (const topic of wanted) {
-          answers.push(yield* one(services, topic, { mayCreate, createsHere, apiVersion, rights }))
+          found.push(yield* one(services, topic, { mayCreate, createsHere, apiVersion, rights }))
+          yield
+        }
+        if (createsHere && found.some((each) => 'errorCode' in each)) {
+          yield new Promise<void>((goOn) => connection.lane.enter(goOn))
+        }
+        const answers: MetadataResponseTopic[] = []
+        for (const each of found) {
+          answers.push('errorCode' in each ? each : yield* known(services, each, apiVersion))
           yield
         }
         if (mayCreate) controllers?.create(missingOf(answers), context)
@@ -139,14 +148,14 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
       readonly apiVersion: number
       readonly rights: Rights
     },
-  ): Steps<MetadataResponseTopic> {
+  ): Steps<TopicImage | MetadataResponseTopic> {
     const { mayCreate, createsHere, apiVersion, rights } = options
     const { image } = store
     if (apiVersion >= TOPIC_ID_VERSION && wanted.topicId !== ZERO_UUID) {
       const topic = image.topicsById.get(wanted.topicId)
       if (topic === undefined) return refused('UNKNOWN_TOPIC_ID', null, wanted.topicId, apiVersion)
       return rights.may('describe', 'topic', topic.name)
-        ? yield* known(services, topic, apiVersion)
+        ? topic
         : refused('TOPIC_AUTHORIZATION_FAILED', null, wanted.topicId, apiVersion)
     }
     const name = wanted.name ?? ''
@@ -156,7 +165,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
       return { ...answer, isInternal: false }
     }
     const topic = image.topics.get(name)
-    if (topic !== undefined) return yield* known(services, topic, apiVersion)
+    if (topic !== undefined) return topic
     if (mayCreate && !rights.may('create', 'cluster') && !rights.may('create', 'topic', name)) {
       return refused('TOPIC_AUTHORIZATION_FAILED', name, ZERO_UUID, apiVersion)
     }
