@@ -1,5 +1,6 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { ERROR_CODES } from '../../src/error-codes.ts'
+import { ALTER_CLIENT_QUOTAS_REQUEST } from '../../src/protocol/messages/alter-client-quotas-request.ts'
 import { CONSUMER_GROUP_DESCRIBE_REQUEST } from '../../src/protocol/messages/consumer-group-describe-request.ts'
 import { CONSUMER_GROUP_DESCRIBE_RESPONSE } from '../../src/protocol/messages/consumer-group-describe-response.ts'
 import { DESCRIBE_CONFIGS_REQUEST } from '../../src/protocol/messages/describe-configs-request.ts'
@@ -279,4 +280,16 @@ it('Metadata describes no partition before its new topics are created', async ()
     ['new', ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION],
   ])
   expect(wasCreated).toEqual([true])
+})
+
+it('an entity of a quota with more than 20 parts ends the connection', async () => {
+  const client = await connected()
+  const answerTo = (length: number): Promise<Buffer | undefined> => {
+    const entity = Array.from({ length }, (_, i) => ({ entityType: `${i}`, entityName: null }))
+    const entries = [{ entity, ops: [] }]
+    client.send(ALTER_CLIENT_QUOTAS_REQUEST, 1, { entries, validateOnly: true })
+    return client.receive()
+  }
+  expect(await answerTo(20)).toBeDefined()
+  expect(await answerTo(21)).toBeUndefined()
 })

@@ -37,7 +37,7 @@ import {
   type MetadataStore,
   type QuotaEntity,
 } from '../../cluster/metadata/image.ts'
-import { serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { CLOSE_CONNECTION, serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { Steps } from '../../storage/index.ts'
 import { inSlices } from '../network/slices.ts'
 import { filterInSteps, mapInSteps } from '../steps.ts'
@@ -55,6 +55,8 @@ const MATCH = { exact: 0, default: 1, specified: 2 } as const
 
 /** Entities in one batch of the metadata log. */
 const WRITTEN_AT_ONCE = 500
+/** A valid entity has two at most. Each is ordered and hashed in one step, also for its refusal. */
+const MAX_ENTITY_PARTS = 20
 
 /**
  * Sets and removes client quotas in the metadata; `quotas/client-quotas.ts` enforces those of bytes.
@@ -67,7 +69,10 @@ export function alterClientQuotasHandler({ metadata }: BrokerServices): ApiHandl
     request: ALTER_CLIENT_QUOTAS_REQUEST,
     response: ALTER_CLIENT_QUOTAS_RESPONSE,
     writes: true,
-    handle: (request, { connection }) => inSlices(connection, altered(metadata, request)),
+    handle: (request, { connection }) =>
+      request.entries.some(({ entity }) => entity.length > MAX_ENTITY_PARTS)
+        ? CLOSE_CONNECTION
+        : inSlices(connection, altered(metadata, request)),
   })
 }
 
