@@ -13,6 +13,8 @@ import { DESCRIBE_TRANSACTIONS_REQUEST } from '../../src/protocol/messages/descr
 import { DESCRIBE_TRANSACTIONS_RESPONSE } from '../../src/protocol/messages/describe-transactions-response.ts'
 import { FETCH_REQUEST, type FetchRequest } from '../../src/protocol/messages/fetch-request.ts'
 import { FETCH_RESPONSE } from '../../src/protocol/messages/fetch-response.ts'
+import { LIST_GROUPS_REQUEST } from '../../src/protocol/messages/list-groups-request.ts'
+import { LIST_GROUPS_RESPONSE } from '../../src/protocol/messages/list-groups-response.ts'
 import { METADATA_REQUEST } from '../../src/protocol/messages/metadata-request.ts'
 import { METADATA_RESPONSE } from '../../src/protocol/messages/metadata-response.ts'
 import { OFFSET_FETCH_REQUEST } from '../../src/protocol/messages/offset-fetch-request.ts'
@@ -292,4 +294,15 @@ it('an entity of a quota with more than 20 parts ends the connection', async () 
   }
   expect(await answerTo(20)).toBeDefined()
   expect(await answerTo(21)).toBeUndefined()
+})
+
+it('ListGroups does not lower the case of a long filter', async () => {
+  const client = await connected()
+  const long = 'İ'.repeat(1000)
+  const lowering = vi.spyOn(String.prototype, 'toLowerCase')
+  onTestFinished(() => lowering.mockRestore())
+  const exchange = { request: LIST_GROUPS_REQUEST, response: LIST_GROUPS_RESPONSE }
+  await client.call(exchange, 5, { statesFilter: [long], typesFilter: [long] })
+  expect(lowering.mock.contexts).toContain(long.slice(0, 32))
+  expect(lowering.mock.contexts).not.toContain(long)
 })

@@ -12,6 +12,10 @@ import type { BrokerServices } from './broker-services.ts'
 
 const STATE_VERSION = 4
 const TYPE_VERSION = 5
+/** No state or type has a name so long, and some letters take long to lower. */
+const FILTER_LENGTH = 32
+
+const lowered = (name: string): string => name.slice(0, FILTER_LENGTH).toLowerCase()
 
 /** Kafka: core/server/KafkaApis.scala, handleListGroupsRequest */
 export function listGroupsHandler({ groups }: BrokerServices): ApiHandler {
@@ -22,8 +26,8 @@ export function listGroupsHandler({ groups }: BrokerServices): ApiHandler {
     handle: ({ statesFilter, typesFilter }, { apiVersion, connection, rights }) => {
       const listed = groups.list()
       if (typeof listed === 'string') return { errorCode: ERROR_CODES[listed], groups: [] }
-      const states = new Set(statesFilter.map((state) => state.trim().toLowerCase()))
-      const types = new Set(typesFilter.map((type) => type.toLowerCase()))
+      const states = new Set(statesFilter.map((state) => lowered(state.trim())))
+      const types = new Set(typesFilter.map(lowered))
       const seesAll = rights.may('describe', 'cluster')
       const isWanted = ({ groupId, state, type }: ListedGroup): boolean =>
         (seesAll || rights.may('describe', 'group', groupId)) &&
