@@ -32,7 +32,7 @@ import {
   type SyncAnswer,
 } from './answers.ts'
 import { guarded, RestartableTimer, SYSTEM_CLOCK, type Clock } from '../clock.ts'
-import { undisturbed } from '../steps.ts'
+import { mapInSteps, undisturbed } from '../steps.ts'
 import { type Leaving, leavingAtOnce } from './leaving.ts'
 import { GroupLog, OFFSETS_TOPIC, TOO_LARGE } from './log.ts'
 import { hasLongName, GroupMembership, type JoinRequest, type SyncRequest } from './membership.ts'
@@ -478,9 +478,13 @@ export class GroupCoordinator {
   }
 
   list(): ErrorName | readonly ListedGroup[] {
+    return inOneGo(this.listInSteps())
+  }
+
+  *listInSteps(): Steps<ErrorName | readonly ListedGroup[]> {
     if (this.#table.isClosed) return 'COORDINATOR_NOT_AVAILABLE'
     if (!this.#table.isLoaded) return 'COORDINATOR_LOAD_IN_PROGRESS'
-    return this.#table.all().map((group) => ({
+    return yield* mapInSteps(this.#table.all(), (group) => ({
       groupId: group.groupId,
       protocolType: group.type === 'consumer' ? CONSUMER_PROTOCOL_TYPE : (group.protocolType ?? ''),
       state: group.state,

@@ -4,9 +4,12 @@ import { LIST_GROUPS_REQUEST } from '../../protocol/messages/list-groups-request
 import {
   LIST_GROUPS_RESPONSE,
   type ListedGroup as ListedGroupOfVersion,
+  type ListGroupsResponse,
 } from '../../protocol/messages/list-groups-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { mapInSlices } from '../network/slices.ts'
+import { inSlices } from '../network/slices.ts'
+import type { Steps } from '../../storage/index.ts'
+import { filterInSteps, mapInSteps } from '../steps.ts'
 import type { ListedGroup } from '../groups/description.ts'
 import type { BrokerServices } from './broker-services.ts'
 
@@ -24,8 +27,6 @@ export function listGroupsHandler({ groups }: BrokerServices): ApiHandler {
     request: LIST_GROUPS_REQUEST,
     response: LIST_GROUPS_RESPONSE,
     handle: ({ statesFilter, typesFilter }, { apiVersion, connection, rights }) => {
-      const listed = groups.list()
-      if (typeof listed === 'string') return { errorCode: ERROR_CODES[listed], groups: [] }
       const states = new Set(statesFilter.map((state) => lowered(state.trim())))
       const types = new Set(typesFilter.map(lowered))
       const seesAll = rights.may('describe', 'cluster')
@@ -33,8 +34,7 @@ export function listGroupsHandler({ groups }: BrokerServices): ApiHandler {
         (seesAll || rights.may('describe', 'group', groupId)) &&
         (types.size === 0 || types.has(type)) &&
         (states.size === 0 || states.has(state.toLowerCase()))
-      const one = (group: ListedGroup): ListedGroupOfVersion | undefined => {
-        if (!isWanted(group)) return undefined
+      const one = (group: ListedGroup): ListedGroupOfVersion => {
         const { groupId, protocolType, state, type } = group
         return {
           groupId,
@@ -43,10 +43,13 @@ export function listGroupsHandler({ groups }: BrokerServices): ApiHandler {
           ...(apiVersion >= TYPE_VERSION && { groupType: type }),
         }
       }
-      return mapInSlices(connection, listed, one, (found) => ({
-        errorCode: ERROR_CODES.NONE,
-        groups: found.filter((group) => group !== undefined),
-      }))
+      const answered = function* (): Steps<ListGroupsResponse> {
+        const listed = yield* groups.listInSteps()
+        if (typeof listed === 'string') return { errorCode: ERROR_CODES[listed], groups: [] }
+        const wanted = yield* filterInSteps(listed, isWanted)
+        return { errorCode: ERROR_CODES.NONE, groups: yield* mapInSteps(wanted, one) }
+      }
+      return inSlices(connection, answered())
     },
   })
 }

@@ -540,3 +540,15 @@ it('many records are read a slice at a time, and who asks meanwhile waits', () =
   expect(groups.coordinator.list()).toHaveLength(1)
   expect(fetched(groups, 'g')).toBe(5n)
 })
+
+it('groups are listed 200 at a time', () => {
+  const groups = harness()
+  const joining = {
+    rebalanceTimeoutMs: 1000,
+    topicPartitions: [],
+    subscribedTopicNames: ['orders'],
+  }
+  for (let i = 0; i < 201; i++) groups.heartbeat(`g${i}`, 'x', 0, joining)
+  expect([...groups.coordinator.listInSteps()]).toHaveLength(1)
+  expect(groups.coordinator.list()).toHaveLength(201)
+})
