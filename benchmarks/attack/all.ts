@@ -7,6 +7,7 @@ import { ATTACKS_BY_CROWDS } from './crowds.ts'
 import { ATTACKS_ON_THE_DISK } from './disk.ts'
 import { ATTACKS_ON_GROUPS } from './groups.ts'
 import { ATTACKS_BY_NUMBER } from './many.ts'
+import { ATTACKS_BY_REQUESTS } from './requests.ts'
 import { ATTACKS_BY_SETTINGS } from './settings.ts'
 import { ATTACKS_BY_TEXTS } from './texts.ts'
 import { ATTACKS_ON_A_WIDE_TOPIC } from './wide.ts'
@@ -24,4 +25,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_ON_GROUPS,
   ...ATTACKS_BY_ADMINISTRATION,
   ...ATTACKS_IN_THE_BACKGROUND,
+  ...ATTACKS_BY_REQUESTS,
 ]
