@@ -4,7 +4,16 @@ import { DESCRIBE_TOPIC_PARTITIONS_REQUEST } from '../../src/protocol/messages/d
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
 import { type Attack, connectAll, createTopics, createWide, fetchOf, range } from './attacks.ts'
 import { frameOf } from './client.ts'
-import { ALTER_CLIENT_QUOTAS, API_VERSIONS, FETCH, LIST_GROUPS, METADATA } from './exchanges.ts'
+import { connectToCoordinators } from './coordinators.ts'
+import {
+  ALTER_CLIENT_QUOTAS,
+  API_VERSIONS,
+  FETCH,
+  INCREMENTAL_ALTER_CONFIGS,
+  LIST_GROUPS,
+  METADATA,
+  OFFSET_FETCH,
+} from './exchanges.ts'
 
 /** Each client sends one request. */
 async function ask(
@@ -107,6 +116,37 @@ export const ATTACKS_BY_REQUESTS: readonly Attack[] = [
     run: (port) => {
       const statesFilter = range(1000).map((i) => `${'İΣ'.repeat(1990)}${i}`)
       return ask(port, 1, () => frameOf(LIST_GROUPS.request, 5, { statesFilter, typesFilter: [] }))
+    },
+  },
+  {
+    name: 'Metadata, OffsetFetch and IncrementalAlterConfigs with 8 MB of names that are not ASCII',
+    run: async (port) => {
+      const names = (count: number): string[] =>
+        range(count).map((i) => `€${String(i).padStart(8e6 / count - 4, 'x')}`)
+      const altering = (configOperation: number): Buffer => {
+        const configs = names(9900).map((name) => ({ name, configOperation, value: '' }))
+        const resources = [{ resourceType: 4, resourceName: '', configs }]
+        return frameOf(INCREMENTAL_ALTER_CONFIGS.request, 1, { resources, validateOnly: false })
+      }
+      const frames = [
+        frameOf(METADATA.request, 12, {
+          topics: names(24_900).map((name) => ({ name, topicId: ZERO_UUID })),
+          allowAutoTopicCreation: true,
+          ...{ includeClusterAuthorizedOperations: false, includeTopicAuthorizedOperations: false },
+        }),
+        frameOf(OFFSET_FETCH.request, 7, {
+          ...{ groupId: 'g', groups: [], requireStable: false },
+          topics: names(12_400).map((name) => ({ name, partitionIndexes: [0] })),
+        }),
+        ...[0, 1].map(altering),
+      ]
+      const client = await connectToCoordinators(port)
+      let answered = 0
+      for (const frame of frames) {
+        client.socket.write(frame)
+        if ((await client.receive()) !== undefined) answered++
+      }
+      return `${answered} of ${frames.length} answered`
     },
   },
 ]

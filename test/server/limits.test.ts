@@ -15,6 +15,8 @@ import { FETCH_REQUEST, type FetchRequest } from '../../src/protocol/messages/fe
 import { FETCH_RESPONSE } from '../../src/protocol/messages/fetch-response.ts'
 import { LIST_GROUPS_REQUEST } from '../../src/protocol/messages/list-groups-request.ts'
 import { LIST_GROUPS_RESPONSE } from '../../src/protocol/messages/list-groups-response.ts'
+import { INCREMENTAL_ALTER_CONFIGS_REQUEST } from '../../src/protocol/messages/incremental-alter-configs-request.ts'
+import { INCREMENTAL_ALTER_CONFIGS_RESPONSE } from '../../src/protocol/messages/incremental-alter-configs-response.ts'
 import { METADATA_REQUEST } from '../../src/protocol/messages/metadata-request.ts'
 import { METADATA_RESPONSE } from '../../src/protocol/messages/metadata-response.ts'
 import { OFFSET_FETCH_REQUEST } from '../../src/protocol/messages/offset-fetch-request.ts'
@@ -177,6 +179,22 @@ it('DescribeConfigs keeps a default once for all groups that have it', async () 
   expect(isSet).toEqual([false, true, false, false])
   const entries = written.mock.calls[0]?.[1].results.flatMap(({ configs }) => configs)
   expect(new Set(entries).size).toBe((results[0]?.configs.length ?? 0) + 1)
+})
+
+it('the names of the settings that a request alters for one resource are bounded', async () => {
+  const client = await connected(await served())
+  const deleting = async (count: number): Promise<number | undefined> => {
+    const configs = Array.from({ length: count }, (_, i) => ({
+      ...{ name: String(i).padStart(1024, 'x'), configOperation: 1, value: null },
+    }))
+    const { responses } = await client.call(
+      { request: INCREMENTAL_ALTER_CONFIGS_REQUEST, response: INCREMENTAL_ALTER_CONFIGS_RESPONSE },
+      1,
+      { resources: [{ resourceType: 4, resourceName: '', configs }], validateOnly: true },
+    )
+    return responses[0]?.errorCode
+  }
+  expect([await deleting(1024), await deleting(1025)]).toEqual([0, ERROR_CODES.POLICY_VIOLATION])
 })
 
 it('Produce answers each topic in its place, repeated ones too', async () => {

@@ -5,11 +5,14 @@ import { RESOURCE_TYPES } from '../config/resource.ts'
 import type { Connection } from '../network/connection.ts'
 import type { Steps } from '../../storage/index.ts'
 import { inSlices } from '../network/slices.ts'
+import { eachInSteps } from '../steps.ts'
 
 /** Resources whose alterations are one change of the metadata, which copies the settings of all. */
 const ALTERED_AT_ONCE = 100
-/** Fewer, if their values are longer together. */
+/** Fewer, if their names and values are longer together. */
 const CHARS_AT_ONCE = 32_768
+/** Of the settings of one resource, which are checked in one step. No resource can have as many. */
+const MAX_NAME_CHARS = 1024 * 1024
 
 interface Resource<Config> {
   readonly resourceType: number
@@ -47,13 +50,13 @@ export function alterResources<
   const counts = new Map<string, number>()
   const keyOf = (resource: Resource<Config>): string =>
     `${resource.resourceType} ${resource.resourceName}`
-  for (const resource of resources) {
-    const key = keyOf(resource)
-    counts.set(key, (counts.get(key) ?? 0) + 1)
-  }
   return inSlices(connection, alterAll())
 
   function* alterAll(): Steps<AlteredResources> {
+    yield* eachInSteps(resources, (resource) => {
+      const key = keyOf(resource)
+      counts.set(key, (counts.get(key) ?? 0) + 1)
+    })
     const responses: ResourceResponse[] = []
     while (responses.length < resources.length) {
       let some: { resource: Resource<Config>; decision: Alteration | ApiError }[] = []
@@ -78,6 +81,10 @@ export function alterResources<
       return apiError('INVALID_REQUEST', 'Each resource must appear at most once.')
     }
     const { configs } = resource
+    if (configs.reduce((sum, { name }) => sum + name.length, 0) > MAX_NAME_CHARS) {
+      const message = `the names of the settings have more than ${MAX_NAME_CHARS} characters together`
+      return apiError('POLICY_VIOLATION', message)
+    }
     if (new Set(configs.map(({ name }) => name)).size < configs.length) {
       return apiError('INVALID_REQUEST', 'Error due to duplicate config keys')
     }
@@ -108,7 +115,7 @@ function nextOf<Each extends Resource<{ readonly name: string; readonly value: s
     const target = targetOf(resource, metadata.image.nodeId)
     // What it has already is checked again.
     for (const value of 'type' in target ? stored.own(target).values() : []) chars += value.length
-    for (const { value } of resource.configs) chars += value?.length ?? 0
+    for (const { name, value } of resource.configs) chars += name.length + (value?.length ?? 0)
     return resource.resourceType === RESOURCE_TYPES.broker || chars > CHARS_AT_ONCE
   })
   return last < 0 ? some : some.slice(0, last + 1)

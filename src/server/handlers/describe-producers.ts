@@ -52,17 +52,16 @@ export function describeProducersHandler({ metadata, replicas }: BrokerServices)
     request: DESCRIBE_PRODUCERS_REQUEST,
     response: DESCRIBE_PRODUCERS_RESPONSE,
     namesPartitions: true,
-    handle: ({ topics }, { connection, rights }) =>
-      inSlices(connection, describe(partitionsWithoutRepetitions(topics), rights)),
+    handle: ({ topics }, { connection, rights }) => inSlices(connection, describe(topics, rights)),
   })
 
   /** A partition may know hundreds of thousands. */
   function* describe(
-    wanted: readonly TopicRequest[],
+    topics: readonly TopicRequest[],
     rights: Rights,
   ): Steps<DescribeProducersResponse> {
     const described: TopicResponse[] = []
-    for (const { name, partitionIndexes } of wanted) {
+    for (const { name, partitionIndexes } of yield* partitionsWithoutRepetitions(topics)) {
       const partitions: PartitionResponse[] = []
       for (const partitionIndex of partitionIndexes) {
         const known = knownTo(name, partitionIndex, rights)

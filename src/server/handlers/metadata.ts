@@ -14,6 +14,8 @@ import { ZERO_UUID } from '../../protocol/reader.ts'
 import { isValidTopicName } from '../../storage/index.ts'
 import { errorNameOf } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { withoutRepetitions } from '../network/repetitions.ts'
+import { filterInSteps } from '../steps.ts'
 import { inSlices, MANY_ELEMENTS } from '../network/slices.ts'
 import { authorizedOperations, clusterOperations, type Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from './broker-services.ts'
@@ -80,14 +82,14 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
       if (isAll) {
         return inSlices(connection, all(rights, apiVersion, finish))
       }
-      const wanted = once(request.topics ?? [])
       const { controllers } = topics
-      const createsHere =
-        mayCreate &&
-        controllers === undefined &&
-        createdPartitions(services, wanted) <= MAX_PARTITIONS
       const answered = function* (): Steps<MetadataResponse> {
-        // A crowd may wait for new topics: none of it has described a partition by then, and few go on at a time.
+        const wanted = yield* once(request.topics ?? [])
+        const createsHere =
+          mayCreate &&
+          controllers === undefined &&
+          createdPartitions(services, wanted) <= MAX_PARTITIONS
+        // A crowd may wait for new topics: none of it has described a partition by then, and few continue at a time.
         const found: (TopicImage | MetadataResponseTopic)[] = []
         for (const topic of wanted) {
           found.push(yield* one(services, topic, { mayCreate, createsHere, apiVersion, rights }))
@@ -123,10 +125,11 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
   }
 
   /** A topic that is named more than once is answered once. Beside an id a name does not count. */
-  function once(wanted: readonly MetadataRequestTopic[]): readonly MetadataRequestTopic[] {
+  function once(wanted: readonly MetadataRequestTopic[]): Steps<MetadataRequestTopic[]> {
     const keyOf = ({ topicId, name }: MetadataRequestTopic): string =>
       topicId === ZERO_UUID ? ` ${name ?? ''}` : topicId
-    return [...new Map(wanted.map((topic) => [keyOf(topic), topic])).values()]
+    const isNew = withoutRepetitions()
+    return filterInSteps(wanted, (topic) => isNew(keyOf(topic)))
   }
 
   /** Partitions that the request would create at most. */

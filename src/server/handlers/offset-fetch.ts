@@ -132,7 +132,7 @@ export function offsetFetchHandler({ groups, metadata }: BrokerServices): ApiHan
   ): Steps<OffsetFetchResponse> {
     const options = { requireStable: request.requireStable, apiVersion, rights }
     if (apiVersion < BATCH_VERSION) {
-      const wanted = request.topics && partitionsWithoutRepetitions(request.topics)
+      const wanted = request.topics && (yield* partitionsWithoutRepetitions(request.topics))
       const { topics, error } = yield* fetchGroup(request.groupId, wanted, options)
       return {
         topics,
@@ -145,7 +145,7 @@ export function offsetFetchHandler({ groups, metadata }: BrokerServices): ApiHan
     for (const asked of request.groups) {
       const { groupId, memberId, memberEpoch } = asked
       if (!isWanted(groupId)) continue
-      const topics = asked.topics && partitionsWithoutRepetitions(asked.topics)
+      const topics = asked.topics && (yield* partitionsWithoutRepetitions(asked.topics))
       if (apiVersion >= TOPIC_ID_VERSION) {
         found.push(yield* fetchById({ ...asked, topics }, options))
       } else {

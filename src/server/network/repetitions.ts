@@ -1,4 +1,6 @@
 import { int32Key } from '../../bytes/safe-key.ts'
+import type { Steps } from '../../storage/index.ts'
+import { mapInSteps } from '../steps.ts'
 
 /**
  * For requests whose answers may be much larger than they are: a request of a few bytes a name must not make the broker answer
@@ -15,15 +17,15 @@ export function withoutRepetitions(most = 1): (name: string) => boolean {
 }
 
 /** {@link withoutRepetitions} for the partitions of topics. */
-export function partitionsWithoutRepetitions<
+export function* partitionsWithoutRepetitions<
   Topic extends {
     readonly name: string
     readonly topicId?: string
     readonly partitionIndexes: readonly number[]
   },
->(topics: readonly Topic[]): Topic[] {
+>(topics: readonly Topic[]): Steps<Topic[]> {
   const byTopic = new Map<string, Set<number>>()
-  return topics.map((topic) => {
+  return yield* mapInSteps(topics, (topic) => {
     const key = `${topic.name} ${topic.topicId ?? ''}`
     const seen = byTopic.get(key) ?? new Set<number>()
     byTopic.set(key, seen)

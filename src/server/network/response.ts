@@ -84,7 +84,7 @@ export interface ResponseTail {
   readonly pieces: Iterable<readonly ResponsePart[]>
 }
 
-/** Encodes and sends as fast as the client reads. Rejects if the pieces do not have the length that the client was told. */
+/** Encodes and sends as fast as the client reads. Rejects if the pieces do not have the length that was sent. */
 export async function transferTail(
   socket: Socket,
   tail: ResponseTail,
