@@ -1,6 +1,10 @@
 import { expect, it, vi } from 'vitest'
+import { ERROR_CODES } from '../../../src/error-codes.ts'
+import { ZERO_UUID } from '../../../src/protocol/reader.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { ProducerLimit } from '../../../src/server/replicas/producer-limit.ts'
+import { PRODUCE } from '../../support/server/byte-requests.ts'
+import { ID, openTransaction } from '../../support/server/open-transaction.ts'
 import { served } from '../../support/server/served.ts'
 
 it('counts the producers of all partitions, and refuses only new ones', async () => {
@@ -48,4 +52,28 @@ it('a partition with 10,000 open transactions begins no other, and takes everyth
   expect([log.producerState.ongoingCount, admitted(true)]).toEqual([1, [7n, 8n, 9n]])
   vi.spyOn(log.producerState, 'ongoingCount', 'get').mockReturnValue(10_000)
   expect([admitted(true), admitted(false)]).toEqual([[7n], [7n, 8n, 9n]])
+})
+
+it('no batch overtakes one that was refused for the open transactions', async () => {
+  const { broker, client, producer } = await openTransaction()
+  const log = broker.logs.logs.get('orders-0')?.log ?? expect.fail('no log')
+  const send = async (baseSequence: number): Promise<number | undefined> => {
+    const builder = new BatchBuilder({
+      producerId: BigInt(producer.producerId),
+      producerEpoch: producer.producerEpoch,
+      baseSequence,
+      isTransactional: true,
+    })
+    builder.append(0n, { key: null, value: null })
+    const partitionData = [{ index: 0, records: builder.build() ?? null }]
+    const topicData = [{ name: 'orders', topicId: ZERO_UUID, partitionData }]
+    const request = { transactionalId: ID, acks: -1, timeoutMs: 1000, topicData }
+    const { responses } = await client.call(PRODUCE, 11, request)
+    return responses[0]?.partitionResponses[0]?.errorCode
+  }
+  const full = vi.spyOn(log.producerState, 'ongoingCount', 'get').mockReturnValue(10_000)
+  expect(await send(0)).toBe(ERROR_CODES.THROTTLING_QUOTA_EXCEEDED)
+  full.mockRestore()
+  expect(await send(1)).toBe(ERROR_CODES.OUT_OF_ORDER_SEQUENCE_NUMBER)
+  expect([await send(0), await send(1)]).toEqual([ERROR_CODES.NONE, ERROR_CODES.NONE])
 })
