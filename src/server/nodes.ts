@@ -2,7 +2,6 @@ import { ERROR_CODES } from '../error-codes.ts'
 import type { MetadataImage, PartitionImage } from '../cluster/metadata/image.ts'
 import type { MetadataResponsePartition } from '../protocol/messages/metadata-response.ts'
 import type { Endpoint } from './network/listener.ts'
-import type { ReplicaManager } from './replicas/manager.ts'
 
 /** What clients learn of a broker. */
 export interface BrokerNode extends Endpoint {
@@ -43,13 +42,13 @@ const NOBODY: readonly number[] = []
 
 /** The only broker: it leads every partition, or nobody does if its log does not work. */
 export class OnlyNode implements Nodes {
-  readonly #replicas: ReplicaManager
+  readonly #isLed: (topic: string, partition: number) => boolean
   readonly #image: () => MetadataImage
   /** The replicas of every partition. */
   #own: readonly number[] | undefined
 
-  constructor(replicas: ReplicaManager, image: () => MetadataImage) {
-    this.#replicas = replicas
+  constructor(isLed: (topic: string, partition: number) => boolean, image: () => MetadataImage) {
+    this.#isLed = isLed
     this.#image = image
   }
 
@@ -73,7 +72,7 @@ export class OnlyNode implements Nodes {
   ): MetadataResponsePartition {
     const { nodeId } = this.#image()
     const own = (this.#own ??= [nodeId])
-    const isOffline = !this.#replicas.isAvailable(topic, partitionIndex)
+    const isOffline = !this.#isLed(topic, partitionIndex)
     return {
       errorCode: isOffline ? ERROR_CODES.LEADER_NOT_AVAILABLE : ERROR_CODES.NONE,
       partitionIndex,

@@ -177,6 +177,10 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
       clock: options.clock,
       onFailure: (error) => options.onTaskFailure?.('transactions', error),
     })
+    const manager = new TopicManager({ metadata: store, logs, replicas, config })
+    // As in Kafka a new partition has its leader at once: KafkaJS fails if any partition in an answer has none.
+    const isLed = (topic: string, partition: number): boolean =>
+      replicas.isAvailable(topic, partition) || (!readOnly && manager.isChanging(topic, partition))
     const services: BrokerServices = {
       config,
       configs: new ConfigManager({ config, metadata: store, logs }),
@@ -184,9 +188,9 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
       logs,
       lenientReplication: options.lenientReplication === true,
       metadata: store,
-      nodes: new OnlyNode(replicas, () => store.image),
+      nodes: new OnlyNode(isLed, () => store.image),
       replicas,
-      topics: new TopicManager({ metadata: store, logs, replicas, config }),
+      topics: manager,
       fetchSessions: fetchSessionsOf(config),
       quotas: clientQuotas(config, () => store.image, options.clock),
       producerIds,

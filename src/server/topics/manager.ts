@@ -324,6 +324,12 @@ export class TopicManager {
     return true
   }
 
+  /** Whether a partition has no log only because its topic is being made, grown or deleted. */
+  isChanging(topic: string, partition: number): boolean {
+    const topicId = this.#metadata.image.topics.get(topic)?.topicId ?? ''
+    return isMissing(this.#logs, { topic, partition }) && !this.#lackingLogs.has(topicId)
+  }
+
   /** Makes the logs of partitions that were added while the disk refused their folders, as far as it takes them now. */
   *makeLackingLogs(): Steps<void> {
     for (const topicId of this.#lackingLogs) {

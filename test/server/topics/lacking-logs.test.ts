@@ -1,11 +1,12 @@
 import { expect, it, vi } from 'vitest'
 import { StorageIoError } from '../../../src/errors.ts'
+import { newTopic } from '../../../src/server/topics/manager.ts'
 import type { LogManager } from '../../../src/storage/index.ts'
 import { served } from '../../support/server/served.ts'
 
 it('partitions that were added on a full disk get their logs when it has space again', async () => {
   const { services, logs } = await served({ topics: { orders: {} } })
-  const { topics, metadata, replicas } = services
+  const { topics, metadata, nodes, replicas } = services
   const first = logs.logs.get('orders-0')
   const create = vi.spyOn(logs as LogManager, 'create').mockImplementation(() => {
     throw new StorageIoError('no space left on device')
@@ -14,7 +15,19 @@ it('partitions that were added on a full disk get their logs when it has space a
   expect(() => topics.addPartitions(orders, 3)).toThrow('no space')
   expect([...topics.makeLackingLogs()]).toEqual([])
   expect(replicas.partition('orders', 2)).toBe('NOT_LEADER_OR_FOLLOWER')
+  const [partition = expect.fail('no partition')] = orders.partitions
+  expect(nodes.partitionRow('orders', 2, partition).leaderId).toBe(-1)
   create.mockRestore()
   await expect.poll(() => replicas.partition('orders', 2)).toHaveProperty('log')
   expect(logs.logs.get('orders-0')).toBe(first)
+})
+
+it('a partition has its leader while its log is still to be made', async () => {
+  const { topics, metadata, nodes, replicas } = (await served()).services
+  const steps = topics.createInSteps(newTopic('orders', 3), 'at once')
+  while (!metadata.image.topics.has('orders')) steps.next()
+  const partition = metadata.image.topics.get('orders')?.partitions[2] ?? expect.fail('none')
+  expect(replicas.partition('orders', 2)).toBe('NOT_LEADER_OR_FOLLOWER')
+  const row = nodes.partitionRow('orders', 2, partition)
+  expect(row).toMatchObject({ errorCode: 0, leaderId: metadata.image.nodeId, offlineReplicas: [] })
 })
