@@ -68,7 +68,8 @@ export class TransactionMarkers {
     const replicas = this.#replicas
     const write = ({ topic, partition }: Partitions[number]): Written =>
       this.write(topic, partition, marker)
-    if (partitions.length <= MARKERS_AT_ONCE && this.prepare(partitions) === undefined) {
+    const areFew = partitions.length <= MARKERS_AT_ONCE && !this.#hasUnopened(partitions)
+    if (areFew && this.prepare(partitions) === undefined) {
       const all = partitions.map(write)
       return all.every((each) => typeof each === 'string') ? all : whenWritten(all)
     }
@@ -88,7 +89,7 @@ export class TransactionMarkers {
     for (const each of partitions) if (few.push(each) > MARKERS_AT_ONCE) return undefined
     const prepareOne = ({ topic, partition }: Partitions[number]): Promise<void> | undefined =>
       this.#replicas.prepareAppend(topic, partition, MARKER_BYTES)
-    if (few.some(({ topic, partition }) => this.#replicas.isUnopened(topic, partition))) {
+    if (this.#hasUnopened(few)) {
       const steps = function* (): Steps<void> {
         for (const each of few) yield prepareOne(each)
       }
@@ -96,6 +97,10 @@ export class TransactionMarkers {
     }
     const waits = few.flatMap((each) => prepareOne(each) ?? [])
     return waits.length === 0 ? undefined : Promise.all(waits)
+  }
+
+  #hasUnopened(partitions: Partitions): boolean {
+    return partitions.some(({ topic, partition }) => this.#replicas.isUnopened(topic, partition))
   }
 
   /** @returns `NONE` when the marker is in the log, or is left out for the limit of producers */
