@@ -1,3 +1,5 @@
+import { createHash } from 'node:crypto'
+
 const WINDOW_MS = 60_000
 /** Failures with one name, from one address, within a window: after them an attempt has to wait for its turn. */
 const MAX_OF_NAME = 60
@@ -68,6 +70,7 @@ export class AuthenticationAttempts {
   }
 }
 
+/** A name that fails may be as long as its token; see `long-names.ts`. */
 function keyOf(address: string, name: string): string {
-  return `${address} ${name}`
+  return createHash('sha256').update(`${address} ${name}`).digest('base64')
 }

@@ -139,6 +139,16 @@ it('ten thousand windows are remembered, and the oldest forgotten', () => {
   expect(attempts.waitMs('first', 'alice')).toBe(0)
 })
 
+it('remembers failures by short keys, however long the name is', () => {
+  const attempts = new AuthenticationAttempts(() => 0)
+  const set = vi.spyOn(Map.prototype, 'set')
+  attempts.failed('10.0.0.1', 'x'.repeat(16_380))
+  const lengths = set.mock.calls.map(([key]) => String(key).length)
+  set.mockRestore()
+  expect(lengths).toHaveLength(2)
+  expect(Math.max(...lengths)).toBeLessThan(100)
+})
+
 it('salts outlast a restart, and a root that cannot be written has its own', () => {
   const root = temporaryFolder()
   const secret = saltSecret(root, { readOnly: false })
