@@ -19,16 +19,17 @@ it('has values and labels that Prometheus can read', () => {
   )
 })
 
-it('are collected once for all who ask at the same time', async () => {
-  let count = 0
-  const endpoint = await MetricsEndpoint.open({ host: '127.0.0.1', port: 0 }, () => {
-    const samples = [{ value: ++count }]
-    return Promise.resolve([{ name: 'x_total', help: 'Some.', type: 'counter', samples }])
-  })
+it.each([
+  ['further requests', 'GET /health HTTP/1.1\r\nhost: x\r\n\r\n'.repeat(3)],
+  ['a body', 'GET /health HTTP/1.1\r\nhost: x\r\ntransfer-encoding: chunked\r\n\r\nno chunk'],
+  ['nothing, in HTTP 1.0', 'GET /health HTTP/1.0\r\n\r\n'],
+])('a connection gets one answer, if its first head is followed by %s', async (_, sent) => {
+  const endpoint = await MetricsEndpoint.open({ host: '127.0.0.1', port: 0 }, () =>
+    Promise.resolve([]),
+  )
   const socket = connect(endpoint.address)
-  const get = 'GET /metrics HTTP/1.1\r\nhost: x\r\n'
-  socket.write(`${get}\r\n${get}\r\n${get}connection: close\r\n\r\n`)
-  expect((await text(socket)).match(/^x_total.*$/gm)).toEqual(Array(3).fill('x_total 1'))
+  socket.write(sent)
+  expect((await text(socket)).match(/^(HTTP|ok).*/gm)).toEqual(['HTTP/1.1 200 OK', 'ok'])
   await endpoint.close()
 })
 
@@ -86,7 +87,7 @@ it('a broker counts requests, records and lag', async () => {
   await producer.disconnect()
 })
 
-it('keeps few connections, and none that asks again and again without an answer', async () => {
+it('keeps few connections, and none that sends more than 16 KiB', async () => {
   const endpoint = await MetricsEndpoint.open({ host: '127.0.0.1', port: 0 }, () =>
     Promise.resolve([]),
   )
@@ -96,7 +97,7 @@ it('keeps few connections, and none that asks again and again without an answer'
     sockets.push(socket.resume())
     await once(socket, 'connect')
   }
-  sockets[16]?.write('GET /metrics HTTP/1.1\r\nHost: a\r\n\r\n'.repeat(4))
+  sockets[16]?.write('GET /metrics HTTP/1.1\r\nHost: a\r\n\r\n'.repeat(500))
   await expect
     .poll(() => sockets.flatMap(({ destroyed }, i) => (destroyed ? [i] : [])))
     .toEqual([0, 16])

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
-import type { AddressInfo, Socket } from 'node:net'
-import { Readable } from 'node:stream'
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
+import { type AddressInfo, Server, type Socket } from 'node:net'
+import { Duplex, Readable } from 'node:stream'
 import type { Endpoint } from '../network/listener.ts'
 import { TURNS } from '../network/turns.ts'
 import { ProcessMetrics } from './process.ts'
@@ -12,13 +12,15 @@ import { type Metric, metricLines } from './text.ts'
 const PIECE_CHARS = 65_536
 /** Their descriptors are of the process's reserve. A further one takes the place of the oldest. */
 const MAX_CONNECTIONS = 16
-/** Requests of one connection: each may keep all metrics in memory. */
-const MAX_UNANSWERED = 3
+/** Of all that a connection sends. Node's limit for the head of a request is the same. */
+const MAX_REQUEST_BYTES = 16_384
+const END_OF_HEAD = '\r\n\r\n'
 const CONTENT_TYPE = 'text/plain; version=0.0.4; charset=utf-8'
 
 /** `/metrics` in Prometheus' text format, and `/health`, over HTTP. */
 export class MetricsEndpoint {
   readonly #server: Server
+  readonly #sockets = new Set<Socket>()
   readonly #process = new ProcessMetrics()
   readonly #collect: () => Promise<Iterable<Metric>>
   /** Who asks while the metrics are written gets the same. */
@@ -26,26 +28,18 @@ export class MetricsEndpoint {
 
   private constructor(collect: () => Promise<Iterable<Metric>>) {
     this.#collect = collect
-    const unanswered = new WeakMap<Socket, number>()
-    this.#server = createServer((request, response) => {
-      const { socket } = request
-      const before = unanswered.get(socket) ?? 0
-      if (before === MAX_UNANSWERED) {
-        socket.destroy()
-        return
-      }
-      unanswered.set(socket, before + 1)
-      response.once('finish', () => unanswered.set(socket, (unanswered.get(socket) ?? 1) - 1))
+    const http = createServer((request, response) => {
+      response.setHeader('connection', 'close')
       this.#answer(request, response).catch((error: unknown) => {
         response.writeHead(500, { 'content-type': CONTENT_TYPE })
         response.end(`${String(error)}\n`)
       })
     })
-    const sockets = new Set<Socket>()
-    this.#server.on('connection', (socket: Socket) => {
-      const [oldest] = sockets.add(socket)
-      if (sockets.size > MAX_CONNECTIONS) oldest?.destroy()
-      socket.once('close', () => sockets.delete(socket))
+    this.#server = new Server({ noDelay: true }, (socket) => {
+      const [oldest] = this.#sockets.add(socket)
+      if (this.#sockets.size > MAX_CONNECTIONS) oldest?.destroy()
+      socket.once('close', () => this.#sockets.delete(socket))
+      http.emit('connection', upToFirstHead(socket))
     })
   }
 
@@ -76,7 +70,7 @@ export class MetricsEndpoint {
     this.#process.close()
     const closed = once(this.#server, 'close')
     this.#server.close()
-    this.#server.closeAllConnections()
+    for (const socket of this.#sockets) socket.destroy()
     await closed
   }
 
@@ -110,6 +104,30 @@ export class MetricsEndpoint {
     })
     return pieces
   }
+}
+
+/**
+ * The socket, of which only the head of the first request can be read. Node would parse megabytes of further requests, or of a
+ * body's chunks, in one turn.
+ */
+function upToFirstHead(socket: Socket): Duplex {
+  const limited = new Duplex({
+    read: () => undefined,
+    write: (chunk: Buffer, _, done) => socket.write(chunk, done),
+    final: (done) => socket.end(done),
+  })
+  let received: string | undefined = ''
+  socket.on('data', (chunk: Buffer) => {
+    if (socket.bytesRead > MAX_REQUEST_BYTES) socket.destroy()
+    if (socket.destroyed || received === undefined) return
+    received += chunk.toString('latin1')
+    const end = received.indexOf(END_OF_HEAD)
+    if (end < 0) return
+    limited.push(received.slice(0, end + END_OF_HEAD.length), 'latin1')
+    received = undefined
+  })
+  socket.on('error', () => undefined).once('close', () => limited.destroy())
+  return limited.once('close', () => socket.destroy())
 }
 
 async function* oneAtATime(pieces: readonly (Buffer | string)[]): AsyncGenerator<Buffer | string> {
