@@ -38,6 +38,7 @@ import { transactionRecord, transactionTombstone } from './records.ts'
 import { TransactionTable } from './table.ts'
 import {
   eachPartition,
+  isPrepared,
   type ClientTransactionVersion,
   partitionCount,
   sizeOfTransaction,
@@ -94,6 +95,8 @@ export class TransactionCoordinator {
   readonly #loader: RestartableTimer
   readonly #timeouts: RestartableTimer
   readonly #expiry: RestartableTimer
+  /** What loaded transactions have taken since the last pause, of all partitions: one request may load many. */
+  #resumingMs = 0
 
   constructor(options: TransactionCoordinatorOptions) {
     const { onFailure = () => undefined } = options
@@ -116,7 +119,7 @@ export class TransactionCoordinator {
     })
     this.#table = new TransactionTable({
       log: new TransactionLog({ ...options, clock }),
-      onLoaded: (transaction) => this.#resume(transaction),
+      onLoaded: (partition, all) => this.#inBackground(this.#resume(partition, all)),
       onFailure,
     })
     this.#loader = new RestartableTimer(clock)
@@ -433,11 +436,17 @@ export class TransactionCoordinator {
   }
 
   /** A coordinator before this one has written Prepare, and perhaps some of the markers. */
-  #resume(transaction: Transaction): void {
-    const { transactionalId, state } = transaction
-    if (this.#readOnly || (state !== 'PrepareCommit' && state !== 'PrepareAbort')) return
-    const partition = this.#table.log.partitionFor(transactionalId)
-    if (partition === undefined) return
-    this.#completion.begin(transaction, this.#table.log.coordinatorEpoch(partition))
+  *#resume(partition: number, loaded: readonly Transaction[]): Generator<void, void, void> {
+    if (this.#readOnly) return
+    for (const transaction of loaded.filter(isPrepared)) {
+      if (this.#resumingMs > TURN_MS) {
+        yield
+        this.#resumingMs = 0
+      }
+      if (!this.#isCurrent(partition, transaction)) continue
+      const startMs = this.#clock.now()
+      this.#completion.begin(transaction, this.#table.log.coordinatorEpoch(partition))
+      this.#resumingMs += Math.abs(this.#clock.now() - startMs)
+    }
   }
 }

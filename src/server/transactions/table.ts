@@ -26,7 +26,7 @@ export class TransactionTable {
   readonly #partitions = new Map<number, LoadedPartition>()
   /** Those that have failed because the disk gave no records. */
   readonly #refused = new Set<number>()
-  readonly #onLoaded: (transaction: Transaction) => void
+  readonly #onLoaded: (partition: number, transactions: readonly Transaction[]) => void
   readonly #onFailure: (error: unknown) => void
   /** Records of the log so far, by their weight. */
   #read = 0
@@ -34,8 +34,8 @@ export class TransactionTable {
 
   constructor(options: {
     readonly log: TransactionLog
-    /** Called for each transactional id of a partition that was read to its end. */
-    readonly onLoaded: (transaction: Transaction) => void
+    /** Called with the transactional ids of a partition that was read to its end. */
+    readonly onLoaded: (partition: number, transactions: readonly Transaction[]) => void
     /** Called with what made a partition unreadable. */
     readonly onFailure: (error: unknown) => void
   }) {
@@ -185,7 +185,7 @@ export class TransactionTable {
     }
     if (loading.nextOffset !== undefined) return loading
     loading.status = 'loaded'
-    for (const transaction of [...transactions.values()]) this.#onLoaded(transaction)
+    this.#onLoaded(partition, [...transactions.values()])
     return loading
   }
 }

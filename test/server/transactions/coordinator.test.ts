@@ -1,4 +1,4 @@
-import { afterEach, describe, expect, it } from 'vitest'
+import { afterEach, describe, expect, it, vi } from 'vitest'
 import { ProducerLimit } from '../../../src/server/replicas/producer-limit.ts'
 import { writeTransactionRecord } from '../../../src/protocol/coordinator-record.ts'
 import { ZERO_UUID } from '../../../src/protocol/reader.ts'
@@ -8,7 +8,7 @@ import type { ProducerAnswer } from '../../../src/server/transactions/coordinato
 import type { ProducerIdAndEpoch } from '../../../src/server/transactions/transitions.ts'
 import { TRANSACTIONS_TOPIC } from '../../../src/server/transactions/log.ts'
 import { transactionRecord } from '../../../src/server/transactions/records.ts'
-import type { Transaction } from '../../../src/server/transactions/transaction.ts'
+import { isPrepared, type Transaction } from '../../../src/server/transactions/transaction.ts'
 import { TransactionHarness } from '../../support/transaction-harness.ts'
 import { historyOf } from '../../support/transaction-history.ts'
 import { inOneGo } from '../../../src/storage/index.ts'
@@ -87,6 +87,26 @@ function append(
   const target = made.partition(TRANSACTIONS_TOPIC, 0)
   made.replicas.append(target, builder.build() ?? Buffer.alloc(0), { origin: 'coordinator' })
 }
+
+it('completes what a start finds prepared for a turn’s time, and the rest later', () => {
+  const made = harness()
+  const ids = ['a', 'b', 'c']
+  const partitions = new Map([['orders', new Set([0])]])
+  for (const [i, transactionalId] of ids.entries()) {
+    leave(made, { transactionalId, producerId: BigInt(i), state: 'PrepareCommit', partitions })
+  }
+  const { clock, replicas } = made
+  const write = replicas.appendAndFlush.bind(replicas)
+  vi.spyOn(replicas, 'appendAndFlush').mockImplementation((...given) => {
+    clock.set(clock.now() + 10)
+    return write(...given)
+  })
+  made.restart()
+  const countPrepared = (): number => ids.filter((id) => isPrepared(stateOf(made, id))).length
+  expect(countPrepared()).toBe(2)
+  clock.advance(100)
+  expect(countPrepared()).toBe(0)
+})
 
 describe('time', () => {
   it('aborts a transaction that is open for longer than its timeout, and not before', () => {
