@@ -1,8 +1,10 @@
+import type { ErrorName } from '../error-codes.ts'
 import type { BrokerLogs } from '../storage/index.ts'
 import type { ApiName } from '../protocol/api-keys.ts'
 import type { BackgroundWork } from './background-work.ts'
 import type { BrokerServices } from './handlers/broker-services.ts'
-import { MetricsEndpoint } from './metrics/endpoint.ts'
+import { MetricsEndpoint, SCRAPES } from './metrics/endpoint.ts'
+import { inSlices } from './network/slices.ts'
 import { type BrokerCounts, brokerMetrics } from './metrics/broker.ts'
 import type { Metric } from './metrics/text.ts'
 import type { Interceptors, Interception, Interceptor } from './network/interceptors.ts'
@@ -109,9 +111,14 @@ export class Broker {
   async serveMetrics(address: Endpoint): Promise<Endpoint> {
     this.#metrics = await MetricsEndpoint.open(address, async () => {
       await openRest(this.#logs)
-      return [...brokerMetrics(this.services, countsOf(this.#entrances)), ...this.#ownMetrics()]
+      return this.#eachMetric(await inSlices(SCRAPES, this.services.groups.listIds()))
     })
     return this.#metrics.address
+  }
+
+  *#eachMetric(groupIds: ErrorName | readonly string[]): Generator<Metric, void, void> {
+    yield* brokerMetrics(this.services, countsOf(this.#entrances), groupIds)
+    yield* this.#ownMetrics()
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -7,7 +7,7 @@ import { ZERO_UUID } from '../../src/bytes/uuid.ts'
 import { OFFSET_COMMIT_REQUEST } from '../../src/protocol/messages/offset-commit-request.ts'
 import { OFFSET_COMMIT_RESPONSE } from '../../src/protocol/messages/offset-commit-response.ts'
 import { MetricsEndpoint } from '../../src/server/metrics/endpoint.ts'
-import { metricLines } from '../../src/server/metrics/text.ts'
+import { metricLines, type Sample } from '../../src/server/metrics/text.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { RawClient } from '../support/server/raw-client.ts'
 
@@ -30,6 +30,20 @@ it.each([
   const socket = connect(endpoint.address)
   socket.write(sent)
   expect((await text(socket)).match(/^(HTTP|ok).*/gm)).toEqual(['HTTP/1.1 200 OK', 'ok'])
+  await endpoint.close()
+})
+
+it('are sent while they are made', async () => {
+  const endless = function* (): Generator<Sample> {
+    for (;;) yield { value: 1 }
+  }
+  const endpoint = await MetricsEndpoint.open({ host: '127.0.0.1', port: 0 }, () =>
+    Promise.resolve([{ name: 'x', help: 'Some.', type: 'gauge', samples: endless() }]),
+  )
+  const socket = connect(endpoint.address)
+  socket.write('GET /metrics HTTP/1.1\r\nhost: x\r\n\r\n')
+  await once(socket, 'data')
+  socket.destroy()
   await endpoint.close()
 })
 

@@ -481,10 +481,18 @@ export class GroupCoordinator {
     return inOneGo(this.listInSteps())
   }
 
-  *listInSteps(): Steps<ErrorName | readonly ListedGroup[]> {
+  listIds(): Steps<ErrorName | readonly string[]> {
+    return this.#mapAll(({ groupId }) => groupId)
+  }
+
+  *#mapAll<Result>(work: (group: Group) => Result): Steps<ErrorName | readonly Result[]> {
     if (this.#table.isClosed) return 'COORDINATOR_NOT_AVAILABLE'
     if (!this.#table.isLoaded) return 'COORDINATOR_LOAD_IN_PROGRESS'
-    return yield* mapInSteps(this.#table.all(), (group) => ({
+    return yield* mapInSteps(this.#table.all(), work)
+  }
+
+  listInSteps(): Steps<ErrorName | readonly ListedGroup[]> {
+    return this.#mapAll((group) => ({
       groupId: group.groupId,
       protocolType: group.type === 'consumer' ? CONSUMER_PROTOCOL_TYPE : (group.protocolType ?? ''),
       state: group.state,

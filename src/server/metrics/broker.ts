@@ -1,3 +1,4 @@
+import type { ErrorName } from '../../error-codes.ts'
 import { type Log, parsePartitionFolder } from '../../storage/index.ts'
 import type { BrokerServices } from '../handlers/broker-services.ts'
 import type { Metric, Sample } from './text.ts'
@@ -17,6 +18,7 @@ export interface BrokerCounts {
 export function* brokerMetrics(
   services: BrokerServices,
   { connections, requests }: BrokerCounts,
+  groupIds: ErrorName | readonly string[],
 ): Generator<Metric, void, void> {
   const { logs, replicas } = services
   yield {
@@ -89,7 +91,8 @@ export function* brokerMetrics(
     type: 'gauge',
     samples: byLog((log) => log.logEndOffset),
   }
-  yield* groupMetrics(services)
+  // While groups are loaded their number is not known.
+  if (typeof groupIds !== 'string') yield* groupMetrics(services, groupIds)
 }
 
 function* logSamples(
@@ -103,10 +106,10 @@ function* logSamples(
   }
 }
 
-function* groupMetrics(services: BrokerServices): Generator<Metric, void, void> {
-  const listed = services.groups.list()
-  // While groups are loaded their number is not known.
-  if (typeof listed === 'string') return
+function* groupMetrics(
+  services: BrokerServices,
+  listed: readonly string[],
+): Generator<Metric, void, void> {
   yield {
     name: 'kafka_coordinator_group_groupmetadatamanager_numgroups',
     help: 'Consumer groups.',
@@ -132,10 +135,11 @@ function* groupMetrics(services: BrokerServices): Generator<Metric, void, void> 
 /** @param valueOf gets the high watermark, if the partition is here, and returns undefined for no sample */
 function* offsetSamples(
   { groups, logs }: BrokerServices,
-  listed: readonly { readonly groupId: string }[],
+  listed: readonly string[],
   valueOf: (offset: bigint, end: bigint | undefined) => bigint | undefined,
-): Generator<Sample, void, void> {
-  for (const { groupId } of listed) {
+): Generator<Sample | undefined, void, void> {
+  for (const groupId of listed) {
+    yield
     const found = groups.fetchOffsets(groupId, undefined, false)
     if (typeof found === 'string') continue
     for (const { topic, partition, offset } of found) {

@@ -1,11 +1,11 @@
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import { type AddressInfo, Server, type Socket } from 'node:net'
-import { Duplex, Readable } from 'node:stream'
+import { Duplex, pipeline } from 'node:stream'
 import type { Endpoint } from '../network/listener.ts'
-import { TURNS } from '../network/turns.ts'
+import { inLaterTurn } from '../network/slices.ts'
+import { TURN_MS, TURNS } from '../network/turns.ts'
 import { ProcessMetrics } from './process.ts'
-import { inTurns } from '../start/turns.ts'
 import { type Metric, metricLines } from './text.ts'
 
 /** Lines are put together until they are this long. */
@@ -17,14 +17,15 @@ const MAX_REQUEST_BYTES = 16_384
 const END_OF_HEAD = '\r\n\r\n'
 const CONTENT_TYPE = 'text/plain; version=0.0.4; charset=utf-8'
 
+/** Whose work it is to collect and write metrics. */
+export const SCRAPES = { lane: TURNS.lane('metrics') }
+
 /** `/metrics` in Prometheus' text format, and `/health`, over HTTP. */
 export class MetricsEndpoint {
   readonly #server: Server
   readonly #sockets = new Set<Socket>()
   readonly #process = new ProcessMetrics()
   readonly #collect: () => Promise<Iterable<Metric>>
-  /** Who asks while the metrics are written gets the same. */
-  #metrics: Promise<readonly Buffer[]> | undefined
 
   private constructor(collect: () => Promise<Iterable<Metric>>) {
     this.#collect = collect
@@ -83,26 +84,9 @@ export class MetricsEndpoint {
         ? ['see /metrics and /health\n']
         : path === '/health'
           ? ['ok\n']
-          : await (this.#metrics ??= this.#write().finally(() => (this.#metrics = undefined)))
+          : piecesOf(await this.#collect(), this.#process.collect())
     response.writeHead(status, { 'content-type': CONTENT_TYPE })
-    Readable.from(oneAtATime(pieces)).pipe(response)
-  }
-
-  /** Many topics and groups take seconds: clients get their turns meanwhile. */
-  async #write(): Promise<readonly Buffer[]> {
-    const lines = metricLines([...(await this.#collect()), ...this.#process.collect()])
-    const pieces: Buffer[] = []
-    let text = ''
-    await inTurns(() => {
-      const { value, done } = lines.next()
-      text += value ?? ''
-      if (text.length >= PIECE_CHARS || done === true) {
-        pieces.push(Buffer.from(text))
-        text = ''
-      }
-      return done !== true
-    })
-    return pieces
+    pipeline(method === 'HEAD' ? [] : pieces, response, () => undefined)
   }
 }
 
@@ -130,9 +114,28 @@ function upToFirstHead(socket: Socket): Duplex {
   return limited.once('close', () => socket.destroy())
 }
 
-async function* oneAtATime(pieces: readonly (Buffer | string)[]): AsyncGenerator<Buffer | string> {
-  for (const [i, piece] of pieces.entries()) {
-    if (i > 0) await new Promise<void>((goOn) => TURNS.lane('sending').wait(goOn))
-    yield piece
+/** Made as they are read, each in a turn of its own: a million offsets of groups with long ids are gigabytes. */
+async function* piecesOf(...all: readonly Iterable<Metric>[]): AsyncGenerator<string> {
+  for (const metrics of all) {
+    const lines = metricLines(metrics)
+    for (;;) {
+      const { text, isLast } = await inLaterTurn(SCRAPES, () => nextPiece(lines))
+      if (text !== '') yield text
+      if (isLast) break
+    }
   }
+}
+
+function nextPiece(lines: Iterator<string, void>): {
+  readonly text: string
+  readonly isLast: boolean
+} {
+  const endMs = performance.now() + TURN_MS
+  let text = ''
+  while (text.length < PIECE_CHARS && performance.now() < endMs) {
+    const line = lines.next()
+    if (line.done === true) return { text, isLast: true }
+    text += line.value
+  }
+  return { text, isLast: false }
 }

@@ -3,8 +3,8 @@ export interface Metric {
   readonly name: string
   readonly help: string
   readonly type: 'counter' | 'gauge'
-  /** Read once, between turns of the event loop: many are better made one by one. */
-  readonly samples: Iterable<Sample>
+  /** Read once, between turns of the event loop: many are better made one by one. Undefined only allows a pause. */
+  readonly samples: Iterable<Sample | undefined>
 }
 
 export interface Sample {
@@ -16,7 +16,12 @@ export interface Sample {
 export function* metricLines(metrics: Iterable<Metric>): Generator<string, void, void> {
   for (const { name, help, type, samples } of metrics) {
     yield `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`
-    for (const { labels = {}, value } of samples) {
+    for (const sample of samples) {
+      if (sample === undefined) {
+        yield ''
+        continue
+      }
+      const { labels = {}, value } = sample
       let pairs = ''
       for (const label in labels) pairs += `,${label}="${escaped(labels[label] ?? '')}"`
       yield `${name}${pairs === '' ? '' : `{${pairs.slice(1)}}`} ${value}\n`
