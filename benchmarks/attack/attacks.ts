@@ -36,6 +36,8 @@ export interface Attack {
   readonly sasl?: boolean
   /** Clients speak TLS. */
   readonly tls?: boolean
+  /** The broker serves metrics, at its port of 127.0.0.2. */
+  readonly metrics?: boolean
   /** Done to an earlier broker over the same folder, which is then killed. */
   readonly beforeKill?: (port: number) => Promise<void>
   readonly run: (port: number) => Promise<Outcome>

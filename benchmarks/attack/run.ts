@@ -73,7 +73,7 @@ if (values.help) {
 } else if (values.kafka) {
   await inFolder(async (work) => {
     const settings = { 'log.cleaner.backoff.ms': '500' }
-    const plain = attacks.filter(({ sasl, tls }) => sasl !== true && tls !== true)
+    const plain = attacks.filter(({ sasl, tls, metrics }) => ![sasl, tls, metrics].includes(true))
     await measureAll(plain, kafka(await kafkaInstallation(await classPath(), work, { settings })))
   })
 } else {

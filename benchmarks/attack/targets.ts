@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, writeFileSync } from 'node:fs'
+import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -36,8 +37,10 @@ export type Start = (attack: Attack, work: string) => Promise<Target>
 
 /** `kafkats serve` as a user starts it. @param build a folder after `npm run build` */
 export function kafkats(build: string, options: { readonly profile: boolean }): Start {
-  return async ({ sasl, tls }, work) => {
-    const flags = ['--listen', '127.0.0.1:0', '--broker-config', 'log.cleaner.backoff.ms=500']
+  return async ({ sasl, tls, metrics }, work) => {
+    const port = metrics === true ? await freePort() : 0
+    const flags = ['--listen', `127.0.0.1:${port}`, '--broker-config', 'log.cleaner.backoff.ms=500']
+    if (metrics === true) flags.push('--metrics', `127.0.0.2:${port}`)
     if (sasl === true) {
       writeFileSync(join(work, 'users'), 'alice:secret\n', { mode: 0o600 })
       flags.push('--sasl-users', join(work, 'users'), '--allow-cleartext-passwords')
@@ -72,6 +75,14 @@ export function kafkats(build: string, options: { readonly profile: boolean }): 
       },
     }
   }
+}
+
+async function freePort(): Promise<number> {
+  const server = createServer().listen(0)
+  await once(server, 'listening')
+  const { port } = server.address() as AddressInfo
+  await once(server.close(), 'close')
+  return port
 }
 
 export function kafka(installation: Installation): Start {
