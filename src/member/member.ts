@@ -208,6 +208,7 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
       configOf: (topic: string) =>
         topicProperties(config, metadata.image.topicConfigs.get(topic), topic),
       dedupeBufferBytes: config.number('log.cleaner.dedupe.buffer.size'),
+      producerIdExpirationMs: () => BigInt(config.number('producer.id.expiration.ms')),
     }
     const logs = LogDirectories.open(roots, logOptions, brokerEpoch)
     const recovered = !logs.wasClosedCleanly && logs.logs.size + logs.offline.size > 0

@@ -136,7 +136,12 @@ const OWN: readonly Entry[] = [
   ['authorizer.class.name', 'STRING', 'Decides what clients may do.'],
   ['super.users', 'STRING', 'Users who may do everything, such as User:admin;User:broker.'],
   ['allow.everyone.if.no.acl.found', 'BOOLEAN', 'Whether everybody may use what is in no list.'],
-  ['producer.id.expiration.ms', 'INT', 'Time after which a silent producer is forgotten.', DYNAMIC],
+  [
+    'producer.id.expiration.ms',
+    'INT',
+    'Time after which a silent producer is forgotten.',
+    { ...DYNAMIC, check: atLeast(1) },
+  ],
   ['log.retention.minutes', 'INT', 'log.retention.ms in minutes.', { fallback: null }],
   ['log.retention.hours', 'INT', 'log.retention.ms in hours.', { fallback: '168' }],
   ['log.roll.hours', 'INT', 'log.roll.ms in hours.', { fallback: '168' }],

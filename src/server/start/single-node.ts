@@ -109,6 +109,7 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
     configOf: (topic) =>
       topicProperties(config, (metadata?.image ?? found)?.topicConfigs.get(topic), topic),
     dedupeBufferBytes: config.number('log.cleaner.dedupe.buffer.size'),
+    producerIdExpirationMs: () => BigInt(config.number('producer.id.expiration.ms')),
     onLateFailure: (name, failure) => onLateFailure?.(name, failure),
   }
   // Refuses a folder before anything of it changes.

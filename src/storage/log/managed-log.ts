@@ -83,6 +83,8 @@ export interface LogManagerOptions {
   readonly onLateFailure?: ((name: string, failure: unknown) => void) | undefined
   /** `log.cleaner.dedupe.buffer.size` of one pass, in bytes. */
   readonly dedupeBufferBytes?: number | undefined
+  /** `producer.id.expiration.ms` as it is now; a day by default. */
+  readonly producerIdExpirationMs?: (() => bigint) | undefined
   /** How many files of all logs may be open at once; half of what the process may open unless given. */
   readonly maxOpenFiles?: number | undefined
 }

@@ -565,6 +565,7 @@ export class LogManager {
       rootIsLocked: readOnly !== true,
       fs,
       now,
+      producerIdExpirationMs: this.#options.producerIdExpirationMs,
       aside: this.#asideOf(topic, name),
       isCrowded: this.#options.onCrowded && this.#crowding(name),
       beforeTruncation: (offset) => {

@@ -98,8 +98,13 @@ function isParsed(config: ConfigProperties | LogConfig | undefined): config is L
 
 function newProducerState(context: SegmentContext, options: LogOptions): ProducerState {
   const { fs, dir, now, readOnly } = context
-  const producerIdExpirationMs = options.producerIdExpirationMs ?? DEFAULT_PRODUCER_ID_EXPIRATION_MS
-  return new ProducerState({ fs, dir, now, readOnly, producerIdExpirationMs })
+  const expiration = options.producerIdExpirationMs ?? DEFAULT_PRODUCER_ID_EXPIRATION_MS
+  return new ProducerState({
+    ...{ fs, dir, now, readOnly },
+    get producerIdExpirationMs() {
+      return typeof expiration === 'function' ? expiration() : expiration
+    },
+  })
 }
 
 function* openForWriting(context: SegmentContext, options: LogOptions): Steps<OpenedLog> {

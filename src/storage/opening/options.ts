@@ -28,7 +28,7 @@ export interface LogOptions {
   readonly logStartOffset?: bigint | undefined
   /** `logEndOffset`: the high watermark follows the end, as with a single replica. `manual`: it begins at the log start and is the caller's. */
   readonly highWatermark?: 'logEndOffset' | 'manual' | undefined
-  readonly producerIdExpirationMs?: bigint | undefined
+  readonly producerIdExpirationMs?: bigint | (() => bigint) | undefined
   /** The release of Kafka whose decisions are followed where releases differ; 4.1 by default. */
   readonly kafkaVersion?: KafkaVersion | undefined
   /** Written to `partition.metadata` if there is none: 22 characters of base64url. */
