@@ -1,5 +1,6 @@
 import { strict as assert } from 'node:assert'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { ERROR_CODES } from '../../src/error-codes.ts'
 import { writeRequest } from '../../src/protocol/frame.ts'
 import type { EndTxnResponse } from '../../src/protocol/messages/end-txn-response.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
@@ -233,9 +234,13 @@ export const ATTACKS_BY_SETTINGS: readonly Attack[] = [
     run: async (port) => {
       const client = await withTopic(port, { 'max.message.bytes': '100000000' })
       const timestamp = Date.now() + 1000
-      for (const bytes of [80_000_000, 20_900_000]) {
-        await produce(client, batchOf([Buffer.alloc(bytes)], { timestamp }))
-      }
+      const records = batchOf([Buffer.alloc(80_000_000)], { timestamp })
+      const refused = await client.call(PRODUCE, 9, produceTo([{ name: 't', records }]))
+      assert.equal(
+        refused?.responses[0]?.partitionResponses[0]?.errorCode,
+        ERROR_CODES.MESSAGE_TOO_LARGE,
+      )
+      await produce(client, batchOf([Buffer.alloc(20_900_000)], { timestamp }))
       const partitions = [
         { partitionIndex: 0, currentLeaderEpoch: -1, timestamp: BigInt(timestamp) },
       ]
