@@ -477,10 +477,6 @@ export class GroupCoordinator {
     return group.type === 'classic' ? 'classic' : describeConsumer(group, defaultAssignor)
   }
 
-  list(): ErrorName | readonly ListedGroup[] {
-    return inOneGo(this.listInSteps())
-  }
-
   listIds(): Steps<ErrorName | readonly string[]> {
     return this.#mapAll(({ groupId }) => groupId)
   }

@@ -83,7 +83,7 @@ describe('offsets', () => {
     const offline = vi.spyOn(groups.replicas, 'partition').mockReturnValue('KAFKA_STORAGE_ERROR')
     const wanted = [{ topic: 'orders', partition: 0 }]
     expect(groups.coordinator.fetchOffsets('g', wanted, true)).toBe('NOT_COORDINATOR')
-    expect(groups.coordinator.list()).toEqual([])
+    expect(inOneGo(groups.coordinator.listInSteps())).toEqual([])
     offline.mockRestore()
     expect(groups.coordinator.fetchOffsets('g', wanted, true)).toMatchObject([{ offset: 42n }])
   })
@@ -106,7 +106,7 @@ describe('offsets', () => {
     expect(groups.coordinator.fetchOffsets('g', wanted, true)).toEqual(expected)
     expect(groups.coordinator.fetchOffsets('g', undefined, true)).toEqual([expected[0]])
     expect(groups.coordinator.fetchOffsets('nobody', undefined, true)).toEqual([])
-    expect(groups.coordinator.list()).toEqual([
+    expect(inOneGo(groups.coordinator.listInSteps())).toEqual([
       expect.objectContaining({ groupId: 'g', protocolType: '', state: 'Empty' }),
       expect.objectContaining({ groupId: 'h', protocolType: '', state: 'Empty' }),
     ])
@@ -195,7 +195,7 @@ describe('offsets', () => {
     groups.coordinator.expireOffsets()
     expect(asked).toHaveBeenCalledTimes(3)
     expect(groups.batches().map(({ count }) => count)).toEqual([2500, 1000, 1000, 500, 1])
-    expect(groups.coordinator.list()).toEqual([])
+    expect(inOneGo(groups.coordinator.listInSteps())).toEqual([])
   })
 
   it('of a group without members expire after their retention, and the group with them', () => {
@@ -207,9 +207,9 @@ describe('offsets', () => {
     groups.clock.advance(6 * DAY_MS + 600_000)
     expect([fetched(groups, 'g'), fetched(groups, 'g', 'other')]).toEqual([-1n, 2n])
     groups.clock.advance(DAY_MS)
-    expect(groups.coordinator.list()).toEqual([])
+    expect(inOneGo(groups.coordinator.listInSteps())).toEqual([])
     groups.restart()
-    expect(groups.coordinator.list()).toEqual([])
+    expect(inOneGo(groups.coordinator.listInSteps())).toEqual([])
   })
 
   it('of members do not expire, nor those of who has just left', () => {
@@ -231,7 +231,7 @@ describe('offsets', () => {
     expect(fetched(groups, 'g', 'orde')).toBe(1n)
     groups.clock.advance(1)
     groups.coordinator.expireOffsets()
-    expect(groups.coordinator.list()).toEqual([])
+    expect(inOneGo(groups.coordinator.listInSteps())).toEqual([])
   })
 
   it('of a deleted topic are removed, in groups that were never used, too', () => {
@@ -382,7 +382,7 @@ describe('groups', () => {
     expect(inOneGo(groups.coordinator.delete('g'))).toBe('NONE')
     expect(inOneGo(groups.coordinator.delete('g'))).toBe('GROUP_ID_NOT_FOUND')
     groups.restart()
-    expect([groups.coordinator.list(), fetched(groups, 'g')]).toEqual([[], -1n])
+    expect([inOneGo(groups.coordinator.listInSteps()), fetched(groups, 'g')]).toEqual([[], -1n])
   })
 
   it.each([
@@ -422,7 +422,7 @@ describe('groups', () => {
     groups.stable('b')
     expect(groups.join('a')?.error).toBe('GROUP_MAX_SIZE_REACHED')
     groups.restart()
-    groups.coordinator.list()
+    inOneGo(groups.coordinator.listInSteps())
     expect(groups.join('a')?.error).toBe('GROUP_MAX_SIZE_REACHED')
     expect(groups.failures.splice(0)).toHaveLength(2)
   })
@@ -469,7 +469,9 @@ describe('groups', () => {
     const before = groups.batches().length
     groups.clock.advance(60_000)
     expect(groups.batches()).toHaveLength(before + 1)
-    expect(groups.coordinator.list()).toMatchObject([{ groupId: 'a', state: 'Empty' }])
+    expect(inOneGo(groups.coordinator.listInSteps())).toMatchObject([
+      { groupId: 'a', state: 'Empty' },
+    ])
   })
 
   it('are answered no more when the coordinator has stopped', () => {
@@ -483,7 +485,7 @@ describe('groups', () => {
     expect(coordinator.heartbeat('g', beat)).toBe('COORDINATOR_NOT_AVAILABLE')
     expect(commit(groups, 'g', 1n)).toBe('COORDINATOR_NOT_AVAILABLE')
     expect(coordinator.fetchOffsets('g', undefined, false)).toBe('COORDINATOR_NOT_AVAILABLE')
-    expect(coordinator.list()).toBe('COORDINATOR_NOT_AVAILABLE')
+    expect(inOneGo(coordinator.listInSteps())).toBe('COORDINATOR_NOT_AVAILABLE')
     expect(inOneGo(coordinator.delete('g'))).toBe('COORDINATOR_NOT_AVAILABLE')
     expect(coordinator.leave('g', [])).toEqual({ error: 'COORDINATOR_NOT_AVAILABLE', members: [] })
   })
@@ -531,13 +533,13 @@ it('many records are read a slice at a time, and who asks meanwhile waits', () =
   expect(fetched(groups, 'g')).toBe(5n)
   groups.restart()
   expect(coordinator).not.toBe(groups.coordinator)
-  expect(groups.coordinator.list()).toBe('COORDINATOR_LOAD_IN_PROGRESS')
+  expect(inOneGo(groups.coordinator.listInSteps())).toBe('COORDINATOR_LOAD_IN_PROGRESS')
   const beat = { memberId: 'm', groupInstanceId: null, generation: 1 }
   expect(groups.coordinator.heartbeat('g', beat)).toBe('NONE')
   // In the background too.
   groups.coordinator.start()
   groups.clock.advance(0)
-  expect(groups.coordinator.list()).toHaveLength(1)
+  expect(inOneGo(groups.coordinator.listInSteps())).toHaveLength(1)
   expect(fetched(groups, 'g')).toBe(5n)
 })
 
@@ -550,5 +552,5 @@ it('groups are listed 200 at a time', () => {
   }
   for (let i = 0; i < 201; i++) groups.heartbeat(`g${i}`, 'x', 0, joining)
   expect([...groups.coordinator.listInSteps()]).toHaveLength(1)
-  expect(groups.coordinator.list()).toHaveLength(201)
+  expect(inOneGo(groups.coordinator.listInSteps())).toHaveLength(201)
 })

@@ -118,7 +118,7 @@ it.each<[string, Partial<JoinRequest>]>([
 ])('a classic member with a long %s leaves nothing behind', (_, says) => {
   const groups = harness()
   expect(joinError(groups, says)).toBe('UNKNOWN_SERVER_ERROR')
-  expect(groups.coordinator.list()).toEqual([])
+  expect(inOneGo(groups.coordinator.listInSteps())).toEqual([])
 })
 
 const JOINING = { rebalanceTimeoutMs: 1000, subscribedTopicNames: ['t'], topicPartitions: [] }
