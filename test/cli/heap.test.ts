@@ -25,3 +25,25 @@ it('the space for new objects stays small, also after a thread has started', () 
   const sizes = JSON.parse(execFileSync(process.execPath, argv, { encoding: 'utf8' })) as number[]
   for (const size of sizes) expect(size).toBeLessThan(16 * 1024 * 1024)
 })
+
+it('a thread that starts does not let it grow until it is online', () => {
+  const program = `
+    import { setTimeout as sleep } from 'node:timers/promises'
+    import { cachedDataVersionTag, setFlagsFromString } from 'node:v8'
+    import { EventEmitter } from 'node:events'
+    const { keepHeapSmall } = await import(${JSON.stringify(pathToFileURL(MODULE).href)})
+    keepHeapSmall()
+    // The tag is a hash of V8's flags.
+    const wanted = cachedDataVersionTag()
+    process.emit('worker', new EventEmitter())
+    setFlagsFromString('--semi-space-growth-factor=2')
+    const tags = [cachedDataVersionTag()]
+    await sleep(2)
+    tags.push(cachedDataVersionTag())
+    console.log(JSON.stringify(tags.map((tag) => tag === wanted)))`
+  const argv = ['--import', 'tsx', '--input-type=module', '--eval', program]
+  expect(JSON.parse(execFileSync(process.execPath, argv, { encoding: 'utf8' }))).toEqual([
+    false,
+    true,
+  ])
+})

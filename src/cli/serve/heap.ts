@@ -29,14 +29,12 @@ export function keepHeapSmall(): () => void {
     const wanted = growingPercent()
     if (wanted !== percent) setFlagsFromString(`--heap-growing-percent=${(percent = wanted)}`)
   }, LOOK_MS).unref()
-  // The start of a thread sets the flag back.
-  const afterStart = (worker: Worker): void => void worker.once('online', stopGrowth)
-  process.on('worker', afterStart)
+  process.on('worker', stopGrowthDuringStart)
   stopGrowth()
   for (const work of SHARED_WORK) setFlagsFromString(`--no-parallel-${work}`)
   return () => {
     clearInterval(timer)
-    process.off('worker', afterStart)
+    process.off('worker', stopGrowthDuringStart)
     setFlagsFromString('--heap-growing-percent=0 --semi-space-growth-factor=2')
     for (const work of SHARED_WORK) setFlagsFromString(`--parallel-${work}`)
   }
@@ -46,6 +44,16 @@ export function keepHeapSmall(): () => void {
 function growingPercent(): number {
   const percent = Math.round((100 * ROOM_BYTES) / getHeapStatistics().used_heap_size)
   return percent > MOST_PERCENT ? 0 : Math.max(LEAST_PERCENT, percent)
+}
+
+/** A thread that starts sets the flag back, long before it is online. The space doubles if it is collected in between. */
+function stopGrowthDuringStart(worker: Worker): void {
+  const timer = setInterval(stopGrowth, 1).unref()
+  const end = (): void => {
+    clearInterval(timer)
+    stopGrowth()
+  }
+  worker.once('online', end).once('exit', () => clearInterval(timer))
 }
 
 function stopGrowth(): void {
