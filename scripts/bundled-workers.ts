@@ -5,6 +5,7 @@ export const WORKERS: Readonly<Record<string, string>> = {
   'operations/summary/stats-worker': 'worker-stats',
   'operations/bench/stream-reader': 'worker-stream-reader',
   'storage/transfer/sendfile-worker': 'worker-sendfile',
+  'storage/files/writer-worker': 'worker-writer',
   'storage/append/preparation-worker': 'worker-preparation',
   'server/metadata/snapshot-worker': 'worker-snapshot',
 }

@@ -89,22 +89,11 @@ export const ATTACKS_BY_CROWDS: readonly Attack[] = [
   },
   {
     name: 'one producer of 1 MB batches, five at a time, as fast as it can',
-    run: async (port) => {
-      await createTopics(port, ['heavy'])
-      const client = await AttackClient.connect(port)
-      const frame = frameOf(
-        PRODUCE_REQUEST,
-        9,
-        produceTo([{ name: 'heavy', records: batch(1_000_000) }]),
-      )
-      const startedAt = performance.now()
-      for (let sent = 0; sent < 4000 + 5; sent++) {
-        if (sent >= 5 && (await client.receive()) === undefined)
-          throw new Error('the producer was closed')
-        if (sent < 4000) client.socket.write(frame)
-      }
-      return `${(4_000_000 / (performance.now() - startedAt)).toFixed(0)} MB/s`
-    },
+    run: (port) => produceAlone(port, 1_000_000, 4000),
+  },
+  {
+    name: 'one producer of 16 KB batches, five at a time, as fast as it can',
+    run: (port) => produceAlone(port, 16_000, 60_000),
   },
   {
     name: '200 producers of 16 KB batches to 500 topics with 10 partitions, as fast as they can',
@@ -135,3 +124,17 @@ export const ATTACKS_BY_CROWDS: readonly Attack[] = [
     },
   },
 ]
+
+/** @returns the throughput */
+async function produceAlone(port: number, bytes: number, count: number): Promise<string> {
+  await createTopics(port, ['heavy'])
+  const client = await AttackClient.connect(port)
+  const frame = frameOf(PRODUCE_REQUEST, 9, produceTo([{ name: 'heavy', records: batch(bytes) }]))
+  const startedAt = performance.now()
+  for (let sent = 0; sent < count + 5; sent++) {
+    if (sent >= 5 && (await client.receive()) === undefined)
+      throw new Error('the producer was closed')
+    if (sent < count) client.socket.write(frame)
+  }
+  return `${((bytes * count) / 1000 / (performance.now() - startedAt)).toFixed(0)} MB/s`
+}

@@ -96,9 +96,11 @@ export function produceHandler(services: BrokerServices): ApiHandler {
           (part) => append(part, connection, shorten),
           (left) => {
             const slow = left.filter((work) => work !== undefined)
-            return slow.length === 0
-              ? settle()
-              : inTime(slow, request.timeoutMs, connection).then(settle)
+            if (slow.length === 0) return settle()
+            // Requests that wait unread cost nothing. Thousands of appends that wait keep the collector busy.
+            const room = parts[left.findIndex(Boolean)]?.partition?.log.roomToWrite
+            if (room !== undefined) void room.then(connection.lane.stop())
+            return inTime(slow, request.timeoutMs, connection).then(settle)
           },
         ),
       )

@@ -7,10 +7,13 @@ import {
   type OpenDisk,
   type OpenFile,
   type OpenMode,
+  type WriteAhead,
 } from './file-system.ts'
 import { ForwardingFileSystem } from './forwarding.ts'
 import { osErrorCode } from './io-errors.ts'
 import { TMP_SUFFIX } from './names.ts'
+import type { WriteJob, Writer } from './writer.ts'
+import { WriterThread } from './writer-thread.ts'
 
 /** How many descriptors are given up at once, as a part of all: each look for unused files pays for several openings. */
 const GIVEN_UP_AT_ONCE = 1 / 16
@@ -20,6 +23,8 @@ const SYNCED_AT_ONCE = 100
 const SYNCED_AHEAD_BYTES = 32 * 1024 * 1024
 /** The disk frees a smaller file in some milliseconds. */
 const LARGE_FILE_BYTES = 16 * 1024 * 1024
+/** Writes that another thread has taken. Each holds a descriptor, so they are an eighth of all at most. */
+const MOST_WRITES_AHEAD = 64
 /** The system has no more descriptors for the process, or for anybody. */
 const USED_UP: ReadonlySet<string | undefined> = new Set(['EMFILE', 'ENFILE'])
 
@@ -32,6 +37,7 @@ const USED_UP: ReadonlySet<string | undefined> = new Set(['EMFILE', 'ENFILE'])
  * reports a failed write to the next descriptor that asks.
  */
 export class DescriptorPool extends ForwardingFileSystem {
+  readonly writer: Writer
   readonly #maxOpen: number
   /** Those with a descriptor, the ones that may lose it first at the beginning. */
   readonly #open = new Set<PooledFile>()
@@ -47,8 +53,9 @@ export class DescriptorPool extends ForwardingFileSystem {
   /** With syncs that were left out. */
   #unsynced: OpenDisk | undefined
 
-  constructor(below: FileSystem, maxOpen: number) {
+  constructor(below: FileSystem, maxOpen: number, writer?: Writer) {
     super(below)
+    this.writer = writer ?? new WriterThread(Math.min(MOST_WRITES_AHEAD, Math.ceil(maxOpen / 8)))
     this.#maxOpen = maxOpen
   }
 
@@ -229,6 +236,7 @@ class PooledFile implements OpenFile {
   readonly #mode: OpenMode
   readonly #inode: number | undefined
   readonly openedSize: number | undefined
+  readonly writer: Writer | undefined
   /** Undefined while it has no descriptor. */
   #file: OpenFile | undefined
   #wasUsed = true
@@ -242,6 +250,8 @@ class PooledFile implements OpenFile {
   #lastSyncAhead: Promise<void> | undefined
   /** Of giving up the descriptor, or of a sync in the background. The next call on the disk may know nothing of it. */
   #failure: unknown
+  #ahead:
+    { readonly bytes: Uint8Array; readonly position: number; readonly job: WriteJob } | undefined
 
   constructor(pool: DescriptorPool, path: string, mode: OpenMode, file: OpenFile) {
     this.#pool = pool
@@ -249,6 +259,7 @@ class PooledFile implements OpenFile {
     this.#mode = mode === 'read' ? 'read' : 'read-write'
     this.#file = file
     this.#inode = file.inode
+    this.writer = file.markWritten && pool.writer
     this.openedSize = file.openedSize
   }
 
@@ -282,6 +293,7 @@ class PooledFile implements OpenFile {
   }
 
   #change(): OpenFile {
+    this.#takeBack()
     this.#changes++
     return this.#use()
   }
@@ -314,8 +326,41 @@ class PooledFile implements OpenFile {
   }
 
   write(bytes: Uint8Array, position: number): void {
-    this.#change().write(bytes, position)
+    const ahead = this.#ahead
+    if (ahead?.bytes === bytes && ahead.position === position && ahead.job.stop() === 'written') {
+      this.#ahead = undefined
+      this.#changes++
+      // A new descriptor counts as written to.
+      this.#file?.markWritten?.()
+    } else {
+      const startMs = performance.now()
+      this.#change().write(bytes, position)
+      this.#pool.writer.noteWrite(performance.now() - startMs)
+    }
     this.#written(bytes.length)
+  }
+
+  writeAhead(bytes: Uint8Array, position: number): WriteAhead {
+    this.#takeBack()
+    const job = this.#pool.writer.write(bytes, position, () => ({
+      fd: this.fd,
+      release: this.hold(),
+    }))
+    const ahead = (this.#ahead = { bytes, position, job })
+    const end = (): void => {
+      if (this.#ahead === ahead) this.#takeBack()
+    }
+    return { done: job.done, end }
+  }
+
+  /** If the cut fails, the next change tries it again. */
+  #takeBack(): void {
+    if (this.#ahead === undefined) return
+    if (this.#ahead.job.stop() !== 'not begun') {
+      this.#changes++
+      this.#use().truncate(this.#ahead.position)
+    }
+    this.#ahead = undefined
   }
 
   writev(buffers: readonly Uint8Array[], position: number): void {
@@ -367,6 +412,7 @@ class PooledFile implements OpenFile {
   }
 
   size(): number {
+    this.#takeBack()
     return this.#use().size()
   }
 
@@ -383,6 +429,13 @@ class PooledFile implements OpenFile {
 
   close(): void {
     if (this.#isClosed) return
+    try {
+      this.#takeBack()
+    } catch (error) {
+      // Only a log that is given up closes a file in that state, and its recovery checks what stays.
+      if (!(error instanceof StorageIoError)) throw error
+    }
+    this.#ahead = undefined
     this.#isClosed = true
     this.#pool.closed(this)
     this.#file?.close()

@@ -103,6 +103,10 @@ class DiskFile implements OpenFile {
     }
   }
 
+  markWritten(): void {
+    this.#changes++
+  }
+
   truncate(length: number): void {
     const fd = this.#open('resize')
     this.#changes++

@@ -1,6 +1,7 @@
 import { dirname } from 'node:path'
 import { StorageIoError } from '../../errors.ts'
 import { TMP_SUFFIX } from './names.ts'
+import type { Writer } from './writer.ts'
 
 /**
  * The few file operations the engine needs; `disk.ts` is the real disk. Everything the engine does to a disk goes through
@@ -85,6 +86,15 @@ export interface OpenFile {
   write(bytes: Uint8Array, position: number): void
   /** Writes several buffers one after the other with as few calls as possible, all or throws. */
   writev(buffers: readonly Uint8Array[], position: number): void
+  /** Who does {@link writeAhead}, and says when it is worth it. */
+  readonly writer?: Pick<Writer, 'takes' | 'room'> | undefined
+  /**
+   * Begins in another thread a write at the end of what the file holds. It counts only if the next {@link write} has the same buffer and
+   * position, and then that has nothing left to do. Any other change, `size` and `close` cut the file at `position` first.
+   */
+  writeAhead?(bytes: Uint8Array, position: number): WriteAhead
+  /** Notes that another thread has written through {@link fd}; undefined if none may. */
+  readonly markWritten?: (() => void) | undefined
   /** Cuts the file, or extends it with zeros. */
   truncate(length: number): void
   /** Returns when content and size are on the disk (fsync). */
@@ -110,6 +120,14 @@ export interface OpenFile {
    * Never rejects.
    */
   readonly closeAside?: (() => Promise<void>) | undefined
+}
+
+/** See {@link OpenFile.writeAhead}. */
+export interface WriteAhead {
+  /** Never rejects: `write` makes again a write that has failed. */
+  readonly done: Promise<void>
+  /** Takes the bytes back unless they count by now. Throws StorageIoError if they stay. */
+  end(): void
 }
 
 /**

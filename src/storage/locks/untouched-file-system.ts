@@ -180,6 +180,10 @@ class UntouchedFile extends ForwardingFile {
     return this.file.syncAhead?.bind(this.file)
   }
 
+  get markWritten(): OpenFile['markWritten'] {
+    return this.file.markWritten?.bind(this.file)
+  }
+
   override write(bytes: Uint8Array, position: number): void {
     this.#system.ensureAllowed(this.path)
     super.write(bytes, position)

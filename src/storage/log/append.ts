@@ -3,6 +3,8 @@ import { KafkatsError, RecordListTooLargeError } from '../../errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { nothingAppended, type AppendInfo } from '../append/info.ts'
 import type { AppendPlan } from '../append/plan.ts'
+import { movePlan } from '../append/prepared.ts'
+import type { WriteAhead } from '../files/file-system.ts'
 import type { Backlog } from '../aside/backlog.ts'
 import { flush, roll, shouldRoll } from './roll.ts'
 import type { LogState } from './state.ts'
@@ -38,7 +40,7 @@ export function append(
 }
 
 /** Whether {@link append} would wait for the disk before it writes, or pass an append that does. */
-export function hasToWait(state: LogState, plan: AppendPlan): boolean {
+function hasToWait(state: LogState, plan: AppendPlan): boolean {
   return (
     state.waitingAppends.end !== undefined ||
     changesEpochs(state, plan.batches) ||
@@ -51,7 +53,7 @@ function rolls({ local }: LogState, { bytes, maxTimestamp, lastOffset }: AppendP
 }
 
 /** {@link append}, with a promise if a flush is due. A duplicate waits, too: its original may not be durable yet. */
-export function appendAndFlush(
+function appendAndFlush(
   state: LogState,
   backlog: Backlog,
   plan: AppendPlan | undefined,
@@ -65,27 +67,67 @@ async function afterFlush(backlog: Backlog, info: AppendInfo): Promise<AppendInf
   return info
 }
 
-/**
- * {@link appendAndFlush} after those that wait already, and after other threads have synced what it needs.
- * @param planNow plans it at the log's end; no plan is kept while the disk is waited for
- * @param beforeAppend called after each wait; what it throws is thrown, and nothing more is written
- */
-export async function appendInLine(
+/** What a client's append needs if it has to wait. */
+export interface PatientAppend {
+  readonly leaderEpoch: number
+  /** Plans it again at the log's end. Set if the plan is too large to be kept while the disk is waited for. */
+  readonly planAgain: (() => AppendPlan | undefined) | undefined
+  /** Called after each wait; what it throws is thrown, and nothing is appended. */
+  readonly beforeAppend: (() => void) | undefined
+}
+
+/** {@link append} of a client's v2 batch, with a promise if other threads wait for the disk. Such appends keep their order. */
+export function appendPatiently(
+  state: LogState,
+  plan: AppendPlan | undefined,
+  how: PatientAppend,
+): AppendInfo | Promise<AppendInfo> {
+  const { backlog, local } = state
+  if (backlog === undefined || plan === undefined) return append(state, plan)
+  const writesAhead =
+    how.planAgain === undefined &&
+    local.activeSegment.file.writer?.takes(plan.bytes.length) === true
+  if (!writesAhead && !hasToWait(state, plan)) return appendAndFlush(state, backlog, plan)
+  return appendInLine(state, backlog, how.planAgain ?? mover(state, plan), writesAhead, how)
+}
+
+/** A function of its own, so that no other closure keeps the plan. */
+function mover(state: LogState, plan: AppendPlan): () => AppendPlan {
+  return () =>
+    plan.firstOffset === state.logEndOffset ? plan : (plan = movePlan(plan, state.logEndOffset))
+}
+
+/** {@link appendAndFlush} after those that wait already, and after other threads have done what waits for the disk. */
+async function appendInLine(
   state: LogState,
   backlog: Backlog,
-  leaderEpoch: number,
-  planNow: () => AppendPlan | undefined,
-  beforeAppend?: () => void,
+  planAtEnd: () => AppendPlan | undefined,
+  writesAhead: boolean,
+  { leaderEpoch, beforeAppend }: PatientAppend,
 ): Promise<AppendInfo> {
-  const attempt = (mayRoll: boolean): { info: AppendInfo | Promise<AppendInfo> } | undefined => {
+  const planNow = (): AppendPlan | undefined => {
     state.ensureWritable()
     beforeAppend?.()
+    return planAtEnd()
+  }
+  // In an object, so that the line does not wait for the flush: those behind share it.
+  const carryOut = (plan: AppendPlan | undefined): Appended => ({
+    info: appendAndFlush(state, backlog, plan),
+  })
+  const attempt = (mayRoll: boolean): Appended | Promise<Appended> | undefined => {
     const plan = planNow()
     // One that no segment can hold is refused without a roll.
-    const fits = plan !== undefined && plan.bytes.length <= state.config.segmentBytes
-    if (!mayRoll && fits && rolls(state, plan)) return undefined
-    // In an object, so that the line does not wait for the flush: those behind share it.
-    return { info: appendAndFlush(state, backlog, plan) }
+    if (plan === undefined || plan.bytes.length > state.config.segmentBytes) return carryOut(plan)
+    if (rolls(state, plan)) return mayRoll ? carryOut(plan) : undefined
+    const ahead = writesAhead ? writeAhead(state, plan) : undefined
+    if (ahead === undefined) return carryOut(plan)
+    return ahead.done.then(() => {
+      try {
+        return carryOut(planNow())
+      } finally {
+        endAhead(state, ahead)
+      }
+    })
   }
   const { info } = await state.waitingAppends.join(async () => {
     beforeAppend?.()
@@ -97,6 +139,33 @@ export async function appendInLine(
     }
   })
   return info
+}
+
+interface Appended {
+  readonly info: AppendInfo | Promise<AppendInfo>
+}
+
+/**
+ * Lets another thread write what {@link append} would write now: a crash may leave it in the log. Whoever changes the log meanwhile
+ * takes it back.
+ * @returns undefined if the append writes nothing, or something else first
+ * @throws what the producer's state refuses it with
+ */
+function writeAhead(state: LogState, plan: AppendPlan): WriteAhead | undefined {
+  if (changesEpochs(state, plan.batches)) return undefined
+  if ('duplicate' in checkProducers(state.producerState, plan.batches, plan)) return undefined
+  state.backlog?.settleTopicId()
+  const { file, size } = state.local.activeSegment
+  return file.writeAhead?.(plan.bytes, size)
+}
+
+function endAhead(state: LogState, ahead: WriteAhead): void {
+  try {
+    ahead.end()
+  } catch (error) {
+    state.fail()
+    throw error
+  }
 }
 
 /** An append that will follow. */

@@ -8,7 +8,7 @@ import {
   StorageIoError,
 } from '../../errors.ts'
 import type { PreparationThread } from '../append/preparation-thread.ts'
-import { movePlan, planPrepared } from '../append/prepared.ts'
+import { planPrepared } from '../append/prepared.ts'
 import type { Batch } from '../../records/batch.ts'
 import { batchesIn } from '../../records/batches.ts'
 import type { AppendInfo } from '../append/info.ts'
@@ -27,9 +27,7 @@ import type { EpochEndOffset, LeaderEpochs } from '../checkpoints/leader-epochs.
 import {
   append,
   appendAll,
-  appendAndFlush,
-  appendInLine,
-  hasToWait,
+  appendPatiently,
   prepareAppend,
   type AppendOutcome,
   type ExpectedAppend,
@@ -187,7 +185,7 @@ export class Log {
 
   /**
    * {@link appendAsLeader} for one v2 batch of a client. With `LogOptions.aside` it returns a promise where that would wait for the
-   * disk: for a new leader epoch, a roll, or `flush.messages`. Such appends keep their order.
+   * disk: for a new leader epoch, a roll, `flush.messages`, or the write itself while much is written. Such appends keep their order.
    * @param beforeAppend called if the append had to wait; what it throws is thrown, and nothing is appended
    */
   appendPatiently(
@@ -198,8 +196,12 @@ export class Log {
     this.#state.ensureWritable()
     const plan = this.#planAsLeader(bytes, options, this.logEndOffset)
     // Thousands may wait, so one that has grown is unpacked again and not kept.
-    const source = plan !== undefined && plan.bytes.length > bytes.length ? bytes : undefined
-    return this.#carryOut(plan, options, beforeAppend, source)
+    const planAgain =
+      plan !== undefined && plan.bytes.length > bytes.length
+        ? (): AppendPlan | undefined => this.#planAsLeader(bytes, options, this.logEndOffset)
+        : undefined
+    const leaderEpoch = this.#epochOf(options)
+    return appendPatiently(this.#state, plan, { leaderEpoch, planAgain, beforeAppend })
   }
 
   /**
@@ -208,24 +210,6 @@ export class Log {
    */
   prepareAppend(expected: ExpectedAppend): Promise<void> | undefined {
     return prepareAppend(this.#state, expected)
-  }
-
-  #carryOut(
-    plan: AppendPlan | undefined,
-    options: Omit<LogAppend, 'bytes'>,
-    beforeAppend?: () => void,
-    source?: Buffer,
-  ): AppendInfo | Promise<AppendInfo> {
-    const state = this.#state
-    const { backlog } = state
-    if (backlog === undefined || plan === undefined) return append(state, plan)
-    if (!hasToWait(state, plan)) return appendAndFlush(state, backlog, plan)
-    const kept = source ?? plan
-    const planNow = (): AppendPlan | undefined => {
-      const end = this.logEndOffset
-      return 'batches' in kept ? movePlan(kept, end) : this.#planAsLeader(kept, options, end)
-    }
-    return appendInLine(state, backlog, this.#epochOf(options), planNow, beforeAppend)
   }
 
   /**
@@ -282,13 +266,10 @@ export class Log {
     this.#state.ensureWritable()
     if (prepared === undefined) return append(this.#state, undefined)
     const { origin = 'client', requireVerified } = options
-    const plan = planPrepared(prepared, {
-      origin,
-      requireVerified,
-      leaderEpoch: this.#epochOf(options),
-      logEndOffset: this.logEndOffset,
-    })
-    return this.#carryOut(plan, options, beforeAppend)
+    const { logEndOffset } = this
+    const leaderEpoch = this.#epochOf(options)
+    const plan = planPrepared(prepared, { origin, requireVerified, leaderEpoch, logEndOffset })
+    return appendPatiently(this.#state, plan, { leaderEpoch, planAgain: undefined, beforeAppend })
   }
 
   /**
@@ -397,6 +378,11 @@ export class Log {
   /** Resolves when what waits for other threads now has ended, and never rejects; undefined if nothing does. */
   get pending(): Promise<void> | undefined {
     return this.#state.waitingAppends.end ?? this.#state.backlog?.done
+  }
+
+  /** Resolves when the thread that writes for {@link appendPatiently} has room again; undefined if it has. All logs of a root share it. */
+  get roomToWrite(): Promise<void> | undefined {
+    return this.#state.local.activeSegment.file.writer?.room
   }
 
   /**

@@ -1,0 +1,27 @@
+import { writeSync } from 'node:fs'
+import { parentPort, workerData } from 'node:worker_threads'
+import * as ring from './writer-ring.ts'
+
+// Entry of the thread of `WriterThread`. It never returns to its event loop.
+const { slots, bytes, isTold } = workerData as ring.WriterRing
+parentPort?.postMessage('ready')
+for (let slot = 0; ; slot = (slot + ring.SLOT_FIELDS) % slots.length) {
+  const state = slot + ring.STATE
+  for (let seen; (seen = Atomics.load(slots, state)) > ring.BEGUN;) Atomics.wait(slots, state, seen)
+  const isWanted = Atomics.compareExchange(slots, state, ring.WAITING, ring.BEGUN) === ring.WAITING
+  Atomics.store(slots, state, isWanted ? write(slot) : ring.SKIPPED)
+  Atomics.notify(slots, state)
+  if (Atomics.exchange(isTold, 0, 1) === 0) parentPort?.postMessage('ended')
+}
+
+/** Why a write fails is not told: the event loop makes it again. */
+function write(slot: number): number {
+  const field = (index: number): number => slots[slot + index] ?? -1
+  const length = field(ring.LENGTH)
+  try {
+    const count = writeSync(field(ring.FD), bytes, field(ring.START), length, field(ring.POSITION))
+    return count === length ? ring.WRITTEN : ring.FAILED
+  } catch {
+    return ring.FAILED
+  }
+}

@@ -1,0 +1,76 @@
+import { closeSync, openSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import fc from 'fast-check'
+import { expect, it, onTestFinished } from 'vitest'
+import { WriterThread } from '../../../src/storage/files/writer-thread.ts'
+import { temporaryFolder } from '../../support/folders/temporary.ts'
+
+const KIB = 1024
+
+async function started(slotCount: number): Promise<WriterThread> {
+  const thread = new WriterThread(slotCount)
+  for (thread.noteWrite(1000); !thread.takes(4 * KIB); thread.noteWrite(1000)) await sleep(5)
+  return thread
+}
+
+function opened(flags = 'w+'): { path: string; fd: number } {
+  const path = join(temporaryFolder(), 'file')
+  closeSync(openSync(path, 'w'))
+  const fd = openSync(path, flags)
+  onTestFinished(() => closeSync(fd))
+  return { path, fd }
+}
+
+it('writes what was not stopped in time, and holds few descriptors', async () => {
+  const thread = await started(4)
+  const write = fc.record({
+    length: fc.oneof(fc.integer({ min: 4 * KIB, max: 2048 * KIB }), fc.constant(1024 * KIB)),
+    isStopped: fc.boolean(),
+  })
+  const property = fc.asyncProperty(fc.array(write, { maxLength: 16 }), async (writes) => {
+    const { path, fd } = opened()
+    let [held, mostHeld, end] = [0, 0, 0]
+    const hold = () => {
+      mostHeld = Math.max(mostHeld, ++held)
+      return { fd, release: () => void held-- }
+    }
+    const jobs = writes.map(({ length, isStopped }, i) => {
+      const [bytes, position] = [Buffer.alloc(length, i + 1), end]
+      end += length
+      const job = thread.write(bytes, position, hold)
+      if (isStopped) job.stop()
+      return { job, bytes, position, isStopped }
+    })
+    await Promise.all([thread.room, ...jobs.map(({ job }) => job.done)])
+    const file = Buffer.concat([readFileSync(path)], end)
+    for (const { job, bytes, position, isStopped } of jobs) {
+      if (!isStopped) expect(job.stop()).toBe('written')
+      const expected = job.stop() === 'written' ? bytes : Buffer.alloc(bytes.length)
+      expect(file.subarray(position, position + bytes.length).equals(expected)).toBe(true)
+    }
+    expect([held, mostHeld <= 4, thread.room]).toEqual([0, true, undefined])
+  })
+  await fc.assert(property, { numRuns: 20 })
+})
+
+it('tells of a write that fails, and of a file that cannot be held', async () => {
+  const thread = await started(4)
+  const { fd } = opened('r')
+  const jobs = [
+    thread.write(Buffer.alloc(4 * KIB), 0, () => ({ fd, release: () => undefined })),
+    thread.write(Buffer.alloc(4 * KIB), 0, () => expect.fail('no descriptor')),
+  ]
+  await Promise.all(jobs.map(({ done }) => done))
+  expect(jobs.map((job) => job.stop())).toEqual(['failed', 'not begun'])
+})
+
+it('leaves little, tiny and huge writes to the event loop', async () => {
+  const quiet = new WriterThread(4)
+  for (let i = 0; i < 100; i++) {
+    expect(quiet.takes(16 * KIB)).toBe(false)
+    await nextTurn()
+  }
+  const busy = await started(4)
+  expect([busy.takes(4 * KIB - 1), busy.takes(2048 * KIB + 1)]).toEqual([false, false])
+})
