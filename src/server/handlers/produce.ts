@@ -350,17 +350,9 @@ function check(
       part.result = refused('NOT_ENOUGH_REPLICAS')
     } else if (
       partition.writeFailure === undefined &&
-      !replicas.producers.admits(partition.log, batch.producerId, batch.isTransactional)
+      !replicas.producers.admitsBatch(partition.log, batch)
     ) {
       part.result = refused('THROTTLING_QUOTA_EXCEEDED')
-      const { log } = partition
-      const isNew = log.producerState.producer(batch.producerId) === undefined
-      // Refused for the open transactions alone. When one of them ends, the producer's next batch must not overtake this one.
-      if (batch.isTransactional && isNew && replicas.producers.admits(log, batch.producerId)) {
-        const { producerId, producerEpoch, baseSequence } = batch
-        const supportsEpochBump = apiVersion >= EPOCH_BUMP_VERSION
-        log.startVerification({ producerId, producerEpoch, baseSequence, supportsEpochBump })
-      }
     } else {
       part.partition = partition
       if (batch.isTransactional && batch.producerId >= 0n) part.transactional = batch

@@ -1,5 +1,6 @@
 import { getHeapStatistics } from 'node:v8'
 import type { BrokerLogs, Log } from '../../storage/index.ts'
+import type { ProducedBatch } from './produce-records.ts'
 
 /** A producer takes a quarter of it in each of its partitions. */
 const HEAP_BYTES_A_PRODUCER = 2000
@@ -9,6 +10,8 @@ const MOST_OF_A_PARTITION = 350_000
 const MOST_OPEN_TRANSACTIONS = 10_000
 /** To count them takes a look at every log. */
 const COUNT_MS = 1000
+/** Clients wait so long for an answer, so batches that they sent before they knew of a refusal have come by then. */
+const IN_FLIGHT_MS = 30_000
 
 /** A partition keeps each producer id for a day, and clients may make up any number. Kafka runs out of memory then (KIP-936). */
 export class ProducerLimit {
@@ -16,6 +19,7 @@ export class ProducerLimit {
   readonly #most: number
   #count = 0
   #countedAt = -Infinity
+  readonly #refusedAt = new WeakMap<Log, number>()
 
   /** @param most of all partitions together; those that come within a second may exceed it */
   constructor(
@@ -24,6 +28,22 @@ export class ProducerLimit {
   ) {
     this.#logs = logs
     this.#most = most
+  }
+
+  /**
+   * {@link admits} for a client's batch. A log takes any sequence from a producer that it does not know, so after a refusal such
+   * producers must begin with 0 for a while: their next batch could overtake the refused one.
+   */
+  admitsBatch(log: Log, { producerId, isTransactional, baseSequence }: ProducedBatch): boolean {
+    if (!this.admits(log, producerId, isTransactional)) {
+      this.#refusedAt.set(log, performance.now())
+      return false
+    }
+    const refusedAt = this.#refusedAt.get(log)
+    if (refusedAt === undefined || performance.now() - refusedAt > IN_FLIGHT_MS) return true
+    return (
+      producerId < 0n || baseSequence === 0 || log.producerState.producer(producerId) !== undefined
+    )
   }
 
   /**
