@@ -251,24 +251,8 @@ export const ATTACKS_ON_COORDINATORS: readonly Attack[] = [
       assert.equal(await committedCount(client, 'g'), 0)
     }),
   },
-  {
-    name: 'ListGroups of 100,000 groups',
-    run: withTopic(1, async (client) => {
-      const topics = [
-        { name: 'wide', topicId: ZERO_UUID, partitions: [{ ...OFFSET, partitionIndex: 0 }] },
-      ]
-      await sendMany(client, 100_000, (i) =>
-        frameOf(OFFSET_COMMIT_REQUEST, 8, {
-          ...OUTSIDER,
-          groupId: `g-${i}`,
-          retentionTimeMs: -1n,
-          topics,
-        }),
-      )
-      const listed = await client.call(LIST_GROUPS, 5, { statesFilter: [], typesFilter: [] })
-      assert.equal(listed?.groups.length, 100_000)
-    }),
-  },
+  { name: 'ListGroups of 100,000 groups', run: listingGroups(100_000, 1) },
+  { name: 'ListGroups of 199,000 groups by 20 clients', run: listingGroups(199_000, 20) },
   {
     name: 'ListTransactions of 100,000 transactional ids',
     run: withTopic(1, async (client) => {
@@ -319,3 +303,25 @@ export const ATTACKS_ON_COORDINATORS: readonly Attack[] = [
     }),
   },
 ]
+
+function listingGroups(groupCount: number, clientCount: number): Attack['run'] {
+  return withTopic(1, async (client, port) => {
+    const topics = [
+      { name: 'wide', topicId: ZERO_UUID, partitions: [{ ...OFFSET, partitionIndex: 0 }] },
+    ]
+    await sendMany(client, groupCount, (i) =>
+      frameOf(OFFSET_COMMIT_REQUEST, 8, {
+        ...OUTSIDER,
+        groupId: `g-${i}`,
+        retentionTimeMs: -1n,
+        topics,
+      }),
+    )
+    await Promise.all(
+      (await connectAll(port, clientCount)).map(async (each) => {
+        const listed = await each.call(LIST_GROUPS, 5, { statesFilter: [], typesFilter: [] })
+        assert.equal(listed?.groups.length, groupCount)
+      }),
+    )
+  })
+}

@@ -40,6 +40,7 @@ export function describeTransactionsHandler({ transactions }: BrokerServices): A
     api: APIS.DescribeTransactions,
     request: DESCRIBE_TRANSACTIONS_REQUEST,
     response: DESCRIBE_TRANSACTIONS_RESPONSE,
+    listsAll: true,
     handle: ({ transactionalIds }, { connection, rights }) =>
       mapInSlices(
         connection,

@@ -39,6 +39,8 @@ export interface ApiSpec<Request, Response> {
   readonly namesPartitions?: boolean
   /** Its requests wait for other clients, and keep little of what was decoded meanwhile. */
   readonly waitsForOthers?: boolean
+  /** A short request can ask for all that the broker keeps of a kind. Its lane begins no other while a long answer is made. */
+  readonly listsAll?: boolean
   /** What the answer has many of, if the request does not show it. */
   readonly answeredElements?: (request: Request) => number
   /** The files from which a response is sent. */
@@ -174,11 +176,12 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
       const reply = read(reader, context, onRequest)
       if (!(reply instanceof Promise)) return answer(reply, context, correlationId)
       // One event may end the waiting of thousands.
-      return reply.then((settled) =>
+      const answered = reply.then((settled) =>
         context.connection.lane.mayGoOn()
           ? answer(settled, context, correlationId)
           : inLaterTurn(context.connection, () => answer(settled, context, correlationId)),
       )
+      return spec.listsAll === true ? answered.finally(context.connection.lane.stop()) : answered
     },
   }
 }

@@ -80,3 +80,32 @@ it('eight large requests are handled at a time', async () => {
   }
   await Promise.all(answers)
 })
+
+it.each([
+  ['answered', (answer: Promise<unknown>) => expect(answer).resolves.toHaveProperty('parts')],
+  ['failed', (answer: Promise<unknown>) => expect(answer).rejects.toThrow('failed')],
+])('a lane begins nothing until a request for all of a kind has %s', async (outcome, expectEnd) => {
+  const apiVersion = 4
+  const header = { apiVersion, correlationId: 1, clientId: null }
+  const frame = writeRequest(LIST_GROUPS_REQUEST, header, { statesFilter: [], typesFilter: [] })
+  let end = (): void => undefined
+  const handler = serveApi({
+    ...{ api: APIS.ListGroups, request: LIST_GROUPS_REQUEST, response: FETCH_RESPONSE },
+    listsAll: true,
+    handle: async () => {
+      await new Promise<void>((goOn) => (end = goOn))
+      if (outcome === 'failed') throw new Error('failed')
+      return { responses: [] }
+    },
+  })
+  const lane = TURNS.lane('all')
+  const context = { apiVersion, connection: { lane } } as RequestContext
+  const answer = handler.handle(readRequestStart(frame.subarray(4)).reader, context, 1)
+  let hasBegun = false
+  const next = new Promise<void>((begin) => lane.enter(begin)).then(() => (hasBegun = true))
+  for (let i = 0; i < 5; i++) await nextTurn()
+  expect(hasBegun).toBe(false)
+  end()
+  await expectEnd(Promise.resolve(answer))
+  await next
+})
