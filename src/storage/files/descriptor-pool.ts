@@ -2,6 +2,7 @@ import { StorageIoError } from '../../errors.ts'
 import {
   replaceFileAside,
   syncAside,
+  tryOpen,
   type FileSystem,
   type FolderEntries,
   type OpenDisk,
@@ -176,13 +177,9 @@ export class DescriptorPool extends ForwardingFileSystem {
 
   #openLarge(path: string): OpenFile | undefined {
     const stat = super.stat(path)
-    if (stat?.isFile !== true || stat.size < LARGE_FILE_BYTES) return undefined
-    try {
-      return super.open(path, 'read')
-    } catch (error) {
-      if (error instanceof StorageIoError) return undefined // it can be removed all the same
-      throw error
-    }
+    const isLarge = stat?.isFile === true && stat.size >= LARGE_FILE_BYTES
+    // One that cannot be opened can be removed all the same.
+    return isLarge ? tryOpen(this.below, path) : undefined
   }
 
   /** Does something that has to make space on the disk before it returns. */

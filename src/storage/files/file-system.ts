@@ -172,9 +172,26 @@ export async function replaceFileAside(
     file.close()
   }
   if (!isWanted()) return false
-  fileSystem.rename(temporary, path)
-  await syncFolderAside(fileSystem, dirname(path))
+  // The disk frees the old file's blocks with its last descriptor, which may take as long as a sync. Windows replaces no open file.
+  const isHeld = file.closeAside !== undefined && process.platform !== 'win32'
+  const old = isHeld ? tryOpen(fileSystem, path) : undefined
+  try {
+    fileSystem.rename(temporary, path)
+    await syncFolderAside(fileSystem, dirname(path))
+  } finally {
+    await old?.closeAside?.()
+  }
   return true
+}
+
+/** For reading; undefined if that fails. */
+export function tryOpen(fileSystem: FileSystem, path: string): OpenFile | undefined {
+  try {
+    return fileSystem.open(path, 'read')
+  } catch (error) {
+    if (error instanceof StorageIoError) return undefined
+    throw error
+  }
 }
 
 /** Syncs a file, in another thread if it can. */

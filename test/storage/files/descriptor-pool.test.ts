@@ -239,6 +239,24 @@ describe('a large file that is removed', () => {
   })
 })
 
+it('a file that is replaced aside is freed in the background', async () => {
+  const linksAtClose: number[] = []
+  class Disk extends ForwardingFileSystem {
+    override open(path: string, mode: OpenMode): OpenFile {
+      const file = super.open(path, mode)
+      const closeAside = (): Promise<void> => {
+        linksAtClose.push(fstatSync(file.fd).nlink)
+        return Promise.resolve(file.close())
+      }
+      return Object.assign(file, { closeAside })
+    }
+  }
+  const path = join(temporaryFolder(), 'checkpoint')
+  const pool = new DescriptorPool(new Disk(diskFileSystem), MAX_OPEN)
+  for (const text of ['old', 'new']) await pool.replaceAside(path, Buffer.from(text), () => true)
+  expect([readFileSync(path, 'utf8'), linksAtClose]).toEqual(['new', [0]])
+})
+
 describe('many syncs', () => {
   /** Counts what is synced: files, folders and disks. */
   class CountedSyncs extends ForwardingFileSystem {
