@@ -161,9 +161,11 @@ it('whatever happens to a log during a write, its files are those of a log that 
     fc.asyncProperty(fc.array(round, { minLength: 1, maxLength: 4 }), async (rounds) => {
       const [held, plain] = [start(), start()]
       plain.thread.isUsed = false
-      for (const [i, { outcome, disturbances }] of rounds.entries()) {
+      for (const { outcome, disturbances } of rounds) {
         if (!held.log.isOpen) break
-        const attempt = async (log: Log): Promise<unknown> => produce(log, i + 1)
+        // One after a gap would be refused before anything happens.
+        const sequence = (held.log.producerState.producer(7n)?.lastSequence ?? -1) + 1
+        const attempt = async (log: Log): Promise<unknown> => produce(log, sequence)
         const offset = attempt(held.log).catch((error: unknown) => error)
         await (outcome === undefined ? turns() : held.thread.make(outcome))
         for (const { log } of [held, plain]) {
