@@ -290,7 +290,7 @@ class PooledFile implements OpenFile {
   }
 
   #change(): OpenFile {
-    this.#takeBack()
+    this.takeBack()
     this.#changes++
     return this.#use()
   }
@@ -338,20 +338,20 @@ class PooledFile implements OpenFile {
   }
 
   writeAhead(bytes: Uint8Array, position: number): WriteAhead {
-    this.#takeBack()
+    this.takeBack()
     const job = this.#pool.writer.write(bytes, position, () => ({
       fd: this.fd,
       release: this.hold(),
     }))
     const ahead = (this.#ahead = { bytes, position, job })
     const end = (): void => {
-      if (this.#ahead === ahead) this.#takeBack()
+      if (this.#ahead === ahead) this.takeBack()
     }
     return { done: job.done, end }
   }
 
   /** If the cut fails, the next change tries it again. */
-  #takeBack(): void {
+  takeBack(): void {
     if (this.#ahead === undefined) return
     if (this.#ahead.job.stop() !== 'not begun') {
       this.#changes++
@@ -409,7 +409,7 @@ class PooledFile implements OpenFile {
   }
 
   size(): number {
-    this.#takeBack()
+    this.takeBack()
     return this.#use().size()
   }
 
@@ -427,7 +427,7 @@ class PooledFile implements OpenFile {
   close(): void {
     if (this.#isClosed) return
     try {
-      this.#takeBack()
+      this.takeBack()
     } catch (error) {
       // Only a log that is given up closes a file in that state, and its recovery checks what stays.
       if (!(error instanceof StorageIoError)) throw error

@@ -93,6 +93,8 @@ export interface OpenFile {
    * position, and then that has nothing left to do. Any other change, `size` and `close` cut the file at `position` first.
    */
   writeAhead?(bytes: Uint8Array, position: number): WriteAhead
+  /** Does that cut now, if such a write does not count yet. */
+  takeBack?(): void
   /** Notes that another thread has written through {@link fd}; undefined if none may. */
   readonly markWritten?: (() => void) | undefined
   /** Cuts the file, or extends it with zeros. */

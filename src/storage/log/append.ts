@@ -168,6 +168,11 @@ function endAhead(state: LogState, ahead: WriteAhead): void {
   }
 }
 
+/** Before another epoch begins: after a crash it would hold a batch of this one that was written ahead. */
+export function endEpoch(state: LogState): void {
+  state.writing(() => state.local.activeSegment.file.takeBack?.())
+}
+
 /** An append that will follow. */
 export interface ExpectedAppend {
   /** At most. */
@@ -297,7 +302,10 @@ class GatheredAppends {
     if (plan === undefined) return nothingAppended(state.logStartOffset)
     const { bytes, batches, lastOffset } = plan
     const { segmentBytes } = state.config
-    if (this.#waiting.length > 0 && changesEpochs(state, batches)) this.write()
+    if (changesEpochs(state, batches)) {
+      this.write()
+      endEpoch(state)
+    }
     state.backlog?.settleTopicId()
     assignEpochs(state, batches)
     if (bytes.length > segmentBytes) {

@@ -28,6 +28,7 @@ import {
   append,
   appendAll,
   appendPatiently,
+  endEpoch,
   prepareAppend,
   type AppendOutcome,
   type ExpectedAppend,
@@ -343,7 +344,7 @@ export class Log {
 
   /** Assigns an epoch's start without data, as a new leader does. */
   assignEpochStartOffset(epoch: number, startOffset: bigint): void {
-    this.#state.ensureWritable()
+    endEpoch(this.#state)
     this.#state.leaderEpochs.assign(epoch, startOffset)
   }
 

@@ -142,6 +142,22 @@ it('a log that cannot take a write back is unusable', async () => {
   expect([await offset, log.isOpen]).toEqual([expect.any(StorageIoError), false])
 })
 
+it.each<[string, (log: Log) => unknown]>([
+  ['is assigned', (log) => log.assignEpochStartOffset(1, log.logEndOffset)],
+  ['comes with a batch', (log) => log.appendAsLeader(other(), { leaderEpoch: 1 })],
+])('a crash leaves no batch of the old epoch in one that %s during its write', async (_, begin) => {
+  const { log, disk, thread } = start()
+  void produce(log, 1)
+  await thread.make()
+  const sizes: unknown[] = []
+  disk.failWhen((operation) => {
+    if (operation === 'rename') sizes.push(disk.stat(FILE)?.size)
+    return false
+  })
+  begin(log)
+  expect(sizes).toEqual([batch(0).length])
+})
+
 const DISTURBANCES: Readonly<Record<string, (log: Log) => unknown>> = {
   append: (log) => log.appendAsLeader(other()),
   roll: (log) => log.roll(),
