@@ -95,7 +95,7 @@ export class WriterThread implements Writer {
     if (this.#begun.length > 0) this.#takeAllFor(CROWD_MS)
     const isBusy = this.#isBusy(now, length)
     if (now >= this.#takesAllUntilMs && !(isBusy && this.#isCrowded(length))) return false
-    this.#running ??= this.#start()
+    if (this.#idle === undefined) this.#tryToStart()
     return this.#isReady
   }
 
@@ -133,6 +133,15 @@ export class WriterThread implements Writer {
   }
 
   /** If the thread cannot start, the event loop writes itself until the next attempt. */
+  #tryToStart(): void {
+    this.#idle = setTimeout(() => this.#endIfIdle(), IDLE_MS).unref()
+    try {
+      this.#running = this.#start()
+    } catch {
+      // The system has no thread, or no memory.
+    }
+  }
+
   #start(): { readonly worker: Worker; readonly memory: ring.WriterRing } {
     const memory = ring.writerRing(this.#slotCount, RING_BYTES)
     const entry = workerEntry(new URL('./writer-worker.js', import.meta.url))
@@ -145,17 +154,16 @@ export class WriterThread implements Writer {
     })
     worker.on('error', () => undefined).unref()
     this.#nextSlot = 0
-    this.#idle = setTimeout(() => this.#endIfIdle(), IDLE_MS).unref()
     return { worker, memory }
   }
 
   #endIfIdle(): void {
-    if (this.#begun.length > 0 || performance.now() < this.#busyUntilMs) {
+    if (this.#begun.length > 0 || (this.#isReady && performance.now() < this.#busyUntilMs)) {
       this.#idle?.refresh()
       return
     }
     void this.#running?.worker.terminate()
-    this.#running = undefined
+    this.#running = this.#idle = undefined
     this.#isReady = false
   }
 

@@ -2,8 +2,9 @@ import { closeSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import fc from 'fast-check'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { WriterThread } from '../../../src/storage/files/writer-thread.ts'
+import * as entries from '../../support/worker-entry.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const KIB = 1024
@@ -73,4 +74,14 @@ it('leaves little, tiny and huge writes to the event loop', async () => {
   }
   const busy = await started(4)
   expect([busy.takes(4 * KIB - 1), busy.takes(2048 * KIB + 1)]).toEqual([false, false])
+})
+
+it('leaves writes to the event loop if the system has no thread, and does not ask for each', () => {
+  // The constructor of a worker throws then, as it does for this address.
+  const entry = vi.spyOn(entries, 'workerEntry').mockReturnValue(new URL('none:'))
+  onTestFinished(() => entry.mockRestore())
+  const thread = new WriterThread(4)
+  thread.noteWrite(1000)
+  expect([thread.takes(4 * KIB), thread.takes(4 * KIB)]).toEqual([false, false])
+  expect(entry).toHaveBeenCalledOnce()
 })
