@@ -214,15 +214,19 @@ export class ReplicaManager {
     )
   }
 
-  /** {@link append} of a coordinator's single record, with a promise if `flush.messages` asks for a flush: another thread waits for the disk. */
+  /**
+   * {@link append} of a coordinator's single record, with a promise if another thread waits for the disk: for `flush.messages`, or for
+   * earlier appends. To pass one would cut off what is in the file already.
+   */
   appendAndFlush(
     partition: Partition,
     records: Buffer,
     options: AppendOptions,
   ): AppendResult | Promise<AppendResult> {
-    const { logEndOffset, recoveryPoint, config } = partition.log
-    return logEndOffset + 1n - recoveryPoint < config.flushMessages ||
-      partition.followers?.areEnough === false
+    const { logEndOffset, recoveryPoint, config, pending } = partition.log
+    const mayWait =
+      pending !== undefined || logEndOffset + 1n - recoveryPoint >= config.flushMessages
+    return !mayWait || partition.followers?.areEnough === false
       ? this.append(partition, records, options)
       : this.#appendQuickly(partition, records, logAppendOf(partition, options))
   }

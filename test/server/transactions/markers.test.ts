@@ -1,4 +1,5 @@
 import { expect, it, vi } from 'vitest'
+import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { TransactionMarkers } from '../../../src/server/transactions/markers.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 import { served } from '../../support/server/served.ts'
@@ -22,4 +23,19 @@ it('a marker counts after the flush that flush.messages asks for, and the caller
   expect(await written).toEqual(['NONE', 'NONE'])
   expect([log.recoveryPoint, log.highWatermark]).toEqual([1n, 1n])
   expect(changed.mock.calls.map(([{ topic }]) => topic)).toEqual(['plain', 'flushed'])
+})
+
+it('a marker does not pass a batch that another thread writes, which readers of the file may have seen', async () => {
+  const { replicas, groups, logs } = (await served({ topics: { orders: {} } })).services
+  const markers = new TransactionMarkers({ replicas, groups, clock: new ManualClock() })
+  const log = logs.logs.get('orders-0')?.log ?? expect.fail('no log')
+  await markers.prepare([{ topic: 'orders', partition: 0 }])
+  const writer = log.segments[0]?.file.writer ?? expect.fail('no writer')
+  vi.spyOn(writer, 'takes').mockReturnValueOnce(true)
+  const builder = new BatchBuilder()
+  builder.append(BigInt(Date.now()), { key: null, value: null })
+  const appended = log.appendPatiently(builder.build() ?? expect.fail('no batch'), {})
+  const ids = { producerId: 7n, producerEpoch: 0, coordinatorEpoch: 0 }
+  expect(await markers.write('orders', 0, { ...ids, outcome: 'COMMIT' })).toBe('NONE')
+  expect([(await appended).firstOffset, log.logEndOffset]).toEqual([0n, 2n])
 })
