@@ -8,7 +8,6 @@ import {
   type OpenDisk,
   type OpenFile,
   type OpenMode,
-  type WriteAhead,
 } from './file-system.ts'
 import { ForwardingFileSystem } from './forwarding.ts'
 import { osErrorCode } from './io-errors.ts'
@@ -337,17 +336,14 @@ class PooledFile implements OpenFile {
     this.#written(bytes.length)
   }
 
-  writeAhead(bytes: Uint8Array, position: number): WriteAhead {
+  writeAhead(bytes: Uint8Array, position: number): Promise<void> {
     this.takeBack()
     const job = this.#pool.writer.write(bytes, position, () => ({
       fd: this.fd,
       release: this.hold(),
     }))
-    const ahead = (this.#ahead = { bytes, position, job })
-    const end = (): void => {
-      if (this.#ahead === ahead) this.takeBack()
-    }
-    return { done: job.done, end }
+    this.#ahead = { bytes, position, job }
+    return job.done
   }
 
   /** If the cut fails, the next change tries it again. */

@@ -91,8 +91,9 @@ export interface OpenFile {
   /**
    * Begins in another thread a write at the end of what the file holds. It counts only if the next {@link write} has the same buffer and
    * position, and then that has nothing left to do. Any other change, `size` and `close` cut the file at `position` first.
+   * @returns never rejects: `write` makes again a write that has failed
    */
-  writeAhead?(bytes: Uint8Array, position: number): WriteAhead
+  writeAhead?(bytes: Uint8Array, position: number): Promise<void>
   /** Does that cut now, if such a write does not count yet. */
   takeBack?(): void
   /** Notes that another thread has written through {@link fd}; undefined if none may. */
@@ -122,14 +123,6 @@ export interface OpenFile {
    * Never rejects.
    */
   readonly closeAside?: (() => Promise<void>) | undefined
-}
-
-/** See {@link OpenFile.writeAhead}. */
-export interface WriteAhead {
-  /** Never rejects: `write` makes again a write that has failed. */
-  readonly done: Promise<void>
-  /** Takes the bytes back unless they count by now. Throws StorageIoError if they stay. */
-  end(): void
 }
 
 /**

@@ -4,7 +4,6 @@ import type { Batch } from '../../records/batch.ts'
 import { nothingAppended, type AppendInfo } from '../append/info.ts'
 import type { AppendPlan } from '../append/plan.ts'
 import { movePlan } from '../append/prepared.ts'
-import type { WriteAhead } from '../files/file-system.ts'
 import type { Backlog } from '../aside/backlog.ts'
 import { flush, roll, shouldRoll } from './roll.ts'
 import type { LogState } from './state.ts'
@@ -121,11 +120,11 @@ async function appendInLine(
     if (rolls(state, plan)) return mayRoll ? carryOut(plan) : undefined
     const ahead = writesAhead ? writeAhead(state, plan) : undefined
     if (ahead === undefined) return carryOut(plan)
-    return ahead.done.then(() => {
+    return ahead.then(() => {
       try {
         return carryOut(planNow())
       } finally {
-        endAhead(state, ahead)
+        takeBack(state)
       }
     })
   }
@@ -151,7 +150,7 @@ interface Appended {
  * @returns undefined if the append writes nothing, or something else first
  * @throws what the producer's state refuses it with
  */
-function writeAhead(state: LogState, plan: AppendPlan): WriteAhead | undefined {
+function writeAhead(state: LogState, plan: AppendPlan): Promise<void> | undefined {
   if (changesEpochs(state, plan.batches)) return undefined
   if ('duplicate' in checkProducers(state.producerState, plan.batches, plan)) return undefined
   state.backlog?.settleTopicId()
@@ -159,18 +158,17 @@ function writeAhead(state: LogState, plan: AppendPlan): WriteAhead | undefined {
   return file.writeAhead?.(plan.bytes, size)
 }
 
-function endAhead(state: LogState, ahead: WriteAhead): void {
+/**
+ * Cuts off a batch that was written ahead and does not count. That comes before another leader epoch begins, which would hold it after a
+ * crash. The log is unusable if it fails.
+ */
+export function takeBack(state: LogState): void {
   try {
-    ahead.end()
+    state.local.activeSegment.file.takeBack?.()
   } catch (error) {
     state.fail()
     throw error
   }
-}
-
-/** Before another epoch begins: after a crash it would hold a batch of this one that was written ahead. */
-export function endEpoch(state: LogState): void {
-  state.writing(() => state.local.activeSegment.file.takeBack?.())
 }
 
 /** An append that will follow. */
@@ -304,7 +302,7 @@ class GatheredAppends {
     const { segmentBytes } = state.config
     if (changesEpochs(state, batches)) {
       this.write()
-      endEpoch(state)
+      takeBack(state)
     }
     state.backlog?.settleTopicId()
     assignEpochs(state, batches)

@@ -28,8 +28,8 @@ import {
   append,
   appendAll,
   appendPatiently,
-  endEpoch,
   prepareAppend,
+  takeBack,
   type AppendOutcome,
   type ExpectedAppend,
 } from './append.ts'
@@ -344,7 +344,8 @@ export class Log {
 
   /** Assigns an epoch's start without data, as a new leader does. */
   assignEpochStartOffset(epoch: number, startOffset: bigint): void {
-    endEpoch(this.#state)
+    this.#state.ensureWritable()
+    takeBack(this.#state)
     this.#state.leaderEpochs.assign(epoch, startOffset)
   }
 

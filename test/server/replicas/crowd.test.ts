@@ -26,7 +26,7 @@ async function whenNotBusy<Answer extends { readonly errorCode?: unknown }>(
   }
 }
 
-it('a log has once what a crowd of producers was told, if another thread writes it', async () => {
+it('a log has each acknowledged batch of a crowd once, if another thread writes them', async () => {
   const broker = await served({
     topics: { orders: { config: { 'segment.bytes': '1048576' } } },
     brokerConfig: { 'transaction.state.log.num.partitions': '1' },

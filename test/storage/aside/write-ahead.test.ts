@@ -7,7 +7,7 @@ import { DescriptorPool } from '../../../src/storage/files/descriptor-pool.ts'
 import type { OpenFile, OpenMode } from '../../../src/storage/files/file-system.ts'
 import { ForwardingFile, ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
 import type { WriteJob, WriteOutcome, Writer } from '../../../src/storage/files/writer.ts'
-import { Log, type ConfigProperties } from '../../../src/storage/index.ts'
+import { Log } from '../../../src/storage/index.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
 import { batch, DIR, OPTIONS, produce } from './held-syncs.ts'
 
@@ -75,12 +75,12 @@ async function turns(): Promise<void> {
 }
 
 /** With one record, so that its epoch has begun. */
-function start(config: ConfigProperties = {}) {
+function start() {
   const disk = new FaultFileSystem()
   const thread = new HeldWrites(disk)
   const fs = new DescriptorPool(thread, 4, thread)
   const aside = { run: (job: () => Promise<void>) => job(), onFailure: () => undefined }
-  const log = Log.open(DIR, { ...OPTIONS, config, fs, aside })
+  const log = Log.open(DIR, { ...OPTIONS, config: { 'segment.index.bytes': '120' }, fs, aside })
   log.appendAsLeader(batch(0))
   Object.assign(thread, { isUsed: true, writesOnLoop: 0 })
   return { log, disk, thread }
