@@ -174,4 +174,21 @@ export const ATTACKS_ON_THE_DISK: readonly Attack[] = [
       return `${(round * 0.7).toFixed(0)} MB of metadata`
     },
   },
+  {
+    name: '100 partitions with 30 batches each that wait for the disk, and are unpacked again',
+    run: async (port) => {
+      await createTopics(port, ['t'], 3000, { 'compression.type': 'uncompressed' })
+      const client = await AttackClient.connect(port)
+      const [small, packed] = [batch(1), batch(500_000, 'zstd')]
+      // The first batch of a log waits for the disk, and the last logs wait longest.
+      const partitionData = [
+        ...range(3000).map((index) => ({ index, records: small })),
+        ...range(3000).map((i) => ({ index: 2900 + (i % 100), records: packed })),
+      ]
+      const topicData = [{ name: 't', topicId: ZERO_UUID, partitionData }]
+      const answer = await client.call(PRODUCE, 9, { ...produceTo([]), topicData })
+      assert(answer?.responses[0]?.partitionResponses.every(({ errorCode }) => errorCode === 0))
+      return 'all appended'
+    },
+  },
 ]

@@ -1,12 +1,13 @@
-import { setImmediate as nextTurn } from 'node:timers/promises'
+// Not the global ones, which a test beside the broker may replace.
+import { nextTick } from 'node:process'
+import { setImmediate } from 'node:timers'
 
-/** How long those who have waited may use the event loop before others get a turn. */
+/** How long those who have waited, in all lines together, may use the event loop before others get a turn. */
 const TURN_MS = 5
 
 /** Work that is done one after the other, in the order in which it came. */
 export class Line {
   #last: Promise<void> | undefined
-  #turnEndMs = 0
 
   /** Resolves when all who are in the line now are done, however that ends; undefined if it is empty. */
   get end(): Promise<void> | undefined {
@@ -15,17 +16,45 @@ export class Line {
 
   /** Does `work` after all that came before, and never inside this call. */
   join<Result>(work: () => Promise<Result>): Promise<Result> {
-    if (this.#last === undefined) this.#turnEndMs = performance.now() + TURN_MS
     const result = (this.#last ?? Promise.resolve()).then(work)
     const leave = async (): Promise<void> => {
       if (this.#last === last) this.#last = undefined
-      else if (performance.now() > this.#turnEndMs) {
-        await nextTurn()
-        this.#turnEndMs = performance.now() + TURN_MS
-      }
+      else await ownTurn()
     }
     const last = result.then(leave, leave)
     this.#last = last
     return result
   }
+}
+
+/** What lets the lines go on that have more to do. */
+const ready: (() => void)[] = []
+let isLettingGo = false
+/** Undefined before the first of a turn goes on. */
+let turnEndMs: number | undefined
+
+/** Lines go on one at a time: hundreds may be ready together. */
+function ownTurn(): Promise<void> {
+  if (!isLettingGo) afterPromises(letNextGo)
+  isLettingGo = true
+  return new Promise((goOn) => ready.push(goOn))
+}
+
+function letNextGo(): void {
+  isLettingGo = ready.length > 0
+  if (!isLettingGo) return
+  if (turnEndMs === undefined) {
+    turnEndMs = performance.now() + TURN_MS
+    setImmediate(() => (turnEndMs = undefined))
+  } else if (performance.now() > turnEndMs) {
+    setImmediate(letNextGo)
+    return
+  }
+  ready.shift()?.()
+  afterPromises(letNextGo)
+}
+
+/** Node runs a tick that a promise has asked for when no promise is left. */
+function afterPromises(work: () => void): void {
+  void Promise.resolve(work).then(nextTick)
 }
