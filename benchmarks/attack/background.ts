@@ -86,4 +86,16 @@ export const ATTACKS_IN_THE_BACKGROUND: readonly Attack[] = [
       return 'done'
     },
   },
+  {
+    name: 'checkpoints of as many partitions with long names as a minute makes',
+    run: async (port) => {
+      const end = performance.now() + 60_000
+      let count = 0
+      for (; count < 99_000 && performance.now() < end; count += 3000) {
+        await createTopics(port, [`${count}`.padStart(240, 'x')], 3000)
+      }
+      await sleep(11_000)
+      return `${count} partitions`
+    },
+  },
 ]

@@ -207,7 +207,7 @@ export class Backlog {
 
   #replace(name: string, bytes: Buffer, isWanted: () => boolean): Promise<boolean> {
     const { fs, dir } = this.#log.local.context
-    return replaceFileAside(fs, join(dir, name), bytes, () => this.#log.isOpen && isWanted())
+    return replaceFileAside(fs, join(dir, name), [bytes], () => this.#log.isOpen && isWanted())
   }
 
   /** For a job that nobody waits for: `onFailure` tells what became of the log. */

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict'
 import {
+  checkpointHead,
   checkpointLines,
   CheckpointNumberError,
   parseInt32,
   parseInt64,
   quoted,
   readCheckpointBytes,
-  checkpointOfLines,
 } from './text-checkpoint.ts'
 import { replaceFile, type FileSystem } from '../files/file-system.ts'
 import { inOneGo, type Steps } from '../segments/in-one-go.ts'
@@ -53,20 +53,27 @@ export function writeOffsetCheckpoint(
   path: string,
   offsets: ReadonlyMap<string, bigint>,
 ): void {
-  replaceFile(fileSystem, path, inOneGo(encodeOffsetCheckpoint(offsets)))
+  replaceFile(fileSystem, path, Buffer.concat(inOneGo(encodeOffsetCheckpoint(offsets))))
 }
 
 const LINES_A_STEP = 500
 
-/** The bytes of the file. A name with a blank is left out: no cluster has such a topic, and neither we nor Kafka could read its line again. */
-export function* encodeOffsetCheckpoint(offsets: ReadonlyMap<string, bigint>): Steps<Buffer> {
-  const lines: string[] = []
+/** The bytes of the file, in pieces. A name with a blank is left out: no cluster has such a topic, and neither we nor Kafka could read its line again. */
+export function* encodeOffsetCheckpoint(offsets: ReadonlyMap<string, bigint>): Steps<Buffer[]> {
+  const pieces: Buffer[] = []
+  let text = ''
+  let count = 0
   for (const [folder, offset] of offsets) {
     if (/\s/.test(folder)) continue
     const dash = folder.lastIndexOf('-')
     const [topic, partition] = [folder.slice(0, dash), folder.slice(dash + 1)]
     assert(topic !== '' && parseInt32(partition) !== undefined, `${folder} is not a partition`)
-    if (lines.push(`${topic} ${partition} ${offset}\n`) % LINES_A_STEP === 0) yield
+    text += `${topic} ${partition} ${offset}\n`
+    if (++count % LINES_A_STEP > 0) continue
+    pieces.push(Buffer.from(text))
+    text = ''
+    yield
   }
-  return checkpointOfLines(lines)
+  const [first, ...rest] = [...pieces, Buffer.from(text)]
+  return [Buffer.concat([Buffer.from(checkpointHead(count)), first]), ...rest]
 }

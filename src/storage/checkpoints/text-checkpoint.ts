@@ -116,12 +116,13 @@ export function quoted(text: string): string {
 export function encodeCheckpoint(
   entries: readonly (readonly (string | number | bigint)[])[],
 ): Buffer {
-  return checkpointOfLines(entries.map((fields) => `${fields.join(' ')}\n`))
+  const lines = entries.map((fields) => `${fields.join(' ')}\n`)
+  return Buffer.from(checkpointHead(lines.length) + lines.join(''))
 }
 
-/** The bytes of a checkpoint file. @param lines one for each entry, with its end */
-export function checkpointOfLines(lines: readonly string[]): Buffer {
-  return Buffer.from(`${VERSION}\n${lines.length}\n${lines.join('')}`)
+/** The lines of a checkpoint file before those of its entries. */
+export function checkpointHead(entryCount: number): string {
+  return `${VERSION}\n${entryCount}\n`
 }
 
 /** Replaces a checkpoint file, durably and as a whole. */

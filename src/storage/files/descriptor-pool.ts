@@ -116,8 +116,12 @@ export class DescriptorPool extends ForwardingFileSystem {
   }
 
   /** {@link replaceFileAside} */
-  replaceAside(path: string, bytes: Uint8Array, isWanted: () => boolean): Promise<boolean> {
-    return replaceFileAside(this.below, path, bytes, isWanted)
+  replaceAside(
+    path: string,
+    pieces: readonly Uint8Array[],
+    isWanted: () => boolean,
+  ): Promise<boolean> {
+    return replaceFileAside(this.below, path, pieces, isWanted)
   }
 
   /**

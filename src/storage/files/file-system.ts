@@ -1,4 +1,5 @@
 import { dirname } from 'node:path'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { StorageIoError } from '../../errors.ts'
 import { TMP_SUFFIX } from './names.ts'
 import type { Writer } from './writer.ts'
@@ -148,20 +149,26 @@ export function replaceFile(fileSystem: FileSystem, path: string, bytes: Uint8Ar
 
 /**
  * {@link replaceFile}, while which other threads wait for the disk.
+ * @param pieces each is written in a turn of its own
  * @param isWanted asked before the file takes its place
  * @returns false if it was not wanted any more
  */
 export async function replaceFileAside(
   fileSystem: FileSystem,
   path: string,
-  bytes: Uint8Array,
+  pieces: readonly Uint8Array[],
   isWanted: () => boolean,
 ): Promise<boolean> {
   const temporary = path + TMP_SUFFIX
   fileSystem.remove(temporary)
   const file = fileSystem.open(temporary, 'create-new')
   try {
-    file.write(bytes, 0)
+    let position = 0
+    for (const piece of pieces) {
+      if (position > 0) await nextTurn()
+      file.write(piece, position)
+      position += piece.length
+    }
     await syncAside(file)
   } finally {
     file.close()

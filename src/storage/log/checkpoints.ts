@@ -9,13 +9,15 @@ import {
   writeOffsetCheckpoint,
 } from '../checkpoints/offset-checkpoint.ts'
 import type { DescriptorPool } from '../files/descriptor-pool.ts'
-import type { Steps } from '../segments/in-one-go.ts'
+import { inOneGo, type Steps } from '../segments/in-one-go.ts'
 import { resultOf } from '../segments/unpacking.ts'
 import type { Compaction } from './compaction.ts'
 import type { Log } from './log.ts'
 import { readRootCheckpoint } from './root-checkpoints.ts'
 import type { StateBefore } from './state-before.ts'
 import type { WaitingLogs } from './waiting-logs.ts'
+
+const LOGS_A_STEP = 500
 
 /** The offsets of a checkpoint by `topic-partition`, and the name of its file. */
 type Checkpoint = readonly [name: string, offsets: ReadonlyMap<string, bigint>]
@@ -76,33 +78,26 @@ export class Checkpoints {
 
   /** Writes all of them but that of the cleaner. */
   write(): void {
-    this.#writeAtOnce([...this.#recovery(), this.#highWatermarks()])
+    this.#writeAtOnce([...inOneGo(this.#recovery()), ...inOneGo(this.#highWatermarks())])
     this.#names = this.#allNames()
     this.#earlierNames.clear()
   }
 
   /** Writes all of them aside, and that of the cleaner. Afterwards no file names a partition that is gone. */
   writeAllAside(): Promise<void> {
-    return this.#writeAside(() => {
-      this.#earlierNames = new Set([...this.#earlierNames, ...this.#names])
-      this.#names = this.#allNames()
-      return [...this.#recovery(), this.#highWatermarks(), this.#cleaned()]
-    }).then((isDone) => {
+    return this.#writeAside(this.#all()).then((isDone) => {
       if (isDone) this.#earlierNames.clear()
     })
   }
 
   /** What is known of deleted logs goes from the cleaner's file. */
   *writeCleaner(isAside: boolean): Steps<void> {
-    if (isAside) yield* resultOf(this.#writeAside(() => [this.#cleaned()]))
-    else this.#writeAtOnce([this.#cleaned()])
+    if (isAside) yield* resultOf(this.#writeAside(this.#cleaned()))
+    else this.#writeAtOnce(inOneGo(this.#cleaned()))
   }
 
   async writeHighWatermarksAside(): Promise<void> {
-    await this.#writeAside(() => {
-      for (const name of this.#logs.keys()) this.#names.add(name)
-      return [this.#highWatermarks()]
-    })
+    await this.#writeAside(this.#highWatermarks())
   }
 
   /** Nothing is written aside any more. */
@@ -118,19 +113,16 @@ export class Checkpoints {
   }
 
   /** One after the other. @returns false if they have become needless */
-  #writeAside(checkpoints: () => readonly Checkpoint[]): Promise<boolean> {
+  #writeAside(checkpoints: Steps<readonly Checkpoint[]>): Promise<boolean> {
     const writing = this.#lastAside.then(async () => {
       const before = new Map(this.#writtenAtOnce)
       if (this.#isClosed) return false
-      for (const [name, offsets] of checkpoints()) {
+      for (const [name, offsets] of await inTurns(checkpoints)) {
         const isWanted = (): boolean =>
           !this.#isClosed && this.#writtenAtOnce.get(name) === before.get(name)
-        const steps = encodeOffsetCheckpoint(offsets)
-        let step = steps.next()
-        for (; step.done !== true; step = steps.next()) await nextTurn()
+        const pieces = await inTurns(encodeOffsetCheckpoint(offsets))
         if (!isWanted()) return false
-        const bytes = step.value
-        if (!(await this.#fs.replaceAside(join(this.#root, name), bytes, isWanted))) return false
+        if (!(await this.#fs.replaceAside(join(this.#root, name), pieces, isWanted))) return false
       }
       return true
     })
@@ -146,33 +138,68 @@ export class Checkpoints {
     return new Set(all.flatMap((named) => [...named.keys()]))
   }
 
-  #cleaned(): Checkpoint {
-    return [CLEANER_OFFSET_CHECKPOINT_NAME, new Map(this.#compaction.offsets)]
+  /** Notes the name of each in the step in which `work` sees it: the partition may be deleted, and made again, in the next pause. */
+  *#each<Value>(
+    named: ReadonlyMap<string, Value>,
+    work?: (name: string, value: Value) => void,
+  ): Steps<void> {
+    let count = 0
+    for (const [name, value] of named) {
+      this.#names.add(name)
+      work?.(name, value)
+      if (++count % LOGS_A_STEP === 0) yield
+    }
   }
 
-  #recovery(): readonly Checkpoint[] {
+  *#all(): Steps<readonly Checkpoint[]> {
+    const earlier = this.#earlierNames
+    this.#earlierNames = earlier.size === 0 ? this.#names : new Set([...earlier, ...this.#names])
+    this.#names = new Set()
+    yield* this.#each(this.#waiting)
+    return [
+      ...(yield* this.#recovery()),
+      ...(yield* this.#highWatermarks()),
+      ...(yield* this.#cleaned()),
+    ]
+  }
+
+  *#cleaned(): Steps<readonly Checkpoint[]> {
+    const offsets = new Map<string, bigint>()
+    yield* this.#each(this.#compaction.offsets, (name, offset) => offsets.set(name, offset))
+    return [[CLEANER_OFFSET_CHECKPOINT_NAME, offsets]]
+  }
+
+  *#recovery(): Steps<readonly Checkpoint[]> {
     const points = this.#waiting.offsetsIn(() => this.#before.recoveryPoints)
     const starts = new Map<string, bigint>()
-    for (const name of this.#offline.keys()) {
-      const start = this.#before.logStarts.get(name) ?? 0n
-      if (start > 0n) starts.set(name, start)
-    }
-    this.#logs.forEach(({ log }, name) => {
+    yield* this.#each(this.#logs, (name, { log }) => {
       points.set(name, log.recoveryPoint)
       // As Kafka: only a start inside the first segment, because otherwise the segment's name holds it.
       const first = log.segments[0]?.baseOffset
       if (first !== undefined && log.logStartOffset > first) starts.set(name, log.logStartOffset)
     })
+    // Without a pause, so that no log is missed that goes offline or comes back.
+    for (const name of this.#offline.keys()) {
+      this.#names.add(name)
+      const start = this.#before.logStarts.get(name) ?? 0n
+      if (start > (starts.get(name) ?? 0n)) starts.set(name, start)
+    }
     return [
       [RECOVERY_POINT_CHECKPOINT_NAME, points],
       [LOG_START_OFFSET_CHECKPOINT_NAME, starts],
     ]
   }
 
-  #highWatermarks(): Checkpoint {
+  *#highWatermarks(): Steps<readonly Checkpoint[]> {
     const name = REPLICATION_OFFSET_CHECKPOINT_NAME
     const offsets = this.#waiting.offsetsIn(() => readRootCheckpoint(this.#fs, this.#root, name))
-    this.#logs.forEach(({ log }, key) => offsets.set(key, log.highWatermark))
-    return [name, offsets]
+    yield* this.#each(this.#logs, (key, { log }) => offsets.set(key, log.highWatermark))
+    return [[name, offsets]]
   }
+}
+
+async function inTurns<Result>(steps: Steps<Result>): Promise<Result> {
+  let step = steps.next()
+  for (; step.done !== true; step = steps.next()) await nextTurn()
+  return step.value
 }

@@ -1,12 +1,18 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
+import { DescriptorPool } from '../../../src/storage/files/descriptor-pool.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import type { OpenFile, OpenMode } from '../../../src/storage/files/file-system.ts'
 import { ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
-import { inOneGo, type ConfigProperties, type Log } from '../../../src/storage/index.ts'
+import { inOneGo, type ConfigProperties, type Log, type Steps } from '../../../src/storage/index.ts'
+import { Checkpoints } from '../../../src/storage/log/checkpoints.ts'
+import { Compaction } from '../../../src/storage/log/compaction.ts'
 import { LogManager } from '../../../src/storage/log/manager.ts'
+import { StateBefore } from '../../../src/storage/log/state-before.ts'
+import { WaitingLogs } from '../../../src/storage/log/waiting-logs.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const TOPIC_ID = 'AAECAwQFBgcICQoLDA0ODw'
@@ -119,4 +125,35 @@ it("a compaction may write the cleaner's checkpoint at once while that is writte
   await logs.checkpoint()
   expect(readFileSync(join(root, name), 'utf8')).toBe('0\n1\norders 0 5\n')
   logs.close()
+})
+
+it('reads and writes the offsets of many logs in several turns', async () => {
+  const root = temporaryFolder()
+  const fs = new DescriptorPool(diskFileSystem, 100)
+  let read = 0
+  const log = {
+    get highWatermark() {
+      return BigInt(read++)
+    },
+  } as Log
+  const logs = new Map(Array.from({ length: 2000 }, (_, i) => [`orders-${i}`, { log }]))
+  const checkpoints = new Checkpoints({
+    ...{ fs, root, logs, waiting: new WaitingLogs(), offline: new Map() },
+    before: new StateBefore(fs, root, { configOf: () => ({}) }),
+    compaction: new Compaction(new Map(), new Map(), undefined, () => [].values() as Steps<void>),
+  })
+  const written = checkpoints.writeHighWatermarksAside()
+  await Promise.resolve()
+  expect(read).toBe(500)
+  // The file will name it, so another of its name has to wait for the next one.
+  logs.delete('orders-0')
+  expect(checkpoints.mayName('orders-0')).toBe(true)
+  const size = (): number => fs.stat(join(root, `${WATERMARKS}.tmp`))?.size ?? 0
+  while (size() === 0) await nextTurn()
+  const firstSize = size()
+  await written
+  const lines = Array.from({ length: 2000 }, (_, i) => `orders ${i} ${i}\n`)
+  const expected = `0\n2000\n${lines.join('')}`
+  expect(readFileSync(join(root, WATERMARKS), 'utf8')).toBe(expected)
+  expect(firstSize).toBeLessThan(expected.length / 2)
 })
