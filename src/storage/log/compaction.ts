@@ -4,6 +4,9 @@ import type { BatchCodecs } from '../segments/unpacking.ts'
 import { cleanableRange } from './cleanable.ts'
 import type { Log } from './log.ts'
 
+/** Of the logs that are not compacted. */
+const SKIPPED_AT_ONCE = 500
+
 interface CompactedLog {
   readonly log: Log
   /** It can only be read. */
@@ -84,9 +87,12 @@ export class Compaction {
       // The disk may have space again the next time.
       if (!(error instanceof StorageIoError)) this.#uncleanable.add(name)
     }
+    let skipped = 0
     for (const [name, { log, writeFailure }] of this.#logs) {
-      if (!log.config.compact || this.#uncleanable.has(name)) continue
-      if (writeFailure !== undefined) continue
+      if (!log.config.compact || this.#uncleanable.has(name) || writeFailure !== undefined) {
+        if (++skipped % SKIPPED_AT_ONCE === 0) yield
+        continue
+      }
       try {
         const range = cleanableRange(log, { checkpoint: this.#offsets.get(name), now })
         const isDirty = range.dirtyRatio > log.config.minCleanableDirtyRatio

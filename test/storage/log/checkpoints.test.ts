@@ -157,3 +157,10 @@ it('reads and writes the offsets of many logs in several turns', async () => {
   expect(readFileSync(join(root, WATERMARKS), 'utf8')).toBe(expected)
   expect(firstSize).toBeLessThan(expected.length / 2)
 })
+
+it('a compaction pauses between many logs that are not compacted', () => {
+  const log = { config: { compact: false } } as Log
+  const logs = new Map(Array.from({ length: 2000 }, (_, i) => [`orders-${i}`, { log }]))
+  const compaction = new Compaction(new Map(), logs, undefined, () => [].values() as Steps<void>)
+  expect([...compaction.cleanDirty(0n)]).toHaveLength(4)
+})
