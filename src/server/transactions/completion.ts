@@ -102,8 +102,9 @@ export class TransactionCompletion {
     // Another broker may coordinate by now.
     if (this.#jobs.get(transactionalId) !== job) return
     const errors = new Set(answers.filter((error) => !DONE.has(error)))
-    const done = new Set(asked.filter((_, i) => DONE.has(answers[i] ?? 'UNKNOWN_SERVER_ERROR')))
-    job.left = job.left.filter((place) => !done.has(place))
+    // Mostly none, of perhaps 100,000.
+    const failed = new Set(asked.filter((_, i) => !DONE.has(answers[i] ?? 'UNKNOWN_SERVER_ERROR')))
+    job.left = job.left.filter((place) => failed.has(place))
     if ([...errors].some((error) => FENCED.has(error))) {
       this.#onFailure(stuck(transaction, errors, 'stays so until the next start'))
       return

@@ -48,6 +48,9 @@ import {
 
 /** A bound of ours, for the ids and the partitions of their transactions together. */
 const MAX_TRANSACTION_BYTES = 67_108_864
+/** Of one transaction: each of its records lists all, and is written in one step. */
+const MAX_TOPICS = 12_500
+const MAX_PARTITIONS = 100_000
 /** Ids that are looked at in one step. */
 const IDS_AT_ONCE = 1000
 /** Many may time out together, each with a write for itself and one for each partition; clients wait meanwhile. */
@@ -233,7 +236,10 @@ export class TransactionCoordinator {
     const known = this.#table.get(partition, transactionalId)
     const decision = addPartitions(known, request, this.#now)
     if ('error' in decision) return decision.error
-    return 'next' in decision ? (this.#move(partition, decision.next) ?? 'NONE') : 'NONE'
+    if (!('next' in decision)) return 'NONE'
+    const { partitions } = decision.next
+    const isTooWide = partitions.size > MAX_TOPICS || partitionCount(partitions) > MAX_PARTITIONS
+    return isTooWide ? 'POLICY_VIOLATION' : (this.#move(partition, decision.next) ?? 'NONE')
   }
 
   /** Asks without a change. @returns an error for the whole, else whether a partition is part of the transaction */

@@ -136,6 +136,10 @@ function errorOf({ errorCode }: AppendResult): ErrorName {
   return errorName(errorCode)
 }
 
-function whenWritten(all: readonly Written[]): Promise<readonly ErrorName[]> {
-  return Promise.all(all.map((each) => Promise.resolve(each)))
+/** Without a promise for each that is written already. */
+async function whenWritten(all: readonly Written[]): Promise<readonly ErrorName[]> {
+  const late = (await Promise.all(all.filter((each) => typeof each !== 'string'))).values()
+  return all.map((each) =>
+    typeof each === 'string' ? each : (late.next().value ?? 'UNKNOWN_SERVER_ERROR'),
+  )
 }

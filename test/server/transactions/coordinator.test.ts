@@ -458,6 +458,24 @@ it('ids and the partitions of their transactions are bounded together', () => {
   expect(add('b')).toBe('NONE')
 })
 
+it.each([
+  { topics: 12_500, each: 1 },
+  { topics: 10, each: 10_000 },
+])('a transaction with $topics topics of $each partitions takes no more', ({ topics, each }) => {
+  const made = harness()
+  begin(made, 't')
+  const add = (names: readonly string[], indexes: ReadonlySet<number>): string =>
+    made.coordinator.addPartitions('t', {
+      ...stateOf(made, 't'),
+      partitions: new Map(names.map((name) => [name, indexes])),
+      clientVersion: 2,
+    })
+  const names = Array.from({ length: topics }, (_, i) => `${i}`)
+  expect(add(names, new Set(Array(each).keys()))).toBe('NONE')
+  expect(add(['another'], new Set([0]))).toBe('POLICY_VIOLATION')
+  expect(add(['0'], new Set([0]))).toBe('NONE')
+})
+
 it('refuses a new id that is longer than a name may be', () => {
   const made = harness()
   expect(begin(made, 'x'.repeat(1024))).not.toHaveProperty('error')
