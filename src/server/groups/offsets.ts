@@ -263,26 +263,23 @@ export class GroupOffsets {
     const isKnown = group !== undefined
     const one = (topic: string, partition: number, topicId = ZERO_UUID): FetchedOffset => {
       const key = { group: groupId, topic, partition }
-      const isUnstable = isKnown && requireStable && offsets.isPending(key)
-      const found =
-        isKnown && !isUnstable && !this.#deleted.has(topic) ? offsets.get(key) : undefined
-      const committed = isOfAnother(found?.topicId, topicId) ? undefined : found
-      return {
-        topic,
-        partition,
-        error: isUnstable ? 'UNSTABLE_OFFSET_COMMIT' : 'NONE',
-        offset: committed?.offset ?? -1n,
-        leaderEpoch: committed?.leaderEpoch ?? -1,
-        metadata: committed?.metadata ?? '',
+      if (isKnown && requireStable && offsets.isPending(key)) {
+        return fetched(topic, partition, undefined, 'UNSTABLE_OFFSET_COMMIT')
       }
+      const found = isKnown && !this.#deleted.has(topic) ? offsets.get(key) : undefined
+      return fetched(topic, partition, isOfAnother(found?.topicId, topicId) ? undefined : found)
     }
     if (wanted !== undefined)
       return wanted.map((each) => one(each.topic, each.partition, each.topicId))
     if (!isKnown) return []
     const all: FetchedOffset[] = []
+    // They may be 100,000, and are those of one moment: none is looked up again without a reason.
+    const mayBeUnstable = requireStable && offsets.hasPending(groupId)
     for (const [topic, partitions] of offsets.ofGroup(groupId)) {
       if (this.#deleted.has(topic)) continue
-      for (const partition of partitions.keys()) all.push(one(topic, partition))
+      partitions.forEach((committed, partition) =>
+        all.push(mayBeUnstable ? one(topic, partition) : fetched(topic, partition, committed)),
+      )
     }
     return all
   }
@@ -442,4 +439,20 @@ function subscriptionOf(group: Group): (topic: string) => boolean {
 /** Both topics have ids, and they differ: the name was given to a new topic since. */
 function isOfAnother(topicId = ZERO_UUID, wanted = ZERO_UUID): boolean {
   return topicId !== ZERO_UUID && wanted !== ZERO_UUID && topicId !== wanted
+}
+
+function fetched(
+  topic: string,
+  partition: number,
+  committed: CommittedOffset | undefined,
+  error: FetchedOffset['error'] = 'NONE',
+): FetchedOffset {
+  return {
+    topic,
+    partition,
+    error,
+    offset: committed?.offset ?? -1n,
+    leaderEpoch: committed?.leaderEpoch ?? -1,
+    metadata: committed?.metadata ?? '',
+  }
 }

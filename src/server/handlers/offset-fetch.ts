@@ -20,7 +20,7 @@ import type { Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from './broker-services.ts'
 import type { FetchedOffset } from '../groups/offsets.ts'
 import type { Steps } from '../../storage/index.ts'
-import { eachInSteps } from '../steps.ts'
+import { eachInSteps, filterInSteps } from '../steps.ts'
 import type { RequestContext } from '../network/request-context.ts'
 
 /** First version with an error for the whole group. */
@@ -69,7 +69,7 @@ export function offsetFetchHandler({ groups, metadata }: BrokerServices): ApiHan
       const hidden = (wanted ?? [])
         .filter((each) => !isVisible(each))
         .map((each) => ({ ...each, ...NO_OFFSET, error }) as const)
-      const found = [...fetched.filter(isVisible), ...hidden]
+      const found = (yield* filterInSteps(fetched, isVisible)).concat(hidden)
       return { topics: yield* byTopic(found, apiVersion), error: 'NONE' }
     }
     if (apiVersion >= GROUP_ERROR_VERSION) return { topics: [], error: fetched }

@@ -253,7 +253,7 @@ it('a file that is replaced aside is freed in the background', async () => {
   }
   const path = join(temporaryFolder(), 'checkpoint')
   const pool = new DescriptorPool(new Disk(diskFileSystem), MAX_OPEN)
-  for (const text of ['old', 'new']) await pool.replaceAside(path, Buffer.from(text), () => true)
+  for (const text of ['old', 'new']) await pool.replaceAside(path, [Buffer.from(text)], () => true)
   expect([readFileSync(path, 'utf8'), linksAtClose]).toEqual(['new', [0]])
 })
 
