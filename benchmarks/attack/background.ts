@@ -1,9 +1,17 @@
 import { strict as assert } from 'node:assert'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { BatchBuilder, type BatchBuilderOptions } from '../../src/records/batch-builder.ts'
-import { type Attack, COMPACTED_AT_ONCE, createTopics, produceTo, range } from './attacks.ts'
+import {
+  type Attack,
+  COMPACTED_AT_ONCE,
+  connectAll,
+  createTopics,
+  fetchOf,
+  produceTo,
+  range,
+} from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
-import { PRODUCE, WRITE_TXN_MARKERS } from './exchanges.ts'
+import { FETCH, PRODUCE, WRITE_TXN_MARKERS } from './exchanges.ts'
 import { alter } from './settings.ts'
 
 const KEY = Buffer.from('k')
@@ -53,6 +61,28 @@ async function abort(client: AttackClient, ids: readonly bigint[]): Promise<void
   }
 }
 
+/** A crowd waits for committed records of `t`, in which 10,000 transactions are aborted. */
+async function awaitAborted(port: number, order: 'before' | 'meanwhile'): Promise<string> {
+  const ids = range(10_000).map(BigInt)
+  const client = await withProducers(port, ids, true)
+  if (order === 'before') await abort(client, ids)
+  const frame = frameOf(FETCH.request, 12, {
+    ...fetchOf('t', [0], { maxWaitMs: 60_000 }),
+    ...{ isolationLevel: 1, minBytes: order === 'before' ? 5e7 : 1 },
+  })
+  let answered = 0
+  const all = (await connectAll(port, 1500)).map(async ({ socket }) => {
+    socket.removeAllListeners('data').write(frame)
+    await new Promise((resolve) => socket.once('data', resolve))
+    answered++
+  })
+  await sleep(2000)
+  // The oldest one last, which ends the waiting of all.
+  if (order === 'meanwhile') await abort(client, ids.toReversed())
+  await Promise.race([Promise.all(all), sleep(30_000)])
+  return `${answered} answered`
+}
+
 /** V8's hash of a bigint (ComputeLongHash), backwards. */
 function idsOfOneHash(count: number): bigint[] {
   const divided = (value: bigint, odd: bigint): bigint => {
@@ -85,6 +115,14 @@ export const ATTACKS_IN_THE_BACKGROUND: readonly Attack[] = [
       await sleep(14_000)
       return 'done'
     },
+  },
+  {
+    name: '1500 consumers that wait for more than the records of 10,000 aborted transactions',
+    run: (port) => awaitAborted(port, 'before'),
+  },
+  {
+    name: '1500 consumers that wait until 10,000 transactions are aborted',
+    run: (port) => awaitAborted(port, 'meanwhile'),
   },
   {
     name: 'checkpoints of as many partitions with long names as a minute makes',

@@ -191,23 +191,26 @@ function answerOrWait(
   }
   // A waiting fetch no longer needs its frame.
   connection.releaseFrame(parts.length * WAITING_PARTITION_BYTES)
-  return new Promise((done, fail) => {
-    const operation = new DelayedFetch({
-      replicas,
-      connection,
-      parts,
-      found: results,
-      limits,
-      complete: (found) =>
-        done(found instanceof Promise ? found.then(answerInTurn) : answerInTurn(found)),
-      fail,
-    })
-    replicas.fetches.tryCompleteElseWatch(operation, Math.min(maxWaitMs, MAX_WAIT_MS), {
-      signal: connection.signal,
-      hurry: connection.leaving,
-      lane: connection.lane,
-    })
+  // No function names the results: all functions here would keep them, with their aborted transactions.
+  let done: (response: FetchResponse | Promise<FetchResponse>) => void
+  let fail: (error: unknown) => void
+  const answered = new Promise<FetchResponse>((...both) => ([done, fail] = both))
+  const operation = new DelayedFetch({
+    replicas,
+    connection,
+    parts,
+    found: results,
+    limits,
+    complete: (found) =>
+      done(found instanceof Promise ? found.then(answerInTurn) : answerInTurn(found)),
+    fail: (error) => fail(error),
   })
+  replicas.fetches.tryCompleteElseWatch(operation, Math.min(maxWaitMs, MAX_WAIT_MS), {
+    signal: connection.signal,
+    hurry: connection.leaving,
+    lane: connection.lane,
+  })
+  return answered
 }
 
 /** Each partition once; of a repeated one the last counts, at the place of the first. */

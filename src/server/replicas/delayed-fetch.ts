@@ -1,6 +1,7 @@
 import type { ErrorName } from '../../error-codes.ts'
 import type { Isolation } from '../../storage/index.ts'
 import { type InLane, inOwnTurn, mapInSlices } from '../network/slices.ts'
+import type { Lane } from '../network/turns.ts'
 import type { FetchTarget } from './fetch-session.ts'
 import type { Partition } from './partition.ts'
 import type { DelayedOperation } from './purgatory.ts'
@@ -8,6 +9,10 @@ import { failedRead, type ReadResult, type ReplicaManager } from './manager.ts'
 
 /** For partitions that have changed while a fetch was read. */
 const REREAD_MS = 10
+/** Aborted transactions that each of a crowd of fetches may keep. A single batch can come with 10,000, which take 1 MB. */
+const FEW_ABORTED = 100
+/** In the place of a result that is read again before the answer. */
+const DROPPED = failedRead('UNKNOWN_SERVER_ERROR')
 
 /** A partition of a fetch: the partition to read, or the answer if it cannot be read. */
 export interface FetchPart {
@@ -85,6 +90,7 @@ class FetchReader {
   readonly #replicas: ReplicaManager
   readonly #limits: FetchLimits
   #bytes = 0
+  #aborted = 0
   #isSettled = false
 
   constructor(replicas: ReplicaManager, limits: FetchLimits) {
@@ -95,6 +101,10 @@ class FetchReader {
   /** See {@link FetchRead.isComplete}. */
   get isComplete(): boolean {
     return this.#isSettled || this.#bytes >= this.#limits.minBytes
+  }
+
+  get hasManyAborted(): boolean {
+    return this.#aborted > FEW_ABORTED
   }
 
   read({ target, partition }: FetchPart): ReadResult {
@@ -114,11 +124,16 @@ class FetchReader {
       rackId,
     })
     this.#bytes += recordsBytes(result)
-    const { errorCode, divergingEpoch, preferredReadReplica } = result
+    const { errorCode, data, divergingEpoch, preferredReadReplica } = result
     if (errorCode !== 0 || divergingEpoch !== undefined || preferredReadReplica !== undefined) {
       this.#isSettled = true
     }
-    return result
+    if (data?.abortedTransactions === undefined) return result
+    this.#aborted += data.abortedTransactions.length
+    // Without records nobody needs them.
+    return this.hasManyAborted && recordsBytes(result) === 0
+      ? { ...result, data: { ...data, abortedTransactions: [] } }
+      : result
   }
 }
 
@@ -139,6 +154,10 @@ export function recordsBytes({ data }: ReadResult): number {
   return data?.slice === undefined || data.firstEntryIncomplete ? 0 : data.slice.length
 }
 
+interface Waiter {
+  readonly lane: Pick<Lane, 'wait' | 'enter'>
+}
+
 /**
  * A fetch that was read and waits until there is enough, or its time has passed.
  *
@@ -148,7 +167,7 @@ export function recordsBytes({ data }: ReadResult): number {
 export class DelayedFetch implements DelayedOperation {
   readonly keys: readonly string[]
   readonly #replicas: ReplicaManager
-  readonly #connection: InLane
+  readonly #connection: Waiter
   readonly #parts: readonly FetchPart[]
   readonly #limits: FetchLimits
   readonly #complete: (results: readonly ReadResult[] | Promise<readonly ReadResult[]>) => void
@@ -164,7 +183,7 @@ export class DelayedFetch implements DelayedOperation {
   constructor(options: {
     readonly replicas: ReplicaManager
     /** Many partitions are read in turns of their own. */
-    readonly connection: InLane
+    readonly connection: Waiter
     readonly parts: readonly FetchPart[]
     /** What there was a moment ago, by part. */
     readonly found: readonly ReadResult[]
@@ -201,22 +220,41 @@ export class DelayedFetch implements DelayedOperation {
     this.#bytes += bytes - (this.#partBytes[place] ?? 0)
     this.#partBytes[place] = bytes
     if (!reader.isComplete && this.#bytes < this.#limits.minBytes) return false
-    if (this.#parts.length === 1) this.#complete([result])
+    if (reader.hasManyAborted) this.#complete(this.#readAsNew())
+    else if (this.#parts.length === 1) this.#complete([result])
     else this.expire()
     return true
   }
 
   expire(): void {
+    this.#complete(this.#readAll({ hasEntered: false }))
+  }
+
+  /** Thousands may end together. One that finds many aborted transactions drops them, and enters its lane as a new request does. */
+  async #readAsNew(): Promise<readonly ReadResult[]> {
+    await new Promise<void>((goOn) => this.#connection.lane.enter(goOn))
+    return this.#readAll({ hasEntered: true })
+  }
+
+  #readAll({
+    hasEntered,
+  }: {
+    readonly hasEntered: boolean
+  }): readonly ReadResult[] | Promise<readonly ReadResult[]> {
     const reader = new FetchReader(this.#replicas, this.#limits)
+    const isGivenUp = (): boolean => !hasEntered && reader.hasManyAborted
     const read = (part: FetchPart, place: number): ReadResult => {
+      if (isGivenUp()) return DROPPED
       const now = this.#current(part)
       const unchanged = now.partition === part.partition ? this.#unchanged[place] : undefined
-      return unchanged ?? reader.read(now)
+      const result = unchanged ?? reader.read(now)
+      return isGivenUp() ? DROPPED : result
     }
+    const connection = this.#connection
     const parts = this.#parts
-    this.#complete(
-      inOwnTurn(this.#connection, parts.length, () =>
-        mapInSlices(this.#connection, parts, read, (results) => results),
+    return inOwnTurn<readonly ReadResult[]>(connection, parts.length, () =>
+      mapInSlices(connection, parts, read, (results) =>
+        isGivenUp() ? this.#readAsNew() : results,
       ),
     )
   }

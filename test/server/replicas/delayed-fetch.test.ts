@@ -1,5 +1,7 @@
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { expect, it, vi } from 'vitest'
-import { BatchBuilder } from '../../../src/records/batch-builder.ts'
+import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import { TURNS } from '../../../src/server/network/turns.ts'
 import {
   DelayedFetch,
@@ -8,7 +10,8 @@ import {
 } from '../../../src/server/replicas/delayed-fetch.ts'
 import type { ReadResult, ReplicaManager } from '../../../src/server/replicas/manager.ts'
 import type { Partition } from '../../../src/server/replicas/partition.ts'
-import { served } from '../../support/server/served.ts'
+import { callJson } from '../../support/protocol/json-requests.ts'
+import { connected, served } from '../../support/server/served.ts'
 
 const PARTITIONS = 50
 
@@ -104,3 +107,77 @@ it('is answered at once if what was appended between its turns takes long to rea
   expect(reads).toHaveBeenCalledTimes(PARTITIONS + 2)
   expect((await read).isComplete).toBe(true)
 })
+
+/** Transactions that are all open together, and are then aborted. */
+function abortMany(replicas: ReplicaManager, partition: Partition, count: number): void {
+  const producers = Array.from({ length: count }, (_, i) => ({
+    producerId: BigInt(i),
+    producerEpoch: 0,
+  }))
+  for (const producer of producers) {
+    const builder = new BatchBuilder({ ...producer, baseSequence: 0, isTransactional: true })
+    builder.append(0n, { key: null, value: null })
+    replicas.append(partition, builder.build() ?? expect.fail('no batch'))
+  }
+  for (const producer of producers) {
+    const end = { type: 'ABORT', coordinatorEpoch: 0 } as const
+    const marker = buildEndTransactionMarker(end, { ...producer, timestamp: 0n })
+    replicas.append(partition, marker, { origin: 'coordinator' })
+  }
+}
+
+it.each([1, 2])(
+  'a fetch of %i partitions that finds many aborted transactions enters its lane before it keeps them',
+  async (count) => {
+    const { replicas, parts, partitionOf } = await servedParts(count)
+    const limits = { minBytes: 1, maxBytes: 1e6, isolation: 'read_committed' } as const
+    const entering: (() => void)[] = []
+    const lane = {
+      wait: (work: () => void): void => void setImmediate(work),
+      enter: (work: () => void): void => void entering.push(work),
+    }
+    const connection = { lane }
+    const found = await readFetch({ replicas, connection }, parts, limits, (all) => all.results)
+    const answer = new Promise<readonly ReadResult[]>((complete, fail) => {
+      const options = { replicas, connection, parts, found, limits, complete, fail }
+      replicas.fetches.tryCompleteElseWatch(new DelayedFetch(options), 60_000)
+    })
+    abortMany(replicas, partitionOf(0), 101)
+    await expect.poll(() => entering).toHaveLength(1)
+    entering[0]?.()
+    const results = await answer
+    expect(results.map(({ errorCode }) => errorCode)).toEqual(parts.map(() => 0))
+    expect(results[0]?.data?.abortedTransactions).toHaveLength(101)
+  },
+)
+
+it.each([0, 1_000_000])(
+  'a waiting fetch of %i bytes does not keep many aborted transactions',
+  async (partitionMaxBytes) => {
+    const broker = await served({ topics: { orders: {} } })
+    const { replicas } = broker.services
+    const partition = replicas.partition('orders', 0)
+    if (typeof partition === 'string') expect.fail(partition)
+    abortMany(replicas, partition, 101)
+    const lists: WeakRef<object>[] = []
+    const read = replicas.read.bind(replicas)
+    replicas.read = (request) => {
+      const result = read({ ...request, minOneMessage: false, fetchOffset: 100n })
+      const aborted = result.data?.abortedTransactions ?? []
+      if (aborted.length === 101) lists.push(new WeakRef(aborted))
+      return result
+    }
+    const wanted = { partition: 0, fetchOffset: 0, partitionMaxBytes, logStartOffset: -1 }
+    const epochs = { currentLeaderEpoch: -1, lastFetchedEpoch: -1 }
+    const answer = callJson(await connected(broker), 'Fetch', 12, {
+      ...{ replicaId: -1, maxWaitMs: 60_000, minBytes: 1e6, maxBytes: 1e6, isolationLevel: 1 },
+      ...{ sessionId: 0, sessionEpoch: -1, forgottenTopicsData: [], rackId: '' },
+      topics: [{ topic: 'orders', partitions: [{ ...wanted, ...epochs }] }],
+    })
+    await Promise.race([answer, vi.waitFor(() => expect(replicas.fetches.size).toBe(1), 10_000)])
+    setFlagsFromString('--expose-gc')
+    const collectGarbage = runInNewContext('gc') as () => void
+    collectGarbage()
+    expect(lists.map((list) => list.deref()?.constructor)).toEqual([undefined])
+  },
+)
