@@ -1,4 +1,5 @@
 import { strict as assert } from 'node:assert'
+import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { DESCRIBE_LOG_DIRS_REQUEST } from '../../src/protocol/messages/describe-log-dirs-request.ts'
 import { DESCRIBE_PRODUCERS_REQUEST } from '../../src/protocol/messages/describe-producers-request.ts'
@@ -165,6 +166,24 @@ export const ATTACKS_BY_CHOICE: readonly Attack[] = [
       const startedAt = performance.now()
       await client.call(LIST_OFFSETS, 7, search('none', 1100))
       return `answered after ${(performance.now() - startedAt).toFixed(0)} ms`
+    },
+  },
+  {
+    name: '600 clients that search a batch of 1 MB which unpacks to 30 MB',
+    run: async (port) => {
+      await createTopics(port, ['bomb'])
+      const builder = new BatchBuilder({ compressionType: 'zstd' })
+      const value = Buffer.concat([randomBytes(950_000), Buffer.alloc(30_000_000)])
+      builder.append(BigInt(Date.now()), { key: null, value })
+      const client = await AttackClient.connect(port)
+      await client.call(PRODUCE, 9, produceTo([{ name: 'bomb', records: builder.build() ?? null }]))
+      let found = 0
+      const all = (await connectAll(port, 600)).map(async (each) => {
+        const answer = await each.call(LIST_OFFSETS, 7, search('bomb', 1))
+        if (answer?.topics[0]?.partitions[0]?.offset === 0n) found++
+      })
+      await Promise.race([Promise.all(all), sleep(20_000)])
+      return `${found} have found it`
     },
   },
   {

@@ -1,5 +1,6 @@
 import { APIS } from '../../protocol/api-keys.ts'
 import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
+import { CompressionFailedError } from '../../errors.ts'
 import {
   LIST_OFFSETS_REQUEST,
   type ListOffsetsPartition,
@@ -14,6 +15,7 @@ import {
 import { LATEST_TIMESTAMP, type BatchCodecs, type Steps } from '../../storage/index.ts'
 import { errorNameOf } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { Lock } from '../lock.ts'
 import { eachInSteps } from '../steps.ts'
 import { inSlices } from '../network/slices.ts'
 import type { BrokerServices } from './broker-services.ts'
@@ -34,9 +36,12 @@ const LEADER_EPOCH_VERSION = 4
 const EARLIEST = -2n
 /** Each partition may have a batch to unpack. Clients have given up by then. */
 const MOST_MS = 30_000
+/** Searches that keep a batch for the thread that unpacks, or what it has made of one. */
+const UNPACKING_AT_ONCE = 2
 
 /** Kafka: core/server/KafkaApis.scala, handleListOffsetRequest; core/cluster/Partition.scala, fetchOffsetForTimestamp */
 export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
+  const unpacking = new Lock(UNPACKING_AT_ONCE)
   return serveApi({
     api: APIS.ListOffsets,
     request: LIST_OFFSETS_REQUEST,
@@ -45,11 +50,12 @@ export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
     handle: (request, { apiVersion, connection, rights }) => {
       /** How often each partition is named, by topic. */
       const asked = new Map<string, Map<number, number>>()
-      const codecs = replicas.codecs.until(connection.signal)
+      const own = replicas.codecs.until(connection.signal)
       const endMs = performance.now() + MOST_MS
       const answer = function* (
         name: string,
         wanted: ListOffsetsPartition,
+        codecs: BatchCodecs,
       ): Steps<ListOffsetsPartitionResponse> {
         if (!rights.may('describe', 'topic', name)) {
           return refused(wanted, 'TOPIC_AUTHORIZATION_FAILED')
@@ -77,7 +83,7 @@ export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
         for (const { name, partitions } of request.topics) {
           const answers: ListOffsetsPartitionResponse[] = []
           for (const wanted of partitions) {
-            answers.push(yield* answer(name, wanted))
+            answers.push(yield* withPlace(unpacking, own, (codecs) => answer(name, wanted, codecs)))
             yield
           }
           topics.push({ name, partitions: answers })
@@ -87,6 +93,30 @@ export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
       return inSlices(connection, answerAll())
     },
   })
+}
+
+/** A search needs a place once it has a batch to unpack. If none is free, it waits without the batch, and begins again. */
+function* withPlace<Result>(
+  places: Lock,
+  codecs: BatchCodecs,
+  search: (codecs: BatchCodecs) => Steps<Result>,
+): Steps<Result> {
+  const place = { isHeld: false, wasRefused: false }
+  const decompress: BatchCodecs['decompress'] = (...batch) => {
+    if (!place.isHeld) {
+      place.wasRefused = places.isFull
+      if (place.wasRefused) throw new CompressionFailedError('other searches come first')
+      place.isHeld = true
+      void places.take()
+    }
+    return codecs.decompress(...batch)
+  }
+  try {
+    const result = yield* search({ ...codecs, decompress })
+    return place.wasRefused ? yield* places.hold(search(codecs)) : result
+  } finally {
+    if (place.isHeld) places.release()
+  }
 }
 
 function* lookup(

@@ -1,0 +1,44 @@
+import { expect, it, vi } from 'vitest'
+import { BatchBuilder } from '../../../src/records/batch-builder.ts'
+import { PreparationThread } from '../../../src/storage/append/preparation-thread.ts'
+import { callJson } from '../../support/protocol/json-requests.ts'
+import { connected, served } from '../../support/server/served.ts'
+
+const CLIENTS = 5
+
+it('two searches at most keep a batch for the thread that unpacks, and others need no place', async () => {
+  const broker = await served({ topics: { orders: { partitions: 2 } } })
+  const { replicas } = broker.services
+  for (const [index, bytes] of [5_000_000, 10].entries()) {
+    const builder = new BatchBuilder({ compressionType: 'gzip' })
+    builder.append(7n, { key: null, value: Buffer.alloc(bytes) })
+    const partition = replicas.partition('orders', index)
+    if (typeof partition === 'string') expect.fail(partition)
+    replicas.append(partition, builder.build() ?? expect.fail('no batch'))
+  }
+  let goOn = (): void => undefined
+  const held = new Promise<void>((resolve) => (goOn = resolve))
+  const thread = new PreparationThread()
+  const decompress = vi
+    .spyOn(replicas.codecs, 'decompress')
+    .mockImplementation((...batch) => held.then(() => thread.decompress(...batch)))
+  const log = broker.logs.logs.get('orders-0')?.log ?? expect.fail('no log')
+  const searches = vi.spyOn(log, 'offsetForTimestampInSteps')
+  const search = async (partitionIndex: number): Promise<unknown> => {
+    const partitions = [{ partitionIndex, currentLeaderEpoch: -1, timestamp: 1 }]
+    const request = { replicaId: -1, isolationLevel: 0, topics: [{ name: 'orders', partitions }] }
+    return callJson(await connected(broker), 'ListOffsets', 7, request)
+  }
+  const found = { topics: [{ partitions: [{ errorCode: 0, offset: 0, timestamp: 7 }] }] }
+
+  const answers = Promise.all(Array.from({ length: CLIENTS }, () => search(0)))
+  await expect.poll(() => searches.mock.calls.length).toBe(CLIENTS)
+  expect(await search(1)).toMatchObject(found)
+  expect(decompress).toHaveBeenCalledTimes(2)
+  goOn()
+  for (const answer of await answers) expect(answer).toMatchObject(found)
+  // All places are free again.
+  expect(await search(0)).toMatchObject(found)
+  expect(decompress).toHaveBeenCalledTimes(CLIENTS + 1)
+  thread.close()
+})
