@@ -219,3 +219,4 @@ export { ensureLossAccepted, lostRecords, type LostRecords } from './writer/lost
 export { keepCuts } from './writer/opening-backup.ts'
 export { PartitionWriter, type PartitionWriterOptions } from './writer/partition-writer.ts'
 export { RootSession } from './writer/root-session.ts'
+export { afterPromises } from './aside/after-promises.ts'

@@ -1,5 +1,5 @@
-import { nextTick } from 'node:process'
 import { setImmediate } from 'node:timers'
+import { afterPromises } from '../../storage/index.ts'
 
 /** How long work goes on before sockets and timers get a turn of the event loop. */
 export const TURN_MS = 2
@@ -214,8 +214,7 @@ class Queue {
 export const TURNS = new Turns({
   now: () => performance.now(),
   nextTurn: (work) => void setImmediate(work),
-  // Node runs a tick that a promise has asked for when no promise is left.
-  afterPromises: (work) => void Promise.resolve(work).then(nextTick),
+  afterPromises,
 })
 
 /** All that are not Kafka's share a lane. */

@@ -1,6 +1,6 @@
-// Not the global ones, which a test beside the broker may replace.
-import { nextTick } from 'node:process'
+// Not the global one, which a test beside the broker may replace.
 import { setImmediate } from 'node:timers'
+import { afterPromises } from './after-promises.ts'
 
 /** How long those who have waited, in all lines together, may use the event loop before others get a turn. */
 const TURN_MS = 5
@@ -52,9 +52,4 @@ function letNextGo(): void {
   }
   ready.shift()?.()
   afterPromises(letNextGo)
-}
-
-/** Node runs a tick that a promise has asked for when no promise is left. */
-function afterPromises(work: () => void): void {
-  void Promise.resolve(work).then(nextTick)
 }
