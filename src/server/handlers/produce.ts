@@ -70,6 +70,7 @@ export function produceHandler(services: BrokerServices): ApiHandler {
     request: PRODUCE_REQUEST,
     response: PRODUCE_RESPONSE,
     namesPartitions: true,
+    keepsNoBytes: true,
     handle: (request, context) => {
       const parts = partsOf(request)
       return mapInSlices(

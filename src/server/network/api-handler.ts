@@ -41,6 +41,8 @@ export interface ApiSpec<Request, Response> {
   readonly waitsForOthers?: boolean
   /** A short request can ask for all that the broker keeps of a kind. Its lane begins no other while a long answer is made. */
   readonly listsAll?: boolean
+  /** Neither the broker nor the response keeps bytes of a request. Its frame is freed as soon as it is released. */
+  readonly keepsNoBytes?: boolean
   /** What the answer has many of, if the request does not show it. */
   readonly answeredElements?: (request: Request) => number
   /** The files from which a response is sent. */
@@ -63,6 +65,8 @@ export interface ApiHandler {
   readonly maxElements: number
   /** See {@link ApiSpec.namesPartitions}. */
   readonly namesPartitions: boolean
+  /** See {@link ApiSpec.keepsNoBytes}. */
+  readonly keepsNoBytes?: boolean
   /** First and last version that ApiVersions lists, both included; Produce starts at 0, which is not served. */
   readonly versions: readonly [first: number, last: number]
   /** Decodes the request's body, for interceptors. */
@@ -170,6 +174,7 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     writes: spec.writes === true,
     maxElements: spec.maxElements ?? DEFAULT_MAX_ELEMENTS,
     namesPartitions: spec.namesPartitions === true,
+    keepsNoBytes: spec.keepsNoBytes === true,
     versions: api.advertised,
     read: (reader, apiVersion) => request.read(reader, apiVersion),
     handle: (reader, context, correlationId, onRequest) => {

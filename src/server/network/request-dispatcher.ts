@@ -94,6 +94,7 @@ export class RequestDispatcher {
     if (this.#interceptors?.concern(api.key) === true) {
       return this.#interceptors.handle({ frame, context, correlationId }, handler)
     }
+    if (handler.keepsNoBytes) connection.freeOnRelease(frame)
     return handler.handle(reader, context, correlationId)
   }
 

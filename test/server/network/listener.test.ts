@@ -201,6 +201,26 @@ it('no response and the next request is taken; an end is an end; a failure ends 
   expect(await other.text()).toBe('fine')
 })
 
+it('frees a large frame once it is answered, if its handler wants that and has not failed', async () => {
+  const frames: Buffer[] = []
+  const listener = await listen(async (frame, connection) => {
+    const wish = frame.toString('latin1', 0, 4)
+    frames.push(frame)
+    if (wish !== 'keep') connection.freeOnRelease(frame)
+    await turn()
+    if (wish === 'fail') throw new Error('failed')
+    return { parts: [framed(String(frame.length))] }
+  })
+  const client = new Client(listener)
+  client.send(Buffer.alloc(MIB, 'free'), Buffer.alloc(MIB, 'keep'), 'free', 'free')
+  client.send(Buffer.alloc(MIB, 'fail'))
+  for (const length of [MIB, MIB, 4, 4]) expect(String(await client.receive())).toBe(`${length}`)
+  expect(await client.receive()).toBeUndefined()
+  expect(frames.map(({ buffer }) => buffer.byteLength === 0)).toEqual([
+    ...[true, false, false, false, false],
+  ])
+})
+
 it('sends ranges of files between bytes, and releases them when they are sent', async () => {
   const path = join(temporaryFolder(), 'data')
   const bytes = Buffer.alloc(10 * MIB, 'kafkats ')
