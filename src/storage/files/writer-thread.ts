@@ -153,8 +153,23 @@ export class WriterThread implements Writer {
       this.#collect()
     })
     worker.on('error', () => undefined).unref()
+    worker.on('exit', () => {
+      if (this.#running?.worker === worker) this.#abandon()
+    })
     this.#nextSlot = 0
     return { worker, memory }
+  }
+
+  /** The thread has died. The event loop writes what is left, and all that comes until the next attempt. */
+  #abandon(): void {
+    this.#running = undefined
+    this.#isReady = false
+    for (const job of this.#begun.splice(0)) {
+      if (job.slot !== undefined)
+        Atomics.compareExchange(job.slot, ring.STATE, ring.BEGUN, ring.FAILED)
+      job.stop()
+    }
+    this.#fill()
   }
 
   #endIfIdle(): void {

@@ -1,6 +1,8 @@
+import { once } from 'node:events'
 import { closeSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import type { Worker } from 'node:worker_threads'
 import fc from 'fast-check'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { WriterThread } from '../../../src/storage/files/writer-thread.ts'
@@ -84,4 +86,18 @@ it('leaves writes to the event loop if the system has no thread, and does not as
   thread.noteWrite(1000)
   expect([thread.takes(4 * KIB), thread.takes(4 * KIB)]).toEqual([false, false])
   expect(entry).toHaveBeenCalledOnce()
+})
+
+it('gives its writes back if the thread dies', async () => {
+  const starting = once(process, 'worker')
+  const thread = await started(2)
+  const [worker] = (await starting) as [Worker]
+  const { fd } = opened()
+  let held = 0
+  const hold = () => (held++, { fd, release: () => void held-- })
+  const ended = worker.terminate()
+  const jobs = [0, 1, 2, 3].map((i) => thread.write(Buffer.alloc(4 * KIB), i * 4 * KIB, hold))
+  await Promise.all([ended, thread.room, ...jobs.map(({ done }) => done)])
+  expect(jobs.slice(2).map((job) => job.stop())).toEqual(['not begun', 'not begun'])
+  expect([held, thread.takes(4 * KIB)]).toEqual([0, false])
 })
