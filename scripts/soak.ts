@@ -17,6 +17,7 @@ import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { median } from '../benchmarks/peers/statistics.ts'
+import { memoryOf } from '../benchmarks/serve/brokers.ts'
 import { KafkaTools } from '../benchmarks/serve/tools.ts'
 import { randomNumbers } from '../src/operations/bench/workload.ts'
 import { committedIn } from '../test/support/committed.ts'
@@ -27,7 +28,6 @@ import { classPath } from '../test/support/kafka/oracle.ts'
 const SETTLED_MS = 5 * 60_000
 const SAMPLE_MS = 5000
 const VERIFY_MS = 3 * 60_000
-const PAGE_BYTES = 4096
 /** Of the medians of a whole run, beyond those after five minutes. */
 const MOST_GROWTH = 1.1
 const KEYS = 2000
@@ -210,17 +210,18 @@ const topics = (): Promise<void> =>
 
 interface Sample {
   readonly ms: number
-  readonly residentMb: number
+  /** Resident, without mapped files: the system drops those, which would hide a growth. */
+  readonly anonymousMb: number
   readonly descriptors: number
 }
 const samples: Sample[] = []
 const began = Date.now()
 const observe = async (): Promise<void> => {
   while (!isOver()) {
-    const pages = Number(readFileSync(`/proc/${broker.pid}/statm`, 'latin1').split(' ')[1])
+    const status = readFileSync(`/proc/${broker.pid}/status`, 'latin1')
     const descriptors = readdirSync(`/proc/${broker.pid}/fd`).length
-    const residentMb = (pages * PAGE_BYTES) / 1e6
-    samples.push({ ms: Date.now() - began, residentMb, descriptors })
+    const anonymousMb = memoryOf(status, 'RssAnon') / 1e6
+    samples.push({ ms: Date.now() - began, anonymousMb, descriptors })
     await sleep(SAMPLE_MS)
   }
 }
@@ -238,8 +239,8 @@ const verifying = async (): Promise<void> => {
   while (Date.now() + VERIFY_MS < end) {
     await sleep(VERIFY_MS)
     await verify(`after ${Math.round((Date.now() - began) / 60_000)} minutes`)
-    const { residentMb, descriptors } = samples.at(-1) ?? { residentMb: 0, descriptors: 0 }
-    console.log(`${residentMb.toFixed(0)} MB, ${descriptors} descriptors, ${show(counts)}`)
+    const { anonymousMb, descriptors } = samples.at(-1) ?? { anonymousMb: 0, descriptors: 0 }
+    console.log(`${anonymousMb.toFixed(0)} MB, ${descriptors} descriptors, ${show(counts)}`)
   }
 }
 
@@ -269,7 +270,7 @@ if (lostKeys.length > 0) problems.push(`${lostKeys.length} keys have lost their 
 const lostValues = [...committed].filter((value) => !found.ledger.has(value))
 if (lostValues.length > 0) problems.push(`${lostValues.length} committed records are gone`)
 
-for (const what of ['residentMb', 'descriptors'] as const) {
+for (const what of ['anonymousMb', 'descriptors'] as const) {
   const of = (from: number, to: number): number =>
     median(samples.filter(({ ms }) => ms >= from && ms < to).map((sample) => sample[what]))
   const last = Date.now() - began

@@ -233,7 +233,7 @@ export function cpuSecondsOf(stat: string): number {
   return (Number(fields[11]) + Number(fields[12])) / TICKS
 }
 
-export function memoryOf(status: string, which: 'VmRSS' | 'VmHWM'): number {
+export function memoryOf(status: string, which: 'VmRSS' | 'VmHWM' | 'RssAnon'): number {
   return Number(new RegExp(`^${which}:\\s+(\\d+) kB$`, 'm').exec(status)?.[1]) * 1024
 }
 
