@@ -33,6 +33,27 @@ export interface LoadedGroup {
   readonly stateTimestamp: bigint
 }
 
+/** Who is in a group, and what it waits for. */
+class Roster {
+  readonly members = new Map<string, GroupMember>()
+  readonly staticMembers = new Map<string, string>()
+  readonly pendingMembers = new Map<string, RestartableTimer>()
+  readonly pendingSync = new Set<string>()
+  /** By name of a protocol: how many members support it. */
+  readonly supporters = new Map<string, number>()
+  readonly joinTimer: RestartableTimer
+  readonly syncTimer: RestartableTimer
+  readonly sessionsTimer: RestartableTimer
+
+  constructor(clock: Clock) {
+    this.joinTimer = new RestartableTimer(clock)
+    this.syncTimer = new RestartableTimer(clock)
+    this.sessionsTimer = new RestartableTimer(clock)
+  }
+}
+
+const NO_MEMBERS: ReadonlyMap<string, GroupMember> = new Map()
+
 /**
  * A group of the classic protocol: members, generation and state. It holds the state; `groups/membership.ts`
  * decides on transitions.
@@ -45,16 +66,8 @@ export class ClassicGroup {
   readonly type = 'classic'
   readonly groupId: string
   readonly #clock: Clock
-  readonly #members = new Map<string, GroupMember>()
-  readonly #staticMembers = new Map<string, string>()
-  /** Members that were assigned an id and have not joined with it yet, with the timer that drops them. */
-  readonly pendingMembers = new Map<string, RestartableTimer>()
-  /** Members of this generation that have not synced. */
-  readonly pendingSync = new Set<string>()
-  readonly joinTimer: RestartableTimer
-  readonly syncTimer: RestartableTimer
-  /** Runs after a join phase until the sessions of all members have started. */
-  readonly sessionsTimer: RestartableTimer
+  /** Undefined until somebody joins: most groups only keep offsets, and this takes a kilobyte. */
+  #roster: Roster | undefined
   #state: GroupState = 'Empty'
   #previousState: GroupState | undefined
   /** When the state was entered; −1 if an old record does not hold it. */
@@ -70,8 +83,6 @@ export class ClassicGroup {
   leader: string | null = null
   /** The members' metadata when the generation began, until somebody asks for its topics. */
   #subscriptions: Buffer[] | ReadonlySet<string> | undefined
-  /** By name of a protocol: how many members support it. Most groups have no members, and no map. */
-  #supporters: Map<string, number> | undefined
   #protocolBytes = 0
   #subscriptionBytes = 0
   /** A member joined during the initial delay, which is therefore extended. */
@@ -81,9 +92,6 @@ export class ClassicGroup {
     this.groupId = groupId
     this.#clock = clock
     this.#stateTimestamp = BigInt(clock.now())
-    this.joinTimer = new RestartableTimer(clock)
-    this.syncTimer = new RestartableTimer(clock)
-    this.sessionsTimer = new RestartableTimer(clock)
   }
 
   /** A group as its record has it: with members it is Stable, without Empty. */
@@ -99,9 +107,9 @@ export class ClassicGroup {
     group.generation = loaded.generation
     group.protocolType = loaded.protocolType
     group.protocolName = loaded.protocolName
-    group.#state = group.#members.size === 0 ? 'Empty' : 'Stable'
+    group.#state = group.members.size === 0 ? 'Empty' : 'Stable'
     group.#stateTimestamp = loaded.stateTimestamp
-    if (group.leader !== null && !group.#members.has(group.leader)) {
+    if (group.leader !== null && !group.members.has(group.leader)) {
       group.leader = group.#firstMember()
     }
     group.#keepSubscriptions()
@@ -126,7 +134,34 @@ export class ClassicGroup {
   }
 
   get members(): ReadonlyMap<string, GroupMember> {
-    return this.#members
+    return this.#roster?.members ?? NO_MEMBERS
+  }
+
+  /** Members that were assigned an id and have not joined with it yet, with the timer that drops them. */
+  get pendingMembers(): Map<string, RestartableTimer> {
+    return this.#own.pendingMembers
+  }
+
+  /** Members of this generation that have not synced. */
+  get pendingSync(): Set<string> {
+    return this.#own.pendingSync
+  }
+
+  get joinTimer(): RestartableTimer {
+    return this.#own.joinTimer
+  }
+
+  get syncTimer(): RestartableTimer {
+    return this.#own.syncTimer
+  }
+
+  /** Runs after a join phase until the sessions of all members have started. */
+  get sessionsTimer(): RestartableTimer {
+    return this.#own.sessionsTimer
+  }
+
+  get #own(): Roster {
+    return (this.#roster ??= new Roster(this.#clock))
   }
 
   /** What its members say of their protocols, and their assignments. */
@@ -145,7 +180,7 @@ export class ClassicGroup {
   #count({ protocols, assignment }: GroupMember, by: 1 | -1): void {
     this.#revision++
     this.#protocolBytes += by * (sizeOfProtocols(protocols) + assignment.length)
-    const supporters = (this.#supporters ??= new Map<string, number>())
+    const { supporters } = this.#own
     for (const name of new Set(protocols.map((protocol) => protocol.name))) {
       const count = (supporters.get(name) ?? 0) + by
       if (count > 0) supporters.set(name, count)
@@ -168,13 +203,13 @@ export class ClassicGroup {
   }
 
   get hasAllMembersJoined(): boolean {
-    return this.#members.size === this.#awaitingJoinCount && this.pendingMembers.size === 0
+    return this.members.size === this.#awaitingJoinCount && this.pendingMembers.size === 0
   }
 
   /** The largest rebalance timeout of the members. */
   get rebalanceTimeoutMs(): number {
     let longest = 0
-    for (const { rebalanceTimeoutMs } of this.#members.values()) {
+    for (const { rebalanceTimeoutMs } of this.members.values()) {
       longest = Math.max(longest, rebalanceTimeoutMs)
     }
     return longest
@@ -190,7 +225,7 @@ export class ClassicGroup {
 
   /** Id of the static member with this instance id. */
   staticMember(groupInstanceId: string): string | undefined {
-    return this.#staticMembers.get(groupInstanceId)
+    return this.#roster?.staticMembers.get(groupInstanceId)
   }
 
   transitionTo(state: GroupState): void {
@@ -206,19 +241,19 @@ export class ClassicGroup {
   /** Checks a member's id and instance id. @returns the error if they do not match */
   check(memberId: string, groupInstanceId: string | null): ErrorName | undefined {
     if (groupInstanceId !== null) {
-      const known = this.#staticMembers.get(groupInstanceId)
+      const known = this.#roster?.staticMembers.get(groupInstanceId)
       if (known === undefined) return 'UNKNOWN_MEMBER_ID'
       if (known !== memberId) return 'FENCED_INSTANCE_ID'
     }
-    return this.#members.has(memberId) ? undefined : 'UNKNOWN_MEMBER_ID'
+    return this.members.has(memberId) ? undefined : 'UNKNOWN_MEMBER_ID'
   }
 
   add(member: GroupMember): void {
     const { memberId, groupInstanceId } = member
-    if (groupInstanceId !== null) this.#staticMembers.set(groupInstanceId, memberId)
-    if (this.#members.size === 0) this.protocolType = member.protocolType
+    if (groupInstanceId !== null) this.#own.staticMembers.set(groupInstanceId, memberId)
+    if (this.members.size === 0) this.protocolType = member.protocolType
     this.leader ??= memberId
-    this.#members.set(memberId, member)
+    this.#own.members.set(memberId, member)
     this.#count(member, 1)
     if (member.awaitingJoin !== undefined) this.#awaitingJoinCount++
     this.removePending(memberId)
@@ -226,13 +261,13 @@ export class ClassicGroup {
 
   /** Takes a member away, with its timer; who waits for an answer must have got one. */
   remove(memberId: string): void {
-    const member = this.#members.get(memberId)
+    const member = this.members.get(memberId)
     if (member !== undefined) {
-      this.#members.delete(memberId)
+      this.#own.members.delete(memberId)
       this.#count(member, -1)
       member.session.stop()
       if (member.awaitingJoin !== undefined) this.#awaitingJoinCount--
-      if (member.groupInstanceId !== null) this.#staticMembers.delete(member.groupInstanceId)
+      if (member.groupInstanceId !== null) this.#own.staticMembers.delete(member.groupInstanceId)
     }
     if (this.leader === memberId) this.leader = this.#firstMember()
     this.removePending(memberId)
@@ -245,7 +280,7 @@ export class ClassicGroup {
   }
 
   #firstMember(): string | null {
-    const [first] = this.#members.keys()
+    const [first] = this.members.keys()
     return first ?? null
   }
 
@@ -258,12 +293,12 @@ export class ClassicGroup {
     oldMemberId: string,
     newMemberId: string,
   ): GroupMember {
-    const old = this.#members.get(oldMemberId)
+    const old = this.members.get(oldMemberId)
     assert(old !== undefined, `group ${this.groupId} has no member ${oldMemberId}`)
     this.answerJoin(old, refusedJoin('FENCED_INSTANCE_ID', oldMemberId))
     old.answerSync(refusedSync('FENCED_INSTANCE_ID'))
     old.session.stop()
-    this.#members.delete(oldMemberId)
+    this.#own.members.delete(oldMemberId)
     const { clientId, clientHost, protocolType, protocols, assignment } = old
     const { rebalanceTimeoutMs, sessionTimeoutMs } = old
     const replaced = new GroupMember(
@@ -277,10 +312,10 @@ export class ClassicGroup {
         sessionTimeoutMs,
       },
     )
-    this.#members.set(newMemberId, replaced)
+    this.#own.members.set(newMemberId, replaced)
     this.#revision++
     if (this.leader === oldMemberId) this.leader = newMemberId
-    this.#staticMembers.set(groupInstanceId, newMemberId)
+    this.#own.staticMembers.set(groupInstanceId, newMemberId)
     return replaced
   }
 
@@ -312,8 +347,8 @@ export class ClassicGroup {
   /** The leader stays if it has joined again, else one that has takes its place. @returns whether there is one */
   electJoinedLeader(): boolean {
     if (this.leader === null) return false
-    if (this.#members.get(this.leader)?.awaitingJoin !== undefined) return true
-    for (const { memberId, awaitingJoin } of this.#members.values()) {
+    if (this.members.get(this.leader)?.awaitingJoin !== undefined) return true
+    for (const { memberId, awaitingJoin } of this.members.values()) {
       if (awaitingJoin === undefined) continue
       this.leader = memberId
       return true
@@ -324,9 +359,9 @@ export class ClassicGroup {
   /** The join phase is over: with members a protocol is chosen and they are to sync, without the group is Empty. */
   beginGeneration(): void {
     this.generation = (this.generation + 1) | 0
-    this.protocolName = this.#members.size === 0 ? null : this.selectProtocol()
+    this.protocolName = this.members.size === 0 ? null : this.selectProtocol()
     this.#keepSubscriptions()
-    this.transitionTo(this.#members.size === 0 ? 'Empty' : 'CompletingRebalance')
+    this.transitionTo(this.members.size === 0 ? 'Empty' : 'CompletingRebalance')
     this.pendingSync.clear()
   }
 
@@ -334,7 +369,7 @@ export class ClassicGroup {
   selectProtocol(): string {
     const candidates = this.#candidateProtocols()
     const votes = new Map(hashMapOrder([...candidates], javaStringHash).map((name) => [name, 0]))
-    for (const member of this.#members.values()) {
+    for (const member of this.members.values()) {
       const vote = member.vote(candidates)
       if (vote !== undefined) votes.set(vote, (votes.get(vote) ?? 0) + 1)
     }
@@ -347,12 +382,12 @@ export class ClassicGroup {
   }
 
   #candidateProtocols(): Set<string> {
-    const [first] = this.#members.values()
+    const [first] = this.members.values()
     return new Set(first?.protocols.map(({ name }) => name).filter((name) => this.#isCommon(name)))
   }
 
   #isCommon(protocolName: string): boolean {
-    return (this.#supporters?.get(protocolName) ?? 0) === this.#members.size
+    return (this.#roster?.supporters.get(protocolName) ?? 0) === this.members.size
   }
 
   /** Someone with these protocols may join. */
@@ -364,7 +399,7 @@ export class ClassicGroup {
 
   /** All members, as the leader gets them. */
   joinedMembers(): JoinedMember[] {
-    return Array.from(this.#members.values(), (member) => ({
+    return Array.from(this.members.values(), (member) => ({
       memberId: member.memberId,
       groupInstanceId: member.groupInstanceId,
       metadata: member.metadata(this.protocolName),
@@ -373,8 +408,8 @@ export class ClassicGroup {
 
   #keepSubscriptions(): void {
     const isKnown =
-      this.usesConsumerProtocol && (this.#members.size === 0 || this.protocolName !== null)
-    const members = isKnown ? this.#members.values() : []
+      this.usesConsumerProtocol && (this.members.size === 0 || this.protocolName !== null)
+    const members = isKnown ? this.members.values() : []
     const subscriptions = Array.from(members, (member) => member.metadata(this.protocolName))
     this.#subscriptions = isKnown ? subscriptions : undefined
     this.#subscriptionBytes = subscriptions.reduce((sum, { length }) => sum + length, 0)
@@ -382,10 +417,11 @@ export class ClassicGroup {
 
   /** Stops all timers of the group. */
   stopTimers(): void {
+    if (this.#roster === undefined) return
     this.joinTimer.stop()
     this.syncTimer.stop()
     this.sessionsTimer.stop()
-    for (const { session } of this.#members.values()) session.stop()
+    for (const { session } of this.members.values()) session.stop()
     for (const timer of this.pendingMembers.values()) timer.stop()
   }
 }

@@ -35,15 +35,13 @@ export function listGroupsHandler({ groups }: BrokerServices): ApiHandler {
         (seesAll || rights.may('describe', 'group', groupId)) &&
         (types.size === 0 || types.has(type)) &&
         (states.size === 0 || states.has(state.toLowerCase()))
-      const one = (group: ListedGroup): ListedGroupOfVersion => {
-        const { groupId, protocolType, state, type } = group
-        return {
-          groupId,
-          protocolType,
-          ...(apiVersion >= STATE_VERSION && { groupState: state }),
-          ...(apiVersion >= TYPE_VERSION && { groupType: type }),
-        }
-      }
+      // Without a spread, whose objects take several times the memory.
+      const one = ({ groupId, protocolType, state, type }: ListedGroup): ListedGroupOfVersion => ({
+        groupId,
+        protocolType,
+        groupState: apiVersion >= STATE_VERSION ? state : undefined,
+        groupType: apiVersion >= TYPE_VERSION ? type : undefined,
+      })
       const answered = function* (): Steps<ListGroupsResponse> {
         const listed = yield* groups.listInSteps()
         if (typeof listed === 'string') return { errorCode: ERROR_CODES[listed], groups: [] }

@@ -129,6 +129,8 @@ export class ProducerStateEntry {
 
   #push(batch: BatchMetadata): void {
     if (this.#batches.length === NUM_BATCHES_TO_RETAIN) this.#batches.shift()
-    this.#batches.push(batch)
+    // Many producers send one batch only, and a push would make room for 17.
+    if (this.#batches.length === 0) this.#batches = [batch]
+    else this.#batches.push(batch)
   }
 }
