@@ -32,7 +32,8 @@ interface Named {
 
 /**
  * The same handler, but its requests wait until the coordinator's log can take their records without a sync. A coordinator decides and
- * appends in one step, in which the event loop would wait for the disk at a new leader epoch or segment.
+ * appends in one step, in which the event loop would wait for the disk at a new leader epoch or segment, or while another
+ * thread syncs the segment.
  */
 export function afterCoordinatorLog(
   handler: ApiHandler,
@@ -53,8 +54,10 @@ export function afterCoordinatorLog(
         const bytes = RECORD_BYTES_A_BYTE * context.requestBytes
         const own = replicas.prepareAppend(topic, partition ?? -1, bytes)
         const markers = ENDING.has(handler.api) ? transactions.prepareMarkers(id) : undefined
-        if (own === undefined && markers === undefined) return onRequest?.(body)
-        return Promise.all([own, markers]).then(() => onRequest?.(body))
+        const target = replicas.partition(topic, partition ?? -1)
+        const syncing = typeof target === 'string' ? undefined : target.log.syncing
+        if ((own ?? markers ?? syncing) === undefined) return onRequest?.(body)
+        return Promise.all([own, markers, syncing]).then(() => onRequest?.(body))
       }),
   }
 }

@@ -237,6 +237,7 @@ class PooledFile implements OpenFile {
   readonly #inode: number | undefined
   readonly openedSize: number | undefined
   readonly writer: Writer | undefined
+  syncing: Promise<void> | undefined
   /** Undefined while it has no descriptor. */
   #file: OpenFile | undefined
   #wasUsed = true
@@ -247,7 +248,6 @@ class PooledFile implements OpenFile {
   #changes = 1
   /** and those that another thread has synced, which a new descriptor would not know. */
   #syncedChanges = 0
-  #lastSyncAhead: Promise<void> | undefined
   /** Of giving up the descriptor, or of a sync in the background. The next call on the disk may know nothing of it. */
   #failure: unknown
   #ahead:
@@ -377,8 +377,11 @@ class PooledFile implements OpenFile {
     if (changes !== this.#syncedChanges) {
       this.#unsyncedBytes = 0
       // Of two syncs at the same time only one learns of a failure.
-      const both = Promise.all([this.#lastSyncAhead, this.#syncHeld()])
-      await (this.#lastSyncAhead = both.then(() => undefined))
+      const both = Promise.all([this.syncing, this.#syncHeld()])
+      const syncing: Promise<void> = (this.syncing = both.then(() => {
+        if (this.syncing === syncing) this.syncing = undefined
+      }))
+      await syncing
     }
     if (this.#failure !== undefined) throw this.#failure as Error
     this.#syncedChanges = changes

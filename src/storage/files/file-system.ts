@@ -105,6 +105,8 @@ export interface OpenFile {
   sync(): void
   /** {@link sync} in another thread, so that the next one has little left to do. The caller holds the file meanwhile. */
   readonly syncAhead?: (() => Promise<void>) | undefined
+  /** Resolves when the last {@link syncAhead} has ended, and never rejects; undefined if it has. A write may wait as long. */
+  readonly syncing?: Promise<void> | undefined
   /** In bytes. */
   size(): number
   /** What {@link size} would have returned right after the file was opened, without another call; undefined if unknown. */

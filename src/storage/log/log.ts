@@ -387,6 +387,11 @@ export class Log {
     return this.#state.local.activeSegment.file.writer?.room
   }
 
+  /** Resolves when the active segment is no longer synced in the background; undefined if it is not. Until then an append may block. */
+  get syncing(): Promise<void> | undefined {
+    return this.#state.local.activeSegment.file.syncing
+  }
+
   /**
    * The batches from `startOffset` on as a byte range of one segment's file: it begins with the batch that holds
    * `startOffset` and may end inside a batch. Nothing is copied; the range is valid until the log is truncated or

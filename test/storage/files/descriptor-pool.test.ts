@@ -173,8 +173,11 @@ describe('a file that grows', () => {
     expect(begun).toHaveLength(0)
     for (let i = 0; i < 4; i++) write()
     expect(begun).toHaveLength(1)
+    expect(file.syncing).toBeDefined()
     begun[0]?.succeed()
+    await file.syncing
     await nextTurn()
+    expect(file.syncing).toBeUndefined()
     write()
     expect(begun).toHaveLength(2)
     const { fd } = file
