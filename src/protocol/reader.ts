@@ -70,6 +70,7 @@ export class ProtocolReader extends Reader {
   #textBytesLeft = Infinity
   #longStringsLeft = Infinity
   #flexible = false
+  #hasLentBytes = false
   /** Until {@link readSome} pauses. */
   #elementsToPause = Infinity
   /** Tagged fields that were read so far. */
@@ -95,6 +96,16 @@ export class ProtocolReader extends Reader {
     this.#buffer = buffer
     this.#context = context
     if (options.maxElements !== undefined) this.limitElements(options.maxElements)
+  }
+
+  /** Whether something that was read is a view of the buffer. */
+  get hasLentBytes(): boolean {
+    return this.#hasLentBytes
+  }
+
+  override bytes(length: number): Buffer {
+    this.#hasLentBytes = true
+    return super.bytes(length)
   }
 
   /**

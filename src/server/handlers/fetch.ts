@@ -64,7 +64,6 @@ export function fetchHandler(services: BrokerServices): ApiHandler {
     request: FETCH_REQUEST,
     response: FETCH_RESPONSE,
     namesPartitions: true,
-    keepsNoBytes: true,
     waitsForOthers: true,
     answeredElements: ({ sessionId }) => services.fetchSessions.sizeOf(sessionId),
     filesOf: filesIn,

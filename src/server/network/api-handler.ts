@@ -41,7 +41,7 @@ export interface ApiSpec<Request, Response> {
   readonly waitsForOthers?: boolean
   /** A short request can ask for all that the broker keeps of a kind. Its lane begins no other while a long answer is made. */
   readonly listsAll?: boolean
-  /** Neither the broker nor the response keeps bytes of a request. Its frame is freed as soon as it is released. */
+  /** Its requests have fields of bytes, and neither the broker nor the response keeps them. */
   readonly keepsNoBytes?: boolean
   /** What the answer has many of, if the request does not show it. */
   readonly answeredElements?: (request: Request) => number

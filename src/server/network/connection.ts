@@ -2,7 +2,6 @@ import type { Socket } from 'node:net'
 import { KafkatsError } from '../../errors.ts'
 import type { Clock } from '../clock.ts'
 import { FrameAssembler } from './frame-assembler.ts'
-import { freeFrame } from './free-frame.ts'
 import type { Admission, RequestBudget } from './request-budget.ts'
 import type { ResponseBudget, UnsentResponse } from './response-budget.ts'
 import {
@@ -122,7 +121,7 @@ export class Connection {
   /** Its handler has that frame. Then it counts, and so does the connection, even after a close. */
   #isInUse = false
   #onUnused: (() => void) | undefined
-  #frameToFree: Buffer | undefined
+  #onRelease: (() => void) | undefined
   #lastProgress = performance.now()
   #sentBefore = 0
   /** The size of its last response of each api, by key; an unknown key ends the connection. */
@@ -204,8 +203,8 @@ export class Connection {
    * @param keptBytes memory that the request still needs until it is answered
    */
   releaseFrame(keptBytes = 0): void {
-    if (this.#frameToFree !== undefined) freeFrame(this.#frameToFree)
-    this.#frameToFree = undefined
+    this.#onRelease?.()
+    this.#onRelease = undefined
     this.#held?.release()
     this.#held = keptBytes > 0 && !this.#closed ? this.#budget.hold(keptBytes) : undefined
     this.#isInUse = false
@@ -213,9 +212,9 @@ export class Connection {
     this.#onUnused = undefined
   }
 
-  /** Nothing reads the frame of the request in progress after {@link releaseFrame}. */
-  freeOnRelease(frame: Buffer): void {
-    this.#frameToFree = frame
+  /** Calls back with {@link releaseFrame} of the request in progress, unless that fails. */
+  onRelease(callback: () => void): void {
+    this.#onRelease = callback
   }
 
   /** Calls back once no handler has a frame of this closed connection. */
@@ -529,7 +528,7 @@ export class Connection {
   #fail(error: unknown): void {
     if (!this.#closed) this.#options.onFailure?.(error, this)
     // Some work on a request that has failed may go on.
-    this.#frameToFree = undefined
+    this.#onRelease = undefined
     this.releaseFrame()
     this.close()
   }

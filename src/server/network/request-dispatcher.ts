@@ -5,6 +5,7 @@ import { API_VERSIONS_RESPONSE } from '../../protocol/messages/api-versions-resp
 import { ERROR_CODES } from '../../error-codes.ts'
 import type { ApiHandler } from './api-handler.ts'
 import type { Answer, Connection } from './connection.ts'
+import { freeFrame } from './free-frame.ts'
 import type { Interceptors } from './interceptors.ts'
 import type { Endpoint } from './listener.ts'
 import type { ClientSession, RequestContext } from './request-context.ts'
@@ -94,7 +95,9 @@ export class RequestDispatcher {
     if (this.#interceptors?.concern(api.key) === true) {
       return this.#interceptors.handle({ frame, context, correlationId }, handler)
     }
-    if (handler.keepsNoBytes) connection.freeOnRelease(frame)
+    connection.onRelease(() => {
+      if (handler.keepsNoBytes === true || !reader.hasLentBytes) freeFrame(frame)
+    })
     return handler.handle(reader, context, correlationId)
   }
 

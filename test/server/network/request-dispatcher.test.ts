@@ -1,0 +1,41 @@
+import { expect, it } from 'vitest'
+import { APIS } from '../../../src/protocol/api-keys.ts'
+import { writeRequest } from '../../../src/protocol/frame.ts'
+import { SYNC_GROUP_REQUEST } from '../../../src/protocol/messages/sync-group-request.ts'
+import { SYNC_GROUP_RESPONSE } from '../../../src/protocol/messages/sync-group-response.ts'
+import { NO_RESPONSE, serveApi } from '../../../src/server/network/api-handler.ts'
+import type { Connection } from '../../../src/server/network/connection.ts'
+import { RequestDispatcher } from '../../../src/server/network/request-dispatcher.ts'
+
+const LONG = 'x'.repeat(20_000)
+
+it.each([
+  { hasBytes: false, keepsNoBytes: false, isFreed: true },
+  { hasBytes: true, keepsNoBytes: false, isFreed: false },
+  { hasBytes: true, keepsNoBytes: true, isFreed: true },
+])('a frame is freed unless a handler may keep a view of it: %o', (each) => {
+  const { hasBytes, keepsNoBytes, isFreed } = each
+  const sent = writeRequest(
+    SYNC_GROUP_REQUEST,
+    { apiVersion: 0, correlationId: 1, clientId: null },
+    {
+      ...{ groupId: LONG, generationId: 1, memberId: LONG },
+      ...{ groupInstanceId: null, protocolType: null, protocolName: null },
+      assignments: hasBytes ? [{ memberId: 'm', assignment: Buffer.of(1) }] : [],
+    },
+  )
+  const frame = Buffer.from(sent.subarray(4))
+  const handler = serveApi({
+    ...{ api: APIS.SyncGroup, request: SYNC_GROUP_REQUEST, response: SYNC_GROUP_RESPONSE },
+    ...{ keepsNoBytes, handle: () => NO_RESPONSE },
+  })
+  const connection = { onRelease: (release: () => void) => (released = release) } as unknown
+  let released = (): void => expect.fail('nothing waits for the release')
+  const endpoint = { host: 'localhost', port: 1 }
+  expect(new RequestDispatcher([handler]).dispatch(frame, connection as Connection, endpoint)).toBe(
+    'none',
+  )
+  expect(frame.length).toBe(sent.length - 4)
+  released()
+  expect(frame.length === 0).toBe(isFreed)
+})
