@@ -15,6 +15,7 @@ import type { OpenFile } from '../files/file-system.ts'
 import type { LocalLog } from '../segments/local-log.ts'
 import { OffsetMap, SLOT_BYTES } from './offset-map.ts'
 import type { ProducerState } from '../producers/state.ts'
+import type { BatchScanner } from '../segments/batch-scanner.ts'
 import { createCleanedSegment, replaceSegments, setSegmentModified } from '../segments/files.ts'
 import type { Steps } from '../segments/in-one-go.ts'
 import type { LogSegment } from '../segments/segment.ts'
@@ -162,7 +163,7 @@ export class Cleaner {
     const start = segment.indexedPosition(firstDirtyOffset)
     const scanner = segment.scanner({ start, read: 'whole' })
     try {
-      for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
+      for (let batch; (batch = yield* this.#next(scanner)) !== undefined;) {
         do yield
         while (transactions.catchUp(batch.lastOffset))
         if (batch.isControl) transactions.onControlBatch(batch)
@@ -187,6 +188,12 @@ export class Cleaner {
     } finally {
       scanner.close()
     }
+  }
+
+  *#next(scanner: BatchScanner): Steps<Batch | undefined> {
+    const prefetched = this.#params.codecs && scanner.prefetch()
+    if (prefetched !== undefined) yield prefetched
+    return scanner.next()
   }
 
   /** Neighbours that together make one segment, by their sizes before. */
@@ -302,7 +309,7 @@ export class Cleaner {
     let syncedBytes = target.size
     const scanner = source.scanner({ read: 'whole' })
     try {
-      for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
+      for (let batch; (batch = yield* this.#next(scanner)) !== undefined;) {
         do yield
         while (transactions.catchUp(batch.lastOffset))
         const bytes = yield* filterBatch(batch, filter, this.#params.codecs)

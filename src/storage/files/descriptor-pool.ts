@@ -325,6 +325,10 @@ class PooledFile implements OpenFile {
     return this.#use().read(target, targetStart, length, position)
   }
 
+  prefetch(position: number, length: number): Promise<void> | undefined {
+    return this.#use().prefetch?.(position, length)
+  }
+
   write(bytes: Uint8Array, position: number): void {
     const ahead = this.#ahead
     if (ahead?.bytes === bytes && ahead.position === position && ahead.job.stop() === 'written') {

@@ -18,9 +18,13 @@ import { attempt, osErrorCode, storageIoError } from './io-errors.ts'
 
 const close = promisify(fs.close)
 const fsync = promisify(fs.fsync)
+const readv = promisify(fs.readv)
 
 /** One write call takes at most this much; Linux itself stops at 2 GiB - 4 KiB. */
 const MAX_WRITE_BYTES = 1 << 30
+
+/** Prefetched bytes all go here. */
+const DISCARDED = Buffer.allocUnsafeSlow(65_536)
 
 class DiskFile implements OpenFile {
   readonly path: string
@@ -118,6 +122,12 @@ class DiskFile implements OpenFile {
     if (this.#syncedChanges === this.#changes) return
     attempt('sync', this.path, () => fs.fsyncSync(fd))
     this.#syncedChanges = this.#changes
+  }
+
+  prefetch(position: number, length: number): Promise<void> {
+    const release = this.hold()
+    const targets = new Array<Buffer>(Math.ceil(length / DISCARDED.length)).fill(DISCARDED)
+    return readv(this.#fd, targets, position).then(release, release)
   }
 
   async syncAhead(): Promise<void> {

@@ -83,6 +83,8 @@ export interface OpenFile {
   readonly path: string
   /** Reads up to `length` bytes; returns how many, fewer only at the end of the file (0 there). */
   read(target: Uint8Array, targetStart: number, length: number, position: number): number
+  /** Lets another thread wait until a range is in the system's cache. Never rejects: {@link read} meets the same failure. */
+  prefetch?(position: number, length: number): Promise<void> | undefined
   /** Writes all bytes or throws; after the end it leaves a hole of zeros. */
   write(bytes: Uint8Array, position: number): void
   /** Writes several buffers one after the other with as few calls as possible, all or throws. */

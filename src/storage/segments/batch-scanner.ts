@@ -27,6 +27,7 @@ const HOP_WINDOW_BYTES = 256
 /** The first read is as small as looking up one batch needs; each further one is larger, for readers that continue. */
 const FIRST_READ_BYTES = 16 * 1024
 const READ_GROWTH = 4
+const PREFETCH_BYTES = 4 * 1024 * 1024
 const LARGEST_IN_WINDOW = IO_BUFFER_BYTES - PAGE_BYTES
 const WHOLE_BYTES = { whole: Infinity, buffered: LARGEST_IN_WINDOW, headers: 0 } as const
 
@@ -71,6 +72,7 @@ export class BatchScanner {
   #lastSize = 0
   #readBytes = FIRST_READ_BYTES
   #position: number
+  #prefetchedTo = 0
 
   constructor(file: OpenFile, options: BatchScannerOptions) {
     this.#file = file
@@ -89,6 +91,14 @@ export class BatchScanner {
   /** Continues at another position, where a batch must begin. */
   seek(position: number): void {
     this.#position = position
+  }
+
+  /** Before {@link next}, so that it seldom waits for the disk itself. @returns never rejects; undefined if there is nothing to wait for */
+  prefetch(): Promise<void> | undefined {
+    const from = Math.max(this.#position, this.#prefetchedTo)
+    if (from >= this.#readTo || from - this.#position >= PREFETCH_BYTES) return undefined
+    this.#prefetchedTo = Math.min(this.#readTo, this.#position + 2 * PREFETCH_BYTES)
+    return this.#file.prefetch?.(from, this.#prefetchedTo - from)
   }
 
   /** The next batch, undefined at the end. */

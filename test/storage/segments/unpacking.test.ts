@@ -65,8 +65,8 @@ describe.each(['gzip', 'snappy', 'lz4', 'zstd'] as const)('a large batch of %s',
     const expected = inOneGo(direct.cleanInSteps(range))
     const { result, waits } = await finish(beside.cleanInSteps({ ...range, codecs: thread }))
     expect(result).toEqual(expected)
-    // To map its keys, to filter its records, to write what is left, and for the disk.
-    expect(waits).toBe(4)
+    // To map its keys, to filter its records, to write what is left, and for the disk. Twice for its file.
+    expect(waits).toBe(6)
     for (const log of [direct, beside]) log.close()
     expect(filesOf(beside.dir)).toEqual(filesOf(direct.dir))
   })
@@ -104,6 +104,46 @@ test('a compaction fails if another thread could not bring it to the disk', asyn
   const range = { firstDirtyOffset: 0n, firstUncleanableOffset: 5n }
   await expect(finish(log.cleanInSteps({ ...range, codecs: thread }))).rejects.toThrow('EIO')
   expect(filesOf(log.dir)).toMatchObject(before)
+  log.close()
+})
+
+test('a compaction in steps reads only what another thread has prefetched', async () => {
+  let isCleaning = false
+  const ahead: number[] = []
+  class Disk extends ForwardingFileSystem {
+    override open(path: string, mode: OpenMode): OpenFile {
+      const file = super.open(path, mode)
+      if (!path.endsWith('00.log')) return file
+      const [read, prefetch] = [file.read.bind(file), file.prefetch?.bind(file)]
+      let cachedTo = 0
+      return Object.assign(file, {
+        prefetch: async (position: number, length: number) => {
+          await prefetch?.(position, length)
+          if (position <= cachedTo) cachedTo = position + length
+        },
+        read: (target: Uint8Array, start: number, length: number, position: number) => {
+          if (isCleaning && length > 100_000) ahead.push(cachedTo - position - length)
+          return read(target, start, length, position)
+        },
+      })
+    }
+  }
+  const log = Log.open(join(temporaryFolder(), 'orders-0'), {
+    ...{ fs: new Disk(diskFileSystem), config: { 'cleanup.policy': 'compact' }, now: () => NOW },
+  })
+  for (let i = 0; i < 40; i++) {
+    const builder = new BatchBuilder()
+    builder.append(NOW, { key: Buffer.from('key'), value: Buffer.alloc(500_000) })
+    log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
+  }
+  log.roll()
+  isCleaning = true
+  await finish(
+    log.cleanInSteps({ firstDirtyOffset: 0n, firstUncleanableOffset: 40n, codecs: thread }),
+  )
+  expect(log.sizeInBytes).toBeLessThan(600_000)
+  expect(ahead.length).toBeGreaterThan(20)
+  expect(Math.min(...ahead)).toBeGreaterThanOrEqual(0)
   log.close()
 })
 
