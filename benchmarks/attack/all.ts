@@ -11,6 +11,7 @@ import { ATTACKS_BY_NUMBER } from './many.ts'
 import { ATTACKS_BY_REQUESTS } from './requests.ts'
 import { ATTACKS_BY_SETTINGS } from './settings.ts'
 import { ATTACKS_BY_TEXTS } from './texts.ts'
+import { ATTACKS_BY_TLS } from './tls.ts'
 import { ATTACKS_ON_A_WIDE_TOPIC } from './wide.ts'
 
 export const ALL_ATTACKS = [
@@ -28,4 +29,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_IN_THE_BACKGROUND,
   ...ATTACKS_BY_REQUESTS,
   ...ATTACKS_AT_LIMITS,
+  ...ATTACKS_BY_TLS,
 ]

@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net'
 import { createServer, DEFAULT_CIPHERS, type TLSSocket, type TlsOptions } from 'node:tls'
+import { EncryptedStream } from './encrypted-stream.ts'
 import { TURN_MS, TURNS } from './turns.ts'
 
 /** How long a client may take for its first message, and then for the rest of the handshake. */
@@ -31,11 +32,11 @@ export class Handshakes {
   constructor(options: TlsOptions, accept: (socket: TLSSocket) => void) {
     const server = createServer(
       { handshakeTimeout: HANDSHAKE_MS, ciphers: CIPHERS, ...options, allowHalfOpen: true },
-      accept,
+      (socket) => accept(EncryptedStream.secured(socket)),
     )
     // A failed handshake concerns only its client.
     server.on('tlsClientError', (_error, socket) => socket.destroy())
-    this.#begin = (socket) => server.emit('connection', socket)
+    this.#begin = (socket) => server.emit('connection', new EncryptedStream(socket))
   }
 
   /** Waits for the client's first message, so that the server's answer is what a turn is for. */
@@ -44,6 +45,7 @@ export class Handshakes {
     let hello: Hello = 'incomplete'
     const timer = setTimeout(() => socket.destroy(), HANDSHAKE_MS)
     const stopTimer = (): void => clearTimeout(timer)
+    const onEnd = (): void => void socket.destroy()
     // The first messages of a thousand clients may arrive together.
     const onReadable = (): void => TURNS.lane('reading').run(look)
     const look = (): void => {
@@ -61,6 +63,7 @@ export class Handshakes {
       socket.unshift(received)
       TURNS.lane('handshakes').enter(() => {
         if (socket.destroyed) return
+        socket.off('end', onEnd)
         this.#begin(socket)
         // The rest of the handshake follows when the client answers.
         TURNS.spend(TURN_MS)
@@ -68,7 +71,7 @@ export class Handshakes {
     }
     socket.on('error', () => undefined)
     socket.once('close', stopTimer)
-    socket.once('end', () => socket.destroy())
+    socket.once('end', onEnd)
     socket.on('readable', onReadable)
   }
 }

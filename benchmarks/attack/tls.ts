@@ -1,0 +1,68 @@
+import { randomBytes } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
+import {
+  answerOf,
+  HandMadeTls,
+  helloOf,
+  type HeldTls,
+  holdTls,
+  plainSocket,
+} from '../../test/support/server/hand-made-tls.ts'
+import { type Attack, range } from './attacks.ts'
+
+/** Twenty clients send what they have prepared at the same moment. */
+async function together(port: number, prepare: (client: HandMadeTls) => Buffer): Promise<string> {
+  const clients = await Promise.all(range(20).map(() => HandMadeTls.connect(port)))
+  const prepared = clients.map(prepare)
+  for (const [i, { socket }] of clients.entries()) socket.write(prepared[i] ?? '')
+  await sleep(3000)
+  return `${clients.filter(({ socket }) => socket.destroyed).length} closed`
+}
+
+async function release(clients: readonly HeldTls[]): Promise<string> {
+  while (clients.some(({ kept, socket }) => kept.length === 0 && !socket.destroyed))
+    await sleep(100)
+  const startedAt = performance.now()
+  await Promise.all(clients.map(({ socket, kept }) => answerOf(socket, Buffer.concat(kept))))
+  return `all answered after ${(performance.now() - startedAt).toFixed(0)} ms`
+}
+
+/** Attacks by what TLS allows after the first message. */
+export const ATTACKS_BY_TLS: readonly Attack[] = [
+  {
+    name: '500 clients that are asked for a second hello of TLS, and send it together',
+    tls: true,
+    run: async (port) => {
+      const sockets = await Promise.all(range(500).map(() => plainSocket(port)))
+      await Promise.all(sockets.map((socket) => answerOf(socket, helloOf())))
+      const second = helloOf(randomBytes(32))
+      const answers = await Promise.all(sockets.map((socket) => answerOf(socket, second)))
+      return `${answers.filter(({ length }) => length > 0).length} answered`
+    },
+  },
+  {
+    name: '500 clients that complete TLS 1.2 together',
+    tls: true,
+    run: async (port) => {
+      const options = { maxVersion: 'TLSv1.2', ecdhCurve: 'secp384r1' } as const
+      return release(await Promise.all(range(500).map(() => holdTls(port, options, 1))))
+    },
+  },
+  {
+    name: '20 clients that update their keys of TLS 4000 times',
+    tls: true,
+    run: (port) =>
+      together(port, (client) => Buffer.concat(range(4000).map(() => client.keyUpdate()))),
+  },
+  {
+    name: '20 clients that send 10,000 records of TLS with one byte',
+    tls: true,
+    run: (port) => {
+      const start = Buffer.alloc(10_000)
+      start.writeInt32BE(1_000_000)
+      return together(port, (client) =>
+        Buffer.concat(Array.from(start, (byte) => client.data(Buffer.of(byte)))),
+      )
+    },
+  },
+]

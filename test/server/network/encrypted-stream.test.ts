@@ -1,0 +1,116 @@
+import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { type AddressInfo, createServer, type Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import type { TLSSocket } from 'node:tls'
+import { expect, it, onTestFinished } from 'vitest'
+import { Handshakes } from '../../../src/server/network/handshakes.ts'
+import { TURN_MS, TURNS } from '../../../src/server/network/turns.ts'
+import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { makeCertificate } from '../../support/server/certificate.ts'
+import { HandMadeTls } from '../../support/server/hand-made-tls.ts'
+
+const { cert, key } = makeCertificate(temporaryFolder())
+
+async function listen(accept: (socket: TLSSocket) => void): Promise<number> {
+  const handshakes = new Handshakes({ cert, key }, (socket) =>
+    accept(socket.on('error', () => undefined)),
+  )
+  const server = createServer({ allowHalfOpen: true }, (socket: Socket) => handshakes.add(socket))
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void server.close())
+  return (server.address() as AddressInfo).port
+}
+
+async function pair(): Promise<{ readonly client: HandMadeTls; readonly accepted: TLSSocket }> {
+  let accept: (socket: TLSSocket) => void
+  const accepting = new Promise<TLSSocket>((resolve) => (accept = resolve))
+  const client = await HandMadeTls.connect(await listen((socket) => accept(socket)))
+  const accepted = await accepting
+  onTestFinished(() => void accepted.destroy())
+  return { client, accepted }
+}
+
+const below = (socket: TLSSocket): Duplex =>
+  (socket as unknown as { _handle: { _parentWrap: { stream: Duplex } } })._handle._parentWrap.stream
+
+const BAD_RECORD = Buffer.concat([Buffer.of(23, 3, 3, 0, 40), Buffer.alloc(40)])
+
+const byteByByte = (client: HandMadeTls, bytes: Buffer): Buffer =>
+  Buffer.concat(Array.from(bytes, (byte) => client.data(Buffer.of(byte))))
+
+it('a turn that has no time left decrypts no more, and nothing is lost', async () => {
+  const { client, accepted } = await pair()
+  const sent = randomBytes(2500)
+  const chunks: Buffer[] = []
+  let inTurn = 0
+  let mostInTurn = 0
+  accepted.on('data', (chunk: Buffer) => {
+    chunks.push(chunk)
+    if (inTurn++ === 0) setImmediate(() => (inTurn = 0))
+    mostInTurn = Math.max(mostInTurn, inTurn)
+    TURNS.spend(TURN_MS)
+  })
+  client.socket.end(Buffer.concat([client.keyUpdate(), byteByByte(client, sent)]))
+  await once(accepted, 'end')
+  expect(Buffer.concat(chunks)).toEqual(sent)
+  expect(mostInTurn).toBeLessThan(1200)
+})
+
+it('a paused socket keeps few records, and gets the others when it goes on', async () => {
+  const { client, accepted } = await pair()
+  const sent = randomBytes(2500)
+  const chunks: Buffer[] = []
+  accepted.on('data', (chunk: Buffer) => {
+    if (chunks.push(chunk) === 1) accepted.pause()
+  })
+  client.socket.end(byteByByte(client, sent))
+  await once(accepted, 'pause')
+  for (let i = 0; i < 20; i++) await nextTurn()
+  expect(accepted.readableLength).toBeLessThan(400)
+  await once(accepted.resume(), 'end')
+  expect(Buffer.concat(chunks)).toEqual(sent)
+})
+
+it('the socket has the address of its client, and is closed by its reset', async () => {
+  const { client, accepted } = await pair()
+  expect(accepted.remoteAddress).toBe('127.0.0.1')
+  expect(accepted.remotePort).toBe(client.socket.localPort)
+  client.socket.resetAndDestroy()
+  await new Promise((resolve) => accepted.resume().once('close', resolve))
+})
+
+it('a client that has closed its side is still answered', async () => {
+  const { client, accepted } = await pair()
+  client.socket.allowHalfOpen = true
+  client.socket.end()
+  await once(accepted.resume(), 'end')
+  accepted.end('answer')
+  expect(String((await once(client.tls, 'data'))[0])).toBe('answer')
+})
+
+it('an alert after the end of the socket throws nothing', async () => {
+  const { client, accepted } = await pair()
+  const stream = below(accepted.resume())
+  // Inside a handshake TLS does not note its own end.
+  client.socket.write(client.halfKeyUpdate())
+  await once(stream, 'data')
+  for (let i = 0; i < 3; i++) await nextTurn()
+  accepted.end()
+  await new Promise((resolve) => process.nextTick(resolve))
+  stream.push(BAD_RECORD)
+  await new Promise((resolve) => accepted.once('close', resolve))
+})
+
+it.each([1, 2])('an alert after %i empty writes throws nothing', async (count) => {
+  const { accepted } = await pair()
+  accepted.resume()
+  for (let i = 0; i < 3; i++) await nextTurn()
+  accepted.cork()
+  for (let i = 0; i < count; i++) accepted.write('')
+  accepted.uncork()
+  const failed = once(accepted, 'error')
+  below(accepted).push(BAD_RECORD)
+  await failed
+})
