@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
   answerOf,
@@ -46,6 +47,24 @@ export const ATTACKS_BY_TLS: readonly Attack[] = [
     run: async (port) => {
       const options = { maxVersion: 'TLSv1.2', ecdhCurve: 'secp384r1' } as const
       return release(await Promise.all(range(500).map(() => holdTls(port, options, 1))))
+    },
+  },
+  {
+    name: '500 clients that renegotiate TLS together',
+    tls: true,
+    run: async (port) => {
+      const secured = async (): Promise<HeldTls> => {
+        const client = await holdTls(port, { maxVersion: 'TLSv1.2' })
+        await once(client.tls, 'secureConnect')
+        return client
+      }
+      const clients = await Promise.all(range(500).map(secured))
+      for (const client of clients) {
+        client.passes = 0
+        client.tls.renegotiate({}, () => undefined)
+        client.tls.write(Buffer.of(0))
+      }
+      return release(clients)
     },
   },
   {

@@ -1,3 +1,4 @@
+import { constants } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { createServer, DEFAULT_CIPHERS, type TLSSocket, type TlsOptions } from 'node:tls'
 import { EncryptedStream } from './encrypted-stream.ts'
@@ -31,8 +32,18 @@ export class Handshakes {
   /** @param accept receives each client with a TLS session */
   constructor(options: TlsOptions, accept: (socket: TLSSocket) => void) {
     const server = createServer(
-      { handshakeTimeout: HANDSHAKE_MS, ciphers: CIPHERS, ...options, allowHalfOpen: true },
-      (socket) => accept(EncryptedStream.secured(socket)),
+      {
+        handshakeTimeout: HANDSHAKE_MS,
+        ciphers: CIPHERS,
+        secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
+        ...options,
+        allowHalfOpen: true,
+      },
+      (socket) => {
+        // As in Kafka. The option spares the signature, and this reports the attempt as an error.
+        socket.disableRenegotiation()
+        accept(EncryptedStream.secured(socket))
+      },
     )
     // A failed handshake concerns only its client.
     server.on('tlsClientError', (_error, socket) => socket.destroy())

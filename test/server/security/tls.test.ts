@@ -169,6 +169,18 @@ it('a client cannot have the key of the certificate used twice', async () => {
   await expect(greet('AES128-GCM-SHA256')).rejects.toThrow('handshake failure')
 })
 
+it('a client that renegotiates is closed', async () => {
+  const { port } = (await start()).address
+  const socket = connect({ port, host: '127.0.0.1', ca: cert, maxVersion: 'TLSv1.2' })
+  opened.push(() => void socket.destroy())
+  await once(socket, 'secureConnect')
+  const outcome = await new Promise((resolve) => {
+    socket.on('error', () => undefined).once('close', () => resolve('closed'))
+    socket.resume().renegotiate({}, (error) => resolve(error ? 'closed' : 'renegotiated'))
+  })
+  expect(outcome).toBe('closed')
+})
+
 it('a first message may arrive in pieces and in several records', async () => {
   const broker = await start()
   const hello = await clientHello()

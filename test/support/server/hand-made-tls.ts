@@ -66,7 +66,7 @@ export async function holdTls(
     read: () => undefined,
     write: (chunk: Buffer, _encoding, done) => {
       if (held.passes-- > 0) socket.write(chunk)
-      else held.kept.push(chunk)
+      else if (chunk.length > 0) held.kept.push(chunk)
       done()
     },
   })
