@@ -205,16 +205,11 @@ export const ATTACKS_BY_CHOICE: readonly Attack[] = [
   },
   {
     name: '200 producers to 24,000 partitions that wait to be unpacked',
-    run: async (port) => {
-      await createTopics(port, ['bomb'])
-      const request = produceTo(bombs(5))
-      const partitionData = range(24_000).map((index) => ({ index, records: null }))
-      const topicData = [...request.topicData, { name: 'none', topicId: ZERO_UUID, partitionData }]
-      const frame = frameOf(PRODUCE.request, 9, { ...request, topicData })
-      for (const { socket } of await connectAll(port, 200)) socket.write(frame)
-      await sleep(10_000)
-      return '10 s'
-    },
+    run: behindBombs({ producers: 200, partitions: 24_000, batches: 5 }),
+  },
+  {
+    name: '8000 producers to 990 partitions that wait to be unpacked',
+    run: behindBombs({ producers: 8000, partitions: 990, batches: 1 }),
   },
   {
     name: '2000 CreateTopics of 99 topics that are reset, and a new producer',
@@ -240,3 +235,19 @@ export const ATTACKS_BY_CHOICE: readonly Attack[] = [
     },
   },
 ]
+
+/** Each request has batches that take long to unpack, and many partitions that wait for them. */
+function behindBombs(
+  counts: Record<'producers' | 'partitions' | 'batches', number>,
+): Attack['run'] {
+  return async (port) => {
+    await createTopics(port, ['bomb'])
+    const request = produceTo(bombs(counts.batches))
+    const partitionData = range(counts.partitions).map((index) => ({ index, records: null }))
+    const topicData = [...request.topicData, { name: 'none', topicId: ZERO_UUID, partitionData }]
+    const frame = frameOf(PRODUCE.request, 9, { ...request, topicData })
+    for (const { socket } of await connectAll(port, counts.producers)) socket.write(frame)
+    await sleep(10_000)
+    return '10 s'
+  }
+}

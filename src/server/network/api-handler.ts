@@ -23,6 +23,8 @@ export type Reply<Response> = Response | typeof NO_RESPONSE | typeof CLOSE_CONNE
 const DEFAULT_MAX_ELEMENTS = 10_000
 /** Requests of an api with more than a thousand elements. Each keeps what was decoded until it is answered. */
 const LARGE_AT_ONCE = 8
+/** Of the requests of an api that are not answered yet. One that adds more stops its lane. */
+const ELEMENTS_AT_ONCE = 200_000
 /** Of apis that name single things. */
 export const FEW_ELEMENTS = 100
 
@@ -125,6 +127,19 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     }
   }
   const large = new Lock(spec.waitsForOthers === true ? Infinity : LARGE_AT_ONCE)
+  let keptElements = 0
+  const counted = (
+    reply: Promise<Reply<Response>>,
+    elements: number,
+    { connection }: RequestContext,
+  ): Promise<Reply<Response>> => {
+    keptElements += elements
+    const goOn = keptElements > ELEMENTS_AT_ONCE ? connection.lane.stop() : undefined
+    return reply.finally(() => {
+      keptElements -= elements
+      goOn?.()
+    })
+  }
   const read = (
     reader: ProtocolReader,
     context: RequestContext,
@@ -135,9 +150,12 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     const goOn = (body: Request): Reply<Response> | Promise<Reply<Response>> => {
       const elements = allowed - reader.elementsLeft
       const before = onRequest?.(body)
-      return before === undefined
-        ? begin(body, elements, context)
-        : before.then(() => inLaterTurn(connection, () => begin(body, elements, context)))
+      const reply =
+        before === undefined
+          ? begin(body, elements, context)
+          : before.then(() => inLaterTurn(connection, () => begin(body, elements, context)))
+      const keepsMany = elements > FEW_ELEMENTS && spec.waitsForOthers !== true
+      return keepsMany && reply instanceof Promise ? counted(reply, elements, context) : reply
     }
     const body = reader.readSome(request.read, apiVersion)
     if (body !== undefined) return goOn(body)

@@ -47,10 +47,13 @@ it('a file that is closed while a long answer is written is sent all the same', 
   expect(() => fill(sent, 0, answer.parts)).toThrow('the file is closed')
 })
 
-it('eight large requests are handled at a time', async () => {
+it.each([
+  { elements: 9000, count: 40, atOnce: 8 },
+  { elements: 990, count: 406, atOnce: 203 },
+])('$atOnce requests of $elements elements are handled at a time', async (each) => {
   const apiVersion = 4
   const header = { apiVersion, correlationId: 1, clientId: null }
-  const statesFilter = Array.from({ length: 9000 }, () => 'Empty')
+  const statesFilter = Array.from({ length: each.elements }, () => 'Empty')
   const frame = writeRequest(LIST_GROUPS_REQUEST, header, { statesFilter, typesFilter: [] })
   const waiting: (() => void)[] = []
   const handler = serveApi({
@@ -60,7 +63,7 @@ it('eight large requests are handled at a time', async () => {
   })
   const lane = TURNS.lane('elements')
   const context = { apiVersion, connection: { lane } } as RequestContext
-  const answers = Array.from({ length: 40 }, async () => {
+  const answers = Array.from({ length: each.count }, async () => {
     const { reader } = readRequestStart(frame.subarray(4))
     reader.limitElements(handler.maxElements)
     return new Promise((done) => lane.enter(() => done(handler.handle(reader, context, 1))))
@@ -72,7 +75,7 @@ it('eight large requests are handled at a time', async () => {
   let answered = 0
   while (answered < answers.length) {
     await idle()
-    expect(waiting).toHaveLength(8)
+    expect(waiting).toHaveLength(each.atOnce)
     for (const answer of waiting.splice(0)) {
       answer()
       answered++
