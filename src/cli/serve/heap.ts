@@ -1,8 +1,8 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import type { Worker } from 'node:worker_threads'
 
-/** With less room the buffers of producers cause collections of the whole heap, which doubled the CPU time. */
-const ROOM_BYTES = 80 * 1024 * 1024
+/** With little room the buffers of producers cause collections of the whole heap. */
+const ROOM_BYTES = 48 * 1024 * 1024
 const LEAST_PERCENT = 25
 /** V8's own. */
 const MOST_PERCENT = 300
