@@ -9,14 +9,12 @@ import { Handshakes } from '../../../src/server/network/handshakes.ts'
 import { TURN_MS, TURNS } from '../../../src/server/network/turns.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
-import { HandMadeTls } from '../../support/server/hand-made-tls.ts'
+import { HandMadeTls, holdTls } from '../../support/server/hand-made-tls.ts'
 
 const { cert, key } = makeCertificate(temporaryFolder())
 
 async function listen(accept: (socket: TLSSocket) => void): Promise<number> {
-  const handshakes = new Handshakes({ cert, key }, (socket) =>
-    accept(socket.on('error', () => undefined)),
-  )
+  const handshakes = new Handshakes({ cert, key }, accept)
   const server = createServer({ allowHalfOpen: true }, (socket: Socket) => handshakes.add(socket))
   await once(server.listen(0, '127.0.0.1'), 'listening')
   onTestFinished(() => void server.close())
@@ -113,4 +111,19 @@ it.each([1, 2])('an alert after %i empty writes throws nothing', async (count) =
   const failed = once(accepted, 'error')
   below(accepted).push(BAD_RECORD)
   await failed
+})
+
+it('a bad record behind the handshake of a client that is refused throws nothing', async () => {
+  let onClose: () => void
+  const closed = new Promise<void>((resolve) => (onClose = resolve))
+  const port = await listen((socket) => {
+    // Newer versions of Node have a listener of their own.
+    for (const listener of socket.listeners('error'))
+      if (listener.name === 'onSocketTLSError') socket.off('error', listener as () => void)
+    socket.once('close', onClose).destroy()
+  })
+  const { socket, kept } = await holdTls(port, {}, 1)
+  while (kept.length === 0) await nextTurn()
+  socket.write(Buffer.concat([...kept, BAD_RECORD]))
+  await closed
 })
