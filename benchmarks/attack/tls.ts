@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
   answerOf,
+  FFDHE8192,
   HandMadeTls,
   helloOf,
   type HeldTls,
@@ -47,6 +48,16 @@ export const ATTACKS_BY_TLS: readonly Attack[] = [
     run: async (port) => {
       const options = { maxVersion: 'TLSv1.2', ecdhCurve: 'secp384r1' } as const
       return release(await Promise.all(range(500).map(() => holdTls(port, options, 1))))
+    },
+  },
+  {
+    name: '10 clients that ask TLS for a key exchange with 8192 bits',
+    tls: true,
+    run: async (port) => {
+      const hello = helloOf(Buffer.alloc(1024).fill(4, 1023), FFDHE8192)
+      const sockets = await Promise.all(range(10).map(() => plainSocket(port)))
+      const answers = await Promise.all(sockets.map((socket) => answerOf(socket, hello)))
+      return `${answers.filter(({ length }) => length > 1024).length} got a key`
     },
   },
   {

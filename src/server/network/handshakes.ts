@@ -13,6 +13,11 @@ const MAX_HELLO_RECORDS = 64
 
 /** Without those by which a client has the key used once more, outside of its turn. They have no forward secrecy either. */
 const CIPHERS = `${DEFAULT_CIPHERS}:!kRSA`
+/**
+ * For the exchange of keys. Before version 3.5 OpenSSL also lets a client choose ffdhe8192, which takes a quarter of a second. Later
+ * versions have no such group, and better ones than these.
+ */
+const GROUPS = /^3\.[0-4]\./.test(process.versions.openssl) ? 'X25519:P-256:P-384:P-521' : 'auto'
 
 /** The type of a TLS record, its version, and the length of what follows. */
 const RECORD_HEADER_BYTES = 5
@@ -35,6 +40,7 @@ export class Handshakes {
       {
         handshakeTimeout: HANDSHAKE_MS,
         ciphers: CIPHERS,
+        ecdhCurve: GROUPS,
         secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
         ...options,
         allowHalfOpen: true,

@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { connect as connectPlainly, createServer, type AddressInfo, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
-import { connect } from 'node:tls'
+import nodeTls, { connect } from 'node:tls'
 import { afterEach, expect, it, vi } from 'vitest'
 import { readResponse, writeRequest } from '../../../src/protocol/frame.ts'
 import { FETCH_REQUEST } from '../../../src/protocol/messages/fetch-request.ts'
@@ -167,6 +167,23 @@ it('a client cannot have the key of the certificate used twice', async () => {
   }
   await greet('ECDHE-RSA-AES128-GCM-SHA256')
   await expect(greet('AES128-GCM-SHA256')).rejects.toThrow('handshake failure')
+})
+
+it('a client cannot choose a key exchange that takes long', async () => {
+  // As OpenSSL 3.0 has it, unless the system's settings say otherwise.
+  const defaults = nodeTls as { DEFAULT_ECDH_CURVE: string }
+  const before = defaults.DEFAULT_ECDH_CURVE
+  defaults.DEFAULT_ECDH_CURVE = 'X25519:P-256:P-384:P-521:ffdhe4096:ffdhe8192'
+  opened.push(() => void (defaults.DEFAULT_ECDH_CURVE = before))
+  const { port } = (await start()).address
+  const greet = async (ecdhCurve: string): Promise<void> => {
+    const socket = connect({ port, host: '127.0.0.1', ca: cert, ecdhCurve })
+    await once(socket, 'secureConnect')
+    socket.destroy()
+  }
+  for (const group of ['X25519', 'P-256', 'P-384', 'P-521']) await greet(group)
+  for (const group of ['ffdhe4096', 'ffdhe8192'])
+    await expect(greet(group)).rejects.toThrow('handshake failure')
 })
 
 it('a client that renegotiates is closed', async () => {

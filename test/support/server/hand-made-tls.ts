@@ -10,6 +10,7 @@ const APPLICATION_DATA = 23
 const KEY_UPDATE = Buffer.of(24, 0, 0, 1, 0)
 const TAG_BYTES = 16
 const X25519 = 29
+export const FFDHE8192 = 260
 
 const uint16 = (...values: number[]): Buffer =>
   Buffer.from(values.flatMap((value) => [value >> 8, value & 0xff]))
@@ -17,11 +18,11 @@ const sized = (...parts: Buffer[]): Buffer =>
   Buffer.concat([uint16(Buffer.concat(parts).length), ...parts])
 
 /** A hello of TLS 1.3 (RFC 8446, 4.1.2). Without a share of a key the server asks for a second one. */
-export function helloOf(share?: Buffer): Buffer {
-  const shares = share === undefined ? sized() : sized(uint16(X25519), sized(share))
+export function helloOf(share?: Buffer, group = X25519): Buffer {
+  const shares = share === undefined ? sized() : sized(uint16(group), sized(share))
   const extensions = sized(
     ...[uint16(43), sized(Buffer.of(2, 3, 4))], // versions
-    ...[uint16(10), sized(sized(uint16(X25519)))], // groups
+    ...[uint16(10), sized(sized(uint16(group)))], // groups
     ...[uint16(13), sized(sized(uint16(0x804, 0x403)))], // signatures
     ...[uint16(51), sized(shares)],
   )
