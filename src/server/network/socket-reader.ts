@@ -1,4 +1,5 @@
 import { Socket, type SocketConstructorOpts } from 'node:net'
+import { ReadRush, type RushedSocket } from './read-rush.ts'
 import { TURNS } from './turns.ts'
 
 /** The most that is read before it is known what it belongs to. */
@@ -14,6 +15,15 @@ export interface Receiver {
   readonly onFilled: (bytes: number) => void
 }
 
+/** What Node has below a socket. `reading` is what the socket wants. */
+interface Handle {
+  readonly reading: boolean
+  readStart(): number
+  readStop(): number
+}
+
+const rush = new ReadRush()
+
 /** All sockets read their chunks into it, and they are copied at once. */
 const shared = Buffer.allocUnsafeSlow(CHUNK_BYTES)
 
@@ -26,7 +36,7 @@ const shared = Buffer.allocUnsafeSlow(CHUNK_BYTES)
  * @returns the socket to use from now on
  */
 export function readSocket(accepted: Socket, receiver: Receiver): Socket {
-  const inner = accepted as unknown as { _handle?: object | null }
+  const inner = accepted as unknown as { _handle?: Handle | null }
   const { _handle: handle } = inner
   if (handle?.constructor.name !== 'TCP' || !('useUserBuffer' in handle)) {
     return accepted.on('data', receiver.onChunk).resume()
@@ -40,6 +50,7 @@ export function readSocket(accepted: Socket, receiver: Receiver): Socket {
       return chunk
     },
     callback: (bytes: number, target: Uint8Array): boolean => {
+      rush.noteRead(rushed)
       if (target === chunk) receiver.onChunk(copyOf(bytes))
       else receiver.onFilled(bytes)
       return true
@@ -47,8 +58,19 @@ export function readSocket(accepted: Socket, receiver: Receiver): Socket {
   }
   inner._handle = null
   const socket = new ClientSocket({ handle, onread, allowHalfOpen: true } as SocketConstructorOpts)
-  // The server counts its connections by the sockets that it made.
-  return socket.once('close', () => accepted.destroy()).resume()
+  const isRead = (): boolean => handle.reading && !socket.destroyed && !socket.readableEnded
+  const rushed: RushedSocket = {
+    readAtMs: -Infinity,
+    hold: () => void (isRead() && handle.readStop()),
+    release: () => void (isRead() && handle.readStart()),
+  }
+  rush.add(rushed)
+  socket.once('close', () => {
+    rush.delete(rushed)
+    // The server counts its connections by the sockets that it made.
+    accepted.destroy()
+  })
+  return socket.resume()
 }
 
 /** Thousands may be reset at the same moment. Node reads no more after a failure, so closing can wait for its turn. */
