@@ -48,7 +48,7 @@ export class Handshakes {
       (socket) => {
         // As in Kafka. The option spares the signature, and this reports the attempt as an error.
         socket.disableRenegotiation()
-        // TLS goes on with what it has got even if the client is refused. Older versions of Node do not listen for its errors.
+        // TLS continues with what it has received even if the client is refused. Older versions of Node do not listen for its errors.
         socket.on('error', () => undefined)
         accept(EncryptedStream.secured(socket))
       },
