@@ -16,6 +16,8 @@ const MAX_CAPACITY = 1 << 30
 /** A table smaller than this grows when a bucket gets its ninth key. */
 const MIN_TREEIFY_CAPACITY = 64
 const TREEIFY_THRESHOLD = 8
+/** Of one `Map`. V8 grows it in one step, which took 50 ms for 260,000. */
+const FAR_KEYS = 32_768
 
 /**
  * A map from int64 to anything that iterates in the order of Java's `HashMap<Long, V>` with the same history of puts
@@ -30,7 +32,7 @@ const TREEIFY_THRESHOLD = 8
 export class JavaLongHashMap<V> {
   #table: Table<V> = []
   /** At least those behind the first eight of their buckets: a client may choose ids that all fall into the same. */
-  #far: Map<string, Node<V>> | undefined
+  #far: Map<string, Node<V>>[] | undefined
   #size = 0
 
   get size(): number {
@@ -53,10 +55,14 @@ export class JavaLongHashMap<V> {
   #find(key: bigint, hash: number): Node<V> | undefined {
     let node = this.#table[hash & (this.#table.length - 1)]
     for (let depth = 0; node !== undefined && node.key !== key; depth++) {
-      if (depth === TREEIFY_THRESHOLD) return this.#far?.get(int64Key(key))
+      if (depth === TREEIFY_THRESHOLD) return this.#findFar(int64Key(key))
       node = node.next
     }
     return node
+  }
+
+  #findFar(name: string): Node<V> | undefined {
+    return this.#far?.find((each) => each.has(name))?.get(name)
   }
 
   /** Sets the value of a key; an existing key keeps its place. */
@@ -72,8 +78,9 @@ export class JavaLongHashMap<V> {
     const isFar = hasMany(this.#table[hash & (this.#table.length - 1)])
     append(this.#table, node)
     if (isFar) {
-      this.#far ??= new Map()
-      this.#far.set(int64Key(key), node)
+      let far = this.#far?.find(({ size }) => size < FAR_KEYS)
+      if (far === undefined) (this.#far ??= []).push((far = new Map<string, Node<V>>()))
+      far.set(int64Key(key), node)
       if (this.#table.length < MIN_TREEIFY_CAPACITY) this.#grow()
     }
     this.#size++
@@ -105,7 +112,7 @@ export class JavaLongHashMap<V> {
     else before.next = next
     const after = next ?? first
     after.before = before
-    this.#far?.delete(int64Key(key))
+    this.#far?.some((each) => each.delete(int64Key(key)))
     this.#size--
     return true
   }
