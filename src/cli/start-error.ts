@@ -8,7 +8,9 @@ const LISTEN_CALLS = ['listen', 'bind', 'getaddrinfo']
 export function startError(error: unknown, address: HostPort, flag = '--listen'): unknown {
   if (/^ERR_(OSSL|TLS|SSL)_/.test(errorCodeOf(error) ?? '')) {
     const reason = messageOf(error)
-    return new InvalidArgumentError(`the certificate and its key cannot be used: ${reason}`)
+    return new InvalidArgumentError(`the certificate and its key cannot be used: ${reason}`, {
+      hint: 'give the certificate to --tls-cert and its key to --tls-key, both as PEM',
+    })
   }
   if (error instanceof PartitionLockedError) {
     return new PartitionLockedError(error.message, {

@@ -255,6 +255,7 @@ describe('kafkats serve refuses', () => {
       ['--tls-key', users, '--tls-cert', users],
       'the certificate and its key cannot be used',
     ],
+    ['the same, with a hint', ['--tls-key', users, '--tls-cert', users], 'both as PEM'],
     ['users that it cannot read', ['--sasl-users', users], 'line 1: a name and a password'],
     ['--to-end where all is served', ['--to-end'], '--read-only'],
   ])('%s', async (_, argv, message) => {
