@@ -96,7 +96,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
           yield
         }
         if (createsHere && found.some((each) => 'errorCode' in each)) {
-          yield new Promise<void>((goOn) => connection.lane.enter(goOn))
+          yield new Promise<void>((goOn) => connection.lane.enterAgain(goOn))
         }
         const answers: MetadataResponseTopic[] = []
         for (const each of found) {

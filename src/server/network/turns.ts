@@ -127,6 +127,7 @@ export class Lane {
   usedMs = 0
   readonly #turns: Turns
   readonly #new = new Queue()
+  readonly #again = new Queue()
   readonly #begun = new Queue()
   #lastWasNew = false
   #stops = 0
@@ -143,6 +144,12 @@ export class Lane {
   /** Begins new work when it is its turn. */
   enter(work: Work): void {
     this.#new.push(work)
+    this.#turns.wake(this)
+  }
+
+  /** {@link enter} for work that has begun, and so is not held by a {@link stop}: that may wait for its end. */
+  enterAgain(work: Work): void {
+    this.#again.push(work)
     this.#turns.wake(this)
   }
 
@@ -174,15 +181,22 @@ export class Lane {
 
   /** For {@link Turns}: there is work for {@link runNext}. */
   get isReady(): boolean {
-    return this.#begun.size > 0 || (this.#new.size > 0 && this.#isOpen)
+    return this.#begun.size > 0 || this.#entering !== undefined
   }
 
   /** For {@link Turns}. New work and begun work alternate. */
   runNext(): void {
     const isNewsTurn = !this.#lastWasNew || this.#begun.size === 0
-    this.#lastWasNew = isNewsTurn && this.#new.size > 0 && this.#isOpen
-    const work = (this.#lastWasNew ? this.#new : this.#begun).shift()
+    const entering = isNewsTurn ? this.#entering : undefined
+    this.#lastWasNew = entering !== undefined
+    const work = (entering ?? this.#begun).shift()
     work?.()
+  }
+
+  /** The queue whose first may enter now. */
+  get #entering(): Queue | undefined {
+    if (this.#again.size > 0 && this.#begun.size < MAX_BEGUN) return this.#again
+    return this.#new.size > 0 && this.#isOpen ? this.#new : undefined
   }
 
   get #isOpen(): boolean {

@@ -135,3 +135,14 @@ it('clients cannot make more than some hundred lanes', () => {
   }
   expect(lanes.size).toBe(5 * 128)
 })
+
+it('a stop holds new work, and not what enters again', () => {
+  const loop = new Loop()
+  const lane = loop.turns.lane('a')
+  const goOn = lane.stop()
+  loop.arrive('a new one')
+  lane.enterAgain(() => loop.done.push('again'))
+  expect([...loop.turn(), ...loop.turn()]).toEqual(['again'])
+  goOn()
+  expect(loop.turn()).toEqual(['a new one'])
+})
