@@ -217,9 +217,9 @@ export class Connection {
     this.#onRelease = callback
   }
 
-  /** Calls back once no handler has a frame of this closed connection. */
+  /** Calls back once no handler has a frame of this closed connection, and no lane keeps it. */
   whenUnused(callback: () => void): void {
-    if (this.#isInUse) this.#onUnused = callback
+    if (this.#isInUse || this.#isWaiting) this.#onUnused = callback
     else callback()
   }
 
@@ -295,7 +295,8 @@ export class Connection {
 
   /** @param read a chunk, or how many bytes were read into the frame */
   #received(read: Buffer | number): void {
-    if (this.#isEnding || this.#closed) return
+    if (this.#closed) return
+    if (this.#isEnding) return this.#dropInTurn()
     this.#lastProgress = performance.now()
     if (typeof read === 'number') this.#assembler.filled(read)
     else {
@@ -314,6 +315,16 @@ export class Connection {
       TURNS.spend(READ_MS)
       this.#isResting = false
       this.#readOrPause()
+    })
+  }
+
+  /** Thousands may continue to send after their last answers. */
+  #dropInTurn(): void {
+    if (READING.mayGoOn()) return
+    this.socket.pause()
+    READING.wait(() => {
+      TURNS.spend(READ_MS)
+      this.socket.resume()
     })
   }
 
@@ -396,6 +407,7 @@ export class Connection {
     this.#isWaiting = true
     this.lane.enter(() => {
       this.#isWaiting = false
+      if (this.#closed) return this.releaseFrame()
       this.#isDue = true
       this.#next()
       this.#isDue = false

@@ -9,6 +9,7 @@ import type { RequestHandler } from '../../../src/server/network/connection.ts'
 import { freeFrame } from '../../../src/server/network/free-frame.ts'
 import { Listener, type ListenerOptions } from '../../../src/server/network/listener.ts'
 import { RequestBudget } from '../../../src/server/network/request-budget.ts'
+import { requestLane } from '../../../src/server/network/turns.ts'
 import { DescriptorPool } from '../../../src/storage/files/descriptor-pool.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
@@ -489,6 +490,24 @@ it('takes no more connections than it may, in all and from one address', async (
   const fourth = new Client(listener)
   fourth.send('4')
   expect(await fourth.text()).toBe('4')
+})
+
+it('a connection that is reset counts for as long as a lane keeps it', async () => {
+  const listener = await listen(echo)
+  const lane = requestLane(0, 2, true)
+  const enter = vi.spyOn(lane, 'enter')
+  opened.push(() => enter.mockRestore())
+  const goOn = lane.stop()
+  const client = new Client(listener)
+  client.send(Buffer.of(0, 0))
+  await expect.poll(() => enter.mock.calls.length).toBe(1)
+  const [connection = expect.fail('no connection')] = listener.connections
+  client.socket.resetAndDestroy()
+  await expect.poll(() => connection.socket.closed && connection.isClosed).toBe(true)
+  const counted = listener.connections.size
+  goOn()
+  expect(counted).toBe(1)
+  await expect.poll(() => listener.connections.size).toBe(0)
 })
 
 it('a connection that is reset counts, with its frame, until its request has ended', async () => {
