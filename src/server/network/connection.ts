@@ -296,7 +296,11 @@ export class Connection {
   /** @param read a chunk, or how many bytes were read into the frame */
   #received(read: Buffer | number): void {
     if (this.#closed) return
-    if (this.#isEnding) return this.#dropInTurn()
+    if (this.#isEnding) {
+      this.#readInTurn()
+      this.#readOrPause()
+      return
+    }
     this.#lastProgress = performance.now()
     if (typeof read === 'number') this.#assembler.filled(read)
     else {
@@ -307,7 +311,7 @@ export class Connection {
     this.#readOrPause()
   }
 
-  /** Thousands of sockets may have the rests of their frames at the same moment. */
+  /** Thousands of sockets may have the rests of their frames at the same moment, or continue to send after their last answers. */
   #readInTurn(): void {
     if (this.#isResting || READING.mayGoOn()) return
     this.#isResting = true
@@ -318,23 +322,13 @@ export class Connection {
     })
   }
 
-  /** Thousands may continue to send after their last answers. */
-  #dropInTurn(): void {
-    if (READING.mayGoOn()) return
-    this.socket.pause()
-    READING.wait(() => {
-      TURNS.spend(READ_MS)
-      this.socket.resume()
-    })
-  }
-
   #readOrPause(): void {
     const { bytes, chunkCount } = this.#assembler
     const isOccupied = this.#busy || this.#isWaiting || this.#isMuted
     const aheadBytes = bytes - (this.#incoming?.bytes ?? 0)
     const isFull = aheadBytes >= this.#options.readAheadBytes() || chunkCount >= MAX_CHUNKS
     const shouldPause = (isOccupied && isFull) || this.#isHeldBack
-    if (this.#closed || this.#isEnding || shouldPause === this.socket.isPaused()) return
+    if (this.#closed || shouldPause === this.socket.isPaused()) return
     if (shouldPause) {
       this.socket.pause()
     } else {
