@@ -112,7 +112,10 @@ export class JavaLongHashMap<V> {
     else before.next = next
     const after = next ?? first
     after.before = before
-    this.#far?.some((each) => each.delete(int64Key(key)))
+    if (this.#far !== undefined) {
+      const name = int64Key(key)
+      for (const each of this.#far) each.delete(name)
+    }
     this.#size--
     return true
   }
