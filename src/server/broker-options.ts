@@ -56,7 +56,7 @@ export interface BrokerOptions {
   readonly topics?: Readonly<Record<string, FirstTopic>> | undefined
   /** The time that client quotas and the coordinators of groups and transactions go by; the machine's unless given. */
   readonly clock?: Clock | undefined
-  /** Called with what a background task threw; the task runs again at its next time. */
+  /** Called with what a background task threw; the task runs again at its next time. Also for a TLS handshake that failed. */
   readonly onTaskFailure?: ((task: string, error: unknown) => void) | undefined
   /** Called when appends to a partition begin to fail on disk, and with undefined when they work again. */
   readonly onWritability?: PartitionObserver | undefined

@@ -12,6 +12,11 @@ import type { BrokerOptions } from './broker-options.ts'
 export const DEFAULT_HOST = '127.0.0.1'
 export const DEFAULT_PORT = 9092
 const STALLED_MS = 60_000
+/** What OpenSSL's most frequent reasons mean. */
+const HANDSHAKE_HINTS = [
+  [/wrong version number|packet length too long/, '; set its security.protocol to SSL or SASL_SSL'],
+  [/unknown ca|certificate unknown|bad certificate/, '; it does not trust the certificate'],
+] as const
 
 /** A listener, and what answers its clients. */
 export interface Entrance {
@@ -69,6 +74,10 @@ export async function listen(
           }),
     handler: (frame, connection) => dispatcher.dispatch(frame, connection, listener.advertised),
     onFailure: options.onFailure,
+    onHandshakeFailure: (reason, address = 'a client') => {
+      const hint = HANDSHAKE_HINTS.find(([pattern]) => pattern.test(reason))?.[1] ?? ''
+      options.onTaskFailure?.(`TLS handshake with ${address}`, new Error(reason + hint))
+    },
     onListenerFailure: (error) => options.onTaskFailure?.('listener', error),
   })
   return listener

@@ -52,14 +52,20 @@ export class EncryptedStream extends Duplex {
 
   /** Connects a TLS socket that was made of such a stream with it, after the handshake. It gets the client's address. */
   static secured(reader: TLSSocket): TLSSocket {
-    const inner = reader as unknown as { _handle: { _parentWrap: { stream: EncryptedStream } } }
-    const { stream } = inner._handle._parentWrap
+    const stream = streamBelow(reader)
+    if (stream === undefined) return reader.destroy()
     stream.#reader = reader
     for (const name of ['remoteAddress', 'remotePort'] as const) {
       Object.defineProperty(reader, name, { value: stream.#socket[name] })
     }
     avoidAssertions(reader, stream)
     return reader.on('resume', () => stream.#passOn())
+  }
+
+  /** The socket below a TLS socket that was made of such a stream; undefined once that is closed. */
+  static socketBelow(reader: TLSSocket): Socket | undefined {
+    const stream = streamBelow(reader)
+    return stream && stream.#socket
   }
 
   #received(chunk: Buffer): void {
@@ -110,6 +116,11 @@ export class EncryptedStream extends Duplex {
     this.#socket.destroy()
     done(error)
   }
+}
+
+function streamBelow(reader: TLSSocket): EncryptedStream | undefined {
+  const inner = reader as { _handle?: { _parentWrap: { stream: EncryptedStream } } | null }
+  return inner._handle?._parentWrap.stream
 }
 
 /**

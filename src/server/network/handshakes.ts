@@ -34,8 +34,15 @@ type Hello = 'complete' | 'incomplete' | 'too long'
 export class Handshakes {
   readonly #begin: (socket: Socket) => void
 
-  /** @param accept receives each client with a TLS session */
-  constructor(options: TlsOptions, accept: (socket: TLSSocket) => void) {
+  /**
+   * @param accept receives each client with a TLS session
+   * @param onFailure called with OpenSSL's reason; not for clients that only leave, such as checks of the port
+   */
+  constructor(
+    options: TlsOptions,
+    accept: (socket: TLSSocket) => void,
+    onFailure: (reason: string, address: string | undefined) => void,
+  ) {
     const server = createServer(
       {
         handshakeTimeout: HANDSHAKE_MS,
@@ -54,7 +61,11 @@ export class Handshakes {
       },
     )
     // A failed handshake concerns only its client.
-    server.on('tlsClientError', (_error, socket) => socket.destroy())
+    server.on('tlsClientError', ({ reason }: Error & { readonly reason?: string }, socket) => {
+      if (reason !== undefined)
+        onFailure(reason, EncryptedStream.socketBelow(socket)?.remoteAddress)
+      socket.destroy()
+    })
     this.#begin = (socket) => server.emit('connection', new EncryptedStream(socket))
   }
 

@@ -34,6 +34,8 @@ export interface ListenerOptions {
   readonly unauthenticatedBudget?: RequestBudget | undefined
   readonly handler: RequestHandler
   readonly onFailure?: ((error: unknown, connection: Connection) => void) | undefined
+  /** Called with OpenSSL's reason for each handshake of TLS that fails. */
+  readonly onHandshakeFailure?: ((reason: string, address: string | undefined) => void) | undefined
   /** Called if the system fails to accept a connection; the listener continues. */
   readonly onListenerFailure?: ((error: unknown) => void) | undefined
 }
@@ -71,10 +73,14 @@ export class Listener {
     const accept = (socket: Socket): void => this.#accept(socket)
     const handshakes =
       options.tls &&
-      new Handshakes(options.tls, (socket) => {
-        this.#handshaking.delete(peerOf(socket))
-        accept(socket)
-      })
+      new Handshakes(
+        options.tls,
+        (socket) => {
+          this.#handshaking.delete(peerOf(socket))
+          accept(socket)
+        },
+        (reason, address) => options.onHandshakeFailure?.(reason, address),
+      )
     const pauseOnConnect = handshakes === undefined
     this.#server = createServer(
       { allowHalfOpen: true, keepAlive: true, pauseOnConnect },

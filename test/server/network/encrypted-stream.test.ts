@@ -14,7 +14,7 @@ import { HandMadeTls, holdTls } from '../../support/server/hand-made-tls.ts'
 const { cert, key } = makeCertificate(temporaryFolder())
 
 async function listen(accept: (socket: TLSSocket) => void): Promise<number> {
-  const handshakes = new Handshakes({ cert, key }, accept)
+  const handshakes = new Handshakes({ cert, key }, accept, () => undefined)
   const server = createServer({ allowHalfOpen: true }, (socket: Socket) => handshakes.add(socket))
   await once(server.listen(0, '127.0.0.1'), 'listening')
   onTestFinished(() => void server.close())

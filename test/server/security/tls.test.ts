@@ -11,6 +11,7 @@ import { FETCH_RESPONSE } from '../../../src/protocol/messages/fetch-response.ts
 import { ZERO_UUID } from '../../../src/protocol/reader.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { startBroker, type Broker } from '../../../src/server/index.ts'
+import { messageOf } from '../../../src/system-errors.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
@@ -20,8 +21,11 @@ afterEach(async () => {
   for (const close of opened.splice(0).reverse()) await close()
 })
 
-async function start(tls = { cert, key }): Promise<Broker> {
-  const broker = await startBroker({ tls, topics: { orders: {} } })
+/** @param said gets what the broker reports */
+async function start(tls = { cert, key }, said: string[] = []): Promise<Broker> {
+  const onTaskFailure = (task: string, error: unknown): void =>
+    void said.push(`${task}: ${messageOf(error)}`)
+  const broker = await startBroker({ tls, topics: { orders: {} }, onTaskFailure })
   opened.push(() => broker.close())
   return broker
 }
@@ -87,8 +91,11 @@ it('a large fetch leaves whole through TLS', async () => {
   ).toBe(true)
 })
 
-it('a client that does not speak TLS is disconnected, and the others continue', async () => {
-  const broker = await start()
+it('a client that does not speak TLS is disconnected and reported, and the others continue', async () => {
+  const said: string[] = []
+  const broker = await start(undefined, said)
+  // A check of the port is not worth a line.
+  await once(connectPlainly({ port: broker.address.port }).end().resume(), 'close')
   const plain = connectPlainly({ port: broker.address.port })
   plain.on('error', () => undefined)
   plain.resume()
@@ -97,6 +104,9 @@ it('a client that does not speak TLS is disconnected, and the others continue', 
   const socket = connect({ port: broker.address.port, host: '127.0.0.1', ca: cert })
   await once(socket, 'secureConnect')
   socket.destroy()
+  expect(said).toEqual([
+    expect.stringMatching(/^TLS handshake with 127.0.0.1: .+; set its security.protocol to SSL/),
+  ])
 })
 
 it('a client that never begins TLS does not keep a stop waiting', async () => {
