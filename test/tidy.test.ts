@@ -22,6 +22,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   'worker-entry.ts': [],
   'linux.ts': [],
   'shell-quoted.ts': [],
+  'edit-distance.ts': [],
   bytes: ['errors.ts', 'system-errors.ts'],
   records: ['bytes', 'errors.ts', 'system-errors.ts'],
   // Who gets which partition: for the broker, and to look at.
@@ -79,6 +80,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     'errors.ts',
     'system-errors.ts',
     'shell-quoted.ts',
+    'edit-distance.ts',
     'linux.ts',
   ],
   commands: [
@@ -109,6 +111,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     'errors.ts',
     'system-errors.ts',
     'shell-quoted.ts',
+    'edit-distance.ts',
     'error-codes.ts',
     'worker-entry.ts',
   ],

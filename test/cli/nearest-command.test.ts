@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { editDistance, nearestCommand, nearestFlag } from '../../src/cli/nearest-command.ts'
+import { nearestCommand, nearestFlag } from '../../src/cli/nearest-command.ts'
 import { runBin } from '../support/run-command.ts'
 
 const IDS = ['append', 'bench', 'bench:write', 'bench:read', 'dump', 'dump-index', 'read', 'verify']
@@ -27,14 +27,6 @@ test.each([
   ['-x', undefined],
 ])('the flag %s means %s', (typed, name) => {
   expect(nearestFlag(typed, ['isolation', 'max-records', 'offset', 'topic'])).toBe(name)
-})
-
-test('the edit distance counts letters that are added, left out, wrong or swapped', () => {
-  expect(editDistance('verify', 'verify')).toBe(0)
-  expect(editDistance('verifi', 'verify')).toBe(1)
-  expect(editDistance('vreify', 'verify')).toBe(1)
-  expect(editDistance('verfy', 'verify')).toBe(1)
-  expect(editDistance('', 'read')).toBe(4)
 })
 
 describe('an unknown command', () => {

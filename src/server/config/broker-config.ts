@@ -1,3 +1,4 @@
+import { editDistance } from '../../edit-distance.ts'
 import { InvalidConfigError } from '../../errors.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 
@@ -131,6 +132,19 @@ export function isServed(name: string): boolean {
   return isBrokerSetting(name) || Object.hasOwn(TOPIC_SYNONYMS, exactName(name))
 }
 
+/** So many letters of a name may be mistyped. */
+const MAX_TYPOS = 3
+
+function hintForUnknown(name: string): string {
+  const [nearest] = Object.keys({ ...BROKER_DEFAULTS, ...TOPIC_SYNONYMS, ...OTHER_UNITS })
+    .map((known) => ({ known, typos: editDistance(name, known) }))
+    .filter(({ typos }) => typos <= MAX_TYPOS)
+    .sort((a, b) => a.typos - b.typos)
+  return nearest === undefined
+    ? 'docs/serve.md lists the settings'
+    : `did you mean ${nearest.known}?`
+}
+
 /** Settings of which `stronger` go before `given`, also if they are in other units. */
 export function overridden(given: ConfigProperties, stronger: ConfigProperties): ConfigProperties {
   const same = (name: string): string => {
@@ -165,7 +179,9 @@ export class BrokerConfig {
   constructor(given: ConfigProperties = {}, topicDefaults: ConfigProperties = {}) {
     for (const name of Object.keys(given)) {
       if (!isServed(name)) {
-        throw new InvalidConfigError(`kafkats does not know the broker setting ${name}`)
+        throw new InvalidConfigError(`kafkats does not know the broker setting ${name}`, {
+          hint: hintForUnknown(name),
+        })
       }
     }
     this.given = new Map(Object.entries(given))
