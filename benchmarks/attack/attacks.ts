@@ -191,6 +191,16 @@ export async function connectAll(port: number, count: number): Promise<AttackCli
   return Promise.all(range(count).map(() => AttackClient.connect(port)))
 }
 
+/** So many clients send the same frame. @throws if one is closed without an answer */
+export async function answeredOf(port: number, count: number, frame: Buffer): Promise<Outcome> {
+  const asked = (await connectAll(port, count)).map(async (client) => {
+    client.socket.write(frame)
+    if ((await client.receive()) === undefined) throw new Error('a client was closed')
+    client.close()
+  })
+  return `${(await Promise.all(asked)).length} answered`
+}
+
 export const ATTACKS: readonly Attack[] = [
   {
     name: '500 producers, a batch of 1 MB each, in steps of 50 KB',

@@ -1,9 +1,14 @@
+import { once } from 'node:events'
+import { connect } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { DESCRIBE_CONFIGS_REQUEST } from '../../src/protocol/messages/describe-configs-request.ts'
 import { FETCH_REQUEST } from '../../src/protocol/messages/fetch-request.ts'
+import { METADATA_REQUEST } from '../../src/protocol/messages/metadata-request.ts'
 import { PRODUCE_REQUEST } from '../../src/protocol/messages/produce-request.ts'
+import { SASL_HANDSHAKE_REQUEST } from '../../src/protocol/messages/sasl-handshake-request.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
 import {
+  answeredOf,
   type Attack,
   batch,
   connectAll,
@@ -85,6 +90,44 @@ export const ATTACKS_BY_CROWDS: readonly Attack[] = [
       const topicData = [{ name: 'none', topicId: ZERO_UUID, partitionData }]
       const frame = frameOf(PRODUCE_REQUEST, 9, { ...produceTo([]), topicData })
       return neverRead(port, 300, frame, 8000)
+    },
+  },
+  {
+    name: '250 clients that ask for the same 850 new topics',
+    run: (port) => {
+      const frame = frameOf(METADATA_REQUEST, 12, {
+        topics: range(850).map((i) => ({ name: `topic-${i}`, topicId: ZERO_UUID })),
+        allowAutoTopicCreation: true,
+        includeClusterAuthorizedOperations: false,
+        includeTopicAuthorizedOperations: false,
+      })
+      return answeredOf(port, 250, frame)
+    },
+  },
+  {
+    name: '5000 clients that keep sending after their mechanism of SASL was refused',
+    sasl: true,
+    run: async (port) => {
+      const address = { port, host: '127.0.0.1', allowHalfOpen: true }
+      const sockets = range(5000).map(() =>
+        connect(address)
+          .on('error', () => undefined)
+          .resume(),
+      )
+      await Promise.all(sockets.map((socket) => once(socket, 'connect')))
+      await sleep(1000)
+      const hello = frameOf(SASL_HANDSHAKE_REQUEST, 1, { mechanism: 'NONE' })
+      const junk = Buffer.alloc(256 * 1024)
+      for (const socket of sockets) {
+        const send = (): void => {
+          if (!socket.destroyed) socket.write(junk, () => setImmediate(send))
+        }
+        socket.write(hello, send)
+      }
+      await sleep(4000)
+      const bytes = sockets.reduce((sum, { bytesWritten }) => sum + bytesWritten, 0)
+      for (const socket of sockets) socket.destroy()
+      return `${(bytes / 1e6).toFixed(0)} MB sent`
     },
   },
   {

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { ERROR_CODES } from '../../src/error-codes.ts'
 import { writeRequest } from '../../src/protocol/frame.ts'
 import { METADATA_REQUEST } from '../../src/protocol/messages/metadata-request.ts'
+import { METADATA_RESPONSE } from '../../src/protocol/messages/metadata-response.ts'
 import { PRODUCE_REQUEST } from '../../src/protocol/messages/produce-request.ts'
 import { PRODUCE_RESPONSE } from '../../src/protocol/messages/produce-response.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
@@ -114,4 +115,21 @@ it.each([
   ['nope', 'docs/serve.md lists the settings'],
 ])('the unknown setting %s is refused: %s', async (name, hint) => {
   await expect(served({ brokerConfig: { [name]: '1' } })).rejects.toMatchObject({ hint })
+})
+
+it('a crowd whose Metadata stops its lane is answered when its topics are created', async () => {
+  const broker = await served()
+  const clients = await Promise.all(Array.from({ length: 300 }, () => connected(broker)))
+  const answers = clients.map((client, i) => {
+    // Together they have more elements than an api keeps.
+    const names = [...Array<string>(900).fill('!'), `new-${i % 30}`]
+    return client.call({ request: METADATA_REQUEST, response: METADATA_RESPONSE }, 4, {
+      topics: names.map((name) => ({ name, topicId: ZERO_UUID })),
+      allowAutoTopicCreation: true,
+      includeClusterAuthorizedOperations: false,
+      includeTopicAuthorizedOperations: false,
+    })
+  })
+  const counts = (await Promise.all(answers)).map(({ topics }) => topics.length)
+  expect(new Set(counts)).toEqual(new Set([2]))
 })
