@@ -1,9 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { CONSUMER_GROUP_DESCRIBE_REQUEST } from '../../src/protocol/messages/consumer-group-describe-request.ts'
 import type { ConsumerGroupHeartbeatRequest } from '../../src/protocol/messages/consumer-group-heartbeat-request.ts'
 import type { ConsumerGroupHeartbeatResponse } from '../../src/protocol/messages/consumer-group-heartbeat-response.ts'
 import type { JoinGroupRequest } from '../../src/protocol/messages/join-group-request.ts'
 import { ProtocolWriter } from '../../src/protocol/writer.ts'
-import { type Attack, connectAll, createTopics, createWide, range } from './attacks.ts'
+import { answeredOf, type Attack, connectAll, createTopics, createWide, range } from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
 import { connectToCoordinators, NEW_PRODUCER, offsetsOf, OUTSIDER } from './coordinators.ts'
 import {
@@ -279,6 +280,18 @@ export const ATTACKS_ON_GROUPS: readonly Attack[] = [
       const late = await AttackClient.connect(port)
       const answer = await heartbeat(late, { groupId: 'other', memberEpoch: -1 })
       return answer === undefined ? 'it is refused' : 'it is answered'
+    },
+  },
+  {
+    name: 'ConsumerGroupDescribe of 500 groups with 800 topics each, by 30 clients',
+    run: async (port) => {
+      const subscribedTopicNames = range(800).map((i) => `t${i}`)
+      await createTopics(port, subscribedTopicNames)
+      const member = await connectToCoordinators(port)
+      const groupIds = range(500).map((i) => `g${i}`)
+      for (const groupId of groupIds) await heartbeat(member, { groupId, subscribedTopicNames })
+      const request = { groupIds, includeAuthorizedOperations: false }
+      return answeredOf(port, 30, frameOf(CONSUMER_GROUP_DESCRIBE_REQUEST, 1, request))
     },
   },
 ]

@@ -72,6 +72,7 @@ export function consumerGroupDescribeHandler({ groups, metadata }: BrokerService
     api: APIS.ConsumerGroupDescribe,
     request: CONSUMER_GROUP_DESCRIBE_REQUEST,
     response: CONSUMER_GROUP_DESCRIBE_RESPONSE,
+    listsAll: true,
     handle: ({ groupIds, includeAuthorizedOperations }, { apiVersion, connection, rights }) => {
       const one = (groupId: string): DescribedGroup => {
         const group = describe(groupId, apiVersion, rights)
