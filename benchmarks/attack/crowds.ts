@@ -19,6 +19,7 @@ import {
   range,
 } from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
+import { API_VERSIONS } from './exchanges.ts'
 
 /** Consumers of one partition whose fetches wait. */
 async function waiting(port: number, count: number): Promise<AttackClient[]> {
@@ -29,6 +30,14 @@ async function waiting(port: number, count: number): Promise<AttackClient[]> {
   for (const { socket } of clients) socket.write(fetch)
   await sleep(2000)
   return clients
+}
+
+/** A client that the broker has answered once. */
+async function accepted(port: number): Promise<AttackClient> {
+  const client = await AttackClient.connect(port)
+  const request = { clientSoftwareName: '', clientSoftwareVersion: '', clusterId: null, nodeId: -1 }
+  await client.call(API_VERSIONS, 0, request)
+  return client
 }
 
 /** Clients that send a request, and read nothing for `ms`. */
@@ -150,7 +159,9 @@ export const ATTACKS_BY_CROWDS: readonly Attack[] = [
         const topicData = [{ name, topicId: ZERO_UUID, partitionData }]
         return frameOf(PRODUCE_REQUEST, 9, { ...produceTo([]), topicData })
       })
-      const clients = await connectAll(port, 200)
+      // Kafka lets 50 connections wait to be accepted, and the system resets some of the others.
+      const clients: AttackClient[] = []
+      while (clients.length < 200) clients.push(await accepted(port))
       const startedAt = performance.now()
       let sent = 0
       await Promise.all(
