@@ -118,3 +118,42 @@ it('keeps few connections, and none that sends more than 16 KiB', async () => {
   expect(sockets[16]?.bytesRead).toBe(0)
   await endpoint.close()
 })
+
+it('makes few answers at a time, also for clients that have left', async () => {
+  let begun = 0
+  let goOn = (): void => undefined
+  const held = new Promise<void>((resolve) => (goOn = resolve))
+  const endpoint = await MetricsEndpoint.open({ host: '127.0.0.1', port: 0 }, async () => {
+    begun++
+    await held
+    return []
+  })
+  for (let i = 1; i <= 32; i++) {
+    const socket = connect(endpoint.address)
+    socket.write('GET /metrics HTTP/1.0\r\n\r\n')
+    await expect.poll(() => begun, { interval: 1 }).toBe(i)
+    socket.resetAndDestroy()
+  }
+  const statusOf = async (path: string): Promise<number> =>
+    (await fetch(`http://127.0.0.1:${endpoint.address.port}${path}`)).status
+  expect([await statusOf('/metrics'), await statusOf('/health'), begun]).toEqual([503, 200, 32])
+  goOn()
+  await expect.poll(() => statusOf('/metrics')).toBe(200)
+  await endpoint.close()
+})
+
+it('clients that leave during their answers leave room for others', async () => {
+  const endless = function* (): Generator<Sample> {
+    for (;;) yield { value: 1 }
+  }
+  const endpoint = await MetricsEndpoint.open({ host: '127.0.0.1', port: 0 }, () =>
+    Promise.resolve([{ name: 'x', help: 'Some.', type: 'gauge', samples: endless() }]),
+  )
+  for (let i = 0; i < 50; i++) {
+    const socket = connect(endpoint.address)
+    socket.write('GET /metrics HTTP/1.1\r\nhost: x\r\n\r\n')
+    expect(String((await once(socket, 'data'))[0])).toMatch(/^HTTP\/1.1 200/)
+    socket.destroy()
+  }
+  await endpoint.close()
+})

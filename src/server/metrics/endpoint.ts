@@ -1,7 +1,8 @@
 import { once } from 'node:events'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import { type AddressInfo, Server, type Socket } from 'node:net'
-import { Duplex, pipeline } from 'node:stream'
+import { Duplex } from 'node:stream'
+import { pipeline } from 'node:stream/promises'
 import type { Endpoint } from '../network/listener.ts'
 import { inLaterTurn } from '../network/slices.ts'
 import { TURN_MS, TURNS } from '../network/turns.ts'
@@ -12,10 +13,14 @@ import { type Metric, metricLines } from './text.ts'
 const PIECE_CHARS = 65_536
 /** Their descriptors are of the process's reserve. A further one takes the place of the oldest. */
 const MAX_CONNECTIONS = 16
+/** Each keeps a list of all groups, and its work goes on for a while after its client has left. */
+const MAX_SCRAPES = 2 * MAX_CONNECTIONS
 /** Of all that a connection sends. Node's limit for the head of a request is the same. */
 const MAX_REQUEST_BYTES = 16_384
 const END_OF_HEAD = '\r\n\r\n'
 const CONTENT_TYPE = 'text/plain; version=0.0.4; charset=utf-8'
+
+type Pieces = Iterable<string> | AsyncIterable<string>
 
 /** Whose work it is to collect and write metrics. */
 export const SCRAPES = { lane: TURNS.lane('metrics') }
@@ -26,6 +31,7 @@ export class MetricsEndpoint {
   readonly #sockets = new Set<Socket>()
   readonly #process = new ProcessMetrics()
   readonly #collect: () => Promise<Iterable<Metric>>
+  #scrapes = 0
 
   private constructor(collect: () => Promise<Iterable<Metric>>) {
     this.#collect = collect
@@ -78,15 +84,21 @@ export class MetricsEndpoint {
   async #answer({ method, url = '' }: IncomingMessage, response: ServerResponse): Promise<void> {
     const [path] = url.split('?')
     const isRead = method === 'GET' || method === 'HEAD'
-    const status = !isRead ? 405 : path === '/metrics' || path === '/health' ? 200 : 404
-    const pieces =
-      status !== 200
-        ? ['see /metrics and /health\n']
-        : path === '/health'
-          ? ['ok\n']
-          : piecesOf(await this.#collect(), this.#process.collect())
-    response.writeHead(status, { 'content-type': CONTENT_TYPE })
-    pipeline(method === 'HEAD' ? [] : pieces, response, () => undefined)
+    const send = async (status: number, pieces: Pieces): Promise<void> => {
+      response.writeHead(status, { 'content-type': CONTENT_TYPE })
+      await pipeline(method === 'HEAD' ? [] : pieces, response).catch(() => undefined)
+    }
+    if (isRead && path === '/health') return send(200, ['ok\n'])
+    if (!isRead || path !== '/metrics')
+      return send(isRead ? 404 : 405, ['see /metrics and /health\n'])
+    if (this.#scrapes === MAX_SCRAPES) return send(503, ['too many scrapes at a time\n'])
+    this.#scrapes++
+    try {
+      const metrics = await this.#collect()
+      if (!response.destroyed) await send(200, piecesOf(metrics, this.#process.collect()))
+    } finally {
+      this.#scrapes--
+    }
   }
 }
 
