@@ -9,6 +9,8 @@ import { FEW_ELEMENTS, serveApi, type ApiHandler } from '../network/api-handler.
 import type { BrokerServices } from './broker-services.ts'
 import { clientHost } from '../groups/client-host.ts'
 import { type JoinAnswer, refusedJoin } from '../groups/answers.ts'
+import type { Steps } from '../../storage/index.ts'
+import type { Connection } from '../network/connection.ts'
 import { inSlices } from '../network/slices.ts'
 import type { Lane } from '../network/turns.ts'
 import { MAX_METADATA_BYTES } from '../groups/coordinator.ts'
@@ -55,13 +57,17 @@ export function joinGroupHandler({ groups }: BrokerServices): ApiHandler {
           },
           answering(resolve, apiVersion, connection.lane),
         )
-        const joined = inSlices(connection, steps)
-        // A join that takes steps keeps its frame until it is answered.
+        const joined = inSlices(connection, thenReleased(steps, connection))
         if (joined instanceof Promise) joined.catch(reject)
-        else connection.releaseFrame()
       })
     },
   })
+}
+
+/** In the last step: the join may then wait for minutes, or be answered and followed by another request. */
+function* thenReleased(steps: Steps<void>, connection: Connection): Steps<void> {
+  yield* steps
+  connection.releaseFrame()
 }
 
 /**

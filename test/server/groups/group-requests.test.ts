@@ -1,6 +1,6 @@
 import { cpSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterEach, describe, expect, it } from 'vitest'
+import { afterEach, describe, expect, it, vi } from 'vitest'
 import { ERROR_CODES } from '../../../src/error-codes.ts'
 import type { MessageShape } from '../../../src/protocol/message-shape.ts'
 import { DELETE_GROUPS_REQUEST } from '../../../src/protocol/messages/delete-groups-request.ts'
@@ -42,6 +42,7 @@ import {
 } from '../../../src/protocol/messages/sync-group-response.ts'
 import { ZERO_UUID } from '../../../src/protocol/reader.ts'
 import { startBroker, type Broker, type BrokerOptions } from '../../../src/server/index.ts'
+import { inOneGo, type Steps } from '../../../src/storage/index.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
@@ -478,4 +479,40 @@ describe('what a real broker has left', () => {
     ])
     expect(await offsetsOf(client, 'billing-kip848')).toEqual([[2000, '']])
   })
+})
+
+it('a join that has waited behind a heartbeat gives its frame back while it waits for its group', async () => {
+  const broker = await start({
+    brokerConfig: {
+      'offsets.topic.num.partitions': '2',
+      'group.initial.rebalance.delay.ms': '60000',
+      'queued.max.request.bytes': '400000',
+    },
+  })
+  const [client, other] = [await connected(broker), await connected(broker)]
+  await findCoordinator(client, 6)
+  const { groups } = broker.services
+  const heartbeat = (memberEpoch: number): Steps<unknown> =>
+    groups.consumerHeartbeat(
+      {
+        ...{ groupId: 'g', memberId: 'm', memberEpoch, instanceId: null, rackId: null },
+        ...{ serverAssignor: null, rebalanceTimeoutMs: 60_000, topicPartitions: [] },
+        ...{ subscribedTopicNames: [], subscribedTopicRegex: null },
+        ...{ clientId: '', clientHost: '', maySee: () => true },
+      },
+      1,
+    )
+  for (const memberEpoch of [0, -1]) inOneGo(heartbeat(memberEpoch))
+  const held = heartbeat(0)
+  held.next()
+  const joins = vi.spyOn(groups, 'join')
+  // There is room for one such frame.
+  const protocols = [{ name: 'range', metadata: Buffer.alloc(150_000) }]
+  joinOnce(client, 3, { protocols, rebalanceTimeoutMs: 60_000 }).catch(() => undefined)
+  await expect.poll(() => joins.mock.calls.length).toBe(1)
+  held.return(undefined)
+  expect(await joinOnce(other, 3, { groupId: '', protocols })).toMatchObject({
+    errorCode: ERROR_CODES.INVALID_GROUP_ID,
+  })
+  expect(groups.describe('g')).toMatchObject({ state: 'PreparingRebalance' })
 })
