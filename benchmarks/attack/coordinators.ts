@@ -143,7 +143,7 @@ async function committedCount(client: AttackClient, groupId: string): Promise<nu
 }
 
 /** Sends requests a hundred at a time, and does not look at the answers. */
-async function sendMany(
+export async function sendMany(
   client: AttackClient,
   count: number,
   frame: (i: number) => Buffer,
