@@ -64,6 +64,8 @@ export class MetricsEndpoint {
       endpoint.#process.close()
       throw error
     }
+    // A connection that the system fails to accept concerns only its client.
+    endpoint.#server.on('error', () => undefined)
     return endpoint
   }
 
