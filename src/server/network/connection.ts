@@ -2,6 +2,7 @@ import type { Socket } from 'node:net'
 import { KafkatsError } from '../../errors.ts'
 import type { Clock } from '../clock.ts'
 import { FrameAssembler } from './frame-assembler.ts'
+import { FrameDeadline } from './frame-deadline.ts'
 import type { Admission, RequestBudget } from './request-budget.ts'
 import type { ResponseBudget, UnsentResponse } from './response-budget.ts'
 import {
@@ -64,10 +65,6 @@ const TLS_PIECE_READS = 8
 const READ_BYTES = 262_144
 /** About the time of such a call. */
 const READ_MS = 0.1
-/** While others wait for memory, a frame has this time to begin, */
-const GRACE_MS = 10_000
-/** and must then arrive at this rate. */
-const SLOWEST_BYTES_PER_MS = 8
 /** How long a request waits while its socket is not read, and nobody would see the client leave. */
 const UNSEEN_MS = 3000
 /** How long a request waits for other clients after its own has closed its side: a join could keep its place for minutes. */
@@ -115,7 +112,7 @@ export class Connection {
   #isEnding = false
   /** The frame that is being received, if it did not arrive in one piece. */
   #incoming: Admission | undefined
-  #admittedAt = 0
+  readonly #deadline = new FrameDeadline()
   /** The frame of the request in progress. */
   #held: Admission | undefined
   /** Its handler has that frame. Then it counts, and so does the connection, even after a close. */
@@ -275,7 +272,7 @@ export class Connection {
     const frame = this.#incoming
     if (frame?.state !== 'admitted' || this.#budget.waitingCount === 0) return false
     if (this.#isWaiting || this.#isResting) return false
-    return now - this.#admittedAt > GRACE_MS + this.#assembler.bytes / SLOWEST_BYTES_PER_MS
+    return this.#deadline.hasPassed(now)
   }
 
   /** The rest of the frame waits for memory, or for a turn. */
@@ -302,6 +299,7 @@ export class Connection {
       return
     }
     this.#lastProgress = performance.now()
+    this.#deadline.received(typeof read === 'number' ? read : read.length, this.#lastProgress)
     if (typeof read === 'number') this.#assembler.filled(read)
     else {
       this.#assembler.push(read)
@@ -427,13 +425,13 @@ export class Connection {
     const bytes = this.#assembler.frameBytes
     if (bytes === undefined || this.#incoming !== undefined) return
     const frame = this.#budget.admit(bytes, () => {
-      this.#admittedAt = performance.now()
+      this.#deadline.begin(performance.now())
       this.#readInTurn()
       this.#readOrPause()
     })
     if (frame.state === 'refused') throw new RequestRefusedError(bytes)
     this.#incoming = frame
-    this.#admittedAt = performance.now()
+    this.#deadline.begin(performance.now())
   }
 
   #handle(frame: Buffer): void {

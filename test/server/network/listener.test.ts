@@ -398,10 +398,9 @@ it('a connection that waits for memory is not swept; one that is too slow is, if
   await expect.poll(() => budget.waitingCount).toBe(1)
   sweep(5000)
   expect([...listener.connections].map(({ isClosed }) => isClosed)).toEqual([false, false])
-  // 10 s, and 70,000 bytes at 8 KB/s.
   const [slow, waiting] = listener.connections
   waiting?.sweep(performance.now() + 173_000)
-  slow?.sweep(performance.now() + 19_000)
+  slow?.sweep(performance.now() + 11_000)
   expect(await first.receive()).toBeUndefined()
   expect(await second.text()).toBe('done')
 })

@@ -1,0 +1,28 @@
+const SLOWEST_BYTES_PER_MS = 8
+/** How far a frame may fall behind that rate. */
+const GRACE_MS = 10_000
+/** For a whole frame. By default no client waits longer for its answer. */
+const MOST_MS = 60_000
+
+/**
+ * When an admitted frame is too slow for those that wait for its memory. Bytes that come early save no time for later ones. Times are
+ * those of `performance.now()`.
+ */
+export class FrameDeadline {
+  #nextBytesAt = 0
+  #endAt = 0
+
+  /** A frame was admitted. */
+  begin(now: number): void {
+    this.#nextBytesAt = now + GRACE_MS
+    this.#endAt = now + MOST_MS
+  }
+
+  received(bytes: number, now: number): void {
+    this.#nextBytesAt = Math.min(now + GRACE_MS, this.#nextBytesAt + bytes / SLOWEST_BYTES_PER_MS)
+  }
+
+  hasPassed(now: number): boolean {
+    return now > Math.min(this.#nextBytesAt, this.#endAt)
+  }
+}

@@ -1,0 +1,17 @@
+import { expect, it } from 'vitest'
+import { FrameDeadline } from '../../../src/server/network/frame-deadline.ts'
+
+it.each([
+  ['nothing', 0, 0, 11],
+  ['100 MB at once, then a byte a second', 100e6, 1, 11],
+  ['4 KB a second', 0, 4000, 21],
+  ['8 KB a second', 0, 8000, 61],
+  ['1 MB a second', 0, 1e6, 61],
+])('a frame of which comes %s is too slow at last', (_, atOnce, eachSecond, seconds) => {
+  const deadline = new FrameDeadline()
+  deadline.begin(0)
+  deadline.received(atOnce, 0)
+  let now = 0
+  while (!deadline.hasPassed(now) && now < 100_000) deadline.received(eachSecond, (now += 1000))
+  expect(now / 1000).toBe(seconds)
+})
