@@ -6,7 +6,7 @@ import { ATTACKS_ON_COORDINATORS } from './coordinators.ts'
 import { ATTACKS_BY_CROWDS } from './crowds.ts'
 import { ATTACKS_ON_THE_DISK } from './disk.ts'
 import { ATTACKS_ON_GROUPS } from './groups.ts'
-import { ATTACKS_BY_LEFTOVERS } from './leftovers.ts'
+import { ATTACKS_BY_HOLDING } from './holding.ts'
 import { ATTACKS_AT_LIMITS } from './limits.ts'
 import { ATTACKS_BY_NUMBER } from './many.ts'
 import { ATTACKS_BY_REQUESTS } from './requests.ts'
@@ -31,5 +31,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_REQUESTS,
   ...ATTACKS_AT_LIMITS,
   ...ATTACKS_BY_TLS,
-  ...ATTACKS_BY_LEFTOVERS,
+  ...ATTACKS_BY_HOLDING,
 ]

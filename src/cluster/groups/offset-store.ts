@@ -128,6 +128,7 @@ class SharedOffset extends Set<PendingOffsets> {
 
 /** A transaction of more offsets may be settled after its end. */
 const SETTLED_AT_ONCE = 200
+const MOST_COUNTED = 5000
 
 /**
  * Offsets that groups have committed, and those that open transactions will commit or not.
@@ -160,6 +161,16 @@ export class OffsetStore {
   get(key: OffsetKey): CommittedOffset | undefined {
     this.#settleKey(key)
     return this.#committed.get(key)
+  }
+
+  /** How many offsets a group has, without those of a transaction that is not settled yet. It stops counting at some thousands. */
+  roughCountOf(group: string): number {
+    let count = 0
+    for (const partitions of this.#committed.groups.get(group)?.values() ?? []) {
+      count += partitions.size
+      if (count >= MOST_COUNTED) break
+    }
+    return count
   }
 
   /** What an open transaction has written. */

@@ -414,6 +414,16 @@ export class GroupCoordinator {
     return this.#table.offsets.settleInSteps(groupId)
   }
 
+  /** {@link OffsetStore.roughCountOf} */
+  offsetCount(groupId: string): number {
+    return this.#table.offsets.roughCountOf(groupId)
+  }
+
+  /** The protocols and assignments of a group's members; 0 without such a group. */
+  protocolBytes(groupId: string): number {
+    return this.#table.find(groupId)?.protocolBytes ?? 0
+  }
+
   /** @param member names itself and its epoch, if it is one of a consumer group */
   fetchOffsets(
     groupId: string,

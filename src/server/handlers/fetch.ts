@@ -12,7 +12,7 @@ import { NO_BYTES } from '../../protocol/reader.ts'
 import { ProtocolWriter } from '../../protocol/writer.ts'
 import type { Isolation, OpenFile } from '../../storage/index.ts'
 import { STEADY_CLOCK } from '../clock.ts'
-import { serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { ELEMENT_BYTES, serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { BrokerServices } from './broker-services.ts'
 import {
   DelayedFetch,
@@ -65,7 +65,7 @@ export function fetchHandler(services: BrokerServices): ApiHandler {
     response: FETCH_RESPONSE,
     namesPartitions: true,
     waitsForOthers: true,
-    answeredElements: ({ sessionId }) => services.fetchSessions.sizeOf(sessionId),
+    responseBytes: ({ sessionId }) => services.fetchSessions.sizeOf(sessionId) * ELEMENT_BYTES,
     filesOf: filesIn,
     handle: (request, context) => {
       const targets = targetsOf(request)

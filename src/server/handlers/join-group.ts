@@ -27,6 +27,8 @@ export function joinGroupHandler({ groups }: BrokerServices): ApiHandler {
     request: JOIN_GROUP_REQUEST,
     response: JOIN_GROUP_RESPONSE,
     maxElements: FEW_ELEMENTS,
+    // The leader gets the metadata of all members.
+    responseBytes: ({ groupId }) => groups.protocolBytes(groupId),
     handle: (request, context) => {
       const { apiVersion, clientId, connection, rights } = context
       const { groupId, memberId, groupInstanceId, protocolType, sessionTimeoutMs } = request

@@ -13,7 +13,7 @@ import {
 import { ZERO_UUID } from '../../protocol/reader.ts'
 import { isValidTopicName } from '../../storage/index.ts'
 import { errorNameOf } from '../replicas/api-error.ts'
-import { serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { ELEMENT_BYTES, serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { withoutRepetitions } from '../network/repetitions.ts'
 import { filterInSteps } from '../steps.ts'
 import { inSlices, MANY_ELEMENTS } from '../network/slices.ts'
@@ -42,7 +42,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
     request: METADATA_REQUEST,
     response: METADATA_RESPONSE,
     namesPartitions: true,
-    answeredElements: ({ topics: wanted }) => {
+    responseBytes: ({ topics: wanted }) => {
       const { image } = metadata
       const found = wanted?.map(({ name, topicId }) =>
         name === null ? image.topicsById.get(topicId) : image.topics.get(name),
@@ -50,7 +50,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
       let partitions = 0
       for (const topic of found ?? image.topics.values())
         partitions += topic?.partitions.length ?? 0
-      return partitions
+      return partitions * ELEMENT_BYTES
     },
     handle: (request, context) => {
       const { apiVersion, advertised, connection, rights } = context

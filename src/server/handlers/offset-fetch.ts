@@ -13,7 +13,7 @@ import {
   type OffsetFetchResponsePartition,
   type OffsetFetchResponseTopic,
 } from '../../protocol/messages/offset-fetch-response.ts'
-import { serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { ELEMENT_BYTES, serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { partitionsWithoutRepetitions, withoutRepetitions } from '../network/repetitions.ts'
 import { inSlices, MANY_ELEMENTS } from '../network/slices.ts'
 import type { Rights } from '../security/authorizer.ts'
@@ -123,6 +123,12 @@ export function offsetFetchHandler({ groups, metadata }: BrokerServices): ApiHan
     request: OFFSET_FETCH_REQUEST,
     response: OFFSET_FETCH_RESPONSE,
     namesPartitions: true,
+    responseBytes: (request) => {
+      const asked = [request, ...request.groups].filter(({ topics }) => topics === null)
+      return (
+        asked.reduce((sum, { groupId }) => sum + groups.offsetCount(groupId), 0) * ELEMENT_BYTES
+      )
+    },
     handle: (request, context) => inSlices(context.connection, answer(request, context)),
   })
 

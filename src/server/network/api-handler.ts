@@ -45,8 +45,8 @@ export interface ApiSpec<Request, Response> {
   readonly listsAll?: boolean
   /** Its requests have fields of bytes, and neither the broker nor the response keeps them. */
   readonly keepsNoBytes?: boolean
-  /** What the answer has many of, if the request does not show it. */
-  readonly answeredElements?: (request: Request) => number
+  /** About the size of the answer, if the request does not show it. Not with {@link listsAll}, which would stop the lane that it moves to. */
+  readonly responseBytes?: (request: Request) => number
   /** The files from which a response is sent. */
   readonly filesOf?: (response: Response) => Iterable<OpenFile>
   /** Answers a request, synchronously if possible. */
@@ -87,8 +87,8 @@ export interface ApiHandler {
 
 type RequestHook = (body: unknown) => Promise<void> | void
 
-/** About what a request takes to name an element. */
-const ELEMENT_BYTES = 32
+/** About what a message takes to name an element. */
+export const ELEMENT_BYTES = 32
 
 /** A short request can ask for all that the broker keeps, and dozens of such answers can be under way. */
 const ENCODING = { keptBytes: 8 * 1024 * 1024 }
@@ -178,11 +178,11 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     context: RequestContext,
   ): Reply<Response> | Promise<Reply<Response>> => {
     const { connection } = context
-    const answered = elements > FEW_ELEMENTS ? 0 : (spec.answeredElements?.(body) ?? 0)
-    if (answered <= FEW_ELEMENTS)
+    const bytes = elements > FEW_ELEMENTS ? 0 : (spec.responseBytes?.(body) ?? 0)
+    if (bytes <= FEW_ELEMENTS * ELEMENT_BYTES || bytes <= context.requestBytes)
       return inOwnTurn(connection, elements, () => handle(body, context))
     // It looks small and is not, so it waits among those that name all they ask for.
-    const lane = (connection.lane = requestLane(api.key, answered * ELEMENT_BYTES))
+    const lane = (connection.lane = requestLane(api.key, bytes))
     return new Promise<void>((goOn) => lane.enter(goOn)).then(() =>
       connection.isClosed ? CLOSE_CONNECTION : handle(body, context),
     )

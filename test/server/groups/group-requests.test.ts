@@ -1,6 +1,7 @@
 import { cpSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, describe, expect, it, vi } from 'vitest'
+import { APIS } from '../../../src/protocol/api-keys.ts'
 import { ERROR_CODES } from '../../../src/error-codes.ts'
 import type { MessageShape } from '../../../src/protocol/message-shape.ts'
 import { DELETE_GROUPS_REQUEST } from '../../../src/protocol/messages/delete-groups-request.ts'
@@ -41,6 +42,7 @@ import {
   type SyncGroupResponse,
 } from '../../../src/protocol/messages/sync-group-response.ts'
 import { ZERO_UUID } from '../../../src/protocol/reader.ts'
+import { requestLane } from '../../../src/server/network/turns.ts'
 import { startBroker, type Broker, type BrokerOptions } from '../../../src/server/index.ts'
 import { inOneGo, type Steps } from '../../../src/storage/index.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
@@ -516,3 +518,40 @@ it('a join that has waited behind a heartbeat gives its frame back while it wait
   })
   expect(groups.describe('g')).toMatchObject({ state: 'PreparingRebalance' })
 })
+
+it.each(['JoinGroup', 'SyncGroup', 'OffsetFetch'] as const)(
+  'a short %s for a long answer waits behind slow readers, and one for a short answer does not',
+  async (api) => {
+    const { broker, client } = await prepared()
+    const protocols = [{ name: 'range', metadata: Buffer.alloc(20_000) }]
+    const member = await joinOnce(client, 3, { groupId: 'large', protocols })
+    const { topicId } = broker.services.topics.create('wide', 600, new Map())
+    const offset = { topic: 'wide', topicId, offset: 1n, leaderEpoch: -1, metadata: '' }
+    await sync(client, 3, 'large', member)
+    inOneGo(
+      broker.services.groups.commitOffsets({
+        ...{ groupId: 'large', memberId: member.memberId, groupInstanceId: null, generation: 1 },
+        ...{ retentionMs: -1n, apiVersion: 8 },
+        offsets: Array.from({ length: 600 }, (_, partition) => ({ ...offset, partition })),
+      }),
+    )
+    const ask = async (groupId: string): Promise<unknown> => {
+      const own = await connected(broker)
+      if (api === 'JoinGroup') return joinOnce(own, 5, { groupId })
+      if (api === 'SyncGroup') return sync(own, 3, groupId, member)
+      return fetchOffsets(own, 8, groupId, { all: true })
+    }
+    const lane = requestLane(APIS[api].key, 20_000)
+    const enter = vi.spyOn(lane, 'enter')
+    opened.push(() => enter.mockRestore())
+    const goOn = lane.stop()
+    const long = ask('large')
+    try {
+      await expect.poll(() => enter.mock.calls.length).toBe(1)
+      await ask('small')
+    } finally {
+      goOn()
+    }
+    await long
+  },
+)

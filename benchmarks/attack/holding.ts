@@ -20,6 +20,7 @@ import {
   FIND_COORDINATOR,
   JOIN_GROUP,
   OFFSET_COMMIT,
+  OFFSET_FETCH,
   PRODUCE,
 } from './exchanges.ts'
 
@@ -44,8 +45,16 @@ function padded(frame: Buffer, bytes: number): Buffer {
   return all
 }
 
-/** Attacks by what a client leaves behind when it has ended. */
-export const ATTACKS_BY_LEFTOVERS: readonly Attack[] = [
+/** @throws if the answer takes longer than a client waits by default */
+async function answerTo(what: string, answer: Promise<unknown>): Promise<string> {
+  const startedAt = performance.now()
+  if ((await Promise.race([answer, sleep(30_000)])) === undefined)
+    throw new Error(`${what} is not answered in 30 s`)
+  return `${what} is answered after ${(performance.now() - startedAt).toFixed(0)} ms`
+}
+
+/** Attacks by clients that keep what others need: after they have left, or by being slow. */
+export const ATTACKS_BY_HOLDING: readonly Attack[] = [
   {
     name: 'a client that ends TLS while its join waits, and goes on sending',
     tls: true,
@@ -93,11 +102,10 @@ export const ATTACKS_BY_LEFTOVERS: readonly Attack[] = [
       await sleep(1000)
       for (const { socket } of joiners) socket.resetAndDestroy()
       await sleep(1000)
-      const startedAt = performance.now()
-      const produced = client.call(PRODUCE, 9, produceTo([{ name: 't', records: batch(15e6) }]))
-      const answer = await Promise.race([produced, sleep(30_000)])
-      if (answer === undefined) throw new Error('a batch of 15 MB is not answered in 30 s')
-      return `a batch of 15 MB is answered after ${(performance.now() - startedAt).toFixed(0)} ms`
+      return answerTo(
+        'a batch of 15 MB',
+        client.call(PRODUCE, 9, produceTo([{ name: 't', records: batch(15e6) }])),
+      )
     },
   },
   {
@@ -121,6 +129,52 @@ export const ATTACKS_BY_LEFTOVERS: readonly Attack[] = [
       const startedAt = performance.now()
       await (await fetch(`http://127.0.0.2:${port}/metrics`)).text()
       return `after ${count} of them a scrape takes ${(performance.now() - startedAt).toFixed(0)} ms`
+    },
+  },
+  {
+    name: '37 frames that come at once but for their ends, beside a batch of 1 MB',
+    run: async (port) => {
+      await createTopics(port, ['t'])
+      const sizes = [100e6, 75e6, 40e6, ...range(14).fill(2e6), ...range(20).fill(1e6)]
+      for (const size of sizes) {
+        const { socket } = await AttackClient.connect(port)
+        const start = Buffer.alloc(size - 1000)
+        start.writeInt32BE(size)
+        const written = new Promise((resolve) => socket.write(start, resolve))
+        await Promise.race([written, sleep(size > 2e6 ? 5000 : 50)])
+        setInterval(() => socket.write(Buffer.of(0)), 20_000)
+      }
+      const client = await AttackClient.connect(port)
+      return answerTo(
+        'the batch',
+        client.call(PRODUCE, 9, produceTo([{ name: 't', records: batch(990_000) }])),
+      )
+    },
+  },
+  {
+    name: '30 clients that read 36 MB of offsets at 2 MB/s, and a new consumer',
+    run: async (port) => {
+      await createWide(port, 9000)
+      const client = await connectToCoordinators(port)
+      const committedMetadata = 'x'.repeat(4000)
+      for (const part of range(45)) {
+        const topics = offsetsOf(range(200).map((i) => 200 * part + i)).map((topic) => ({
+          ...topic,
+          partitions: topic.partitions.map((each) => ({ ...each, committedMetadata })),
+        }))
+        const commit = { ...OUTSIDER, retentionTimeMs: -1n, groupId: 'g', topics }
+        await client.call(OFFSET_COMMIT, 8, commit)
+      }
+      const all = { groupId: 'g', topics: null, groups: [], requireStable: false }
+      for (const { socket } of await connectAll(port, 30)) {
+        socket
+          .pause()
+          .removeAllListeners('data')
+          .write(frameOf(OFFSET_FETCH.request, 7, all))
+        setInterval(() => void socket.read(Math.min(socket.readableLength, 65_536) || 1), 30)
+      }
+      await sleep(1500)
+      return answerTo('the consumer', client.call(OFFSET_FETCH, 7, { ...all, groupId: 'other' }))
     },
   },
 ]
