@@ -1,6 +1,14 @@
 import { createHash, randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { closeSync, openSync, readdirSync, truncateSync, writeFileSync, writeSync } from 'node:fs'
+import {
+  closeSync,
+  openSync,
+  readdirSync,
+  readlinkSync,
+  truncateSync,
+  writeFileSync,
+  writeSync,
+} from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 import { join } from 'node:path'
@@ -81,8 +89,15 @@ function digest(bytes: Uint8Array): string {
   return createHash('sha1').update(bytes).digest('hex')
 }
 
-function openDescriptors(): number {
-  return readdirSync('/proc/self/fd').length
+/** Each with what it stands for. The one that lists them is closed by then. */
+function openDescriptors(): string[] {
+  return readdirSync('/proc/self/fd').flatMap((fd) => {
+    try {
+      return [`${fd} ${readlinkSync(`/proc/self/fd/${fd}`)}`]
+    } catch {
+      return []
+    }
+  })
 }
 
 async function errorOf(work: Promise<unknown>): Promise<unknown> {
@@ -301,7 +316,7 @@ describe.each(methods)('%s', (method) => {
     const bytes = randomBytes(MIB + 13)
     const file = fileOf(bytes)
     const pairs = await Promise.all(Array.from({ length: 24 }, () => socketPair()))
-    const before = LINUX ? openDescriptors() : 0
+    const before = new Set(LINUX ? openDescriptors() : [])
     for (let round = 0; round < 3; round++) {
       const got = await Promise.all(
         pairs.map(async ({ ours, peer }, i) => {
@@ -315,7 +330,8 @@ describe.each(methods)('%s', (method) => {
       )
       expect(got).toEqual(pairs.map((_, i) => digest(bytes.subarray(i))))
     }
-    if (LINUX) expect(openDescriptors()).toBe(before)
+    // Those of earlier tests may be closed meanwhile.
+    if (LINUX) expect(openDescriptors().filter((each) => !before.has(each))).toEqual([])
   })
 
   it('reaches beyond 4 GiB', async () => {
