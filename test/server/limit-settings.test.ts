@@ -51,7 +51,7 @@ it('the batches of a request have 10,000 errors of records together, and then on
     { request: PRODUCE_REQUEST, response: PRODUCE_RESPONSE },
     9,
     {
-      ...{ transactionalId: null, acks: 1, timeoutMs: 1000 },
+      ...{ transactionalId: null, acks: 1, timeoutMs: 30_000 },
       topicData: [{ name: 'keyed', topicId: ZERO_UUID, partitionData }],
     },
   )
@@ -76,7 +76,7 @@ describe('a batch that its topic allows', () => {
       { request: PRODUCE_REQUEST, response: PRODUCE_RESPONSE },
       9,
       {
-        ...{ transactionalId: null, acks: 1, timeoutMs: 1000 },
+        ...{ transactionalId: null, acks: 1, timeoutMs: 30_000 },
         topicData: [{ name: 'large', topicId: ZERO_UUID, partitionData }],
       },
     )
