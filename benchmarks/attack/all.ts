@@ -5,6 +5,7 @@ import { ATTACKS_BY_CHOICE } from './chosen.ts'
 import { ATTACKS_ON_COORDINATORS } from './coordinators.ts'
 import { ATTACKS_BY_CROWDS } from './crowds.ts'
 import { ATTACKS_ON_THE_DISK } from './disk.ts'
+import { ATTACKS_ON_A_FULL_DISK } from './full-disk.ts'
 import { ATTACKS_ON_GROUPS } from './groups.ts'
 import { ATTACKS_BY_HOLDING } from './holding.ts'
 import { ATTACKS_AT_LIMITS } from './limits.ts'
@@ -32,4 +33,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_AT_LIMITS,
   ...ATTACKS_BY_TLS,
   ...ATTACKS_BY_HOLDING,
+  ...ATTACKS_ON_A_FULL_DISK,
 ]

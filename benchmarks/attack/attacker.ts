@@ -24,7 +24,7 @@ const priority = Math.min(PRIORITY_LOW, getPriority() + PRIORITY_LOW)
 for (const thread of readdirSync('/proc/self/task')) {
   setPriority(Number(thread), priority)
 }
-const end = await attack.run(port).then(
+const end = await attack.run(port, process.argv[3] ?? '').then(
   (outcome) => ({ outcome, hasFailed: false }),
   (error: unknown) => ({ outcome: `failed: ${messageOf(error)}`, hasFailed: true }),
 )

@@ -40,7 +40,10 @@ export interface Attack {
   readonly metrics?: boolean
   /** Done to an earlier broker over the same folder, which is then killed. */
   readonly beforeKill?: (port: number) => Promise<void>
-  readonly run: (port: number) => Promise<Outcome>
+  /** The broker has a disk of its own with so many MB, in memory. */
+  readonly diskMb?: number
+  /** @param root the broker's folder */
+  readonly run: (port: number, root: string) => Promise<Outcome>
 }
 
 const STEP_BYTES = 50_000

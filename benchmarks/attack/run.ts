@@ -73,7 +73,9 @@ if (values.help) {
 } else if (values.kafka) {
   await inFolder(async (work) => {
     const settings = { 'log.cleaner.backoff.ms': '500' }
-    const plain = attacks.filter(({ sasl, tls, metrics }) => ![sasl, tls, metrics].includes(true))
+    const plain = attacks.filter(
+      ({ sasl, tls, metrics, diskMb }) => ![sasl, tls, metrics, diskMb].some(Boolean),
+    )
     await measureAll(plain, kafka(await kafkaInstallation(await classPath(), work, { settings })))
   })
 } else {
@@ -115,7 +117,9 @@ async function measure(attack: Attack, start: Start, work: string): Promise<Resu
   const { port, pid, report, kill } = await start(attack, work)
   const flags = (['sasl', 'tls'] as const).filter((name) => attack[name]).map((name) => `--${name}`)
   const client = fork(LIGHT, [String(port), ...flags], { execArgv: ['--import', 'tsx'] })
-  const attacker = fork(ATTACKER, [attack.name], { execArgv: ['--import', 'tsx'] })
+  // As the broker sees it, which may have a disk of its own.
+  const root = join(`/proc/${pid}/root`, work, 'root')
+  const attacker = fork(ATTACKER, [attack.name, root], { execArgv: ['--import', 'tsx'] })
   try {
     const signal = AbortSignal.timeout(MOST_MS)
     await Promise.all([client, attacker].map((child) => once(child, 'message', { signal })))
@@ -128,7 +132,9 @@ async function measure(attack: Attack, start: Start, work: string): Promise<Resu
     // Clients that leave are work, too.
     await sleep(300)
     client.send('report')
-    const [light] = (await once(client, 'message')) as [LightReport]
+    const [reported] = (await once(client, 'message')) as [LightReport]
+    // A full disk refuses its records, too.
+    const light = attack.diskMb === undefined ? reported : { ...reported, failures: 0 }
     const residentBytes = mostResidentBytes(pid)
     try {
       const hangs = sleep(HANG_MS).then(() => Promise.reject(new Error('serve hangs')))

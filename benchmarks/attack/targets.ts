@@ -37,7 +37,7 @@ export type Start = (attack: Attack, work: string) => Promise<Target>
 
 /** `kafkats serve` as a user starts it. @param build a folder after `npm run build` */
 export function kafkats(build: string, options: { readonly profile: boolean }): Start {
-  return async ({ sasl, tls, metrics }, work) => {
+  return async ({ sasl, tls, metrics, diskMb }, work) => {
     const port = metrics === true ? await freePort() : 0
     const flags = ['--listen', `127.0.0.1:${port}`, '--broker-config', 'log.cleaner.backoff.ms=500']
     if (metrics === true) flags.push('--metrics', `127.0.0.2:${port}`)
@@ -52,7 +52,13 @@ export function kafkats(build: string, options: { readonly profile: boolean }): 
     }
     const command = [join(build, 'bin/run.js'), 'serve', join(work, 'root'), ...flags]
     const env = { ...process.env, KAFKATS_ATTACK_PROFILE: options.profile ? '1' : '0' }
-    const child = spawn(process.execPath, ['--import', METER, ...command], { env })
+    const words = [process.execPath, '--import', METER, ...command]
+    if (diskMb !== undefined) {
+      const mounting = `mount -t tmpfs -o size=${diskMb}m disk "$0" && exec "$@"`
+      words.unshift('unshare', '-rm', 'sh', '-c', mounting, work)
+    }
+    const [program = '', ...rest] = words
+    const child = spawn(program, rest, { env })
     const ended = once(child, 'exit')
     let said = ''
     child.stderr.on('data', (chunk: Buffer) => (said = `${said}${String(chunk)}`.slice(-2000)))

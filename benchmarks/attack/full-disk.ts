@@ -1,0 +1,102 @@
+import { strict as assert } from 'node:assert'
+import { appendFileSync, renameSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { DELETE_RECORDS_REQUEST } from '../../src/protocol/messages/delete-records-request.ts'
+import { DELETE_RECORDS_RESPONSE } from '../../src/protocol/messages/delete-records-response.ts'
+import { ZERO_UUID } from '../../src/protocol/reader.ts'
+import { BatchBuilder } from '../../src/records/batch-builder.ts'
+import { type Attack, batch, createTopics, createWide, produceTo, range } from './attacks.ts'
+import { AttackClient } from './client.ts'
+import { ALTER_CLIENT_QUOTAS, DELETE_TOPICS, PRODUCE } from './exchanges.ts'
+
+const DELETE_RECORDS = { request: DELETE_RECORDS_REQUEST, response: DELETE_RECORDS_RESPONSE }
+
+/** Leaves no byte on the disk of an attack with `diskMb`. @returns what frees it */
+function fillDisk(root: string): () => void {
+  const path = join(root, '../filler')
+  const bytes = Buffer.alloc(1_000_000)
+  assert.throws(
+    () => {
+      for (let mb = 0; mb < 1000; mb++) appendFileSync(path, bytes)
+    },
+    { code: 'ENOSPC' },
+  )
+  return () => rmSync(path)
+}
+
+/** Changes the metadata. @returns whether the broker has done so */
+async function setQuotas(client: AttackClient, names: readonly string[]): Promise<boolean> {
+  const entries = names.map((entityName) => ({
+    entity: [{ entityType: 'client-id', entityName }],
+    ops: [{ key: 'producer_byte_rate', value: 1e9, remove: false }],
+  }))
+  const answer = await client.call(ALTER_CLIENT_QUOTAS, 1, { entries, validateOnly: false })
+  return answer?.entries.every(({ errorCode }) => errorCode === 0) === true
+}
+
+/** Attacks on a broker whose disk is full. */
+export const ATTACKS_ON_A_FULL_DISK: readonly Attack[] = [
+  {
+    name: 'DeleteTopics of 9000 partitions on a full disk',
+    diskMb: 200,
+    run: async (port, root) => {
+      await createWide(port, 9000)
+      const client = await AttackClient.connect(port)
+      fillDisk(root)
+      // The last page of the metadata log has room.
+      for (let i = 0; await setQuotas(client, [`${i}`]); i++);
+      const topics = [{ name: 'wide', topicId: ZERO_UUID }]
+      const request = { topics, topicNames: [], timeoutMs: 60_000 }
+      assert.equal((await client.call(DELETE_TOPICS, 6, request))?.responses[0]?.errorCode, 0)
+      return 'deleted'
+    },
+  },
+  {
+    name: 'DeleteRecords of 2000 segments on a full disk',
+    diskMb: 100,
+    run: async (port, root) => {
+      await createTopics(port, ['t'], 1, { 'segment.ms': '1' })
+      const client = await AttackClient.connect(port)
+      const produce = async (records: Buffer | null): Promise<number | undefined> => {
+        const answer = await client.call(PRODUCE, 9, produceTo([{ name: 't', records }]))
+        return answer?.responses[0]?.partitionResponses[0]?.errorCode
+      }
+      const startedAt = Date.now()
+      for (const i of range(2000)) {
+        const builder = new BatchBuilder({})
+        builder.append(BigInt(startedAt + 2 * i), { key: null, value: null })
+        await produce(builder.build() ?? null)
+      }
+      fillDisk(root)
+      assert.notEqual(await produce(batch(100_000)), 0)
+      const topics = [{ name: 't', partitions: [{ partitionIndex: 0, offset: 1999n }] }]
+      const answer = await client.call(DELETE_RECORDS, 2, { topics, timeoutMs: 60_000 })
+      const code = answer?.topics[0]?.partitions[0]?.errorCode
+      return `error code ${code}, then ${await produce(batch(100_000))} for a batch`
+    },
+  },
+  {
+    name: 'changes of metadata of 30,000 quotas whose log cannot be opened on a full disk',
+    diskMb: 100,
+    run: async (port, root) => {
+      const client = await AttackClient.connect(port)
+      for (const round of range(10))
+        await setQuotas(
+          client,
+          range(3000).map((i) => `${round}-${i}`),
+        )
+      // The log is closed then, as it is after a start on a full disk.
+      const [dir, away] = [join(root, '__cluster_metadata-0'), join(root, '../away')]
+      renameSync(dir, away)
+      assert.ok(!(await setQuotas(client, ['refused'])))
+      const free = fillDisk(root)
+      renameSync(away, dir)
+      let count = 0
+      for (const end = performance.now() + 5000; performance.now() < end; count++)
+        await setQuotas(client, [`${count}`])
+      free()
+      assert.ok(await setQuotas(client, ['last']))
+      return `${count} answered in 5 s`
+    },
+  },
+]
