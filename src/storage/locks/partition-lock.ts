@@ -13,7 +13,7 @@ const ASIDE_NAME = /^\.lock\.\d+\.tmp$/
 /** A lock that was being written when its writer died. */
 const NEW_NAME = /^\.lock\.\d+\.new$/
 
-/** Locks that this process has given up, and that still name it, because the disk did not let it empty them. */
+/** Locks that this process has given up, and that still name it, because the disk did not let it empty them, or their folder was away. */
 const stuckPaths = new Set<string>()
 
 /** A process as a lock names it. */
@@ -91,7 +91,11 @@ export class PartitionLock {
   }
 
   #empty(): void {
-    if (!this.#isOurs()) return
+    if (!this.#isOurs()) {
+      // Its folder may have been moved, and come back with it.
+      stuckPaths.add(this.#path)
+      return
+    }
     const file = this.#fs.open(this.#path, 'read-write')
     try {
       file.truncate(0)

@@ -1,3 +1,5 @@
+import { existsSync, renameSync } from 'node:fs'
+import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { randomUuid } from '../../../src/bytes/uuid.ts'
 import type { MetadataChange } from '../../../src/cluster/metadata/image.ts'
@@ -7,6 +9,7 @@ import { ReopeningMetadataStore } from '../../../src/server/metadata/reopening-m
 import type { Steps } from '../../../src/storage/index.ts'
 import { HeldSyncs } from '../../storage/aside/held-syncs.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
+import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const ROOT = '/data'
 const LOCK = { owner: { pid: 1, host: 'test', startTime: '0' }, isAlive: () => false }
@@ -154,6 +157,19 @@ it('a lock that the failing disk has kept does not keep its own process out', ()
   store.apply(creationOf('b'))
   expect(store.image.topics.has('b')).toBe(true)
   expect(open).toThrow('is being written by process')
+  store.close()
+})
+
+it('a folder that was moved away and back takes changes again', () => {
+  const root = temporaryFolder()
+  const [dir, away] = [join(root, '__cluster_metadata-0'), join(root, 'away')]
+  const opening = { open: () => KraftMetadataStore.open(root), isThere: () => existsSync(dir) }
+  const store = ReopeningMetadataStore.open(opening, undefined)
+  renameSync(dir, away)
+  expect(() => store.apply(creationOf('a'))).toThrow(StorageIoError)
+  store.retry()
+  renameSync(away, dir)
+  expect(store.apply(creationOf('b')).topics.has('b')).toBe(true)
   store.close()
 })
 
