@@ -1,8 +1,11 @@
 import { StorageIoError } from '../../errors.ts'
 import type { MetadataChange, MetadataImage, MetadataStore } from '../../cluster/metadata/image.ts'
-import type { Log, Steps } from '../../storage/index.ts'
+import { isOutOfSpace, type Log, type Steps } from '../../storage/index.ts'
 import { Lock } from '../lock.ts'
 import { checkLimits } from './limits.ts'
+
+/** A quota or the number of files can change without the free space. */
+const SAME_SPACE_MS = 60_000
 
 /** A store that a failed write can leave unusable. */
 export interface FallibleStore extends Omit<MetadataStore, 'change'> {
@@ -20,6 +23,30 @@ export interface StoreOpening {
   readonly open: (isFirst: boolean) => FallibleStore
   /** Whether the log's folder exists: without it, opening the log again would begin another cluster. */
   readonly isThere: () => boolean
+}
+
+/**
+ * An opening reads the whole log in one turn before it writes. So one that has found the disk full is not repeated while the disk has the same
+ * space: it fails at once, as it did before.
+ * @param freeBytes undefined if that is unknown
+ */
+export function unlessStillFull(
+  open: StoreOpening['open'],
+  freeBytes: () => number | undefined,
+  now = (): number => performance.now(),
+): StoreOpening['open'] {
+  let full: { error: unknown; bytes: number | undefined; untilMs: number } | undefined
+  return (isFirst) => {
+    if (full?.bytes !== undefined && now() < full.untilMs && freeBytes() === full.bytes)
+      throw full.error
+    full = undefined
+    try {
+      return open(isFirst)
+    } catch (error) {
+      if (isOutOfSpace(error)) full = { error, bytes: freeBytes(), untilMs: now() + SAME_SPACE_MS }
+      throw error
+    }
+  }
 }
 
 /**

@@ -1,3 +1,4 @@
+import { statfsSync } from 'node:fs'
 import { join } from 'node:path'
 import { createSecureContext } from 'node:tls'
 import {
@@ -21,7 +22,7 @@ import { createFirstTopics } from '../first-topics.ts'
 import { Interceptors } from '../network/interceptors.ts'
 import { adoptFolders, imageOfFolders } from '../metadata/folder-image.ts'
 import { METADATA_FOLDER, readMetadataLog } from '../../cluster/metadata/log.ts'
-import { ReopeningMetadataStore } from '../metadata/reopening-metadata-store.ts'
+import { ReopeningMetadataStore, unlessStillFull } from '../metadata/reopening-metadata-store.ts'
 import { MetadataSnapshots } from '../metadata/snapshots.ts'
 import { KraftMetadataStore } from '../metadata/kraft-metadata-store.ts'
 import { MemoryMetadataStore } from '../metadata/memory-metadata-store.ts'
@@ -139,13 +140,16 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
       ? new MemoryMetadataStore(found ?? imageOfFolders(logs))
       : ReopeningMetadataStore.open(
           {
-            open: (isFirst) =>
-              KraftMetadataStore.open(options.dir, {
-                known: isFirst ? { log: metadataLog } : undefined,
-                folders: () => adoptFolders(logs),
-                level,
-                nodeId,
-              }),
+            open: unlessStillFull(
+              (isFirst) =>
+                KraftMetadataStore.open(options.dir, {
+                  known: isFirst ? { log: metadataLog } : undefined,
+                  folders: () => adoptFolders(logs),
+                  level,
+                  nodeId,
+                }),
+              () => freeBytesOf(options.dir),
+            ),
             isThere: () => diskFileSystem.exists(join(options.dir, METADATA_FOLDER)),
           },
           found,
@@ -280,5 +284,14 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
     if (readOnly || isOpen) logs.close({ brokerEpoch: metadata?.brokerEpoch })
     else logs.abandon()
     throw error
+  }
+}
+
+function freeBytesOf(dir: string): number | undefined {
+  try {
+    const { bfree, bsize } = statfsSync(dir)
+    return bfree * bsize
+  } catch {
+    return undefined
   }
 }

@@ -1,11 +1,15 @@
 import { existsSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { randomUuid } from '../../../src/bytes/uuid.ts'
 import type { MetadataChange } from '../../../src/cluster/metadata/image.ts'
 import { StorageIoError } from '../../../src/errors.ts'
 import { KraftMetadataStore } from '../../../src/server/metadata/kraft-metadata-store.ts'
-import { ReopeningMetadataStore } from '../../../src/server/metadata/reopening-metadata-store.ts'
+import {
+  ReopeningMetadataStore,
+  unlessStillFull,
+} from '../../../src/server/metadata/reopening-metadata-store.ts'
+import { storageIoError } from '../../../src/storage/files/io-errors.ts'
 import type { Steps } from '../../../src/storage/index.ts'
 import { HeldSyncs } from '../../storage/aside/held-syncs.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
@@ -195,3 +199,26 @@ it.each(['retry', 'close'] as const)(
     expect([...open(fs.processDeath()).image.topics.keys()]).toEqual(['a'])
   },
 )
+
+it.each([
+  { code: 'ENOSPC', openings: [1, 1, 2, 2, 3] },
+  { code: 'EIO', openings: [1, 2, 3, 4, 5] },
+])('after $code an opening waits for other space or a minute, or not', ({ code, openings }) => {
+  const open = vi.fn(() => {
+    throw storageIoError('write to', 'log', Object.assign(new Error('failed'), { code }))
+  })
+  let disk = { bytes: 0, ms: 0 }
+  const guarded = unlessStillFull(
+    open,
+    () => disk.bytes,
+    () => disk.ms,
+  )
+  const counts = [{}, { ms: 2000 }, { bytes: 4096 }, { ms: 61_000 }, { ms: 62_000 }].map(
+    (change) => {
+      disk = { ...disk, ...change }
+      expect(() => guarded(false)).toThrow(code)
+      return open.mock.calls.length
+    },
+  )
+  expect(counts).toEqual(openings)
+})
