@@ -220,18 +220,30 @@ export class TopicManager {
       topic = this.#metadata.image.topicsById.get(topic.topicId) ?? topic
       return this.#exists(topic)
     }
-    try {
-      if (!(yield* this.#change(change, isThere, durability))) return false
-    } catch (error) {
-      if (!isOutOfSpace(error)) throw error
-      // What the client wants to be rid of makes the space for the record that says so.
-      this.#emptyLogs(topic)
-      if (!(yield* this.#change(change, isThere, durability))) return false
+    let emptied = 0
+    for (;;) {
+      try {
+        if (!(yield* this.#change(change, isThere, durability))) return false
+        break
+      } catch (error) {
+        const { length } = topic.partitions
+        if (!isOutOfSpace(error) || emptied === length) throw error
+        // What the client wants to be rid of makes the space for the record that says so. Not all first: producers would take it meanwhile.
+        const from = emptied
+        emptied = Math.min(length, 2 * emptied + 1)
+        yield* this.#deleteLogs(
+          topic,
+          { from, to: emptied, sync: durability === 'at once' },
+          isThere,
+        )
+        yield* this.#freeSpace(durability)
+      }
     }
     this.#names.delete(topic.name)
     const rest = this.#deleteRest(topic)
     this.#deletions.set(topic.name, rest)
     yield* rest
+    if (emptied > 0) yield* this.#freeSpace(durability)
     return true
   }
 
@@ -259,7 +271,7 @@ export class TopicManager {
 
   *#deleteRest(topic: TopicImage): Generator<void, void, void> {
     try {
-      yield* this.#deleteLogs(topic, { sync: false })
+      yield* this.#deleteLogs(topic, { from: 0, to: topic.partitions.length, sync: false })
     } finally {
       try {
         yield* this.onDelete(topic)
@@ -269,29 +281,29 @@ export class TopicManager {
     }
   }
 
-  #emptyLogs(topic: TopicImage): void {
-    inOneGo(this.#deleteLogs(topic, { sync: true }))
-    this.#logs.removeAllDeleted()
+  /** Removes the folders of deleted partitions before their time, once their new names are durable. */
+  *#freeSpace(durability: Durability): Steps<void> {
+    if (durability !== 'at once') yield* resultOf(this.#logs.syncRoot())
+    yield* this.#logs.removeAllDeleted()
   }
 
-  /** With a step for each, which may have thousands of segments; with `sync` all share one. Throws the first failure when all had their turn. */
+  /**
+   * With a step for each, which may have thousands of segments. Throws the first failure when all had their turn.
+   * @param isWanted false once the name may belong to another topic
+   */
   *#deleteLogs(
-    { name: topic, partitions }: TopicImage,
-    options: { sync: boolean },
+    { name: topic }: TopicImage,
+    { from, to, sync }: { from: number; to: number; sync: boolean },
+    isWanted = (): boolean => true,
   ): Generator<void, void, void> {
     const failures: unknown[] = []
-    const atOnce = options.sync ? partitions.length : 1
-    for (let from = 0; from < partitions.length; from += atOnce) {
-      const some = partitions.slice(from, from + atOnce).map((_, i) => from + i)
+    for (let partition = from; partition < to && isWanted(); partition++) {
       try {
-        this.#logs.delete(
-          some.map((partition) => ({ topic, partition })),
-          options,
-        )
+        this.#logs.delete([{ topic, partition }], { sync })
       } catch (error) {
         failures.push(error)
       }
-      for (const partition of some) this.#replicas.removed(topic, partition)
+      this.#replicas.removed(topic, partition)
       yield
     }
     if (failures.length > 0) throw failures[0]

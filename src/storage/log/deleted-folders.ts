@@ -4,7 +4,7 @@ import type { DescriptorPool } from '../files/descriptor-pool.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { asideName, type FolderSuffix } from '../files/names.ts'
 import { removeTreeInSteps } from '../files/remove-tree.ts'
-import { inOneGo, type Steps } from '../segments/in-one-go.ts'
+import type { Steps } from '../segments/in-one-go.ts'
 
 /** When a folder is tried again that could not be removed. */
 const REMOVE_AGAIN_MS = 60_000n
@@ -36,11 +36,12 @@ export class DeletedFolders {
     }
   }
 
-  /** Removes all, and returns when their space is free. */
-  removeAll(now: bigint): void {
-    this.#fs.freeAtOnce(() => {
-      for (const name of this.#dueAt.keys()) inOneGo(this.#remove(name, now))
-    })
+  /** Removes all, with a step for each file, and ends when their space is free. */
+  *removeAll(now: bigint): Steps<void> {
+    for (const name of this.#dueAt.keys()) {
+      const steps = this.#remove(name, now)
+      while (this.#fs.freeAtOnce(() => steps.next()).done !== true) yield
+    }
   }
 
   *#remove(name: string, now: bigint): Steps<void> {

@@ -243,8 +243,8 @@ export class LogDirectories implements BrokerLogs {
     return forAllInSteps(this.#online, ({ logs }) => logs.removeDeleted())
   }
 
-  removeAllDeleted(): void {
-    this.#forEach((logs) => logs.removeAllDeleted())
+  removeAllDeleted(): Steps<void> {
+    return forAllInSteps(this.#online, ({ logs }) => logs.removeAllDeleted())
   }
 
   flushDirtyInSteps(): Steps<void> {

@@ -353,8 +353,8 @@ export class LogManager {
   }
 
   /** {@link DeletedFolders.removeAll} */
-  removeAllDeleted(): void {
-    this.#deleted.removeAll(this.#now())
+  removeAllDeleted(): Steps<void> {
+    return this.#deleted.removeAll(this.#now())
   }
 
   /** {@link Upkeep.flushDirty} */

@@ -308,7 +308,7 @@ describe('a file that is removed while it is sent', () => {
         expect(inOneGo(logs.cleanDirty())).toEqual(['orders-0'])
       } else {
         topics.delete(metadata.image.topics.get('orders') ?? expect.fail('no topic'))
-        logs.removeAllDeleted()
+        inOneGo(logs.removeAllDeleted())
       }
       // Takes the numbers of the descriptors that were closed.
       for (let i = 0; i < 5; i++) expect(await create(client, `other-${i}`)).toBe(0)

@@ -175,7 +175,7 @@ describe('a partition folder', () => {
     for (const name of readdirSync(join(root, 'orders-0'))) rmSync(join(root, 'kept', name))
     // Deleting the topic takes the link away, not what it leads to.
     manager.delete([{ topic: 'orders', partition: 1 }])
-    manager.removeAllDeleted()
+    inOneGo(manager.removeAllDeleted())
     expect(readdirSync(root).filter((name) => name.startsWith('orders'))).toEqual(['orders-0'])
     expect(readdirSync(join(root, 'kept'))).toEqual(['file'])
     manager.close()

@@ -183,7 +183,7 @@ it('deletes by a rename, and the files when their time has come, after a crash t
   steps.next()
   expect(aside()).toHaveLength(2)
   // On a full disk another removal passes it.
-  manager.removeAllDeleted()
+  inOneGo(manager.removeAllDeleted())
   inOneGo(steps)
   expect(aside()).toEqual([])
   manager.delete([{ topic: 'orders', partition: 0 }])

@@ -1,0 +1,49 @@
+import { readdirSync } from 'node:fs'
+import { expect, it, vi } from 'vitest'
+import { storageIoError } from '../../../src/storage/files/io-errors.ts'
+import { served } from '../../support/server/served.ts'
+
+const PARTITIONS = 20
+
+/** A broker whose metadata takes no change for so many times. */
+async function withFullDisk(refusals: number) {
+  const { services, logs } = await served({})
+  const { topics, metadata } = services
+  const topic = topics.create('orders', PARTITIONS, new Map())
+  const change = vi.spyOn(metadata, 'change')
+  for (let i = 0; i < refusals; i++) {
+    change.mockImplementationOnce(() => {
+      throw storageIoError('write to', 'log', Object.assign(new Error('full'), { code: 'ENOSPC' }))
+    })
+  }
+  const folders = (): string[] => readdirSync(logs.root).filter((name) => name.startsWith('orders'))
+  return { topics, metadata, logs, folders, topic, steps: topics.deleteInSteps(topic) }
+}
+
+it.each([1, 5])('a topic is deleted in steps if a full disk refuses it %i times', async (count) => {
+  const { metadata, folders, steps } = await withFullDisk(count)
+  let before = folders()
+  for (const step of steps) {
+    const now = folders()
+    expect(before.filter((name) => !now.includes(name)).length).toBeLessThan(3)
+    before = now
+    await step
+  }
+  expect([folders(), metadata.image.topics.has('orders')]).toEqual([[], false])
+})
+
+it('the deletion fails if the space of all partitions is not enough', async () => {
+  const { steps } = await withFullDisk(6)
+  await expect(async () => {
+    for (const step of steps) await step
+  }).rejects.toThrow('ENOSPC')
+})
+
+it('a topic that gets the name meanwhile keeps its partitions', async () => {
+  const { topics, logs, folders, topic, steps } = await withFullDisk(5)
+  while (logs.logs.has('orders-1')) await steps.next().value
+  topics.delete(topic)
+  topics.create('orders', PARTITIONS, new Map())
+  for (const step of steps) await step
+  expect(folders().filter((name) => !name.endsWith('-delete'))).toHaveLength(PARTITIONS)
+})
