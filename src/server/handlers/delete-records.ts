@@ -9,9 +9,10 @@ import {
   type DeleteRecordsPartitionResult as PartitionResult,
   type DeleteRecordsResponse,
 } from '../../protocol/messages/delete-records-response.ts'
+import type { Steps } from '../../storage/index.ts'
 import { errorNameOf } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { mapPartitionsInSlices } from '../network/slices.ts'
+import { inSlices } from '../network/slices.ts'
 import type { BrokerServices } from './broker-services.ts'
 import {
   type Deletion,
@@ -30,11 +31,11 @@ const UNKNOWN: DeletionOutcome = { error: 'UNKNOWN_SERVER_ERROR', lowWatermark: 
  * Kafka: core/server/ReplicaManager.scala, deleteRecordsOnLocalLog; core/cluster/Partition.scala, deleteRecordsOnLeader
  */
 export function deleteRecordsHandler({ metadata, replicas }: BrokerServices): ApiHandler {
-  const remove = (
+  const remove = function* (
     topic: string,
     wanted: DeleteRecordsPartition,
     isAllowed: boolean,
-  ): DeletionOutcome | Deletion => {
+  ): Steps<DeletionOutcome | Deletion> {
     const { partitionIndex, offset } = wanted
     const refused = (error: ErrorName): DeletionOutcome => ({ error, lowWatermark: -1n })
     if (!isAllowed) return refused('TOPIC_AUTHORIZATION_FAILED')
@@ -48,7 +49,7 @@ export function deleteRecordsHandler({ metadata, replicas }: BrokerServices): Ap
     if (!log.config.delete) return refused('POLICY_VIOLATION')
     if (offset < HIGH_WATERMARK) return refused('OFFSET_OUT_OF_RANGE')
     try {
-      const lowWatermark = replicas.deleteRecords(partition, offset)
+      const lowWatermark = yield* replicas.deleteRecords(partition, offset)
       if (partition.followers === undefined) return { error: 'NONE', lowWatermark }
       return { partition, offset: offset === HIGH_WATERMARK ? lowWatermark : offset }
     } catch (error) {
@@ -80,17 +81,19 @@ export function deleteRecordsHandler({ metadata, replicas }: BrokerServices): Ap
           }),
         }
       }
-      return mapPartitionsInSlices(
-        connection,
-        topics,
-        (wanted, { name }) => remove(name, wanted, rights.may('delete', 'topic', name)),
-        (byTopic) => {
-          const parts = byTopic.flat()
-          const deletions = parts.filter((part) => 'offset' in part)
-          if (deletions.length === 0) return answer(parts, [])
-          return whenDeleted(replicas, deletions, timeoutMs).then((late) => answer(parts, late))
-        },
-      )
+      const steps = function* (): Steps<DeleteRecordsResponse | Promise<DeleteRecordsResponse>> {
+        const parts: (DeletionOutcome | Deletion)[] = []
+        for (const { name, partitions } of topics) {
+          for (const wanted of partitions) {
+            parts.push(yield* remove(name, wanted, rights.may('delete', 'topic', name)))
+            yield
+          }
+        }
+        const deletions = parts.filter((part) => 'offset' in part)
+        if (deletions.length === 0) return answer(parts, [])
+        return whenDeleted(replicas, deletions, timeoutMs).then((late) => answer(parts, late))
+      }
+      return inSlices(connection, steps())
     },
   })
 }

@@ -14,6 +14,7 @@ import {
   type LogAppend,
   type BrokerLogs,
   PreparationThread,
+  type Steps,
 } from '../../storage/index.ts'
 import { errorNameOf } from './api-error.ts'
 import { looksQuick, quickLimits, slowLimits, type BatchLimits } from './client-batches.ts'
@@ -23,6 +24,9 @@ import { keyIn, partitionKey, type Partition } from './partition.ts'
 import { Traffic } from '../metrics/traffic.ts'
 import { ProducerLimit } from './producer-limit.ts'
 import { Purgatory } from './purgatory.ts'
+
+/** Segments that go in one step. */
+const DELETED_AT_ONCE = 5
 
 /** The outcome of one partition of a produce request. */
 export interface AppendResult {
@@ -395,11 +399,12 @@ export class ReplicaManager {
    * @returns the new log start offset
    * @throws what {@link Log.deleteRecords} throws
    */
-  deleteRecords(partition: Partition, offset: bigint): bigint {
+  *deleteRecords(partition: Partition, offset: bigint): Steps<bigint> {
     const { topic, partition: index, log, writeFailure } = partition
     if (writeFailure === undefined) {
       if (log.deleteRecords(offset)) this.changed(partition)
-      if (this.#unwritable.size > 0) log.deleteOldSegments()
+      if (this.#unwritable.size > 0)
+        while (log.isOpen && log.deleteOldSegments({ most: DELETED_AT_ONCE }) > 0) yield
       return log.logStartOffset
     }
     const start = offset === -1n ? log.highWatermark : offset

@@ -1,0 +1,20 @@
+import { expect, it } from 'vitest'
+import { StorageIoError } from '../../../src/errors.ts'
+import { BatchBuilder } from '../../../src/records/batch-builder.ts'
+import { served } from '../../support/server/served.ts'
+
+it('while a partition refuses records, the segments of trimmed ones go at once, in steps', async () => {
+  const { replicas } = (await served({ topics: { orders: {} } })).services
+  const partition = replicas.partition('orders', 0)
+  if (typeof partition === 'string') expect.fail(partition)
+  const { log } = partition
+  for (let i = 0; i < 12; i++) {
+    const builder = new BatchBuilder({})
+    builder.append(BigInt(Date.now()), { key: null, value: null })
+    log.appendAsLeader(builder.build() ?? expect.fail('no batch'), { leaderEpoch: 0 })
+    log.roll()
+  }
+  replicas.failed('other-0', new StorageIoError('the disk is full'))
+  const counts = Array.from(replicas.deleteRecords(partition, 12n), () => log.segments.length)
+  expect(counts).toEqual([8, 3, 1])
+})
