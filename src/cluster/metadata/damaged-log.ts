@@ -1,6 +1,12 @@
 import { basename, join } from 'node:path'
 import type { Batch } from '../../records/batch.ts'
-import { type FileSystem, LOG_SUFFIX, offsetOfFileName, searchBudget } from '../../storage/index.ts'
+import {
+  inOneGo,
+  type FileSystem,
+  LOG_SUFFIX,
+  offsetOfFileName,
+  searchBudget,
+} from '../../storage/index.ts'
 import { walkMetadataFile } from './file.ts'
 import { isSnapshotFooter } from './kraft-control.ts'
 import { METADATA_FOLDER } from './log.ts'
@@ -65,7 +71,7 @@ function replayIntact(
     if (end.fault !== undefined) {
       isWhole = false
       // Its end may be what is lost.
-      replay.endTransaction()
+      inOneGo(replay.endTransaction())
     }
     start = end.next?.position
   }

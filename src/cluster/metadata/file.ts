@@ -6,9 +6,11 @@ import {
   BatchScanner,
   type FileSystem,
   findNextBatch,
+  inOneGo,
   type OpenFile,
   searchBudget,
   type SearchBudget,
+  type Steps,
 } from '../../storage/index.ts'
 
 /** KRaft makes none above 8 MiB; a size field beyond this is damage, whatever the file's length allows. */
@@ -35,26 +37,43 @@ export function isHeldBySnapshot({ endOffset, next }: MetadataFileEnd, offset: b
   return endOffset < offset && (next === undefined || next.offset <= offset)
 }
 
+interface WalkOptions {
+  /** Byte position of the first batch. */
+  readonly start?: number
+  /** Offsets below it may be missing; by default none may. */
+  readonly gapsBelow?: bigint
+  /** For the search after damage, which calls for one file share. */
+  readonly budget?: SearchBudget
+}
+
 /**
  * Walks the batches of a segment or snapshot of `__cluster_metadata`, in bounded memory, as far as they are intact: their
  * checksums are right, and offsets follow each other without a gap. A file that ends in the middle of a batch, or with one that
  * never arrived whole, is the result of a crash; {@link MetadataFileEnd.isDamaged} distinguishes it from other damage.
  * @param visit receives each batch, which is valid until it returns; its errors pass through
- * @param options.start byte position of the first batch
- * @param options.budget for the search after damage, which calls for one file share
- * @param options.gapsBelow offsets below it may be missing; by default none may
  */
 export function walkMetadataFile(
   fs: FileSystem,
   path: string,
   startOffset: bigint,
   visit: (batch: Batch) => void,
-  options: {
-    readonly start?: number
-    readonly gapsBelow?: bigint
-    readonly budget?: SearchBudget
-  } = {},
+  options: WalkOptions = {},
 ): MetadataFileEnd {
+  const visitAtOnce = function* (batch: Batch): Steps<void> {
+    visit(batch)
+    yield
+  }
+  return inOneGo(walkMetadataFileInSteps(fs, path, startOffset, visitAtOnce, options))
+}
+
+/** {@link walkMetadataFile} with the steps of `visit`. A batch is valid until they end. */
+export function* walkMetadataFileInSteps(
+  fs: FileSystem,
+  path: string,
+  startOffset: bigint,
+  visit: (batch: Batch) => Steps<void>,
+  options: WalkOptions = {},
+): Steps<MetadataFileEnd> {
   const { start = 0, gapsBelow = 0n } = options
   const file = fs.open(path, 'read')
   const { budget = searchBudget(file.size()) } = options
@@ -80,7 +99,7 @@ export function walkMetadataFile(
         )
         return { endOffset, position, fault, ...judged(file, position, endOffset, budget) }
       }
-      visit(batch)
+      yield* visit(batch)
       endOffset = batch.lastOffset + 1n
     }
   } finally {

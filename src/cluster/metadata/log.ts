@@ -3,13 +3,15 @@ import { CorruptBatchError, CorruptSnapshotError } from '../../errors.ts'
 import {
   damageOf,
   type FileSystem,
+  inOneGo,
   logFileName,
   osErrorCode,
   segmentBases,
+  type Steps,
 } from '../../storage/index.ts'
 import type { MetadataImage } from './image.ts'
 import type { Batch } from '../../records/batch.ts'
-import { isHeldBySnapshot, type MetadataFileEnd, walkMetadataFile } from './file.ts'
+import { isHeldBySnapshot, type MetadataFileEnd, walkMetadataFileInSteps } from './file.ts'
 import { isSnapshotFooter, type SnapshotStart } from './kraft-control.ts'
 import type { NewerRecords } from './newer-records.ts'
 import { MetadataReplay, unusableRecord } from './replay.ts'
@@ -64,18 +66,32 @@ export interface MetadataLog {
   readonly newerRecords: NewerRecords
 }
 
+interface ReadOptions {
+  /** Do without a `quorum-state` that cannot be read: only a writer needs its epoch. */
+  readonly withoutQuorumState?: boolean
+  /** The base offset of a segment: it and later ones are left out. */
+  readonly before?: bigint
+}
+
 /**
  * Reads the newest snapshot and the log after it; undefined if there is no metadata log. Changes nothing. A torn end
  * is left out.
- * @param options.withoutQuorumState do without a `quorum-state` that cannot be read: only a writer needs its epoch
- * @param options.before the base offset of a segment: it and later ones are left out
  * @throws KafkatsError with file, position and what to do for anything that is damaged
  */
 export function readMetadataLog(
   fs: FileSystem,
   root: string,
-  options: { readonly withoutQuorumState?: boolean; readonly before?: bigint } = {},
+  options: ReadOptions = {},
 ): MetadataLog | undefined {
+  return inOneGo(readMetadataLogInSteps(fs, root, options))
+}
+
+/** {@link readMetadataLog} in short steps. */
+export function* readMetadataLogInSteps(
+  fs: FileSystem,
+  root: string,
+  options: ReadOptions = {},
+): Steps<MetadataLog | undefined> {
   const dir = join(root, METADATA_FOLDER)
   if (fs.stat(dir)?.isDirectory !== true) return undefined
   const { before } = options
@@ -105,11 +121,11 @@ export function readMetadataLog(
   const bootstrapValues: Buffer[] = []
   if (snapshot !== undefined) {
     const isBootstrap = snapshot.offset === 0n
-    readSnapshot(fs, snapshot.file, replay, isBootstrap ? bootstrapValues : undefined)
+    yield* readSnapshot(fs, snapshot.file, replay, isBootstrap ? bootstrapValues : undefined)
     replay.lastEpoch = snapshot.epoch
     snapshotOffset = snapshot.offset
   }
-  const endOffset = readSegments(fs, dir, segments, snapshotOffset ?? 0n, replay)
+  const endOffset = yield* readSegments(fs, dir, segments, snapshotOffset ?? 0n, replay)
   if (endOffset === 0n) ensureNew(fs, dir, quorumState)
   const { lastTimestamp, votersValue } = replay
   const { kraftVersion } = replay.state
@@ -133,8 +149,17 @@ export function readMetadataLog(
  * Brings the state of a log that was read to where the log ends now. A transaction that was open must have been aborted since.
  * @throws KafkatsError as {@link readMetadataLog}
  */
-export function replayAppended(fs: FileSystem, { dir, state, endOffset }: MetadataLog): void {
-  readSegments(fs, dir, segmentBases(fs, dir), endOffset, new MetadataReplay({ hint: HINT, state }))
+export function* replayAppended(
+  fs: FileSystem,
+  { dir, state, endOffset }: MetadataLog,
+): Steps<void> {
+  yield* readSegments(
+    fs,
+    dir,
+    segmentBases(fs, dir),
+    endOffset,
+    new MetadataReplay({ hint: HINT, state }),
+  )
 }
 
 /** The image of a log's contents. Throws CorruptBatchError if a topic lacks one of its partitions. */
@@ -166,16 +191,16 @@ function ensureNew(fs: FileSystem, dir: string, quorumState: QuorumState | undef
  * Snapshots get their name when they are complete: one that is not valid, or has no footer, is damaged.
  * @param values collects the metadata records instead of replaying them
  */
-function readSnapshot(
+function* readSnapshot(
   fs: FileSystem,
   path: string,
   replay: MetadataReplay,
   values?: Buffer[],
-): void {
+): Steps<void> {
   let hasFooter = false
-  const end = walkMetadataFile(fs, path, 0n, (batch) => {
+  const end = yield* walkMetadataFileInSteps(fs, path, 0n, function* (batch) {
     hasFooter = isSnapshotFooter(batch)
-    if (batch.isControl || values === undefined) return replay.add(batch)
+    if (batch.isControl || values === undefined) return yield* replay.addInSteps(batch)
     for (const { value } of batch.records()) if (value !== null) values.push(Buffer.from(value))
   })
   const fault = end.fault ?? (hasFooter ? undefined : new Error('it has no footer'))
@@ -190,13 +215,13 @@ function readSnapshot(
 }
 
 /** @returns the offset after the last valid record */
-function readSegments(
+function* readSegments(
   fs: FileSystem,
   dir: string,
   segments: readonly bigint[],
   from: bigint,
   replay: MetadataReplay,
-): bigint {
+): Steps<bigint> {
   let endOffset = from
   let expected = segments[0]
   for (const [i, base] of segments.entries()) {
@@ -208,17 +233,17 @@ function readSegments(
         { file: path, position: 0, offset: base, hint: HINT },
       )
     }
-    const visit = (batch: Batch): void => {
-      if (batch.lastOffset < from) return
+    const visit = function* (batch: Batch): Steps<void> {
+      if (batch.lastOffset < from) return yield
       if (batch.baseOffset < from) {
         const fault = new Error(`the snapshot at offset ${from} ends within a batch`)
         throw unusableRecord(batch, from, fault, HINT)
       }
-      replay.add(batch)
+      yield* replay.addInSteps(batch)
     }
     let end: MetadataFileEnd
     try {
-      end = walkMetadataFile(fs, path, base, visit, { gapsBelow: from })
+      end = yield* walkMetadataFileInSteps(fs, path, base, visit, { gapsBelow: from })
     } catch (error) {
       // A broker at work removes old segments.
       if (osErrorCode(error) === 'ENOENT' && (segments[i + 1] ?? from + 1n) <= from) continue

@@ -2,10 +2,13 @@ import { CorruptBatchError, KafkatsError } from '../../errors.ts'
 import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts'
 import { readAnyMetadataRecord } from '../../protocol/metadata-record.ts'
 import type { Batch } from '../../records/batch.ts'
+import { inOneGo, type Steps } from '../../storage/index.ts'
 import { messageOf } from '../../system-errors.ts'
 import { readKraftControl } from './kraft-control.ts'
 import { NewerRecords } from './newer-records.ts'
 import { MetadataState } from './state.ts'
+
+const RECORDS_A_STEP = 200
 
 /** Feeds the batches of a metadata log or a snapshot into a {@link MetadataState}, transactions as a whole. */
 export class MetadataReplay {
@@ -48,10 +51,17 @@ export class MetadataReplay {
 
   /** @throws KafkatsError with the place of a record that cannot be decoded, or contradicts those before it */
   add(batch: Batch): void {
+    inOneGo(this.addInSteps(batch))
+  }
+
+  /** {@link add} with a step for some records, and for each batch. Between them the state may have a part of a transaction. */
+  *addInSteps(batch: Batch): Steps<void> {
     const { place } = batch
     this.lastEpoch = batch.partitionLeaderEpoch
     this.lastTimestamp = batch.maxTimestamp
+    let count = 0
     for (const record of batch.records()) {
+      if (count++ % RECORDS_A_STEP === 0) yield
       try {
         if (batch.isControl) {
           const control = readKraftControl(record, place)
@@ -64,7 +74,8 @@ export class MetadataReplay {
           const value = this.#open === undefined ? record.value : Buffer.from(record.value)
           const { record: known, newer } = readAnyMetadataRecord(value)
           if (newer !== undefined) this.newerRecords.add(newer)
-          if (known !== undefined) this.#replay(known)
+          if (known?.type === 'EndTransactionRecord') yield* this.endTransaction()
+          else if (known !== undefined) this.#replay(known)
         }
       } catch (error) {
         if (!this.#skipsUnusable) throw unusableRecord(batch, record.offset, error, this.#hint)
@@ -73,10 +84,11 @@ export class MetadataReplay {
   }
 
   /** Applies the records of a transaction that has begun. */
-  endTransaction(): void {
+  *endTransaction(): Steps<void> {
     const records = this.#open ?? []
     this.#open = undefined
-    for (const record of records) {
+    for (const [i, record] of records.entries()) {
+      if (i % RECORDS_A_STEP === 0) yield
       try {
         this.state.replay(record)
       } catch (error) {
@@ -92,9 +104,6 @@ export class MetadataReplay {
         return
       case 'AbortTransactionRecord':
         this.#open = undefined
-        return
-      case 'EndTransactionRecord':
-        this.endTransaction()
         return
       default:
         if (this.#open === undefined) this.state.replay(record)

@@ -159,16 +159,15 @@ export function configRecords(
 }
 
 /** What each partition needs for `node` to lead it in a new epoch, as after a broker was unfenced. */
-export function electionRecords(
+export function* electionRecords(
   topics: MetadataState['topics'],
   node: OwnNode,
-): Extract<MetadataRecord, { readonly type: 'PartitionChangeRecord' }>[] {
-  return [...topics.values()].flatMap(({ topicId, partitions }) =>
-    Array.from(partitions, ([partitionId, partition]) => ({
-      type: 'PartitionChangeRecord' as const,
-      value: electionRecord(topicId, partitionId, partition, node),
-    })),
-  )
+): Generator<MetadataRecord, void, void> {
+  for (const { topicId, partitions } of topics.values()) {
+    for (const [id, partition] of partitions) {
+      yield { type: 'PartitionChangeRecord', value: electionRecord(topicId, id, partition, node) }
+    }
+  }
 }
 
 function electionRecord(

@@ -35,6 +35,7 @@ import {
   METADATA_FOLDER,
   METADATA_TOPIC_ID,
   readMetadataLog,
+  readMetadataLogInSteps,
   replayAppended,
   type MetadataLog,
 } from '../../cluster/metadata/log.ts'
@@ -118,16 +119,28 @@ export class KraftMetadataStore implements FallibleStore {
    * @throws KafkatsError as {@link planMetadata}, before anything is changed
    */
   static open(root: string, options: KraftMetadataStoreOptions = {}): KraftMetadataStore {
+    return inOneGo(KraftMetadataStore.openInSteps(root, options))
+  }
+
+  /** {@link open} in short steps, which must be done to their end. */
+  static *openInSteps(
+    root: string,
+    options: KraftMetadataStoreOptions = {},
+  ): Steps<KraftMetadataStore> {
     const fs = options.fs ?? diskFileSystem
+    const known = options.known ?? { log: yield* readMetadataLogInSteps(fs, root) }
     const now = options.now ?? (() => BigInt(Date.now()))
-    const { found, identity, writesIdentity, bootstrap, level } = planMetadata(root, options)
+    const { found, identity, writesIdentity, bootstrap, level } = planMetadata(root, {
+      ...options,
+      known,
+    })
     const state = found?.state ?? new MetadataState()
     // In the order of kafka-storage: a folder with meta.properties counts as formatted.
     if (bootstrap !== undefined) writeBootstrap(fs, root, bootstrap, now())
     if (writesIdentity) {
       writeMetaProperties(fs, join(root, META_PROPERTIES_NAME), identity, Number(now()))
     }
-    const log = openLog(fs, root, found, options)
+    const log = yield* openLog(fs, root, found, options)
     try {
       const epoch = nextEpoch(found)
       const { nodeId } = identity
@@ -155,10 +168,10 @@ export class KraftMetadataStore implements FallibleStore {
           BOOTSTRAP_TRANSACTION,
         )
       }
-      store.#lead(state, bootstrap !== undefined)
+      yield* store.#lead(state, bootstrap !== undefined)
       if (found === undefined || bootstrap !== undefined) store.#readBack(fs, root)
       else {
-        if (options.isTrial !== true) replayAppended(fs, found)
+        if (options.isTrial !== true) yield* replayAppended(fs, found)
         store.#take(found)
       }
       return store
@@ -307,7 +320,7 @@ export class KraftMetadataStore implements FallibleStore {
    * Registers the node and makes it lead every partition in a new epoch.
    * @param isNew the partitions' first records name it in a new epoch already
    */
-  #lead(state: MetadataState, isNew: boolean): void {
+  *#lead(state: MetadataState, isNew: boolean): Steps<void> {
     const { nodeId: brokerId, level, directoryId } = this.#node
     const brokerEpoch = this.#log.logEndOffset
     this.#node = { ...this.#node, brokerEpoch }
@@ -332,11 +345,11 @@ export class KraftMetadataStore implements FallibleStore {
       },
     }
     this.#append([encodeMetadataRecord(registration, level)])
-    const elections = isNew ? [] : electionRecords(state.topics, this.#node)
-    this.#write(
-      [this.#fenced(-1), ...elections.map((record) => encodeMetadataRecord(record, level))],
-      OWN_TRANSACTION,
-    )
+    const values = [this.#fenced(-1)]
+    for (const record of isNew ? [] : electionRecords(state.topics, this.#node)) {
+      if (values.push(encodeMetadataRecord(record, level)) % RECORDS_A_STEP === 0) yield
+    }
+    yield* this.#writeInSteps(values, OWN_TRANSACTION, 'at once')
   }
 
   /** @param fenced 1 fences the node, −1 ends that */
@@ -463,14 +476,14 @@ function nextEpoch(found: MetadataLog | undefined): number {
   return found?.endOffset === 0n && reached > 0 ? reached : reached + 1
 }
 
-function openLog(
+function* openLog(
   fs: FileSystem,
   root: string,
   found: MetadataLog | undefined,
   options: KraftMetadataStoreOptions,
-): Log {
+): Steps<Log> {
   const dir = join(root, METADATA_FOLDER)
-  const log = Log.open(dir, {
+  const log = yield* Log.openInSteps(dir, {
     // It frees the blocks of a large segment in the background.
     fs: new DescriptorPool(fs, MAX_OPEN_FILES),
     topicId: METADATA_TOPIC_ID,

@@ -1,6 +1,6 @@
 import { StorageIoError } from '../../errors.ts'
 import type { MetadataChange, MetadataImage, MetadataStore } from '../../cluster/metadata/image.ts'
-import { isOutOfSpace, type Log, type Steps } from '../../storage/index.ts'
+import { inOneGo, isOutOfSpace, type Log, type Steps } from '../../storage/index.ts'
 import { Lock } from '../lock.ts'
 import { checkLimits } from './limits.ts'
 
@@ -20,13 +20,13 @@ export interface FallibleStore extends Omit<MetadataStore, 'change'> {
 
 export interface StoreOpening {
   /** @param isFirst nothing has changed since the start read the folder */
-  readonly open: (isFirst: boolean) => FallibleStore
+  readonly open: (isFirst: boolean) => Steps<FallibleStore>
   /** Whether the log's folder exists: without it, opening the log again would begin another cluster. */
   readonly isThere: () => boolean
 }
 
 /**
- * An opening reads the whole log in one turn before it writes. So one that has found the disk full is not repeated while the disk has the same
+ * An opening reads the whole log before it writes. So one that has found the disk full is not repeated while the disk has the same
  * space: it fails at once, as it did before.
  * @param freeBytes undefined if that is unknown
  */
@@ -36,12 +36,12 @@ export function unlessStillFull(
   now = (): number => performance.now(),
 ): StoreOpening['open'] {
   let full: { error: unknown; bytes: number | undefined; untilMs: number } | undefined
-  return (isFirst) => {
+  return function* (isFirst) {
     if (full?.bytes !== undefined && now() < full.untilMs && freeBytes() === full.bytes)
       throw full.error
     full = undefined
     try {
-      return open(isFirst)
+      return yield* open(isFirst)
     } catch (error) {
       if (isOutOfSpace(error)) full = { error, bytes: freeBytes(), untilMs: now() + SAME_SPACE_MS }
       throw error
@@ -50,7 +50,7 @@ export function unlessStillFull(
 }
 
 /**
- * A metadata log that is opened again after it failed: with the next change, or by {@link reopen}. On a full disk it cannot
+ * A metadata log that is opened again after it failed: with the next change, or by {@link retry}. On a full disk it cannot
  * even be opened, because a start writes to it; then the metadata that was read is served, and changes fail until there is
  * space.
  */
@@ -80,7 +80,7 @@ export class ReopeningMetadataStore implements MetadataStore {
    */
   static open(opening: StoreOpening, found: MetadataImage | undefined): ReopeningMetadataStore {
     try {
-      const store = opening.open(true)
+      const store = inOneGo(opening.open(true))
       return new ReopeningMetadataStore(opening, store, store.image)
     } catch (error) {
       if (found === undefined || !(error instanceof StorageIoError)) throw error
@@ -88,7 +88,15 @@ export class ReopeningMetadataStore implements MetadataStore {
     }
   }
 
-  /** Changes can be made; false until {@link reopen} succeeds. */
+  /** Of a store that is open, and is not opened again if it fails. */
+  static of(store: FallibleStore): ReopeningMetadataStore {
+    const open = (): never => {
+      throw new StorageIoError('the metadata log has failed')
+    }
+    return new ReopeningMetadataStore({ open, isThere: () => true }, store, store.image)
+  }
+
+  /** Changes can be made; false until it is opened again. */
   get isOpen(): boolean {
     return this.#store?.isOpen === true
   }
@@ -122,7 +130,7 @@ export class ReopeningMetadataStore implements MetadataStore {
     if (this.#changing.isFull)
       throw new StorageIoError('another change of the metadata waits for the disk')
     checkLimits(this.image, changes)
-    return this.reopen().apply(changes)
+    return inOneGo(this.#reopen()).apply(changes)
   }
 
   change(decide: () => readonly MetadataChange[], isUrgent = false): Steps<boolean> {
@@ -133,7 +141,8 @@ export class ReopeningMetadataStore implements MetadataStore {
     const changes = decide()
     if (changes.length === 0) return false
     checkLimits(this.image, changes)
-    yield* this.reopen().applyInSteps(changes)
+    const store = yield* this.#reopen()
+    yield* store.applyInSteps(changes)
     return true
   }
 
@@ -147,18 +156,18 @@ export class ReopeningMetadataStore implements MetadataStore {
     if (log !== undefined && !this.#isClosed) yield* work(log)
   }
 
-  /** {@link reopen} that may fail. */
-  retry(): void {
+  /** Opens the log again if it has failed and the disk allows it. The steps must be done to their end. */
+  *retry(): Steps<void> {
     if (this.#changing.isFull) return
     try {
-      this.reopen()
+      yield* this.#changing.hold(this.#reopen())
     } catch (error) {
       if (!(error instanceof StorageIoError)) throw error
     }
   }
 
   /** Opens the log again if it failed. @throws StorageIoError if it fails again */
-  reopen(): FallibleStore {
+  *#reopen(): Steps<FallibleStore> {
     if (this.#isClosed) throw new StorageIoError('the metadata log is closed')
     if (this.#store?.isOpen === true) return this.#store
     if (this.#store !== undefined) {
@@ -168,7 +177,7 @@ export class ReopeningMetadataStore implements MetadataStore {
       this.#store = undefined
     }
     if (!this.#isThere()) throw new StorageIoError('the folder of the metadata log is gone')
-    this.#store = this.#open(false)
+    this.#store = yield* this.#open(false)
     return this.#store
   }
 

@@ -240,10 +240,7 @@ function planTopics(
   try {
     const losses = metadataLoss(metadata, logs.root, fs)
     const replicas = new ReplicaManager(logs, () => metadata.image)
-    const store = ReopeningMetadataStore.open(
-      { open: () => metadata, isThere: () => true },
-      undefined,
-    )
+    const store = ReopeningMetadataStore.of(metadata)
     const manager = new TopicManager({ metadata: store, logs, replicas, config })
     const strays = manager.reconcile()
     createFirstTopics({ topics: manager, metadata: store, config, readOnly: false }, topics)

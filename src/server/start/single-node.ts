@@ -6,6 +6,7 @@ import {
   LogManager,
   type LogManagerOptions,
   parseLogConfig,
+  resultOf,
   UntouchedFileSystem,
 } from '../../storage/index.ts'
 import { InvalidConfigError } from '../../errors.ts'
@@ -36,7 +37,7 @@ import { lossText, shortenedText, strayText } from './keep.ts'
 import { FolderChangedError, openPlanned } from './open.ts'
 import { planStart } from './plan.ts'
 import { retentionNotes } from './retention.ts'
-import { openRest } from './turns.ts'
+import { openRest, stepsInTurns } from './turns.ts'
 import { clientQuotas } from '../quotas/client-quotas.ts'
 import { ProducerIdManager } from '../replicas/producer-id-manager.ts'
 import { ReplicaManager } from '../replicas/manager.ts'
@@ -142,7 +143,7 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
           {
             open: unlessStillFull(
               (isFirst) =>
-                KraftMetadataStore.open(options.dir, {
+                KraftMetadataStore.openInSteps(options.dir, {
                   known: isFirst ? { log: metadataLog } : undefined,
                   folders: () => adoptFolders(logs),
                   level,
@@ -242,7 +243,9 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
             })
           : undefined,
       reopenFailed: function* () {
-        if (store instanceof ReopeningMetadataStore) store.retry()
+        // To its end also during a stop, which waits for it.
+        if (store instanceof ReopeningMetadataStore && !store.isOpen)
+          yield* resultOf(stepsInTurns(store.retry(), () => false))
         yield* logs.reopenFailed((key, partition) => {
           groups.reopened(partition)
           replicas.reopened(key)

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 import { randomUuid } from '../../../src/bytes/uuid.ts'
 import type { MetadataChange } from '../../../src/cluster/metadata/image.ts'
+import { MetadataState } from '../../../src/cluster/metadata/state.ts'
 import { StorageIoError } from '../../../src/errors.ts'
 import { KraftMetadataStore } from '../../../src/server/metadata/kraft-metadata-store.ts'
 import {
@@ -10,8 +11,9 @@ import {
   unlessStillFull,
 } from '../../../src/server/metadata/reopening-metadata-store.ts'
 import { storageIoError } from '../../../src/storage/files/io-errors.ts'
-import type { Steps } from '../../../src/storage/index.ts'
+import { inOneGo, type Steps } from '../../../src/storage/index.ts'
 import { HeldSyncs } from '../../storage/aside/held-syncs.ts'
+import { atEndOfTest } from '../../support/cleanup.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
@@ -28,7 +30,8 @@ it('metadata is served while its log cannot be written, and changes when it can'
   fs.makeDirectory(ROOT)
   let isThere = true
   const opening = {
-    open: () => KraftMetadataStore.open(ROOT, { fs, now: () => 1_767_225_600_000n, lock: LOCK }),
+    open: () =>
+      KraftMetadataStore.openInSteps(ROOT, { fs, now: () => 1_767_225_600_000n, lock: LOCK }),
     isThere: () => isThere,
   }
   const first = ReopeningMetadataStore.open(opening, undefined)
@@ -39,7 +42,7 @@ it('metadata is served while its log cannot be written, and changes when it can'
   expect([...first.image.topics.keys()]).toEqual(['a'])
   // A start fails in the same way, and has the metadata that it read before.
   const second = ReopeningMetadataStore.open(opening, first.image)
-  second.retry()
+  inOneGo(second.retry())
   expect([...second.image.topics.keys()]).toEqual(['a'])
   fs.failWhen(undefined)
   isThere = false
@@ -80,7 +83,10 @@ describe('a change in steps', () => {
     const disk = new FaultFileSystem()
     disk.makeDirectory(ROOT)
     const syncs = new HeldSyncs(disk)
-    const opening = { open: () => openOn(syncs), isThere: () => true }
+    const opening = {
+      open: () => KraftMetadataStore.openInSteps(ROOT, { fs: syncs, lock: LOCK }),
+      isThere: () => true,
+    }
     const store = ReopeningMetadataStore.open(opening, undefined)
     syncs.onLoop.length = 0
     return { store, disk, syncs }
@@ -153,10 +159,13 @@ it('a lock that the failing disk has kept does not keep its own process out', ()
   const fs = new FaultFileSystem()
   fs.makeDirectory(ROOT)
   const open = (): KraftMetadataStore => KraftMetadataStore.open(ROOT, { fs })
-  const store = ReopeningMetadataStore.open({ open, isThere: () => true }, undefined)
+  const store = ReopeningMetadataStore.open(
+    { open: () => KraftMetadataStore.openInSteps(ROOT, { fs }), isThere: () => true },
+    undefined,
+  )
   fs.failWhen((operation) => operation === 'sync' || operation === 'truncate')
   expect(() => store.apply(creationOf('a'))).toThrow(StorageIoError)
-  store.retry()
+  inOneGo(store.retry())
   fs.failWhen(undefined)
   store.apply(creationOf('b'))
   expect(store.image.topics.has('b')).toBe(true)
@@ -167,11 +176,14 @@ it('a lock that the failing disk has kept does not keep its own process out', ()
 it('a folder that was moved away and back takes changes again', () => {
   const root = temporaryFolder()
   const [dir, away] = [join(root, '__cluster_metadata-0'), join(root, 'away')]
-  const opening = { open: () => KraftMetadataStore.open(root), isThere: () => existsSync(dir) }
+  const opening = {
+    open: () => KraftMetadataStore.openInSteps(root),
+    isThere: () => existsSync(dir),
+  }
   const store = ReopeningMetadataStore.open(opening, undefined)
   renameSync(dir, away)
   expect(() => store.apply(creationOf('a'))).toThrow(StorageIoError)
-  store.retry()
+  inOneGo(store.retry())
   renameSync(away, dir)
   expect(store.apply(creationOf('b')).topics.has('b')).toBe(true)
   store.close()
@@ -185,15 +197,15 @@ it.each(['retry', 'close'] as const)(
     const open = (disk = fs): KraftMetadataStore =>
       KraftMetadataStore.open(ROOT, { fs: disk, lock: LOCK })
     const store = ReopeningMetadataStore.open(
-      { open: () => open(), isThere: () => true },
+      { open: () => KraftMetadataStore.openInSteps(ROOT, { fs, lock: LOCK }), isThere: () => true },
       undefined,
     )
     const { topicId } = store.apply(creationOf('a')).topics.get('a') ?? expect.fail('no topic')
     fs.failWhen((operation) => operation === 'sync' || operation === 'truncate')
     expect(() => store.apply([{ kind: 'delete-topic', topicId }])).toThrow(StorageIoError)
-    if (next === 'retry') store.retry()
+    if (next === 'retry') inOneGo(store.retry())
     fs.failWhen(undefined)
-    if (next === 'retry') store.retry()
+    if (next === 'retry') inOneGo(store.retry())
     else expect(() => store.close()).toThrow('is closed')
     expect([...store.image.topics.keys()]).toEqual(['a'])
     expect([...open(fs.processDeath()).image.topics.keys()]).toEqual(['a'])
@@ -216,9 +228,40 @@ it.each([
   const counts = [{}, { ms: 2000 }, { bytes: 4096 }, { ms: 61_000 }, { ms: 62_000 }].map(
     (change) => {
       disk = { ...disk, ...change }
-      expect(() => guarded(false)).toThrow(code)
+      expect(() => inOneGo(guarded(false))).toThrow(code)
       return open.mock.calls.length
     },
   )
   expect(counts).toEqual(openings)
+})
+
+it('a log is opened again in steps; meanwhile its metadata is served, and a change waits', async () => {
+  const fs = new FaultFileSystem()
+  fs.makeDirectory(ROOT)
+  const open = (): Steps<KraftMetadataStore> =>
+    KraftMetadataStore.openInSteps(ROOT, { fs, lock: LOCK })
+  const store = ReopeningMetadataStore.open({ open, isThere: () => true }, undefined)
+  const { topics } = store.apply(creationOf('wide', 10_000))
+  fs.failWhen((operation) => operation === 'sync')
+  expect(() => store.apply(creationOf('lost'))).toThrow(StorageIoError)
+  fs.failWhen(undefined)
+  const replay = vi.spyOn(MetadataState.prototype, 'replay')
+  atEndOfTest(() => replay.mockRestore())
+  const retry = store.retry()
+  retry.next()
+  const change = store.change(() => creationOf('next'))
+  const turn = change.next().value
+  expect(turn).toBeInstanceOf(Promise)
+  const replayed: number[] = []
+  while (retry.next().done !== true) {
+    expect(store.image.topics).toBe(topics)
+    replayed.push(replay.mock.calls.length)
+    replay.mockClear()
+  }
+  expect(Math.max(...replayed)).toBe(200)
+  await turn
+  for (const step of change) await step
+  expect([...store.image.topics.keys()]).toEqual(['wide', 'next'])
+  expect(store.image.topics.get('wide')?.partitions.at(-1)?.leaderEpoch).toBe(1)
+  store.close()
 })

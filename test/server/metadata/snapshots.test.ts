@@ -50,7 +50,7 @@ function opened(
   grow: (name?: string, bytes?: number) => bigint
 } {
   const root = temporaryFolder()
-  const opening = { open: () => KraftMetadataStore.open(root), isThere: () => true }
+  const opening = { open: () => KraftMetadataStore.openInSteps(root), isThere: () => true }
   const store = ReopeningMetadataStore.open(opening, undefined)
   const snapshots = new MetadataSnapshots({ root, store, bytesBetween: BETWEEN, finishDeletions })
   atEndOfTest(() => snapshots.close().then(() => store.close()))
