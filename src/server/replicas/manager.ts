@@ -412,7 +412,10 @@ export class ReplicaManager {
       throw new OffsetOutOfRangeError(`${start} is above the high watermark`, { offset: start })
     }
     const key = partitionKey(topic, index)
-    if (start > log.logStartOffset && this.#logs.makeSpace({ topic, partition: index }, start)) {
+    if (
+      start > log.logStartOffset &&
+      (yield* this.#logs.makeSpace({ topic, partition: index }, start))
+    ) {
       this.reopened(key)
     }
     const { log: now } = this.#logs.logs.get(key) ?? { log }

@@ -224,8 +224,9 @@ export class LogDirectories implements BrokerLogs {
     this.#holderOf(partition).setOffline(partition, error)
   }
 
-  makeSpace(partition: TopicPartition, logStartOffset: bigint): boolean {
-    return this.#holder(partition)?.logs.makeSpace(partition, logStartOffset) === true
+  *makeSpace(partition: TopicPartition, logStartOffset: bigint): Steps<boolean> {
+    const holder = this.#holder(partition)
+    return holder !== undefined && (yield* holder.logs.makeSpace(partition, logStartOffset))
   }
 
   #holderOf(partition: TopicPartition): LogManager {

@@ -30,7 +30,7 @@ import type {
   TopicPartition,
 } from './managed-log.ts'
 import type { LogOptions } from '../opening/options.ts'
-import { abandonBelow, type ReopenedLogs, reopenFailed, reopeningOf, Retries } from './retries.ts'
+import { type ReopenedLogs, reopenFailed, reopenFrom, reopeningOf, Retries } from './retries.ts'
 import { crowding } from '../segments/crowding.ts'
 import { inOneGo, type Steps } from '../segments/in-one-go.ts'
 import type { BatchCodecs } from '../segments/unpacking.ts'
@@ -538,12 +538,12 @@ export class LogManager {
    * the log is opened again in the space that they had.
    * @returns whether it can be written now
    */
-  makeSpace({ topic, partition }: TopicPartition, logStartOffset: bigint): boolean {
-    const name = partitionFolderName(topic, partition)
+  *makeSpace(partition: TopicPartition, logStartOffset: bigint): Steps<boolean> {
+    const name = partitionFolderName(partition.topic, partition.partition)
     const log = this.#logs.get(name)?.log
-    if (log === undefined) return false
-    const recovering = abandonBelow(log, logStartOffset, this.#fs)
-    return inOneGo(this.#tryOpen({ topic, partition }, recovering))
+    if (log === undefined || !this.#retries.mayAttempt(name)) return false
+    const steps = reopenFrom(log, logStartOffset, this.#fs, (how) => this.#tryOpen(partition, how))
+    return yield* this.#retries.attempt(name, steps)
   }
 
   /** @param writeFailure why the log is opened with `readOnly` in a root that is not */

@@ -11,49 +11,56 @@ import type { ManagedLog, OfflineLog, TopicPartition } from './managed-log.ts'
 
 /** How long a log that failed to open waits before it is tried again; it doubles each time. */
 const FIRST_RETRY_MS = 4000n
+const LAST_RETRY_MS = 60_000n
 
 /** When what failed is tried again, by name. */
 export class Retries {
   readonly #next = new Map<string, { readonly at: bigint; readonly delayMs: bigint }>()
-  #opening: { readonly name: string; readonly steps: Steps<boolean> } | undefined
+  readonly #opening = new Map<string, Steps<boolean>>()
   #isClosed = false
 
+  /** Nobody else opens that log at the moment. */
+  mayAttempt(name: string): boolean {
+    return !this.#isClosed && !this.#opening.has(name)
+  }
+
   isDue(name: string, now: bigint): boolean {
-    return !this.#isClosed && (this.#next.get(name)?.at ?? 0n) <= now
+    return this.mayAttempt(name) && (this.#next.get(name)?.at ?? 0n) <= now
   }
 
   /** It is tried now, and waits longer if that fails. */
   begin(name: string, now: bigint): void {
-    const delayMs = (this.#next.get(name)?.delayMs ?? FIRST_RETRY_MS / 2n) * 2n
+    const doubled = (this.#next.get(name)?.delayMs ?? FIRST_RETRY_MS / 2n) * 2n
+    const delayMs = doubled < LAST_RETRY_MS ? doubled : LAST_RETRY_MS
     this.#next.set(name, { at: now + delayMs, delayMs })
   }
 
   /** It has succeeded, or there is nothing to try any more. */
   end(name: string): void {
     this.#next.delete(name)
-    if (this.#opening?.name === name) this.#giveUp()
+    this.#giveUp(name)
   }
 
   /** Nothing is tried any more. */
   close(): void {
     this.#isClosed = true
-    this.#giveUp()
+    for (const name of this.#opening.keys()) this.#giveUp(name)
   }
 
   /** Does the steps that open a log, unless it {@link end}s meanwhile. @returns whether it can be written again */
   *attempt(name: string, steps: Steps<boolean>): Steps<boolean> {
-    this.#opening = { name, steps }
+    this.#opening.set(name, steps)
     try {
       return (yield* steps) === true
     } finally {
-      this.#opening = undefined
+      this.#opening.delete(name)
     }
   }
 
-  #giveUp(): void {
+  #giveUp(name: string): void {
     const givenUp = new Error('the log is not wanted any more')
     try {
-      this.#opening?.steps.throw(givenUp)
+      this.#opening.get(name)?.throw(givenUp)
     } catch (error) {
       if (error !== givenUp) throw error
     }
@@ -117,15 +124,26 @@ export function reopeningOf(before: Log | undefined): LogOptions {
   return { ...recovering, recoveryPoint, logStartOffset, topicId }
 }
 
-/** Closes a log as a crash would, and frees the space of its segments below an offset at once. @returns how it is opened again */
-export function abandonBelow(log: Log, logStartOffset: bigint, fs: DescriptorPool): LogOptions {
+/**
+ * Closes a log as a crash would, and frees the space of its segments below an offset, with a step for each.
+ * @param open opens it again; @returns what that returns
+ */
+export function* reopenFrom(
+  log: Log,
+  logStartOffset: bigint,
+  fs: DescriptorPool,
+  open: (options: LogOptions) => Steps<boolean>,
+): Steps<boolean> {
   const { recoveryPoint, segments } = log
   const isBelow = (_: unknown, i: number): boolean =>
     (segments[i + 1]?.baseOffset ?? logStartOffset + 1n) <= logStartOffset
   const doomed = segments.filter(isBelow)
   log.abandon()
-  fs.freeAtOnce(() => doomed.forEach((segment) => segment.deleteFiles()))
-  return { cleanShutdown: false, recoveryPoint, logStartOffset }
+  for (const segment of doomed) {
+    fs.freeAtOnce(() => segment.deleteFiles())
+    yield
+  }
+  return yield* open({ cleanShutdown: false, recoveryPoint, logStartOffset })
 }
 
 /** Whether it may help to open a log again: a damaged one stays as it is. */

@@ -17,6 +17,7 @@ import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { ForwardingFile, ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
 import { storageIoError } from '../../../src/storage/files/io-errors.ts'
 import type { OpenFile, OpenMode } from '../../../src/storage/files/file-system.ts'
+import { Retries } from '../../../src/storage/log/retries.ts'
 import { LogManager } from '../../../src/storage/log/manager.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
@@ -122,7 +123,13 @@ describe('a full disk', () => {
     expect(manager.logs.get('orders-0')?.writeFailure).toBeInstanceOf(StorageIoError)
     expect(orders(manager).logEndOffset).toBe(7n)
     const segments = orders(manager).segments.length
-    expect(manager.makeSpace(ORDERS, 5n)).toBe(false)
+    const trimming = manager.makeSpace(ORDERS, 5n)
+    expect(trimming.next().done).toBe(false)
+    // Nobody else opens it meanwhile.
+    const closed = orders(manager)
+    expect([reopened(manager), inOneGo(manager.makeSpace(ORDERS, 6n))]).toEqual([[], false])
+    expect(orders(manager)).toBe(closed)
+    expect(inOneGo(trimming)).toBe(false)
     expect(orders(manager).logStartOffset).toBe(5n)
     expect(orders(manager).segments.length).toBeLessThan(segments)
     manager.abandon()
@@ -219,4 +226,10 @@ describe('a failed log that is opened again in steps', () => {
       return () => expect(orders(manager).isOpen).toBe(false)
     })
   })
+})
+
+it('a log that has failed for hours is tried again within a minute', () => {
+  const retries = new Retries()
+  for (let i = 0; i < 20; i++) retries.begin('orders-0', 0n)
+  expect([59_999n, 60_000n].map((now) => retries.isDue('orders-0', now))).toEqual([false, true])
 })
