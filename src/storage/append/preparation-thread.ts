@@ -137,9 +137,17 @@ export class PreparationThread implements BatchCodecs {
       setImmediate(() => this.#next())
       return
     }
+    try {
+      this.#worker ??= this.#start()
+    } catch (cause) {
+      job.failed(
+        new CompressionFailedError('no thread can be started to unpack the batch', { cause }),
+      )
+      setImmediate(() => this.#next())
+      return
+    }
     this.#current = job
     this.#startedAt = performance.now()
-    this.#worker ??= this.#start()
     const { order } = job
     // Of a request's memory that waits, no copy is made before its turn.
     const bytes = order.work === 'prepare' ? new Uint8Array(order.bytes) : order.bytes

@@ -6,6 +6,7 @@ import type { CompressionType } from '../../../src/records/compression.ts'
 import { PreparationThread } from '../../../src/storage/append/preparation-thread.ts'
 import { Log } from '../../../src/storage/log/log.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import * as entries from '../../support/worker-entry.ts'
 
 const NOW = 1_767_225_600_000n
 const thread = new PreparationThread()
@@ -100,5 +101,18 @@ it('an ordinary batch does not wait for a queue of huge ones', async () => {
   clock.mockRestore()
   await Promise.all(queue)
   expect([firstOffset, log.logEndOffset]).toEqual([0n, 6n])
+  log.close()
+})
+
+it('a thread that cannot be started costs one batch', async () => {
+  const [own, log] = [new PreparationThread(), openLog()]
+  const entry = vi.spyOn(entries, 'workerEntry').mockImplementationOnce(() => {
+    throw new Error('EAGAIN')
+  })
+  const append = (): Promise<unknown> => log.appendPrepared(batch('gzip', ['a']), {}, own)
+  await expect(append().finally(() => entry.mockRestore())).rejects.toThrow('no thread')
+  await append()
+  expect(log.logEndOffset).toBe(1n)
+  own.close()
   log.close()
 })

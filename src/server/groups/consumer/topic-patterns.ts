@@ -145,7 +145,8 @@ class PatternThread {
     const answer = this.#last
       .then(() => this.#answer(question, limits))
       .finally(() => this.#waiting--)
-    this.#last = answer
+    // If no thread can be started, the next question tries again.
+    this.#last = answer.catch(() => undefined)
     return answer
   }
 
