@@ -1,6 +1,7 @@
 import { strict as assert } from 'node:assert'
 import { appendFileSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { ERROR_CODES } from '../../src/error-codes.ts'
 import { DELETE_RECORDS_REQUEST } from '../../src/protocol/messages/delete-records-request.ts'
 import { DELETE_RECORDS_RESPONSE } from '../../src/protocol/messages/delete-records-response.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
@@ -9,6 +10,7 @@ import { type Attack, batch, createTopics, createWide, produceTo, range } from '
 import { AttackClient } from './client.ts'
 import { ALTER_CLIENT_QUOTAS, DELETE_TOPICS, PRODUCE } from './exchanges.ts'
 
+const STORAGE_ERROR = ERROR_CODES.KAFKA_STORAGE_ERROR
 const DELETE_RECORDS = { request: DELETE_RECORDS_REQUEST, response: DELETE_RECORDS_RESPONSE }
 
 /** Leaves no byte on the disk of an attack with `diskMb`. @returns what frees it */
@@ -32,6 +34,18 @@ async function setQuotas(client: AttackClient, names: readonly string[]): Promis
   }))
   const answer = await client.call(ALTER_CLIENT_QUOTAS, 1, { entries, validateOnly: false })
   return answer?.entries.every(({ errorCode }) => errorCode === 0) === true
+}
+
+/** @returns the error code */
+async function deleteTopic(client: AttackClient, name: string): Promise<number | undefined> {
+  const request = { topics: [{ name, topicId: ZERO_UUID }], topicNames: [], timeoutMs: 60_000 }
+  return (await client.call(DELETE_TOPICS, 6, request))?.responses[0]?.errorCode
+}
+
+/** Appends a batch to the topic `t`. @returns the error code */
+async function append(client: AttackClient, bytes: number): Promise<number | undefined> {
+  const answer = await client.call(PRODUCE, 9, produceTo([{ name: 't', records: batch(bytes) }]))
+  return answer?.responses[0]?.partitionResponses[0]?.errorCode
 }
 
 /** Attacks on a broker whose disk is full. */
@@ -97,6 +111,22 @@ export const ATTACKS_ON_A_FULL_DISK: readonly Attack[] = [
       free()
       assert.ok(await setQuotas(client, ['last']))
       return `${count} answered in 5 s`
+    },
+  },
+  {
+    name: 'DeleteTopics that is refused while the folder of the metadata is away',
+    diskMb: 100,
+    run: async (port, root) => {
+      await createTopics(port, ['t'])
+      const client = await AttackClient.connect(port)
+      const [dir, away] = [join(root, '__cluster_metadata-0'), join(root, '../away')]
+      renameSync(dir, away)
+      assert.equal(await deleteTopic(client, 't'), STORAGE_ERROR)
+      assert.equal(await append(client, 100), 0)
+      renameSync(away, dir)
+      assert.ok(await setQuotas(client, ['reopens']))
+      assert.equal(await append(client, 100), 0)
+      return 'the topic stays'
     },
   },
 ]

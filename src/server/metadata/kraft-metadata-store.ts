@@ -404,7 +404,7 @@ export class KraftMetadataStore implements FallibleStore {
     try {
       for (const [i, batch] of batches.entries()) {
         batch.writeBigInt64BE(log.logEndOffset, OFFSET_POSITION)
-        log.appendAsFollower(batch)
+        this.#appendInPlace(batch)
         this.#lastBatch = { isInTransaction: isTransaction && i < batches.length - 1 }
         yield* this.#sync(batch, syncs)
       }
@@ -436,7 +436,12 @@ export class KraftMetadataStore implements FallibleStore {
       }
       throw error
     }
+  }
+
+  /** Asks first: a batch that is refused after it went into a moved folder would count when that is back. */
+  #appendInPlace(batch: Buffer): void {
     this.#log.ensureInPlace()
+    this.#log.appendAsFollower(batch)
   }
 
   /** What is written next must not follow a batch that is not durable, nor become part of a transaction that never ends. */
@@ -454,7 +459,7 @@ export class KraftMetadataStore implements FallibleStore {
 
   /** Each batch is durable before the next is written, so that a valid batch after an unsound one always means damage. */
   #appendBatch(batch: Buffer): void {
-    this.#log.appendAsFollower(batch)
+    this.#appendInPlace(batch)
     inOneGo(this.#sync(batch, 'at once'))
   }
 

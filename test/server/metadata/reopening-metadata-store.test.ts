@@ -173,7 +173,7 @@ it('a lock that the failing disk has kept does not keep its own process out', ()
   store.close()
 })
 
-it('a folder that was moved away and back takes changes again', () => {
+it('a folder that was moved away and back takes changes again, and has none that it refused', () => {
   const root = temporaryFolder()
   const [dir, away] = [join(root, '__cluster_metadata-0'), join(root, 'away')]
   const opening = {
@@ -185,7 +185,7 @@ it('a folder that was moved away and back takes changes again', () => {
   expect(() => store.apply(creationOf('a'))).toThrow(StorageIoError)
   inOneGo(store.retry())
   renameSync(away, dir)
-  expect(store.apply(creationOf('b')).topics.has('b')).toBe(true)
+  expect([...store.apply(creationOf('b')).topics.keys()]).toEqual(['b'])
   store.close()
 })
 
