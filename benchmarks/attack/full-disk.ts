@@ -1,6 +1,7 @@
 import { strict as assert } from 'node:assert'
-import { appendFileSync, renameSync, rmSync } from 'node:fs'
+import { appendFileSync, linkSync, readdirSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { ERROR_CODES } from '../../src/error-codes.ts'
 import { DELETE_RECORDS_REQUEST } from '../../src/protocol/messages/delete-records-request.ts'
 import { DELETE_RECORDS_RESPONSE } from '../../src/protocol/messages/delete-records-response.ts'
@@ -127,6 +128,28 @@ export const ATTACKS_ON_A_FULL_DISK: readonly Attack[] = [
       assert.ok(await setQuotas(client, ['reopens']))
       assert.equal(await append(client, 100), 0)
       return 'the topic stays'
+    },
+  },
+  {
+    name: 'DeleteTopics that a full disk refuses, and a producer when there is space',
+    diskMb: 100,
+    run: async (port, root) => {
+      await createTopics(port, ['first', 't'])
+      // Their files keep their space, as if others took it at once.
+      for (const dir of ['first-0', 't-0'])
+        for (const name of readdirSync(join(root, dir)))
+          linkSync(join(root, dir, name), join(root, '..', dir + name))
+      const client = await AttackClient.connect(port)
+      const free = fillDisk(root)
+      for (let i = 0; await setQuotas(client, [`${i}`]); i++);
+      // The last page may have room for one shorter record.
+      await deleteTopic(client, 'first')
+      fillDisk(root)
+      assert.equal(await deleteTopic(client, 't'), STORAGE_ERROR)
+      free()
+      await sleep(5000)
+      assert.equal(await append(client, 100), 0)
+      return 'the topic takes records'
     },
   },
 ]

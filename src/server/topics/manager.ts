@@ -199,7 +199,7 @@ export class TopicManager {
     try {
       yield* this.deleteInSteps(topic, durability)
     } catch {
-      // The caller reports why the topic could not be created; the next start finishes the removal.
+      // The caller reports why the topic could not be created; if it stays, it gets its logs later.
     }
   }
 
@@ -214,6 +214,16 @@ export class TopicManager {
    * @returns false if it was deleted by somebody else
    */
   *deleteInSteps(topic: TopicImage, durability: Durability = 'awaited'): Steps<boolean> {
+    try {
+      return yield* this.#delete(topic, durability)
+    } catch (error) {
+      // It stays, perhaps without the logs that have made space, or that its creation has failed at.
+      if (this.#exists(topic)) this.#lackingLogs.add(topic.topicId)
+      throw error
+    }
+  }
+
+  *#delete(topic: TopicImage, durability: Durability): Steps<boolean> {
     const change = { kind: 'delete-topic', topicId: topic.topicId } as const
     // It may get partitions while it waits for its turn.
     const isThere = (): boolean => {
@@ -342,17 +352,22 @@ export class TopicManager {
     return isMissing(this.#logs, { topic, partition }) && !this.#lackingLogs.has(topicId)
   }
 
-  /** Makes the logs of partitions that were added while the disk refused their folders, as far as it takes them now. */
+  /** Makes the logs of partitions that a failing disk has left without folders, as far as it takes them now. */
   *makeLackingLogs(): Steps<void> {
     for (const topicId of this.#lackingLogs) {
       const topic = this.#metadata.image.topicsById.get(topicId)
       try {
         if (topic !== undefined) yield* this.#makeMissing(topic)
-        this.#lackingLogs.delete(topicId)
+        // Another deletion may have taken some meanwhile.
+        if (topic === undefined || !this.#lacksLogs(topic)) this.#lackingLogs.delete(topicId)
       } catch (error) {
         if (!(error instanceof StorageIoError)) throw error
       }
     }
+  }
+
+  #lacksLogs({ name: topic, partitions }: TopicImage): boolean {
+    return partitions.some((_, partition) => isMissing(this.#logs, { topic, partition }))
   }
 
   *#makeMissing(topic: TopicImage): Steps<void> {

@@ -32,11 +32,13 @@ it.each([1, 5])('a topic is deleted in steps if a full disk refuses it %i times'
   expect([folders(), metadata.image.topics.has('orders')]).toEqual([[], false])
 })
 
-it('the deletion fails if the space of all partitions is not enough', async () => {
-  const { steps } = await withFullDisk(6)
+it('the deletion fails if the space of all partitions is not enough, and the topic gets logs again', async () => {
+  const { topics, folders, steps } = await withFullDisk(6)
   await expect(async () => {
     for (const step of steps) await step
   }).rejects.toThrow('ENOSPC')
+  for (const step of topics.makeLackingLogs()) await step
+  expect(folders()).toHaveLength(PARTITIONS)
 })
 
 it('a topic that gets the name meanwhile keeps its partitions', async () => {
