@@ -7,9 +7,23 @@ import { DELETE_RECORDS_REQUEST } from '../../src/protocol/messages/delete-recor
 import { DELETE_RECORDS_RESPONSE } from '../../src/protocol/messages/delete-records-response.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
-import { type Attack, batch, createTopics, createWide, produceTo, range } from './attacks.ts'
-import { AttackClient } from './client.ts'
-import { ALTER_CLIENT_QUOTAS, DELETE_TOPICS, PRODUCE } from './exchanges.ts'
+import {
+  type Attack,
+  batch,
+  createTopics,
+  createWide,
+  fetchOf,
+  produceTo,
+  range,
+} from './attacks.ts'
+import { AttackClient, frameOf } from './client.ts'
+import {
+  ALTER_CLIENT_QUOTAS,
+  DELETE_TOPICS,
+  FETCH,
+  INCREMENTAL_ALTER_CONFIGS,
+  PRODUCE,
+} from './exchanges.ts'
 
 const STORAGE_ERROR = ERROR_CODES.KAFKA_STORAGE_ERROR
 const DELETE_RECORDS = { request: DELETE_RECORDS_REQUEST, response: DELETE_RECORDS_RESPONSE }
@@ -150,6 +164,33 @@ export const ATTACKS_ON_A_FULL_DISK: readonly Attack[] = [
       await sleep(5000)
       assert.equal(await append(client, 100), 0)
       return 'the topic takes records'
+    },
+  },
+  {
+    name: 'fetches at the end of a segment of 300 MB that a full disk has left read-only',
+    diskMb: 400,
+    run: async (port, root) => {
+      await createTopics(port, ['t'])
+      const client = await AttackClient.connect(port)
+      const request = { ...produceTo([{ name: 't', records: batch(2000) }]), acks: 0 }
+      const frames = Buffer.concat(Array(1000).fill(frameOf(PRODUCE.request, 9, request)))
+      for (let i = 0; i < 150; i++) {
+        client.socket.write(frames)
+        await append(client, 100)
+      }
+      // The log fails when it cannot begin the next segment.
+      const configs = [{ name: 'segment.ms', configOperation: 0, value: '1' }]
+      const resources = [{ resourceType: 2, resourceName: 't', configs }]
+      await client.call(INCREMENTAL_ALTER_CONFIGS, 1, { resources, validateOnly: false })
+      let count = 0
+      for (const end = performance.now() + 12_000; performance.now() < end; await sleep(100)) {
+        fillDisk(root)
+        await append(client, 9000)
+        const answer = await client.call(FETCH, 12, fetchOf('t', [0], { fetchOffset: 150_000n }))
+        if (answer?.responses[0]?.partitions[0]?.errorCode === 0) count++
+      }
+      assert.ok(count > 0)
+      return `${count} answered`
     },
   },
 ]

@@ -34,6 +34,7 @@ import { type ReopenedLogs, reopenFailed, reopenFrom, reopeningOf, Retries } fro
 import { crowding } from '../segments/crowding.ts'
 import { inOneGo, type Steps } from '../segments/in-one-go.ts'
 import type { BatchCodecs } from '../segments/unpacking.ts'
+import { recoveredView } from './recovered-view.ts'
 import { rootFolders } from './root-folders.ts'
 import { openAsLeft, StateBefore } from './state-before.ts'
 import { isOutOfSpace } from '../files/io-errors.ts'
@@ -509,7 +510,8 @@ export class LogManager {
         if (!isOutOfSpace(error) || this.#options.areReplicas === true) throw error
         yield* this.#open({ topic, partition }, { ...options, readOnly: true }, error)
         this.#offline.delete(name)
-      } catch {
+      } catch (second) {
+        if (!(second instanceof KafkatsError)) throw second
         this.setOffline({ topic, partition }, error)
       }
       return false
@@ -557,7 +559,7 @@ export class LogManager {
     const dir = pathIn(this.root, name)
     const highWatermark = this.#before.highWatermarks.get(name)
     const changesBefore = this.#configChanges
-    const log = yield* openAsLeft(dir, {
+    const all: LogOptions = {
       config: configOf(topic),
       highWatermark:
         highWatermark === undefined && areReplicas !== true ? 'logEndOffset' : 'manual',
@@ -572,7 +574,9 @@ export class LogManager {
         if (this.#compaction.lowerTo(name, offset)) this.#writeCheckpoints()
       },
       ...options,
-    })
+    }
+    const view = writeFailure === undefined ? fs : yield* recoveredView(fs, dir, all)
+    const log = yield* openAsLeft(dir, { ...all, fs: view })
     try {
       if (this.#configChanges !== changesBefore) log.updateConfig(parseLogConfig(configOf(topic)))
       if (highWatermark !== undefined) log.updateHighWatermark(highWatermark)

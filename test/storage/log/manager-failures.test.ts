@@ -11,7 +11,7 @@ import {
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { StorageIoError } from '../../../src/errors.ts'
-import { BatchBuilder } from '../../../src/records/batch-builder.ts'
+import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import { inOneGo, type Log } from '../../../src/storage/index.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { ForwardingFile, ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
@@ -112,6 +112,28 @@ describe('a full disk', () => {
     manager.close()
   })
 
+  it('a log that is only read has whole indexes, though its recovery has emptied them', () => {
+    const { disk, open } = session()
+    const manager = open()
+    manager.create(ORDERS, TOPIC_ID)
+    const producer = { producerId: 7n, producerEpoch: 0 }
+    const builder = new BatchBuilder({ ...producer, baseSequence: 0, isTransactional: true })
+    builder.append(NOW, { key: null, value: null })
+    orders(manager).appendAsLeader(builder.build() ?? Buffer.alloc(0))
+    const marker = { type: 'ABORT', coordinatorEpoch: 0 } as const
+    const abort = buildEndTransactionMarker(marker, { ...producer, timestamp: NOW })
+    orders(manager).appendAsLeader(abort, { origin: 'coordinator' })
+    orders(manager).abandon()
+    disk.isFull = true
+    expect(reopened(manager)).toEqual([])
+    const log = orders(manager)
+    expect(log.collectAbortedTransactions(0n, 2n)).toMatchObject([{ producerId: 7n }])
+    // The 10 MB of zeros in its file would send every search to the start of the segment.
+    expect(log.segments[0]?.offsetIndex.entries).toBe(0)
+    expect(log.segments[0]?.file.fd).toBeGreaterThan(0)
+    manager.abandon()
+  })
+
   it('does not keep a root from starting, nor records from being trimmed', () => {
     const { disk, open } = session()
     const before = open()
@@ -191,13 +213,17 @@ describe('a partition folder', () => {
 
 describe('a failed log that is opened again in steps', () => {
   /** Stops at each pause in turn, does something, and goes on. */
-  function atEachPause(meanwhile: (manager: LogManager, root: string) => () => void): void {
+  function atEachPause(
+    meanwhile: (manager: LogManager, root: string) => () => void,
+    { isFull = false } = {},
+  ): void {
     for (let pauses = 1; ; pauses++) {
-      const { open, root } = session()
+      const { disk, open, root } = session()
       const manager = open()
       manager.create(ORDERS, TOPIC_ID)
       for (const value of 'abcde') append(orders(manager), value)
       orders(manager).abandon()
+      disk.isFull = isFull
       const steps = manager.reopenFailed(() => undefined)
       const isOver = Array.from({ length: pauses }, () => steps.next().done).includes(true)
       const check = isOver ? () => expect(pauses).toBeGreaterThan(4) : meanwhile(manager, root)
@@ -218,6 +244,14 @@ describe('a failed log that is opened again in steps', () => {
         expect(readdirSync(join(root, 'orders-0'))).toEqual(names)
       }
     })
+  })
+
+  it('is forgotten if it is deleted on a full disk', () => {
+    const deleting = (manager: LogManager): (() => void) => {
+      manager.delete([ORDERS])
+      return () => expect([...manager.logs.keys(), ...manager.offline.keys()]).toEqual([])
+    }
+    atEachPause(deleting, { isFull: true })
   })
 
   it('stays closed after a stop', () => {

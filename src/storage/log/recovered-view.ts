@@ -1,0 +1,92 @@
+import { KafkatsError } from '../../errors.ts'
+import {
+  entriesOf,
+  type FileStat,
+  type FileSystem,
+  type FolderEntries,
+  type OpenFile,
+  type OpenMode,
+} from '../files/file-system.ts'
+import { ForwardingFileSystem } from '../files/forwarding.ts'
+import { LOG_SUFFIX } from '../files/names.ts'
+import { type FileChange, OverlayFileSystem } from '../files/overlay-file-system.ts'
+import type { LogOptions } from '../opening/options.ts'
+import type { Steps } from '../segments/in-one-go.ts'
+import { Log } from './log.ts'
+
+/**
+ * Recovers a log in memory, for a disk that has no space for that. The indexes on it are not trimmed, or half rebuilt: with them each read
+ * would walk a whole segment, and aborted transactions would be missed.
+ * @returns the files to read the log from; `disk` itself if recovery fails, or does more to a segment than to cut it
+ */
+export function* recoveredView(
+  disk: FileSystem,
+  dir: string,
+  options: LogOptions,
+): Steps<FileSystem> {
+  const fs = new ListedOverlay(disk)
+  let log: Log | undefined
+  try {
+    yield
+    log = yield* Log.openInSteps(dir, {
+      ...options,
+      ...{ fs, readOnly: false, cleanShutdown: false },
+      ...{ aside: undefined, beforeTruncation: undefined },
+    })
+    log.close()
+    yield
+    if (!fs.changes().every(keepsRecordsInPlace)) return disk
+    yield
+    return new RecoveredView(fs, disk)
+  } catch (error) {
+    log?.abandon()
+    if (!(error instanceof KafkatsError)) throw error
+    return disk
+  }
+}
+
+function keepsRecordsInPlace({ path, sizeBefore, sizeAfter, keptBytes }: FileChange): boolean {
+  return !path.endsWith(LOG_SUFFIX) || (sizeBefore !== undefined && sizeAfter === keptBytes)
+}
+
+/** Spares a recovery the status of each of thousands of files. It never puts a folder in the place of one. */
+class ListedOverlay extends OverlayFileSystem {
+  readonly #disk: FileSystem
+
+  constructor(disk: FileSystem) {
+    super(disk)
+    this.#disk = disk
+  }
+
+  entries(dir: string): FolderEntries {
+    const kinds = entriesOf(this.#disk, dir)
+    return new Map(this.list(dir).map((name) => [name, kinds.get(name) ?? 'other']))
+  }
+}
+
+/** Records come from the disk, from which they are sent; all else from memory. */
+class RecoveredView extends ForwardingFileSystem {
+  readonly #disk: FileSystem
+
+  constructor(recovered: FileSystem, disk: FileSystem) {
+    super(recovered)
+    this.#disk = disk
+  }
+
+  override open(path: string, mode: OpenMode): OpenFile {
+    return this.#holderOf(path).open(path, mode)
+  }
+
+  override stat(path: string): FileStat | undefined {
+    return this.#holderOf(path).stat(path)
+  }
+
+  /** To make space. */
+  override remove(path: string): void {
+    this.#disk.remove(path)
+  }
+
+  #holderOf(path: string): FileSystem {
+    return path.endsWith(LOG_SUFFIX) ? this.#disk : this.below
+  }
+}
