@@ -62,6 +62,15 @@ export class OffsetIndex extends IndexFile {
     return slot === -1 ? { offset: this.baseOffset, position: 0 } : this.entry(slot)
   }
 
+  /** {@link lookup} in a file that a crash or a running broker has not trimmed: its unused slots would draw every search to position 0. */
+  lookupUsed(target: bigint): OffsetPosition {
+    const relative = Math.min(Number(target - this.baseOffset), MAX_OFFSET_DELTA + 1)
+    const slot = this.lowerBound((bytes, at) =>
+      bytes.readInt32BE(at + 4) === 0 ? 1 : bytes.readInt32BE(at) - relative,
+    )
+    return slot === -1 ? { offset: this.baseOffset, position: 0 } : this.entry(slot)
+  }
+
   #slotAtOrBelow(target: bigint): number {
     // Numbers compare faster; what lies outside int32 compares alike with every entry.
     const relative = Math.min(Number(target - this.baseOffset), MAX_OFFSET_DELTA + 1)

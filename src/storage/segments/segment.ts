@@ -351,9 +351,11 @@ export class LogSegment {
 
   /** Read-only, an index entry must fit the log to be believed; otherwise it may be anything, even negative. */
   #positionFor(offset: bigint): number {
-    const entry = this.offsetIndex.lookup(offset)
-    if (!this.#context.readOnly || entry.position === 0) return entry.position
-    return this.#isBatchAt(entry.position, entry.offset) ? entry.position : 0
+    if (!this.#context.readOnly) return this.offsetIndex.lookup(offset).position
+    const entry = this.offsetIndex.lookupUsed(offset)
+    return entry.position !== 0 && this.#isBatchAt(entry.position, entry.offset)
+      ? entry.position
+      : 0
   }
 
   #isBatchAt(position: number, lastOffset: bigint): boolean {

@@ -162,6 +162,21 @@ describe('a full disk', () => {
   })
 })
 
+it('a mount of a root that was not closed finds offsets by the index', () => {
+  const root = temporaryFolder()
+  const configOf = () => ({ 'index.interval.bytes': '1' })
+  const before = LogManager.open(root, { configOf })
+  before.create(ORDERS, TOPIC_ID)
+  for (const value of 'abcde') append(orders(before), value)
+  orders(before).flush()
+  before.abandon()
+  const mount = LogManager.open(root, { configOf, readOnly: true, toEnd: true })
+  const positions = [0n, 2n, 4n].map((offset) => orders(mount).segments[0]?.indexedPosition(offset))
+  const size = orders(mount).sizeInBytes / 5
+  expect(positions).toEqual([0, 2 * size, 4 * size])
+  mount.close()
+})
+
 describe('a partition folder', () => {
   it('that is gone is noticed at the next append, and opened again when it is back', () => {
     const { root, clock, open } = session()
