@@ -6,7 +6,7 @@ import { descriptorShares } from '../files/open-file-limit.ts'
 import { partitionFolderName } from '../files/names.ts'
 import type { Steps } from '../segments/in-one-go.ts'
 import type { BatchCodecs } from '../segments/unpacking.ts'
-import { forAll, forAllInSteps } from './for-all.ts'
+import { forAll, forAllInSteps } from '../segments/for-all.ts'
 import { JoinedMap } from './joined-map.ts'
 import type {
   Creation,

@@ -18,7 +18,7 @@ import { pathIn } from '../files/path-in.ts'
 import { tryRemoveTree } from '../files/remove-tree.ts'
 import { parseLogConfig, type ConfigProperties } from '../config/log-config.ts'
 import { DeletedFolders, putAside } from './deleted-folders.ts'
-import { forAll } from './for-all.ts'
+import { forAll } from '../segments/for-all.ts'
 import { LogsOnDemand } from './logs-on-demand.ts'
 import type {
   Creation,
@@ -34,7 +34,7 @@ import { type ReopenedLogs, reopenFailed, reopenFrom, reopeningOf, Retries } fro
 import { crowding } from '../segments/crowding.ts'
 import { inOneGo, type Steps } from '../segments/in-one-go.ts'
 import type { BatchCodecs } from '../segments/unpacking.ts'
-import { recoveredView } from './recovered-view.ts'
+import { openRecoveredInMemory } from './recovered-view.ts'
 import { rootFolders } from './root-folders.ts'
 import { openAsLeft, StateBefore } from './state-before.ts'
 import { isOutOfSpace } from '../files/io-errors.ts'
@@ -559,7 +559,7 @@ export class LogManager {
     const dir = pathIn(this.root, name)
     const highWatermark = this.#before.highWatermarks.get(name)
     const changesBefore = this.#configChanges
-    const all: LogOptions = {
+    const log = yield* (writeFailure === undefined ? openAsLeft : openRecoveredInMemory)(dir, {
       config: configOf(topic),
       highWatermark:
         highWatermark === undefined && areReplicas !== true ? 'logEndOffset' : 'manual',
@@ -574,9 +574,7 @@ export class LogManager {
         if (this.#compaction.lowerTo(name, offset)) this.#writeCheckpoints()
       },
       ...options,
-    }
-    const view = writeFailure === undefined ? fs : yield* recoveredView(fs, dir, all)
-    const log = yield* openAsLeft(dir, { ...all, fs: view })
+    })
     try {
       if (this.#configChanges !== changesBefore) log.updateConfig(parseLogConfig(configOf(topic)))
       if (highWatermark !== undefined) log.updateHighWatermark(highWatermark)

@@ -1,4 +1,5 @@
 import { KafkatsError } from '../../errors.ts'
+import { diskFileSystem } from '../files/disk.ts'
 import {
   entriesOf,
   type FileStat,
@@ -15,15 +16,16 @@ import type { Steps } from '../segments/in-one-go.ts'
 import { Log } from './log.ts'
 
 /**
- * Recovers a log in memory, for a disk that has no space for that. The indexes on it are not trimmed, or half rebuilt: with them each read
- * would walk a whole segment, and aborted transactions would be missed.
- * @returns the files to read the log from; `disk` itself if recovery fails, or does more to a segment than to cut it
+ * Opens a log for reading whose recovery a full disk has refused. The indexes on the disk are not trimmed, or half rebuilt, and would miss
+ * aborted transactions: so it is recovered in memory first.
  */
-export function* recoveredView(
-  disk: FileSystem,
-  dir: string,
-  options: LogOptions,
-): Steps<FileSystem> {
+export function* openRecoveredInMemory(dir: string, options: LogOptions): Steps<Log> {
+  const fs = yield* recoveredView(options.fs ?? diskFileSystem, dir, options)
+  return yield* Log.openInSteps(dir, { ...options, fs, readOnly: true })
+}
+
+/** @returns the files to read the log from; `disk` itself if recovery fails, or does more to a segment than to cut it */
+function* recoveredView(disk: FileSystem, dir: string, options: LogOptions): Steps<FileSystem> {
   const fs = new ListedOverlay(disk)
   let log: Log | undefined
   try {

@@ -1,6 +1,6 @@
 import { LogClosedError } from '../../errors.ts'
 import type { Steps } from '../segments/in-one-go.ts'
-import { forAllInSteps } from './for-all.ts'
+import { forAllInSteps } from '../segments/for-all.ts'
 import type { Log } from './log.ts'
 import type { ManagedLog } from './managed-log.ts'
 

@@ -1,4 +1,4 @@
-import { inOneGo, type Steps } from '../segments/in-one-go.ts'
+import { inOneGo, type Steps } from './in-one-go.ts'
 
 /** Does it for all. One that fails does not stop the others; the first failure is thrown when all had their turn. */
 export function forAll<T>(items: Iterable<T>, work: (item: T) => unknown): void {
