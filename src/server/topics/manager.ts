@@ -294,7 +294,12 @@ export class TopicManager {
   /** Removes the folders of deleted partitions before their time, once their new names are durable. */
   *#freeSpace(durability: Durability): Steps<void> {
     if (durability !== 'at once') yield* resultOf(this.#logs.syncRoot())
-    yield* this.#logs.removeAllDeleted()
+    try {
+      yield* this.#logs.removeAllDeleted()
+    } catch (error) {
+      // The background tries that folder again, and reports it.
+      if (!(error instanceof StorageIoError)) throw error
+    }
   }
 
   /**

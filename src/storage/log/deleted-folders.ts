@@ -4,6 +4,7 @@ import type { DescriptorPool } from '../files/descriptor-pool.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { asideName, type FolderSuffix } from '../files/names.ts'
 import { removeTreeInSteps } from '../files/remove-tree.ts'
+import { forAllInSteps } from '../segments/for-all.ts'
 import type { Steps } from '../segments/in-one-go.ts'
 
 /** When a folder is tried again that could not be removed. */
@@ -36,12 +37,13 @@ export class DeletedFolders {
     }
   }
 
-  /** Removes all, with a step for each file, and ends when their space is free. */
-  *removeAll(now: bigint): Steps<void> {
-    for (const name of this.#dueAt.keys()) {
-      const steps = this.#remove(name, now)
-      while (this.#fs.freeAtOnce(() => steps.next()).done !== true) yield
-    }
+  /** Removes all, with a step for each file, and ends when their space is free. Throws the first failure when all had their turn. */
+  removeAll(now: bigint): Steps<void> {
+    return forAllInSteps(this.#dueAt.keys(), (name) => this.#freeingAtOnce(this.#remove(name, now)))
+  }
+
+  *#freeingAtOnce(steps: Steps<void>): Steps<void> {
+    while (this.#fs.freeAtOnce(() => steps.next()).done !== true) yield
   }
 
   *#remove(name: string, now: bigint): Steps<void> {

@@ -1,6 +1,8 @@
 import { readdirSync } from 'node:fs'
 import { expect, it, vi } from 'vitest'
 import { storageIoError } from '../../../src/storage/files/io-errors.ts'
+import { LogManager } from '../../../src/storage/index.ts'
+import { atEndOfTest } from '../../support/cleanup.ts'
 import { served } from '../../support/server/served.ts'
 
 const PARTITIONS = 20
@@ -48,4 +50,15 @@ it('a topic that gets the name meanwhile keeps its partitions', async () => {
   topics.create('orders', PARTITIONS, new Map())
   for (const step of steps) await step
   expect(folders().filter((name) => !name.endsWith('-delete'))).toHaveLength(PARTITIONS)
+})
+
+it('a deleted folder that cannot be removed does not keep a topic from being deleted', async () => {
+  const { metadata, steps } = await withFullDisk(1)
+  const removing = vi.spyOn(LogManager.prototype, 'removeAllDeleted')
+  atEndOfTest(() => removing.mockRestore())
+  removing.mockImplementation(() => {
+    throw storageIoError('remove', 'folder', Object.assign(new Error('busy'), { code: 'EBUSY' }))
+  })
+  for (const step of steps) await step
+  expect(metadata.image.topics.has('orders')).toBe(false)
 })
