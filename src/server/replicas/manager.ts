@@ -373,7 +373,9 @@ export class ReplicaManager {
   }
 
   #ensureLed(partition: Partition): void {
-    if (!this.#isLed(partition)) throw new NoLongerLed()
+    // A single node raises its epochs when it opens its metadata log again, and a later batch may have passed this one.
+    const { leaderEpoch } = this.#partitions.get(partition.key) ?? partition
+    if (!this.#isLed(partition) || leaderEpoch > partition.leaderEpoch) throw new NoLongerLed()
   }
 
   #appended({ topic, partition }: Partition): void {

@@ -2,6 +2,9 @@ import { describe, expect, it } from 'vitest'
 import { ERROR_CODES, errorName } from '../../../src/error-codes.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import type { CompressionType } from '../../../src/records/compression.ts'
+import { ReopeningMetadataStore } from '../../../src/server/metadata/reopening-metadata-store.ts'
+import type { Partition } from '../../../src/server/replicas/partition.ts'
+import { inOneGo } from '../../../src/storage/index.ts'
 import { served } from '../../support/server/served.ts'
 
 function batchOf(
@@ -141,4 +144,21 @@ describe('a batch that waits for the disk', () => {
     topics.delete(topic)
     expect(await result).toMatchObject({ errorCode: ERROR_CODES.NOT_LEADER_OR_FOLLOWER })
   })
+})
+
+it('a batch that waits for the thread does not follow one of a later leader epoch', async () => {
+  const { replicas, metadata } = (await served({ topics: { orders: {} } })).services
+  const current = (): Partition => {
+    const partition = replicas.partition('orders', 0)
+    return typeof partition === 'string' ? expect.fail(partition) : partition
+  }
+  const before = current()
+  const slowly = replicas.appendFromClient(before, batchOf(4001), {})
+  if (typeof slowly !== 'function' || !(metadata instanceof ReopeningMetadataStore)) expect.fail()
+  metadata.log?.abandon()
+  inOneGo(metadata.retry())
+  expect(current().leaderEpoch).toBe(before.leaderEpoch + 1)
+  expect(replicas.append(current(), batchOf(1)).errorCode).toBe(0)
+  expect((await slowly()).errorCode).toBe(ERROR_CODES.NOT_LEADER_OR_FOLLOWER)
+  expect(before.log.logEndOffset).toBe(1n)
 })
