@@ -40,6 +40,8 @@ export interface Attack {
   readonly metrics?: boolean
   /** Done to an earlier broker over the same folder, which is then killed. */
   readonly beforeKill?: (port: number) => Promise<void>
+  /** After {@link beforeKill} the folder is served with `--read-only`. */
+  readonly readOnly?: boolean
   /** The broker has a disk of its own with so many MB, in memory. */
   readonly diskMb?: number
   /** @param root the broker's folder */

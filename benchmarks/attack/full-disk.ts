@@ -63,7 +63,20 @@ async function append(client: AttackClient, bytes: number): Promise<number | und
   return answer?.responses[0]?.partitionResponses[0]?.errorCode
 }
 
-/** Attacks on a broker whose disk is full. */
+/** Gives the topic `t` 150,000 batches of 2 KB. */
+async function withLongSegment(port: number): Promise<AttackClient> {
+  await createTopics(port, ['t'])
+  const client = await AttackClient.connect(port)
+  const request = { ...produceTo([{ name: 't', records: batch(2000) }]), acks: 0 }
+  const frames = Buffer.concat(Array(1000).fill(frameOf(PRODUCE.request, 9, request)))
+  for (let i = 0; i < 150; i++) {
+    client.socket.write(frames)
+    await append(client, 100)
+  }
+  return client
+}
+
+/** Attacks on a broker whose disk is full, or is only read. */
 export const ATTACKS_ON_A_FULL_DISK: readonly Attack[] = [
   {
     name: 'DeleteTopics of 9000 partitions on a full disk',
@@ -170,14 +183,7 @@ export const ATTACKS_ON_A_FULL_DISK: readonly Attack[] = [
     name: 'fetches at the end of a segment of 300 MB that a full disk has left read-only',
     diskMb: 400,
     run: async (port, root) => {
-      await createTopics(port, ['t'])
-      const client = await AttackClient.connect(port)
-      const request = { ...produceTo([{ name: 't', records: batch(2000) }]), acks: 0 }
-      const frames = Buffer.concat(Array(1000).fill(frameOf(PRODUCE.request, 9, request)))
-      for (let i = 0; i < 150; i++) {
-        client.socket.write(frames)
-        await append(client, 100)
-      }
+      const client = await withLongSegment(port)
       // The log fails when it cannot begin the next segment.
       const configs = [{ name: 'segment.ms', configOperation: 0, value: '1' }]
       const resources = [{ resourceType: 2, resourceName: 't', configs }]
@@ -191,6 +197,22 @@ export const ATTACKS_ON_A_FULL_DISK: readonly Attack[] = [
       }
       assert.ok(count > 0)
       return `${count} answered`
+    },
+  },
+  {
+    name: 'a first fetch at the end of a segment of 300 MB, read-only after a kill',
+    readOnly: true,
+    beforeKill: async (port) => {
+      await createTopics(port, ['light'])
+      await withLongSegment(port)
+    },
+    run: async (port) => {
+      const client = await AttackClient.connect(port)
+      const startedAt = performance.now()
+      const request = fetchOf('t', [0], { fetchOffset: 150_000n })
+      while ((await client.call(FETCH, 12, request))?.responses[0]?.partitions[0]?.errorCode !== 0)
+        await sleep(10)
+      return `answered after ${(performance.now() - startedAt).toFixed(0)} ms`
     },
   },
 ]

@@ -21,7 +21,7 @@ const TOPIC = 'light'
 const client = await AttackClient.connect(Number(process.argv[2]), process.argv.includes('--tls'))
 if (process.argv.includes('--sasl')) await client.login('secret')
 let fetchOffset = 0n
-const requests: readonly (() => Promise<number | undefined>)[] = [
+const all: readonly (() => Promise<number | undefined>)[] = [
   async () => {
     const answer = await client.call(METADATA, 12, {
       ...{ topics: [{ name: TOPIC, topicId: ZERO_UUID }], allowAutoTopicCreation: true },
@@ -40,6 +40,7 @@ const requests: readonly (() => Promise<number | undefined>)[] = [
     return answer?.responses[0]?.partitions[0]?.errorCode
   },
 ]
+const requests = process.argv.includes('--readOnly') ? all.toSpliced(1, 1) : all
 for (const request of requests) {
   while ((await request()) !== 0 && !client.isClosed) await sleep(PAUSE_MS)
 }

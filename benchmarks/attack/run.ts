@@ -74,7 +74,8 @@ if (values.help) {
   await inFolder(async (work) => {
     const settings = { 'log.cleaner.backoff.ms': '500' }
     const plain = attacks.filter(
-      ({ sasl, tls, metrics, diskMb }) => ![sasl, tls, metrics, diskMb].some(Boolean),
+      ({ sasl, tls, metrics, diskMb, readOnly }) =>
+        ![sasl, tls, metrics, diskMb, readOnly].some(Boolean),
     )
     await measureAll(plain, kafka(await kafkaInstallation(await classPath(), work, { settings })))
   })
@@ -111,11 +112,13 @@ async function measureAll(chosen: readonly Attack[], start: Start): Promise<void
 
 async function measure(attack: Attack, start: Start, work: string): Promise<Result> {
   if (attack.beforeKill !== undefined) {
-    const earlier = await start(attack, work)
+    const earlier = await start({ ...attack, readOnly: false }, work)
     await attack.beforeKill(earlier.port).finally(earlier.kill)
   }
   const { port, pid, report, kill } = await start(attack, work)
-  const flags = (['sasl', 'tls'] as const).filter((name) => attack[name]).map((name) => `--${name}`)
+  const flags = (['sasl', 'tls', 'readOnly'] as const)
+    .filter((name) => attack[name])
+    .map((name) => `--${name}`)
   const client = fork(LIGHT, [String(port), ...flags], { execArgv: ['--import', 'tsx'] })
   // As the broker sees it, which may have a disk of its own.
   const root = join(`/proc/${pid}/root`, work, 'root')

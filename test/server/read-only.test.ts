@@ -343,3 +343,39 @@ describe('a mount', () => {
     )
   })
 })
+
+describe('a log without a snapshot of its producers', () => {
+  const OPEN_AT = 12_000
+
+  /** Has a transaction open after many batches. */
+  function crashed(): string {
+    const root = temporaryFolder()
+    const log = Log.open(join(root, 'orders-0'))
+    const transaction = { producerId: 7n, producerEpoch: 0, baseSequence: 0, isTransactional: true }
+    for (let i = 0; i <= OPEN_AT + 1; i++) {
+      const builder = new BatchBuilder(i === OPEN_AT ? transaction : {})
+      builder.append(BigInt(Date.now()), { key: null, value: null })
+      log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
+    }
+    log.abandon()
+    return root
+  }
+
+  it('is replayed in the background, and has no leader for fetches meanwhile', async () => {
+    const { client } = await mount(crashed())
+    expect((await fetched(client, 'orders')).errorCode).toBe(ERROR_CODES.NOT_LEADER_OR_FOLLOWER)
+    await expect
+      .poll(() => fetched(client, 'orders', { offset: BigInt(OPEN_AT) }))
+      .toMatchObject({ errorCode: 0, lastStableOffset: BigInt(OPEN_AT) })
+  })
+
+  it('is replayed in steps, which whoever cannot wait takes to their end', () => {
+    const log = Log.open(join(crashed(), 'orders-0'), { readOnly: true })
+    const steps = log.loadProducerState()
+    for (let i = 0; i < 20; i++) expect(steps.next().done).toBe(false)
+    expect(log.unreplayedOffsets).toBe(BigInt(OPEN_AT + 2))
+    expect([log.lastStableOffset, log.unreplayedOffsets]).toEqual([BigInt(OPEN_AT), 0n])
+    expect(steps.next().done).toBe(true)
+    log.close()
+  })
+})

@@ -23,6 +23,7 @@ import type { Followers } from './followers.ts'
 import { keyIn, partitionKey, type Partition } from './partition.ts'
 import { Traffic } from '../metrics/traffic.ts'
 import { ProducerLimit } from './producer-limit.ts'
+import { ProducerReplays } from './producer-replays.ts'
 import { Purgatory } from './purgatory.ts'
 
 /** Segments that go in one step. */
@@ -108,6 +109,7 @@ const WITHOUT_LOG_START: ReadonlySet<ErrorName> = new Set<ErrorName>([
  * Kafka: core/server/ReplicaManager.scala, core/cluster/Partition.scala
  */
 export class ReplicaManager {
+  readonly replays = new ProducerReplays()
   /** Fetches that wait for data, keyed by `topic-partition`. */
   readonly fetches = new Purgatory()
   readonly traffic = new Traffic()
@@ -453,6 +455,7 @@ export class ReplicaManager {
     const { log } = partition
     const epochError = checkLeaderEpoch(request.currentLeaderEpoch, partition.leaderEpoch)
     if (epochError !== undefined) return failedRead(epochError)
+    if (!this.replays.isReady(log)) return failedRead('NOT_LEADER_OR_FOLLOWER')
     const { highWatermark, lastStableOffset, logStartOffset } = log
     const result = (
       found: Pick<ReadResult, 'data' | 'divergingEpoch' | 'preferredReadReplica'>,

@@ -165,6 +165,16 @@ export class Log {
     return this.#state.producerState
   }
 
+  /** How many offsets {@link producerState} has yet to replay. */
+  get unreplayedOffsets(): bigint {
+    return this.#state.unreplayedOffsets
+  }
+
+  /** That replay in short steps. */
+  loadProducerState(): Steps<void> {
+    return this.#state.loadProducerState()
+  }
+
   /** Sets the high watermark, kept within log start and log end; returns what it became. */
   updateHighWatermark(offset: bigint): bigint {
     return this.#state.updateHighWatermark(offset)

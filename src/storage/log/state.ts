@@ -10,7 +10,7 @@ import type { Isolation, LogOptions } from '../opening/options.ts'
 import type { PartitionLock } from '../locks/partition-lock.ts'
 import type { ProducerState } from '../producers/state.ts'
 import { rebuildProducerState } from '../opening/producer-state-loader.ts'
-import type { Steps } from '../segments/in-one-go.ts'
+import { inOneGo, type Steps } from '../segments/in-one-go.ts'
 import type { SegmentContext } from '../segments/segment.ts'
 
 /**
@@ -36,6 +36,8 @@ export class LogState {
   readonly #lock: PartitionLock | undefined
   #producerState: ProducerState
   #producerStateIsLoaded: boolean
+  /** Of a log that was opened read-only, once it has begun. */
+  #replay: Steps<void> | undefined
   #logStartOffset: bigint
   #highWatermark: OffsetMetadata
   #status: 'open' | 'failed' | 'closed' = 'open'
@@ -97,18 +99,39 @@ export class LogState {
 
   /** Producers and transactions; opened read-only, the log is replayed for it when it is first asked for. */
   get producerState(): ProducerState {
-    if (!this.#producerStateIsLoaded) {
-      this.#producerStateIsLoaded = true
-      this.rebuildProducerState(this.logEndOffset)
-      this.#producerState.onHighWatermarkUpdated(this.highWatermark)
-    }
+    if (!this.#producerStateIsLoaded) inOneGo(this.loadProducerState())
     return this.#producerState
+  }
+
+  /** How many offsets {@link producerState} has to replay after the newest snapshot; 0 once it is loaded. */
+  get unreplayedOffsets(): bigint {
+    if (this.#producerStateIsLoaded) return 0n
+    const { latestSnapshotOffset = this.#logStartOffset } = this.#producerState
+    const isUsable = this.#replay === undefined && latestSnapshotOffset <= this.logEndOffset
+    return this.logEndOffset - (isUsable ? latestSnapshotOffset : this.#logStartOffset)
+  }
+
+  /** Several may do these steps at the same time. They throw once, and the state then has what came before the damage. */
+  *loadProducerState(): Steps<void> {
+    while (!this.#producerStateIsLoaded) {
+      this.#replay ??= this.#rebuilding(this.logEndOffset)
+      // Also if the step throws.
+      this.#producerStateIsLoaded = true
+      if (this.#replay.next().done === true) break
+      this.#producerStateIsLoaded = false
+      yield
+    }
+    this.#producerState.onHighWatermarkUpdated(this.highWatermark)
   }
 
   /** Makes the producer state what the log holds up to `lastOffset` (excluded). */
   rebuildProducerState(lastOffset: bigint): void {
-    rebuildProducerState({
-      producerState: this.producerState,
+    inOneGo(this.#rebuilding(lastOffset))
+  }
+
+  #rebuilding(lastOffset: bigint): Steps<void> {
+    return rebuildProducerState({
+      producerState: this.#producerState,
       segments: this.local.segments,
       logStartOffset: this.#logStartOffset,
       lastOffset,

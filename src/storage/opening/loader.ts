@@ -107,7 +107,7 @@ export class LogLoader {
       logStartOffsetCheckpoint > firstBase ? logStartOffsetCheckpoint : firstBase
     leaderEpochs.truncateFromStart(logStartOffsetCheckpoint)
     producerState.removeStraySnapshots(segments.baseOffsets)
-    rebuildProducerState({
+    yield* rebuildProducerState({
       producerState,
       segments,
       logStartOffset,
@@ -253,7 +253,7 @@ export class LogLoader {
   *#recoverSegment(segment: LogSegment, beforeCut: () => void = () => undefined): Steps<number> {
     const { segments, leaderEpochs, logStartOffsetCheckpoint, newProducerState } = this.#params
     const producerState = newProducerState()
-    rebuildProducerState({
+    yield* rebuildProducerState({
       producerState,
       segments,
       logStartOffset: logStartOffsetCheckpoint,

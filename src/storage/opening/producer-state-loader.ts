@@ -1,8 +1,11 @@
 import { JavaLongHashMap } from '../producers/java-long-hash-map.ts'
 import type { CompletedTxn, ProducerAppendInfo } from '../producers/append-info.ts'
 import type { ProducerState } from '../producers/state.ts'
+import type { Steps } from '../segments/in-one-go.ts'
 import type { LogSegment } from '../segments/segment.ts'
 import type { LogSegments } from '../segments/segments.ts'
+
+const BATCHES_A_STEP = 500
 
 export interface RebuildParams {
   readonly producerState: ProducerState
@@ -20,7 +23,7 @@ export interface RebuildParams {
  *
  * Kafka: storage/internals/log/UnifiedLog.java, rebuildProducerState
  */
-export function rebuildProducerState(params: RebuildParams): void {
+export function* rebuildProducerState(params: RebuildParams): Steps<void> {
   const { producerState, segments, logStartOffset, lastOffset } = params
   const snapshotAt = new Set<bigint>()
   const { last } = segments
@@ -48,7 +51,8 @@ export function rebuildProducerState(params: RebuildParams): void {
         segment === lastSegment
           ? (segment.translateOffsetAsKafka(lastOffset)?.position ?? segment.size)
           : segment.size
-      replaySegment(producerState, segment, startOffset, end)
+      yield* replaySegment(producerState, segment, startOffset, end)
+      yield
     }
   }
   producerState.updateMapEndOffset(lastOffset)
@@ -60,19 +64,22 @@ function max(...offsets: readonly bigint[]): bigint {
 }
 
 /** Applies the batches of one segment from the one that holds `startOffset` up to byte position `end`. */
-function replaySegment(
+function* replaySegment(
   producerState: ProducerState,
   segment: LogSegment,
   startOffset: bigint,
   end: number,
-): void {
+): Steps<void> {
   const start = segment.translateOffsetAsKafka(startOffset)
   if (start === undefined) return
   const infos = new JavaLongHashMap<ProducerAppendInfo>()
   const completed: CompletedTxn[] = []
   const scanner = segment.scanner({ start: start.position, end, read: 'headers' })
+  let count = 0
+  const isStepOver = (): boolean => ++count % BATCHES_A_STEP === 0
   try {
     for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
+      if (isStepOver()) yield
       if (!batch.hasProducerId) continue
       const { producerId } = batch
       let info = infos.get(producerId)
@@ -86,6 +93,12 @@ function replaySegment(
   } finally {
     scanner.close()
   }
-  for (const [, info] of infos.entries()) producerState.update(info)
-  for (const txn of completed) producerState.completeTxn(txn)
+  for (const [, info] of infos.entries()) {
+    producerState.update(info)
+    if (isStepOver()) yield
+  }
+  for (const txn of completed) {
+    producerState.completeTxn(txn)
+    if (isStepOver()) yield
+  }
 }
