@@ -10,6 +10,7 @@ import { ATTACKS_ON_GROUPS } from './groups.ts'
 import { ATTACKS_BY_HOLDING } from './holding.ts'
 import { ATTACKS_AT_LIMITS } from './limits.ts'
 import { ATTACKS_BY_NUMBER } from './many.ts'
+import { ATTACKS_ON_A_MOUNT } from './read-only.ts'
 import { ATTACKS_BY_REQUESTS } from './requests.ts'
 import { ATTACKS_BY_SETTINGS } from './settings.ts'
 import { ATTACKS_BY_TEXTS } from './texts.ts'
@@ -34,4 +35,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_TLS,
   ...ATTACKS_BY_HOLDING,
   ...ATTACKS_ON_A_FULL_DISK,
+  ...ATTACKS_ON_A_MOUNT,
 ]

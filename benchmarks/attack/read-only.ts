@@ -1,0 +1,95 @@
+import { strict as assert } from 'node:assert'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { ERROR_CODES } from '../../src/error-codes.ts'
+import { BatchBuilder } from '../../src/records/batch-builder.ts'
+import { type Attack, batch, createTopics, fetchOf, produceTo, range } from './attacks.ts'
+import { AttackClient, frameOf } from './client.ts'
+import { FETCH, INCREMENTAL_ALTER_CONFIGS, PRODUCE, WRITE_TXN_MARKERS } from './exchanges.ts'
+
+const COMMIT = {
+  ...{ producerEpoch: 0, transactionResult: true, coordinatorEpoch: 0, transactionVersion: 0 },
+  topics: [{ name: 't', partitionIndexes: [0] }],
+}
+
+async function withTopic(port: number): Promise<AttackClient> {
+  await createTopics(port, ['light', 't'])
+  return AttackClient.connect(port)
+}
+
+async function alter(
+  client: AttackClient,
+  resource: { readonly resourceType: number; readonly resourceName: string },
+  name: string,
+  value: string,
+): Promise<void> {
+  const resources = [{ ...resource, configs: [{ name, configOperation: 0, value }] }]
+  await client.call(INCREMENTAL_ALTER_CONFIGS, 1, { resources, validateOnly: false })
+}
+
+/** Asks until the partition has a leader. */
+function firstFetch(isolationLevel: number): Attack['run'] {
+  return async (port) => {
+    const client = await AttackClient.connect(port)
+    const startedAt = performance.now()
+    for (;;) {
+      const answer = await client.call(FETCH, 12, { ...fetchOf('t', [0]), isolationLevel })
+      const { errorCode, lastStableOffset } = answer?.responses[0]?.partitions[0] ?? {}
+      if (errorCode === ERROR_CODES.NONE)
+        return `stable up to ${lastStableOffset} after ${(performance.now() - startedAt).toFixed(0)} ms`
+      assert.equal(errorCode, ERROR_CODES.NOT_LEADER_OR_FOLLOWER)
+      await sleep(10)
+    }
+  }
+}
+
+/** Attacks on a broker that only reads what another has left. */
+export const ATTACKS_ON_A_MOUNT: readonly Attack[] = [
+  {
+    name: 'a first fetch of 10,000 transactions of two producers, read-only after a kill',
+    readOnly: true,
+    beforeKill: async (port) => {
+      const client = await withTopic(port)
+      client.socket.setNoDelay()
+      const cluster = { resourceType: 4, resourceName: '' }
+      await alter(client, cluster, 'transaction.partition.verification.enable', 'false')
+      for (const i of range(10_000)) {
+        const producer = { producerId: BigInt(i % 2), producerEpoch: 0, baseSequence: i >> 1 }
+        const builder = new BatchBuilder({ ...producer, isTransactional: true })
+        builder.append(BigInt(Date.now()), { key: null, value: null })
+        const request = produceTo([{ name: 't', records: builder.build() ?? null }])
+        client.socket.write(
+          frameOf(PRODUCE.request, 9, { ...request, transactionalId: 'x', acks: 0 }),
+        )
+        const markers = [{ ...COMMIT, producerId: producer.producerId }]
+        assert.ok(await client.call(WRITE_TXN_MARKERS, 1, { markers }))
+      }
+    },
+    run: firstFetch(0),
+  },
+  {
+    name: 'a first fetch of committed records in 300,000 batches, read-only after a kill',
+    readOnly: true,
+    beforeKill: async (port) => {
+      const client = await withTopic(port)
+      const request = produceTo([{ name: 't', records: batch(500) }])
+      const frame = frameOf(PRODUCE.request, 9, { ...request, acks: 0 })
+      client.socket.write(Buffer.concat(Array(300_000).fill(frame)))
+      await client.call(PRODUCE, 9, request)
+    },
+    run: firstFetch(1),
+  },
+  {
+    name: 'a first fetch behind a snapshot of 340,000 producers, read-only after a kill',
+    readOnly: true,
+    beforeKill: async (port) => {
+      const client = await withTopic(port)
+      for (const i of range(68)) {
+        const markers = range(5000).map((k) => ({ ...COMMIT, producerId: BigInt(5000 * i + k) }))
+        await client.call(WRITE_TXN_MARKERS, 1, { markers })
+      }
+      await alter(client, { resourceType: 2, resourceName: 't' }, 'segment.ms', '1')
+      await client.call(PRODUCE, 9, produceTo([{ name: 't', records: batch(10) }]))
+    },
+    run: firstFetch(0),
+  },
+]
