@@ -10,7 +10,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { afterEach, describe, expect, it } from 'vitest'
+import { afterEach, describe, expect, it, vi } from 'vitest'
 import { APIS } from '../../src/protocol/api-keys.ts'
 import { ERROR_CODES } from '../../src/error-codes.ts'
 import { API_VERSIONS_REQUEST } from '../../src/protocol/messages/api-versions-request.ts'
@@ -25,7 +25,7 @@ import {
 import { PRODUCE_REQUEST } from '../../src/protocol/messages/produce-request.ts'
 import { PRODUCE_RESPONSE } from '../../src/protocol/messages/produce-response.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
-import { BatchBuilder } from '../../src/records/batch-builder.ts'
+import { BatchBuilder, buildEndTransactionMarker } from '../../src/records/batch-builder.ts'
 import { startBroker, type Broker, type StartOptions } from '../../src/server/index.ts'
 import { Log } from '../../src/storage/index.ts'
 import { folderState } from '../support/folders/state.ts'
@@ -376,6 +376,31 @@ describe('a log without a snapshot of its producers', () => {
     expect(log.unreplayedOffsets).toBe(BigInt(OPEN_AT + 2))
     expect([log.lastStableOffset, log.unreplayedOffsets]).toEqual([BigInt(OPEN_AT), 0n])
     expect(steps.next().done).toBe(true)
+    log.close()
+  })
+
+  it('is replayed without sorting its transactions for each of them', () => {
+    const dir = join(temporaryFolder(), 'orders-0')
+    const written = Log.open(dir)
+    for (let i = 0; i < 202; i++) {
+      const producer = { producerId: BigInt(1 - (i % 2)), producerEpoch: 0 }
+      const builder = new BatchBuilder({ ...producer, baseSequence: i >> 1, isTransactional: true })
+      const timestamp = BigInt(Date.now())
+      builder.append(timestamp, { key: null, value: null })
+      written.appendAsLeader(builder.build() ?? expect.fail('no batch'))
+      if (i >= 200) continue
+      const end = { type: 'COMMIT', coordinatorEpoch: 0 } as const
+      const marker = buildEndTransactionMarker(end, { ...producer, timestamp })
+      written.appendAsLeader(marker, { origin: 'coordinator' })
+    }
+    written.abandon()
+    const log = Log.open(dir, { readOnly: true })
+    const sort = vi.spyOn(Array.prototype, 'sort')
+    const { lastStableOffset } = log
+    const sorts = sort.mock.calls.length
+    sort.mockRestore()
+    expect(lastStableOffset).toBe(400n)
+    expect(sorts).toBeLessThan(10)
     log.close()
   })
 })

@@ -43,8 +43,9 @@ export interface ProducerStateOptions {
 export class ProducerState {
   readonly #options: ProducerStateOptions
   readonly #producers = new JavaLongHashMap<ProducerStateEntry>()
-  /** By first offset, oldest first. */
+  /** By first offset; see {@link #oldestFirst}. */
   readonly #ongoing = new Map<bigint, Txn>()
+  #isSorted = true
   /** No open transaction begins above it. */
   #newestStart = -1n
   readonly #unreplicated = new Map<bigint, Txn>()
@@ -96,12 +97,12 @@ export class ProducerState {
 
   /** Open transactions by first offset, oldest first. */
   ongoingTransactions(): readonly { readonly producerId: bigint; readonly firstOffset: bigint }[] {
-    return [...this.#ongoing.values()]
+    return [...this.#oldestFirst().values()]
   }
 
   /** First offset of the oldest transaction that is open, or ended above the high watermark. */
   get firstUnstableOffset(): bigint | undefined {
-    let [first] = this.#ongoing.keys()
+    let [first] = this.#oldestFirst().keys()
     for (const offset of this.#unreplicated.keys()) {
       if (first === undefined || offset < first) first = offset
     }
@@ -170,23 +171,27 @@ export class ProducerState {
     else current.update(info.entry)
     for (const txn of info.startedTransactions) {
       this.#ongoing.set(txn.firstOffset, { ...txn })
-      if (txn.firstOffset < this.#newestStart) this.#sortOngoing()
+      if (txn.firstOffset < this.#newestStart) this.#isSorted = false
       else this.#newestStart = txn.firstOffset
     }
   }
 
-  #sortOngoing(): void {
+  /** Sorted only now: a replay begins all transactions of a segment, producer by producer, before it ends any. */
+  #oldestFirst(): ReadonlyMap<bigint, Txn> {
+    if (this.#isSorted) return this.#ongoing
     const sorted = [...this.#ongoing.values()].sort((a, b) =>
       a.firstOffset < b.firstOffset ? -1 : 1,
     )
     this.#ongoing.clear()
     for (const txn of sorted) this.#ongoing.set(txn.firstOffset, txn)
     this.#newestStart = sorted.at(-1)?.firstOffset ?? -1n
+    this.#isSorted = true
+    return this.#ongoing
   }
 
   /** The last stable offset right after a transaction's end, as its index entry states it. */
   lastStableOffset(completed: CompletedTxn): bigint {
-    for (const txn of this.#ongoing.values()) {
+    for (const txn of this.#oldestFirst().values()) {
       if (txn.producerId !== completed.producerId) return txn.firstOffset
     }
     return completed.lastOffset + 1n
@@ -397,7 +402,7 @@ export class ProducerState {
             this.#ongoing.set(firstOffset, { producerId: entry.producerId, firstOffset })
           }
         }
-        this.#sortOngoing()
+        this.#isSorted = false
         this.#lastSnapshotOffset = offset
         this.#mapEndOffset = offset
         return
