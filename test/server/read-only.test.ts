@@ -67,7 +67,11 @@ async function topicsOf(client: RawClient): Promise<readonly MetadataResponseTop
 async function fetched(
   client: RawClient,
   topic: string,
-  options: { readonly offset?: bigint; readonly partition?: number } = {},
+  options: {
+    readonly offset?: bigint
+    readonly partition?: number
+    readonly isolationLevel?: number
+  } = {},
 ): Promise<PartitionData> {
   const { responses } = await client.call(FETCH, 12, {
     clusterId: null,
@@ -76,7 +80,7 @@ async function fetched(
     maxWaitMs: 0,
     minBytes: 1,
     maxBytes: 50_000_000,
-    isolationLevel: 0,
+    isolationLevel: options.isolationLevel ?? 0,
     sessionId: 0,
     sessionEpoch: -1,
     topics: [
@@ -361,13 +365,18 @@ describe('a log without a snapshot of its producers', () => {
     return root
   }
 
-  it('is replayed in the background, and has no leader for fetches meanwhile', async () => {
-    const { client } = await mount(crashed())
-    expect((await fetched(client, 'orders')).errorCode).toBe(ERROR_CODES.NOT_LEADER_OR_FOLLOWER)
-    await expect
-      .poll(() => fetched(client, 'orders', { offset: BigInt(OPEN_AT) }))
-      .toMatchObject({ errorCode: 0, lastStableOffset: BigInt(OPEN_AT) })
-  })
+  it.each([0, 1])(
+    'is replayed in the background, and has no leader for fetches of isolation %i meanwhile',
+    async (isolationLevel) => {
+      const { client } = await mount(crashed())
+      expect((await fetched(client, 'orders', { isolationLevel })).errorCode).toBe(
+        ERROR_CODES.NOT_LEADER_OR_FOLLOWER,
+      )
+      await expect
+        .poll(() => fetched(client, 'orders', { offset: BigInt(OPEN_AT) }))
+        .toMatchObject({ errorCode: 0, lastStableOffset: BigInt(OPEN_AT) })
+    },
+  )
 
   it('is replayed in steps, which whoever cannot wait takes to their end', () => {
     const log = Log.open(join(crashed(), 'orders-0'), { readOnly: true })

@@ -56,13 +56,13 @@ export function readFetch<Whole>(
   return mapInSlices(
     connection,
     parts,
-    (part) => ({ part, end: endOf(part, limits), result: reader.read(part) }),
+    (part) => ({ part, end: endOf(replicas, part, limits), result: reader.read(part) }),
     (reads) => {
       // Nothing wakes the fetch for what was appended between two turns. If that is too much for this one, the client asks again.
       let endMs: number | undefined
       let mayWait = parts.length > 0
       const results = reads.map(({ part, end, result }) => {
-        if (result.data?.slice !== undefined || endOf(part, limits) === end) return result
+        if (result.data?.slice !== undefined || endOf(replicas, part, limits) === end) return result
         endMs ??= performance.now() + REREAD_MS
         mayWait &&= performance.now() < endMs
         return mayWait ? reader.read(part) : result
@@ -73,8 +73,12 @@ export function readFetch<Whole>(
 }
 
 /** Up to where the fetch may read; undefined if it may not. */
-function endOf({ partition }: FetchPart, { isolation }: FetchLimits): bigint | undefined {
-  if (!('log' in partition)) return undefined
+function endOf(
+  replicas: ReplicaManager,
+  { partition }: FetchPart,
+  { isolation }: FetchLimits,
+): bigint | undefined {
+  if (!('log' in partition) || !replicas.replays.isReady(partition.log)) return undefined
   const { log } = partition
   if (isolation === 'log_end') return log.logEndOffset
   return isolation === 'read_committed' ? log.lastStableOffset : log.highWatermark
