@@ -413,3 +413,21 @@ describe('a log without a snapshot of its producers', () => {
     log.close()
   })
 })
+
+describe('a log with a large snapshot of its producers', () => {
+  it('counts them as work to do, and loads them in steps', () => {
+    const dir = join(temporaryFolder(), 'orders-0')
+    const written = Log.open(dir)
+    for (let producerId = 0n; producerId < 9000n; producerId++) {
+      const builder = new BatchBuilder({ producerId, producerEpoch: 0, baseSequence: 0 })
+      builder.append(BigInt(Date.now()), { key: null, value: null })
+      written.appendAsLeader(builder.build() ?? expect.fail('no batch'))
+    }
+    written.close()
+    const log = Log.open(dir, { readOnly: true })
+    expect(log.unreplayedOffsets).toBe(9000n)
+    expect([...log.loadProducerState()].length).toBeGreaterThanOrEqual(4)
+    expect([log.producerState.size, log.unreplayedOffsets]).toEqual([9000, 0n])
+    log.close()
+  })
+})

@@ -165,7 +165,7 @@ export class Log {
     return this.#state.producerState
   }
 
-  /** How many offsets {@link producerState} has yet to replay. */
+  /** How many offsets {@link producerState} has yet to replay; a producer of its snapshot counts as one. */
   get unreplayedOffsets(): bigint {
     return this.#state.unreplayedOffsets
   }

@@ -40,7 +40,7 @@ export function* rebuildProducerState(params: RebuildParams): Steps<void> {
     return
   }
   const wasEmpty = producerState.isEmpty && producerState.mapEndOffset >= lastOffset
-  producerState.truncateAndReload(logStartOffset, lastOffset)
+  yield* producerState.truncateAndReload(logStartOffset, lastOffset)
   if (lastOffset > producerState.mapEndOffset && !wasEmpty) {
     const lastSegment = segments.floor(lastOffset)
     for (const segment of segments.range(producerState.mapEndOffset, lastOffset)) {

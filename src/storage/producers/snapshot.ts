@@ -51,6 +51,11 @@ const MAX_SNAPSHOT_BYTES = 1 << 30
  * @throws CorruptSnapshotError for anything wrong, an unknown version too
  */
 export function readProducerSnapshot(bytes: Buffer, file?: string): ProducerSnapshotEntry[] {
+  return [...entriesIn(bytes, file)]
+}
+
+/** Checks the whole before it gives the first. */
+function* entriesIn(bytes: Buffer, file?: string): Generator<ProducerSnapshotEntry, void, void> {
   const reader = new Reader(
     bytes,
     { file, position: 0 },
@@ -70,7 +75,7 @@ export function readProducerSnapshot(bytes: Buffer, file?: string): ProducerSnap
       { file, position: CRC_POSITION },
     )
   }
-  return Array.from({ length: count }, () => readEntry(reader))
+  for (let i = 0; i < count; i++) yield readEntry(reader)
 }
 
 function readEntry(reader: Reader): ProducerSnapshotEntry {
@@ -123,7 +128,15 @@ export function* encodeSnapshotInSteps(
 
 /** Like {@link readProducerSnapshot}, from a file. */
 export function readSnapshotFile(fileSystem: FileSystem, path: string): ProducerSnapshotEntry[] {
-  return readProducerSnapshot(fileSystem.readFile(path, MAX_SNAPSHOT_BYTES), path)
+  return [...eachOfSnapshotFile(fileSystem, path)]
+}
+
+/** {@link readSnapshotFile}, which decodes each entry when it is asked for. */
+export function eachOfSnapshotFile(
+  fileSystem: FileSystem,
+  path: string,
+): Iterable<ProducerSnapshotEntry> {
+  return entriesIn(fileSystem.readFile(path, MAX_SNAPSHOT_BYTES), path)
 }
 
 /**

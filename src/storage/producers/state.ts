@@ -1,4 +1,9 @@
-import { CorruptSnapshotError, ProducerFencedError, UnsupportedVersionError } from '../../errors.ts'
+import {
+  CorruptSnapshotError,
+  ProducerFencedError,
+  StorageIoError,
+  UnsupportedVersionError,
+} from '../../errors.ts'
 import { NO_SEQUENCE, type Batch } from '../../records/batch.ts'
 import { DELETED_SUFFIX, offsetOfFileName, snapshotFileName } from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'
@@ -6,9 +11,10 @@ import type { FileSystem } from '../files/file-system.ts'
 import { JavaLongHashMap } from './java-long-hash-map.ts'
 import { ProducerAppendInfo, type AppendOrigin, type CompletedTxn } from './append-info.ts'
 import {
+  eachOfSnapshotFile,
   encodeSnapshotInSteps,
   PRODUCERS_A_STEP,
-  readSnapshotFile,
+  SNAPSHOT_ENTRY_BYTES,
   writeSnapshotFile,
   type ProducerSnapshotEntries,
   type ProducerSnapshotEntry,
@@ -265,6 +271,19 @@ export class ProducerState {
     return latest
   }
 
+  /** How many producers the newest snapshot has, by its size. */
+  get latestSnapshotCount(): number {
+    const path = this.#snapshots.get(this.latestSnapshotOffset ?? -1n)
+    if (path === undefined) return 0
+    try {
+      return Math.floor((this.#options.fs.stat(path)?.size ?? 0) / SNAPSHOT_ENTRY_BYTES)
+    } catch (error) {
+      // Who reads it meets the same.
+      if (error instanceof StorageIoError) return 0
+      throw error
+    }
+  }
+
   get snapshotOffsets(): readonly bigint[] {
     return [...this.#snapshots.keys()].sort((a, b) => (a < b ? -1 : 1))
   }
@@ -341,7 +360,7 @@ export class ProducerState {
    * Forgets snapshots outside (logStartOffset, logEndOffset], and everything known unless it ends at `logEndOffset`;
    * then loads the newest snapshot that can be read. The log must be replayed from `mapEndOffset` on.
    */
-  truncateAndReload(logStartOffset: bigint, logEndOffset: bigint): void {
+  *truncateAndReload(logStartOffset: bigint, logEndOffset: bigint): Generator<void, void, void> {
     for (const offset of this.snapshotOffsets) {
       if (offset > logEndOffset || offset <= logStartOffset) this.#removeSnapshot(offset)
     }
@@ -350,7 +369,7 @@ export class ProducerState {
       return
     }
     this.#clear()
-    this.#loadNewestSnapshot(logStartOffset)
+    yield* this.#loadNewestSnapshot(logStartOffset)
   }
 
   truncateFullyAndStartAt(offset: bigint): void {
@@ -365,7 +384,7 @@ export class ProducerState {
     this.#removeSnapshot(baseOffset)
   }
 
-  #loadNewestSnapshot(logStartOffset: bigint): void {
+  *#loadNewestSnapshot(logStartOffset: bigint): Generator<void, void, void> {
     for (;;) {
       const offset = this.latestSnapshotOffset
       const path = offset === undefined ? undefined : this.#snapshots.get(offset)
@@ -376,7 +395,9 @@ export class ProducerState {
       }
       try {
         const now = this.#options.now()
-        for (const read of readSnapshotFile(this.#options.fs, path)) {
+        let count = 0
+        for (const read of eachOfSnapshotFile(this.#options.fs, path)) {
+          if (++count % PRODUCERS_A_STEP === 0) yield
           const entry = new ProducerStateEntry(read.producerId, {
             producerEpoch: read.producerEpoch,
             coordinatorEpoch: read.coordinatorEpoch,
