@@ -6,6 +6,7 @@ import { type Attack, batch, createTopics, fetchOf, produceTo, range } from './a
 import { AttackClient, frameOf } from './client.ts'
 import { FETCH, INCREMENTAL_ALTER_CONFIGS, PRODUCE, WRITE_TXN_MARKERS } from './exchanges.ts'
 
+const AT_ONCE = 1000
 const COMMIT = {
   ...{ producerEpoch: 0, transactionResult: true, coordinatorEpoch: 0, transactionVersion: 0 },
   topics: [{ name: 't', partitionIndexes: [0] }],
@@ -24,6 +25,35 @@ async function alter(
 ): Promise<void> {
   const resources = [{ ...resource, configs: [{ name, configOperation: 0, value }] }]
   await client.call(INCREMENTAL_ALTER_CONFIGS, 1, { resources, validateOnly: false })
+}
+
+/** Gives `t` committed transactions, of each producer in turn. */
+function transactions(count: number, producers: number): (port: number) => Promise<void> {
+  return async (port) => {
+    const client = await withTopic(port)
+    const cluster = { resourceType: 4, resourceName: '' }
+    await alter(client, cluster, 'transaction.partition.verification.enable', 'false')
+    for (let from = 0; from < count; from += AT_ONCE) {
+      const frames = range(AT_ONCE).flatMap((k) => {
+        const producerId = BigInt((from + k) % producers)
+        const baseSequence = Math.floor((from + k) / producers)
+        const builder = new BatchBuilder({
+          producerId,
+          producerEpoch: 0,
+          baseSequence,
+          isTransactional: true,
+        })
+        builder.append(BigInt(Date.now()), { key: null, value: null })
+        const request = produceTo([{ name: 't', records: builder.build() ?? null }])
+        return [
+          frameOf(PRODUCE.request, 9, { ...request, transactionalId: 'x', acks: 0 }),
+          frameOf(WRITE_TXN_MARKERS.request, 1, { markers: [{ ...COMMIT, producerId }] }),
+        ]
+      })
+      client.socket.write(Buffer.concat(frames))
+      for (let k = 0; k < AT_ONCE; k++) assert.ok(await client.receive())
+    }
+  }
 }
 
 /** Asks until the partition has a leader. */
@@ -47,23 +77,13 @@ export const ATTACKS_ON_A_MOUNT: readonly Attack[] = [
   {
     name: 'a first fetch of 10,000 transactions of two producers, read-only after a kill',
     readOnly: true,
-    beforeKill: async (port) => {
-      const client = await withTopic(port)
-      client.socket.setNoDelay()
-      const cluster = { resourceType: 4, resourceName: '' }
-      await alter(client, cluster, 'transaction.partition.verification.enable', 'false')
-      for (const i of range(10_000)) {
-        const producer = { producerId: BigInt(i % 2), producerEpoch: 0, baseSequence: i >> 1 }
-        const builder = new BatchBuilder({ ...producer, isTransactional: true })
-        builder.append(BigInt(Date.now()), { key: null, value: null })
-        const request = produceTo([{ name: 't', records: builder.build() ?? null }])
-        client.socket.write(
-          frameOf(PRODUCE.request, 9, { ...request, transactionalId: 'x', acks: 0 }),
-        )
-        const markers = [{ ...COMMIT, producerId: producer.producerId }]
-        assert.ok(await client.call(WRITE_TXN_MARKERS, 1, { markers }))
-      }
-    },
+    beforeKill: transactions(10_000, 2),
+    run: firstFetch(0),
+  },
+  {
+    name: 'a first fetch of 300,000 transactions of one producer, read-only after a kill',
+    readOnly: true,
+    beforeKill: transactions(300_000, 1),
     run: firstFetch(0),
   },
   {

@@ -27,7 +27,8 @@ import { PRODUCE_RESPONSE } from '../../src/protocol/messages/produce-response.t
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../src/records/batch-builder.ts'
 import { startBroker, type Broker, type StartOptions } from '../../src/server/index.ts'
-import { Log } from '../../src/storage/index.ts'
+import { diskFileSystem, Log } from '../../src/storage/index.ts'
+import { ProducerState } from '../../src/storage/producers/state.ts'
 import { folderState } from '../support/folders/state.ts'
 import { RawClient } from '../support/server/raw-client.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
@@ -429,5 +430,23 @@ describe('a log with a large snapshot of its producers', () => {
     expect([...log.loadProducerState()].length).toBeGreaterThanOrEqual(4)
     expect([log.producerState.size, log.unreplayedOffsets]).toEqual([9000, 0n])
     log.close()
+  })
+})
+
+describe('a replay of many transactions of one producer', () => {
+  it('begins them in steps, and keeps only those that end at the high watermark or above', () => {
+    const options = { producerIdExpirationMs: 1n, now: () => 0n }
+    const state = new ProducerState({ ...options, fs: diskFileSystem, dir: temporaryFolder() })
+    const info = state.prepareUpdate(1n, 'replication')
+    const all = Array.from({ length: 5000 }, (_, i) => ({
+      producerId: 1n,
+      firstOffset: BigInt(2 * i),
+    }))
+    vi.spyOn(info, 'startedTransactions', 'get').mockReturnValue(all)
+    expect([...state.updateInSteps(info)]).toHaveLength(2)
+    for (const txn of all) {
+      state.completeTxn({ ...txn, lastOffset: txn.firstOffset + 1n, isAborted: false }, 9001n)
+    }
+    expect([state.ongoingCount, state.firstUnstableOffset]).toEqual([0, 9000n])
   })
 })

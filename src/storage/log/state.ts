@@ -115,7 +115,7 @@ export class LogState {
   /** Several may do these steps at the same time. They throw once, and the state then has what came before the damage. */
   *loadProducerState(): Steps<void> {
     while (!this.#producerStateIsLoaded) {
-      this.#replay ??= this.#rebuilding(this.logEndOffset)
+      this.#replay ??= this.#rebuilding(this.logEndOffset, this.highWatermark)
       // Also if the step throws.
       this.#producerStateIsLoaded = true
       if (this.#replay.next().done === true) break
@@ -130,12 +130,13 @@ export class LogState {
     inOneGo(this.#rebuilding(lastOffset))
   }
 
-  #rebuilding(lastOffset: bigint): Steps<void> {
+  #rebuilding(lastOffset: bigint, highWatermark?: bigint): Steps<void> {
     return rebuildProducerState({
       producerState: this.#producerState,
       segments: this.local.segments,
       logStartOffset: this.#logStartOffset,
       lastOffset,
+      highWatermark,
       reloadFromCleanShutdown: false,
     })
   }

@@ -10,6 +10,8 @@ const BATCHES_A_STEP = 500
 export interface RebuildParams {
   readonly producerState: ProducerState
   readonly segments: LogSegments
+  /** If it is known: transactions that have ended below it are forgotten at once. */
+  readonly highWatermark?: bigint | undefined
   readonly logStartOffset: bigint
   /** The state is to cover offsets below this one. */
   readonly lastOffset: bigint
@@ -51,7 +53,7 @@ export function* rebuildProducerState(params: RebuildParams): Steps<void> {
         segment === lastSegment
           ? (segment.translateOffsetAsKafka(lastOffset)?.position ?? segment.size)
           : segment.size
-      yield* replaySegment(producerState, segment, startOffset, end)
+      yield* replaySegment(params, segment, startOffset, end)
       yield
     }
   }
@@ -65,7 +67,7 @@ function max(...offsets: readonly bigint[]): bigint {
 
 /** Applies the batches of one segment from the one that holds `startOffset` up to byte position `end`. */
 function* replaySegment(
-  producerState: ProducerState,
+  { producerState, highWatermark }: RebuildParams,
   segment: LogSegment,
   startOffset: bigint,
   end: number,
@@ -94,11 +96,11 @@ function* replaySegment(
     scanner.close()
   }
   for (const [, info] of infos.entries()) {
-    producerState.update(info)
+    yield* producerState.updateInSteps(info)
     if (isStepOver()) yield
   }
   for (const txn of completed) {
-    producerState.completeTxn(txn)
+    producerState.completeTxn(txn, highWatermark)
     if (isStepOver()) yield
   }
 }

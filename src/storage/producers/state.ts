@@ -171,15 +171,31 @@ export class ProducerState {
 
   /** Makes true what an append has gathered. */
   update(info: ProducerAppendInfo): void {
+    this.#updateProducer(info)
+    for (const txn of info.startedTransactions) this.#begin(txn)
+  }
+
+  /** {@link update} by a whole segment, in which one producer may begin any number of transactions. */
+  *updateInSteps(info: ProducerAppendInfo): Generator<void, void, void> {
+    this.#updateProducer(info)
+    let count = 0
+    for (const txn of info.startedTransactions) {
+      this.#begin(txn)
+      if (++count % PRODUCERS_A_STEP === 0) yield
+    }
+  }
+
+  #updateProducer(info: ProducerAppendInfo): void {
     this.#prepared = undefined
     const current = this.#producers.get(info.producerId)
     if (current === undefined) this.#producers.put(info.producerId, info.entry)
     else current.update(info.entry)
-    for (const txn of info.startedTransactions) {
-      this.#ongoing.set(txn.firstOffset, { ...txn })
-      if (txn.firstOffset < this.#newestStart) this.#isSorted = false
-      else this.#newestStart = txn.firstOffset
-    }
+  }
+
+  #begin(txn: Txn): void {
+    this.#ongoing.set(txn.firstOffset, { ...txn })
+    if (txn.firstOffset < this.#newestStart) this.#isSorted = false
+    else this.#newestStart = txn.firstOffset
   }
 
   /** Sorted only now: a replay begins all transactions of a segment, producer by producer, before it ends any. */
@@ -203,10 +219,12 @@ export class ProducerState {
     return completed.lastOffset + 1n
   }
 
-  completeTxn(completed: CompletedTxn): void {
+  /** @param highWatermark a transaction that has ended below it is not kept */
+  completeTxn(completed: CompletedTxn, highWatermark = -1n): void {
     const txn = this.#ongoing.get(completed.firstOffset)
     if (txn === undefined) return
     this.#ongoing.delete(completed.firstOffset)
+    if (completed.lastOffset < highWatermark) return
     txn.lastOffset = completed.lastOffset
     this.#unreplicated.set(completed.firstOffset, txn)
   }
