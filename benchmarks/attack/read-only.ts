@@ -4,7 +4,13 @@ import { ERROR_CODES } from '../../src/error-codes.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { type Attack, batch, createTopics, fetchOf, produceTo, range } from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
-import { FETCH, INCREMENTAL_ALTER_CONFIGS, PRODUCE, WRITE_TXN_MARKERS } from './exchanges.ts'
+import {
+  FETCH,
+  INCREMENTAL_ALTER_CONFIGS,
+  LIST_OFFSETS,
+  PRODUCE,
+  WRITE_TXN_MARKERS,
+} from './exchanges.ts'
 
 const AT_ONCE = 1000
 const COMMIT = {
@@ -56,6 +62,14 @@ function transactions(count: number, producers: number): (port: number) => Promi
   }
 }
 
+async function sameBatches(port: number): Promise<void> {
+  const client = await withTopic(port)
+  const request = produceTo([{ name: 't', records: batch(500) }])
+  const frame = frameOf(PRODUCE.request, 9, { ...request, acks: 0 })
+  client.socket.write(Buffer.concat(Array(300_000).fill(frame)))
+  await client.call(PRODUCE, 9, request)
+}
+
 /** Asks until the partition has a leader. */
 function firstFetch(isolationLevel: number): Attack['run'] {
   return async (port) => {
@@ -89,14 +103,24 @@ export const ATTACKS_ON_A_MOUNT: readonly Attack[] = [
   {
     name: 'a first fetch of committed records in 300,000 batches, read-only after a kill',
     readOnly: true,
-    beforeKill: async (port) => {
-      const client = await withTopic(port)
-      const request = produceTo([{ name: 't', records: batch(500) }])
-      const frame = frameOf(PRODUCE.request, 9, { ...request, acks: 0 })
-      client.socket.write(Buffer.concat(Array(300_000).fill(frame)))
-      await client.call(PRODUCE, 9, request)
-    },
+    beforeKill: sameBatches,
     run: firstFetch(1),
+  },
+  {
+    name: 'a search by time in 300,000 batches of one time, read-only after a kill',
+    readOnly: true,
+    beforeKill: sameBatches,
+    run: async (port) => {
+      const client = await AttackClient.connect(port)
+      const partitions = [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp: -3n }]
+      const answer = await client.call(LIST_OFFSETS, 7, {
+        replicaId: -1,
+        isolationLevel: 0,
+        timeoutMs: 0,
+        topics: [{ name: 't', partitions }],
+      })
+      return `offset ${answer?.topics[0]?.partitions[0]?.offset}`
+    },
   },
   {
     name: 'a first fetch behind a snapshot of 340,000 producers, read-only after a kill',

@@ -450,3 +450,20 @@ describe('a replay of many transactions of one producer', () => {
     expect([state.ongoingCount, state.firstUnstableOffset]).toEqual([0, 9000n])
   })
 })
+
+describe('a log whose largest timestamp comes first', () => {
+  it('is read to its end in steps for a search', () => {
+    const dir = join(temporaryFolder(), 'orders-0')
+    const written = Log.open(dir)
+    for (let i = 0; i < 5000; i++) {
+      const builder = new BatchBuilder()
+      builder.append(i === 0 ? 9n : 5n, { key: null, value: null })
+      written.appendAsLeader(builder.build() ?? expect.fail('no batch'))
+    }
+    written.close()
+    const log = Log.open(dir, { readOnly: true })
+    expect([...log.offsetForTimestampInSteps(9n)].length).toBeGreaterThanOrEqual(4)
+    expect(log.offsetForTimestamp(9n)?.offset).toBe(0n)
+    log.close()
+  })
+})

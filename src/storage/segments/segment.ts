@@ -28,7 +28,7 @@ import type { CompletedTxn } from '../producers/append-info.ts'
 import type { ProducerState } from '../producers/state.ts'
 import type { SegmentContext } from './context.ts'
 import { SegmentIndexes } from './indexes.ts'
-import type { Steps } from './in-one-go.ts'
+import { inOneGo, type Steps } from './in-one-go.ts'
 import { recoverSegment } from './recovery.ts'
 import type { TimeIndex, TimestampOffset } from './time-index.ts'
 import type { TransactionIndex } from './txn-index.ts'
@@ -240,7 +240,7 @@ export class LogSegment {
   /** The largest timestamp so far; after opening, that of the time index (read-only: and of the log after its last entry). */
   get maxTimestampSoFar(): TimestampOffset {
     return (this.#maxTimestampSoFar ??= this.#context.readOnly
-      ? this.#readLargestTimestamp()
+      ? inOneGo(readLargestTimestamp(this))
       : this.timeIndex.lastEntry)
   }
 
@@ -473,20 +473,15 @@ export class LogSegment {
     }
     this.#bytesSinceLastIndexEntry = 0
     if (this.maxTimestampSoFar.timestamp >= 0n) {
-      this.#maxTimestampSoFar = this.#readLargestTimestamp()
+      this.#maxTimestampSoFar = inOneGo(readLargestTimestamp(this))
     }
     return truncated
   }
 
-  #readLargestTimestamp(): TimestampOffset {
-    let largest: TimestampOffset = this.timeIndex.lastEntry
-    this.#scan(this.indexedPosition(largest.offset), (batch) => {
-      if (batch.maxTimestamp > largest.timestamp) {
-        largest = { timestamp: batch.maxTimestamp, offset: batch.lastOffset }
-      }
-      return undefined
-    })
-    return largest
+  /** {@link maxTimestampSoFar} in steps: read-only, all batches after the last entry of the time index are read for it. */
+  *learnTimestamp(): Steps<void> {
+    if (this.#maxTimestampSoFar !== undefined || !this.#context.readOnly) return
+    this.#maxTimestampSoFar = yield* readLargestTimestamp(this)
   }
 
   /** Throws CorruptIndexError if the index files are missing or cannot belong to this segment. */
@@ -581,5 +576,24 @@ export class LogSegment {
     for (const name of [logFileName, offsetIndexFileName, timeIndexFileName, txnIndexFileName]) {
       fs.remove(this.#path(name))
     }
+  }
+}
+
+const HEADERS_A_STEP = 1000
+
+function* readLargestTimestamp(segment: LogSegment): Steps<TimestampOffset> {
+  let largest: TimestampOffset = segment.timeIndex.lastEntry
+  const start = segment.indexedPosition(largest.offset)
+  const scanner = segment.scanner({ start, read: 'headers' })
+  let count = 0
+  try {
+    for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
+      if (batch.maxTimestamp > largest.timestamp)
+        largest = { timestamp: batch.maxTimestamp, offset: batch.lastOffset }
+      if (++count % HEADERS_A_STEP === 0) yield
+    }
+    return largest
+  } finally {
+    scanner.close()
   }
 }

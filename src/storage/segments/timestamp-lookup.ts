@@ -39,10 +39,11 @@ export interface TimestampLookupParams {
  * a search through thousands of them is quick afterwards. Segments may be deleted meanwhile.
  */
 export function* learnTimestamps(segments: readonly LogSegment[], timestamp: bigint): Steps<void> {
-  if (segments.length <= SEGMENTS_A_STEP || (timestamp < 0n && timestamp !== MAX_TIMESTAMP)) return
+  if (timestamp < 0n && timestamp !== MAX_TIMESTAMP) return
   for (const [i, segment] of [...segments].entries()) {
-    if (i % SEGMENTS_A_STEP === 0) yield
+    if (segments.length > SEGMENTS_A_STEP && i % SEGMENTS_A_STEP === 0) yield
     if (segment.file.isClosed === true) continue
+    yield* segment.learnTimestamp()
     if (segment.largestTimestamp >= timestamp && timestamp !== MAX_TIMESTAMP) return
   }
 }
