@@ -39,7 +39,7 @@ export interface Attack {
   /** The broker serves metrics, at its port of 127.0.0.2. */
   readonly metrics?: boolean
   /** Done to an earlier broker over the same folder, which is then killed. */
-  readonly beforeKill?: (port: number) => Promise<void>
+  readonly beforeKill?: (port: number, root: string) => Promise<void>
   /** After {@link beforeKill} the folder is served with `--read-only`. */
   readonly readOnly?: boolean
   /** The broker has a disk of its own with so many MB, in memory. */

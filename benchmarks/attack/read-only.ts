@@ -1,4 +1,6 @@
 import { strict as assert } from 'node:assert'
+import { readdirSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ERROR_CODES } from '../../src/error-codes.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
@@ -71,12 +73,15 @@ async function sameBatches(port: number): Promise<void> {
 }
 
 /** Asks until the partition has a leader. */
-function firstFetch(isolationLevel: number): Attack['run'] {
+function firstFetch(isolationLevel: number, fetchOffset = 0n): Attack['run'] {
   return async (port) => {
     const client = await AttackClient.connect(port)
     const startedAt = performance.now()
     for (;;) {
-      const answer = await client.call(FETCH, 12, { ...fetchOf('t', [0]), isolationLevel })
+      const answer = await client.call(FETCH, 12, {
+        ...fetchOf('t', [0], { fetchOffset }),
+        isolationLevel,
+      })
       const { errorCode, lastStableOffset } = answer?.responses[0]?.partitions[0] ?? {}
       if (errorCode === ERROR_CODES.NONE)
         return `stable up to ${lastStableOffset} after ${(performance.now() - startedAt).toFixed(0)} ms`
@@ -135,5 +140,18 @@ export const ATTACKS_ON_A_MOUNT: readonly Attack[] = [
       await client.call(PRODUCE, 9, produceTo([{ name: 't', records: batch(10) }]))
     },
     run: firstFetch(0),
+  },
+  {
+    name: 'a first fetch at the end of 300,000 batches without indexes, read-only after a kill',
+    readOnly: true,
+    beforeKill: async (port, root) => {
+      await sameBatches(port)
+      const client = await AttackClient.connect(port)
+      await alter(client, { resourceType: 2, resourceName: 't' }, 'segment.bytes', '1048576')
+      await client.call(PRODUCE, 9, produceTo([{ name: 't', records: batch(10) }]))
+      const dir = join(root, 't-0')
+      for (const name of readdirSync(dir)) if (name.endsWith('index')) rmSync(join(dir, name))
+    },
+    run: firstFetch(0, 299_990n),
   },
 ]

@@ -113,7 +113,7 @@ async function measureAll(chosen: readonly Attack[], start: Start): Promise<void
 async function measure(attack: Attack, start: Start, work: string): Promise<Result> {
   if (attack.beforeKill !== undefined) {
     const earlier = await start({ ...attack, readOnly: false }, work)
-    await attack.beforeKill(earlier.port).finally(earlier.kill)
+    await attack.beforeKill(earlier.port, join(work, 'root')).finally(earlier.kill)
   }
   const { port, pid, report, kill } = await start(attack, work)
   const flags = (['sasl', 'tls', 'readOnly'] as const)

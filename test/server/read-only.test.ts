@@ -5,6 +5,7 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
+  rmSync,
   truncateSync,
   writeFileSync,
 } from 'node:fs'
@@ -467,3 +468,28 @@ describe('a log whose largest timestamp comes first', () => {
     log.close()
   })
 })
+
+it.each(['no', 'a sparse'])(
+  'a segment with %s index is walked in the background, and all its offsets are found',
+  async (index) => {
+    const root = temporaryFolder()
+    const dir = join(root, 'orders-0')
+    const log = Log.open(dir, { config: { 'index.interval.bytes': '300000' } })
+    const builder = new BatchBuilder({})
+    builder.append(BigInt(Date.now()), { key: null, value: null })
+    const one = builder.build() ?? expect.fail('no batch')
+    for (let i = 0; i < 8000; i++) log.appendAsLeader(Buffer.from(one))
+    log.roll()
+    log.close()
+    if (index === 'no') rmSync(join(dir, '00000000000000000000.index'))
+    const { client } = await mount(root)
+    const firstAt = async (offset: bigint): Promise<bigint | number> => {
+      const answer = await fetched(client, 'orders', { offset })
+      return answer.errorCode === 0 ? bytesOf(answer).readBigInt64BE() : answer.errorCode
+    }
+    expect(await firstAt(7999n)).toBe(ERROR_CODES.NOT_LEADER_OR_FOLLOWER)
+    for (const offset of [7999n, 0n, 3999n, 999n, 1000n, 1001n, 4999n, 5000n, 7000n]) {
+      await expect.poll(() => firstAt(offset)).toBe(offset)
+    }
+  },
+)

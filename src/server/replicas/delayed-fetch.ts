@@ -78,7 +78,7 @@ function endOf(
   { partition }: FetchPart,
   { isolation }: FetchLimits,
 ): bigint | undefined {
-  if (!('log' in partition) || !replicas.replays.isReady(partition.log)) return undefined
+  if (!('log' in partition) || !replicas.walks.hasProducers(partition.log)) return undefined
   const { log } = partition
   if (isolation === 'log_end') return log.logEndOffset
   return isolation === 'read_committed' ? log.lastStableOffset : log.highWatermark

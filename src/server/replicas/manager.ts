@@ -23,7 +23,7 @@ import type { Followers } from './followers.ts'
 import { keyIn, partitionKey, type Partition } from './partition.ts'
 import { Traffic } from '../metrics/traffic.ts'
 import { ProducerLimit } from './producer-limit.ts'
-import { ProducerReplays } from './producer-replays.ts'
+import { LongWalks } from './long-walks.ts'
 import { Purgatory } from './purgatory.ts'
 
 /** Segments that go in one step. */
@@ -109,7 +109,7 @@ const WITHOUT_LOG_START: ReadonlySet<ErrorName> = new Set<ErrorName>([
  * Kafka: core/server/ReplicaManager.scala, core/cluster/Partition.scala
  */
 export class ReplicaManager {
-  readonly replays = new ProducerReplays()
+  readonly walks = new LongWalks()
   /** Fetches that wait for data, keyed by `topic-partition`. */
   readonly fetches = new Purgatory()
   readonly traffic = new Traffic()
@@ -455,7 +455,8 @@ export class ReplicaManager {
     const { log } = partition
     const epochError = checkLeaderEpoch(request.currentLeaderEpoch, partition.leaderEpoch)
     if (epochError !== undefined) return failedRead(epochError)
-    if (!this.replays.isReady(log)) return failedRead('NOT_LEADER_OR_FOLLOWER')
+    if (!this.walks.hasProducers(log) || !this.walks.reaches(log, fetchOffset))
+      return failedRead('NOT_LEADER_OR_FOLLOWER')
     const { highWatermark, lastStableOffset, logStartOffset } = log
     const result = (
       found: Pick<ReadResult, 'data' | 'divergingEpoch' | 'preferredReadReplica'>,

@@ -27,6 +27,7 @@ import type { OffsetIndex } from './offset-index.ts'
 import type { CompletedTxn } from '../producers/append-info.ts'
 import type { ProducerState } from '../producers/state.ts'
 import type { SegmentContext } from './context.ts'
+import { readLargestTimestamp, Waypoints } from './header-walks.ts'
 import { SegmentIndexes } from './indexes.ts'
 import { inOneGo, type Steps } from './in-one-go.ts'
 import { recoverSegment } from './recovery.ts'
@@ -66,6 +67,8 @@ export interface SegmentAppend {
  */
 export class LogSegment {
   readonly baseOffset: bigint
+  /** Of a segment that is only read. */
+  readonly waypoints: Waypoints | undefined
   readonly #context: SegmentContext
   #suffix: FileSuffix
   readonly #log: LogFile
@@ -84,6 +87,7 @@ export class LogSegment {
     log: LogFile,
   ) {
     this.#context = context
+    this.waypoints = context.readOnly ? new Waypoints() : undefined
     this.baseOffset = baseOffset
     this.#suffix = suffix
     this.#log = log
@@ -285,8 +289,9 @@ export class LogSegment {
   /** The first batch whose last offset is at or above `offset`, undefined if the segment has none. */
   translateOffset(offset: bigint): BatchPosition | undefined {
     let found: BatchPosition | undefined
+    const pass = this.waypoints?.passing(offset)
     this.#scan(Math.max(this.#positionFor(offset), 0), (batch, position, scanner) => {
-      if (batch.lastOffset < offset) return undefined
+      if (batch.lastOffset < offset) return void pass?.(batch, position)
       const { baseOffset } = batch.magic < MAGIC_VALUE_V2 ? scanner.whole(batch) : batch
       found = { position, sizeInBytes: batch.sizeInBytes, baseOffset }
       return 'stop'
@@ -353,9 +358,9 @@ export class LogSegment {
   #positionFor(offset: bigint): number {
     if (!this.#context.readOnly) return this.offsetIndex.lookup(offset).position
     const entry = this.offsetIndex.lookupUsed(offset)
-    return entry.position !== 0 && this.#isBatchAt(entry.position, entry.offset)
-      ? entry.position
-      : 0
+    const passed = this.waypoints?.positionFor(offset) ?? 0
+    const isBetter = entry.position > passed && this.#isBatchAt(entry.position, entry.offset)
+    return isBetter ? entry.position : passed
   }
 
   #isBatchAt(position: number, lastOffset: bigint): boolean {
@@ -576,24 +581,5 @@ export class LogSegment {
     for (const name of [logFileName, offsetIndexFileName, timeIndexFileName, txnIndexFileName]) {
       fs.remove(this.#path(name))
     }
-  }
-}
-
-const HEADERS_A_STEP = 1000
-
-function* readLargestTimestamp(segment: LogSegment): Steps<TimestampOffset> {
-  let largest: TimestampOffset = segment.timeIndex.lastEntry
-  const start = segment.indexedPosition(largest.offset)
-  const scanner = segment.scanner({ start, read: 'headers' })
-  let count = 0
-  try {
-    for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
-      if (batch.maxTimestamp > largest.timestamp)
-        largest = { timestamp: batch.maxTimestamp, offset: batch.lastOffset }
-      if (++count % HEADERS_A_STEP === 0) yield
-    }
-    return largest
-  } finally {
-    scanner.close()
   }
 }

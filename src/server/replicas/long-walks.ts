@@ -1,0 +1,55 @@
+import { KafkatsError } from '../../errors.ts'
+import type { Log, Steps } from '../../storage/index.ts'
+import { Lock } from '../lock.ts'
+import { stepsInTurns } from '../start/turns.ts'
+
+/** So many take about 10 ms. */
+const OFFSETS_AT_ONCE = 10_000n
+
+/**
+ * A log that is only read was not recovered: its producers may have no snapshot, and its segments no index. What it takes long to find
+ * then is looked for in the background, one walk at a time, and the client asks again.
+ */
+export class LongWalks {
+  readonly #turn = new Lock()
+  readonly #waiting = new WeakSet<Log>()
+
+  /** Whether its producers and its last stable offset can be had at once. */
+  hasProducers(log: Log): boolean {
+    if (log.unreplayedOffsets <= OFFSETS_AT_ONCE) return true
+    this.#begin(log, log.loadProducerState())
+    return false
+  }
+
+  /** Whether a read from `offset` can begin at once. */
+  reaches(log: Log, offset: bigint): boolean {
+    const { segments } = log
+    if (segments[0]?.waypoints === undefined) return true
+    const segment = segments.findLast(({ baseOffset }) => baseOffset <= offset)
+    if (segment?.waypoints === undefined || isShort(segment.waypoints.approach(segment, offset)))
+      return true
+    this.#begin(log, segment.waypoints.approach(segment, offset))
+    return false
+  }
+
+  #begin(log: Log, walk: Steps<void>): void {
+    if (this.#waiting.has(log)) return
+    this.#waiting.add(log)
+    void stepsInTurns(this.#turn.hold(walk), () => false)
+      // A fetch meets the same damage. The steps of a log that is closed fail, too.
+      .catch(() => undefined)
+      .finally(() => this.#waiting.delete(log))
+  }
+}
+
+/** Whether a walk ends, or fails, within two steps. Otherwise it is given up. */
+function isShort(walk: Steps<void>): boolean {
+  try {
+    return walk.next().done === true || walk.next().done === true
+  } catch (error) {
+    if (error instanceof KafkatsError) return true
+    throw error
+  } finally {
+    walk.return()
+  }
+}
