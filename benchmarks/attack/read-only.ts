@@ -72,6 +72,29 @@ async function sameBatches(port: number): Promise<void> {
   await client.call(PRODUCE, 9, request)
 }
 
+/** Begins a segment of `t`, and removes some of its files. */
+async function rollAndRemove(port: number, root: string, files: RegExp): Promise<void> {
+  const client = await AttackClient.connect(port)
+  await alter(client, { resourceType: 2, resourceName: 't' }, 'segment.bytes', '1048576')
+  const builder = new BatchBuilder()
+  builder.append(1n, { key: null, value: null })
+  await client.call(PRODUCE, 9, produceTo([{ name: 't', records: builder.build() ?? null }]))
+  const dir = join(root, 't-0')
+  for (const name of readdirSync(dir)) if (files.test(name)) rmSync(join(dir, name))
+}
+
+async function searchLargest(port: number): Promise<string> {
+  const client = await AttackClient.connect(port)
+  const partitions = [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp: -3n }]
+  const answer = await client.call(LIST_OFFSETS, 7, {
+    replicaId: -1,
+    isolationLevel: 0,
+    timeoutMs: 0,
+    topics: [{ name: 't', partitions }],
+  })
+  return `offset ${answer?.topics[0]?.partitions[0]?.offset}`
+}
+
 /** Asks until the partition has a leader. */
 function firstFetch(isolationLevel: number, fetchOffset = 0n): Attack['run'] {
   return async (port) => {
@@ -115,17 +138,7 @@ export const ATTACKS_ON_A_MOUNT: readonly Attack[] = [
     name: 'a search by time in 300,000 batches of one time, read-only after a kill',
     readOnly: true,
     beforeKill: sameBatches,
-    run: async (port) => {
-      const client = await AttackClient.connect(port)
-      const partitions = [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp: -3n }]
-      const answer = await client.call(LIST_OFFSETS, 7, {
-        replicaId: -1,
-        isolationLevel: 0,
-        timeoutMs: 0,
-        topics: [{ name: 't', partitions }],
-      })
-      return `offset ${answer?.topics[0]?.partitions[0]?.offset}`
-    },
+    run: searchLargest,
   },
   {
     name: 'a first fetch behind a snapshot of 340,000 producers, read-only after a kill',
@@ -146,12 +159,19 @@ export const ATTACKS_ON_A_MOUNT: readonly Attack[] = [
     readOnly: true,
     beforeKill: async (port, root) => {
       await sameBatches(port)
-      const client = await AttackClient.connect(port)
-      await alter(client, { resourceType: 2, resourceName: 't' }, 'segment.bytes', '1048576')
-      await client.call(PRODUCE, 9, produceTo([{ name: 't', records: batch(10) }]))
-      const dir = join(root, 't-0')
-      for (const name of readdirSync(dir)) if (name.endsWith('index')) rmSync(join(dir, name))
+      await rollAndRemove(port, root, /index$/)
     },
     run: firstFetch(0, 299_990n),
+  },
+  {
+    name: 'a search for the newest of 300,000 batches without indexes, read-only after a kill',
+    readOnly: true,
+    beforeKill: async (port, root) => {
+      await sameBatches(port)
+      const client = await AttackClient.connect(port)
+      await client.call(PRODUCE, 9, produceTo([{ name: 't', records: batch(10) }]))
+      await rollAndRemove(port, root, /index$/)
+    },
+    run: searchLargest,
   },
 ]

@@ -493,3 +493,28 @@ it.each(['no', 'a sparse'])(
     }
   },
 )
+
+describe('a long segment without an index', () => {
+  /** Its last batch is the newest, and begins a transaction. */
+  function write(root: string): string {
+    const dir = join(root, 'orders-0')
+    const log = Log.open(dir)
+    const open = { producerId: 1n, producerEpoch: 0, baseSequence: 0, isTransactional: true }
+    for (let i = 0; i < 8000; i++) {
+      const builder = new BatchBuilder(i === 7999 ? open : {})
+      builder.append(BigInt(i), { key: null, value: null })
+      log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
+    }
+    log.roll()
+    log.close()
+    rmSync(join(dir, '00000000000000000000.index'))
+    return dir
+  }
+
+  it('is searched in steps for its largest timestamp', () => {
+    const log = Log.open(write(temporaryFolder()), { readOnly: true })
+    expect(log.offsetForTimestamp(-3n)?.offset).toBe(7999n)
+    expect([...log.offsetForTimestampInSteps(-3n)].length).toBeGreaterThanOrEqual(7)
+    log.close()
+  })
+})

@@ -154,10 +154,16 @@ function* findMaxTimestamp(
   codecs?: BatchCodecs,
 ): Steps<OffsetForTimestamp | undefined> {
   const { timestamp, offset } = segment.maxTimestampSoFar
-  const scanner = segment.scanner({ start: segment.indexedPosition(offset), read: 'headers' })
+  const start = segment.indexedPosition(offset)
+  const release = segment.file.hold?.()
+  const scanner = segment.scanner({ start, read: 'headers' })
+  let headers = 0
   try {
     for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
-      if (batch.maxTimestamp !== timestamp) continue
+      if (batch.maxTimestamp !== timestamp) {
+        if (++headers % READ_A_STEP === 0) yield
+        continue
+      }
       if (batch.magic === 0) return undefined
       const leaderEpoch = knownEpoch(batch.partitionLeaderEpoch)
       const found = yield* findRecord(
@@ -170,6 +176,7 @@ function* findMaxTimestamp(
     return undefined
   } finally {
     scanner.close()
+    release?.()
   }
 }
 
