@@ -174,4 +174,25 @@ export const ATTACKS_ON_A_MOUNT: readonly Attack[] = [
     },
     run: searchLargest,
   },
+  {
+    name: 'an open transaction behind 300,000 batches without indexes, read-only after a kill',
+    readOnly: true,
+    beforeKill: async (port, root) => {
+      await sameBatches(port)
+      const client = await AttackClient.connect(port)
+      const cluster = { resourceType: 4, resourceName: '' }
+      await alter(client, cluster, 'transaction.partition.verification.enable', 'false')
+      const builder = new BatchBuilder({
+        producerId: 1n,
+        producerEpoch: 0,
+        baseSequence: 0,
+        isTransactional: true,
+      })
+      builder.append(BigInt(Date.now()), { key: null, value: null })
+      const request = produceTo([{ name: 't', records: builder.build() ?? null }])
+      await client.call(PRODUCE, 9, { ...request, transactionalId: 'x' })
+      await rollAndRemove(port, root, /index$/)
+    },
+    run: firstFetch(1),
+  },
 ]

@@ -517,4 +517,13 @@ describe('a long segment without an index', () => {
     expect([...log.offsetForTimestampInSteps(-3n)].length).toBeGreaterThanOrEqual(7)
     log.close()
   })
+
+  it('is walked in the background up to the last stable offset', async () => {
+    const root = temporaryFolder()
+    write(root)
+    const { client } = await mount(root)
+    const committed = (): Promise<PartitionData> => fetched(client, 'orders', { isolationLevel: 1 })
+    expect((await committed()).errorCode).toBe(ERROR_CODES.NOT_LEADER_OR_FOLLOWER)
+    await expect.poll(committed).toMatchObject({ errorCode: 0, lastStableOffset: 7999n })
+  })
 })

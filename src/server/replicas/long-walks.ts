@@ -1,5 +1,5 @@
 import { KafkatsError } from '../../errors.ts'
-import type { Log, Steps } from '../../storage/index.ts'
+import type { Isolation, Log, Steps } from '../../storage/index.ts'
 import { Lock } from '../lock.ts'
 import { stepsInTurns } from '../start/turns.ts'
 
@@ -21,11 +21,18 @@ export class LongWalks {
     return false
   }
 
-  /** Whether a read from `offset` can begin at once. */
-  reaches(log: Log, offset: bigint): boolean {
-    const { segments } = log
-    if (segments[0]?.waypoints === undefined) return true
-    const segment = segments.findLast(({ baseOffset }) => baseOffset <= offset)
+  /** Whether a read from `offset` can begin at once. It also looks up where it has to end. */
+  canRead(log: Log, offset: bigint, isolation: Isolation): boolean {
+    if (!this.hasProducers(log)) return false
+    if (log.segments[0]?.waypoints === undefined) return true
+    const ends = [log.highWatermark]
+    if (isolation === 'read_committed') ends.push(log.lastStableOffset)
+    const places = [offset, ...ends.filter((end) => end < log.logEndOffset)]
+    return places.every((place) => this.#reaches(log, place))
+  }
+
+  #reaches(log: Log, offset: bigint): boolean {
+    const segment = log.segments.findLast(({ baseOffset }) => baseOffset <= offset)
     if (segment?.waypoints === undefined || isShort(segment.waypoints.approach(segment, offset)))
       return true
     this.#begin(log, segment.waypoints.approach(segment, offset))

@@ -455,7 +455,7 @@ export class ReplicaManager {
     const { log } = partition
     const epochError = checkLeaderEpoch(request.currentLeaderEpoch, partition.leaderEpoch)
     if (epochError !== undefined) return failedRead(epochError)
-    if (!this.walks.hasProducers(log) || !this.walks.reaches(log, fetchOffset))
+    if (!this.walks.canRead(log, fetchOffset, isolation))
       return failedRead('NOT_LEADER_OR_FOLLOWER')
     const { highWatermark, lastStableOffset, logStartOffset } = log
     const result = (
