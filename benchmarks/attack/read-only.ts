@@ -1,5 +1,5 @@
 import { strict as assert } from 'node:assert'
-import { readdirSync, rmSync } from 'node:fs'
+import { readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ERROR_CODES } from '../../src/error-codes.ts'
@@ -194,5 +194,15 @@ export const ATTACKS_ON_A_MOUNT: readonly Attack[] = [
       await rollAndRemove(port, root, /index$/)
     },
     run: firstFetch(1),
+  },
+  {
+    name: 'a log start behind 300,000 batches without indexes and snapshots, read-only after a kill',
+    readOnly: true,
+    beforeKill: async (port, root) => {
+      await sameBatches(port)
+      await rollAndRemove(port, root, /(index|snapshot)$/)
+      writeFileSync(join(root, 'log-start-offset-checkpoint'), '0\n1\nt 0 299990\n')
+    },
+    run: firstFetch(0, 300_001n),
   },
 ]

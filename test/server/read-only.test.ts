@@ -526,4 +526,18 @@ describe('a long segment without an index', () => {
     expect((await committed()).errorCode).toBe(ERROR_CODES.NOT_LEADER_OR_FOLLOWER)
     await expect.poll(committed).toMatchObject({ errorCode: 0, lastStableOffset: 7999n })
   })
+
+  it('is walked in steps up to the log start, where a replay begins', async () => {
+    const root = temporaryFolder()
+    const dir = write(root)
+    rmSync(join(dir, '00000000000000008000.snapshot'))
+    const log = Log.open(dir, { readOnly: true, logStartOffset: 7990n })
+    expect([...log.loadProducerState()].length).toBeGreaterThanOrEqual(7)
+    log.close()
+    writeFileSync(join(root, 'log-start-offset-checkpoint'), '0\n1\norders 0 7990\n')
+    const { client } = await mount(root)
+    const atEnd = (): Promise<PartitionData> => fetched(client, 'orders', { offset: 8000n })
+    expect((await atEnd()).errorCode).toBe(ERROR_CODES.NOT_LEADER_OR_FOLLOWER)
+    await expect.poll(atEnd).toMatchObject({ errorCode: 0, lastStableOffset: 7999n })
+  })
 })

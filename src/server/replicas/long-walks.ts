@@ -16,7 +16,11 @@ export class LongWalks {
 
   /** Whether its producers and its last stable offset can be had at once. */
   hasProducers(log: Log): boolean {
-    if (log.unreplayedOffsets <= OFFSETS_AT_ONCE) return true
+    const { unreplayedOffsets } = log
+    if (unreplayedOffsets === 0n) return true
+    // Without a snapshot the replay begins at the log start, which may lie deep in a segment.
+    if (!this.#reaches(log, log.logStartOffset)) return false
+    if (unreplayedOffsets <= OFFSETS_AT_ONCE) return true
     this.#begin(log, log.loadProducerState())
     return false
   }
