@@ -114,7 +114,7 @@ function firstFetch(isolationLevel: number, fetchOffset = 0n): Attack['run'] {
   }
 }
 
-/** Attacks on a broker that only reads what another has left. */
+/** Attacks on a broker that finds what another has left, and mostly only reads it. */
 export const ATTACKS_ON_A_MOUNT: readonly Attack[] = [
   {
     name: 'a first fetch of 10,000 transactions of two producers, read-only after a kill',
@@ -204,5 +204,15 @@ export const ATTACKS_ON_A_MOUNT: readonly Attack[] = [
       writeFileSync(join(root, 'log-start-offset-checkpoint'), '0\n1\nt 0 299990\n')
     },
     run: firstFetch(0, 300_001n),
+  },
+  {
+    name: 'a log of 300,000 batches without snapshots among 5000 others, after a kill',
+    beforeKill: async (port, root) => {
+      await sameBatches(port)
+      await createTopics(port, ['a'], 5000)
+      await rollAndRemove(port, root, /snapshot$/)
+      writeFileSync(join(root, 'recovery-point-offset-checkpoint'), '0\n1\nt 0 300001\n')
+    },
+    run: firstFetch(0),
   },
 ]

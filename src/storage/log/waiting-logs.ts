@@ -6,6 +6,7 @@ import type { FileSystem } from '../files/file-system.ts'
 import {
   LEADER_EPOCH_CHECKPOINT_NAME,
   LOG_SUFFIX,
+  logFileName,
   OFFSET_INDEX_SUFFIX,
   offsetInFileName,
   PARTITION_METADATA_NAME,
@@ -40,6 +41,8 @@ export class WaitingLogs extends Map<string, IdentifiedPartition> {
       const names = fs.list(dir)
       if (names.length > MAX_FILES || name !== basename(dir) || !looksClosed(names)) return false
       if (snapshotBytes(fs, dir, names, unflushed?.recoveryPoint) > MAX_SNAPSHOT_BYTES) return false
+      if (unflushed !== undefined && lacksSnapshot(fs, dir, names, unflushed.recoveryPoint))
+        return false
       if (unflushed !== undefined && !isIntact(fs, dir, { names, ...unflushed })) return false
       const { topicId } = readPartitionMetadata(fs, pathIn(dir, PARTITION_METADATA_NAME))
       this.set(name, { topic, partition, topicId })
@@ -69,6 +72,19 @@ function snapshotBytes(
     .filter((name) => name.endsWith(SNAPSHOT_SUFFIX))
     .filter((name, i, all) => name >= firstStem || i === all.length - 1)
     .reduce((sum, name) => sum + (fs.stat(`${dir}/${name}`)?.size ?? 0), 0)
+}
+
+/** Whether the snapshot that recovery begins with is missing or empty: the segments before it are replayed then, however long they are. */
+function lacksSnapshot(
+  fs: FileSystem,
+  dir: string,
+  names: readonly string[],
+  recoveryPoint: bigint,
+): boolean {
+  const lastName = logFileName(recoveryPoint)
+  const logs = names.filter((name) => name.endsWith(LOG_SUFFIX) && name <= lastName).sort()
+  const stem = logs.slice(1).at(-1)?.slice(0, -LOG_SUFFIX.length)
+  return stem !== undefined && (fs.stat(pathIn(dir, stem + SNAPSHOT_SUFFIX))?.size ?? 0) === 0
 }
 
 const STEM = /^\d{20}$/

@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import {
   diskFileSystem,
+  Log,
   LogManager,
   type LogManagerOptions,
   UntouchedFileSystem,
@@ -203,6 +204,22 @@ describe('the logs of a large root that was not closed', () => {
       )
     const manager = openKilled(root)
     expect(openedIn(manager)).toEqual(['orders-1'])
+    manager.close()
+  })
+
+  it.each<[string, (path: string) => void, string[]]>([
+    ['is there', () => undefined, []],
+    ['is missing', (path) => rmSync(path), ['orders-1']],
+    ['is empty', (path) => writeFileSync(path, ''), ['orders-1']],
+  ])('wait only with the snapshot that their recovery begins with: it %s', (_, harm, opened) => {
+    const root = killed()
+    const log = Log.open(join(root, 'orders-1'))
+    log.roll()
+    append(log)
+    log.close()
+    harm(join(root, 'orders-1', `${'2'.padStart(20, '0')}.snapshot`))
+    const manager = openKilled(root)
+    expect(openedIn(manager)).toEqual(opened)
     manager.close()
   })
 
