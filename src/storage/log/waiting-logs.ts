@@ -22,6 +22,8 @@ import type { IdentifiedPartition, TopicPartition } from './managed-log.ts'
 const MAX_FILES = 1200
 /** And with so many bytes of producers. */
 const MAX_SNAPSHOT_BYTES = 500_000
+/** And with so many bytes of small batches that no index leads past. */
+const MAX_UNINDEXED_BYTES = 2_000_000
 
 /** Logs of a data root that lose nothing when they are opened, and wait for that; by `topic-partition`. */
 export class WaitingLogs extends Map<string, IdentifiedPartition> {
@@ -41,6 +43,7 @@ export class WaitingLogs extends Map<string, IdentifiedPartition> {
       const names = fs.list(dir)
       if (names.length > MAX_FILES || name !== basename(dir) || !looksClosed(names)) return false
       if (snapshotBytes(fs, dir, names, unflushed?.recoveryPoint) > MAX_SNAPSHOT_BYTES) return false
+      if (unflushed === undefined && needsWalk(fs, dir, names)) return false
       if (unflushed !== undefined && lacksSnapshot(fs, dir, names, unflushed.recoveryPoint))
         return false
       if (unflushed !== undefined && !isIntact(fs, dir, { names, ...unflushed })) return false
@@ -85,6 +88,18 @@ function lacksSnapshot(
   const logs = names.filter((name) => name.endsWith(LOG_SUFFIX) && name <= lastName).sort()
   const stem = logs.slice(1).at(-1)?.slice(0, -LOG_SUFFIX.length)
   return stem !== undefined && (fs.stat(pathIn(dir, stem + SNAPSHOT_SUFFIX))?.size ?? 0) === 0
+}
+
+/** Whether a log that was closed has lost what its last snapshot or its last offset index held: batches are read in their place. */
+function needsWalk(fs: FileSystem, dir: string, names: readonly string[]): boolean {
+  const sizeOfLast = (suffix: string): number | undefined => {
+    const name = names.findLast((each) => each.endsWith(suffix))
+    return name === undefined ? undefined : fs.stat(pathIn(dir, name))?.size
+  }
+  if (sizeOfLast(SNAPSHOT_SUFFIX) === 0) return true
+  return (
+    (sizeOfLast(LOG_SUFFIX) ?? 0) > MAX_UNINDEXED_BYTES && sizeOfLast(OFFSET_INDEX_SUFFIX) === 0
+  )
 }
 
 const STEM = /^\d{20}$/

@@ -136,6 +136,18 @@ describe('the logs of a large root that was closed cleanly', () => {
       'an index without a log',
       (dir) => writeFileSync(join(dir, `${'1'.padStart(20, '0')}.index`), ''),
     ],
+    [
+      'an empty snapshot',
+      (dir) => writeFileSync(join(dir, `${'2'.padStart(20, '0')}.snapshot`), ''),
+    ],
+    [
+      'an empty index of a long segment',
+      (dir) =>
+        appendFileSync(
+          join(dir, `${STEM}.log`),
+          Buffer.concat(Array<Buffer>(20_000).fill(readFileSync(join(dir, `${STEM}.log`)))),
+        ),
+    ],
     ['aborted transactions', (dir) => writeFileSync(join(dir, `${STEM}.txnindex`), '')],
     ['a deleted segment', (dir) => writeFileSync(join(dir, `${STEM}.log.deleted`), '')],
     ['a foreign file', (dir) => writeFileSync(join(dir, 'copy.index'), '')],
