@@ -541,3 +541,29 @@ describe('a long segment without an index', () => {
     await expect.poll(atEnd).toMatchObject({ errorCode: 0, lastStableOffset: 7999n })
   })
 })
+
+it('a read without an index lists only the aborted transactions of its whole batches', () => {
+  const dir = join(temporaryFolder(), 'orders-0')
+  const written = Log.open(dir)
+  const producer = { producerId: 1n, producerEpoch: 0 }
+  const timestamp = BigInt(Date.now())
+  for (let baseSequence = 0; baseSequence <= 10_000; baseSequence++) {
+    const builder = new BatchBuilder({ ...producer, baseSequence, isTransactional: true })
+    builder.append(timestamp, { key: null, value: null })
+    written.appendAsLeader(builder.build() ?? expect.fail('no batch'))
+    const marker = buildEndTransactionMarker(
+      { type: 'ABORT', coordinatorEpoch: 0 },
+      { ...producer, timestamp },
+    )
+    written.appendAsLeader(marker, { origin: 'coordinator' })
+  }
+  const bytesEach = written.sizeInBytes / 10_001
+  written.close()
+  rmSync(join(dir, '00000000000000000000.index'))
+  const log = Log.open(dir, { readOnly: true })
+  // Three transactions, and all of the fourth but the end of its marker.
+  const maxBytes = 4 * bytesEach - 1
+  const { abortedTransactions } = log.read(10n, { maxBytes, isolation: 'read_committed' })
+  expect(abortedTransactions?.map(({ firstOffset }) => firstOffset)).toEqual([10n, 12n, 14n, 16n])
+  log.close()
+})

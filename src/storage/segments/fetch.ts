@@ -1,4 +1,4 @@
-import { OffsetOutOfRangeError } from '../../errors.ts'
+import { CorruptBatchError, OffsetOutOfRangeError } from '../../errors.ts'
 import type { LogSegment, LogSlice } from './segment.ts'
 import type { LogSegments } from './segments.ts'
 import { ABORTED_TXN_LAYOUT } from './txn-index.ts'
@@ -155,12 +155,34 @@ function abortedTransactions(
       { offset: startOffset, position: data.fetchOffset.position ?? 0 },
       data.slice?.length ?? 0,
     )?.offset ??
+    walkedEnd(segment, data) ??
     segments.higher(segment.baseOffset)?.baseOffset ??
     logEndOffset.offset
   return collectAbortedTxns(segments, segment, startOffset, upperBound, (bytes, at) => ({
     producerId: bytes.getBigInt64(at + ABORTED_TXN_LAYOUT.producerId),
     firstOffset: bytes.getBigInt64(at + ABORTED_TXN_LAYOUT.firstOffset),
   }))
+}
+
+/** The offset after the whole batches of a read, in a dense segment that is only read: its index may be missing or far behind. */
+function walkedEnd(segment: LogSegment, { fetchOffset, slice }: FetchData): bigint | undefined {
+  if (segment.waypoints === undefined || segment.txnIndex.entries <= MANY_ABORTED_TXNS)
+    return undefined
+  let next = fetchOffset.offset
+  if (slice === undefined) return next
+  const { position: start, length } = slice
+  const scanner = segment.scanner({ start, end: start + length, read: 'headers' })
+  try {
+    for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
+      if (batch.lastOffset >= next) next = batch.lastOffset + 1n
+    }
+    return next
+  } catch (error) {
+    if (error instanceof CorruptBatchError) return undefined
+    throw error
+  } finally {
+    scanner.close()
+  }
 }
 
 /**
