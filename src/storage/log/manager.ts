@@ -460,7 +460,7 @@ export class LogManager {
   #canWait(ahead: FileSystem, name: string, partition: TopicPartition): boolean {
     const left = this.#before.waitingOf(name)
     const dir = pathIn(this.root, name)
-    return left !== undefined && this.#waiting.accept(ahead, dir, partition, left.unflushed)
+    return left !== undefined && this.#waiting.accept(ahead, dir, partition, left)
   }
 
   /** Opens a log of {@link logs} that has waited for that. */

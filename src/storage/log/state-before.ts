@@ -6,7 +6,7 @@ import {
 } from '../checkpoints/offset-checkpoint.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { CLEAN_SHUTDOWN_NAME } from '../locks/data-root.ts'
-import type { UnflushedLog } from '../opening/intact-log.ts'
+import type { LeftLog } from './waiting-logs.ts'
 import type { LogOptions } from '../opening/options.ts'
 import type { Steps } from '../segments/in-one-go.ts'
 import { SoundLogs } from '../segments/sound-logs.ts'
@@ -48,13 +48,13 @@ export class StateBefore {
     }
   }
 
-  /** What the recovery of a log begins with, if it needs one; undefined if the checkpoints do not let it wait to be opened. */
-  waitingOf(name: string): { readonly unflushed?: Omit<UnflushedLog, 'names'> } | undefined {
+  /** Undefined if the checkpoints do not let it wait to be opened. */
+  waitingOf(name: string): LeftLog | undefined {
     const { wasClean, soundLogs = new SoundLogs() } = this
     const recoveryPoint = this.recoveryPoints.get(name)
     // A log that ends below its start would be emptied.
     if (this.logStarts.has(name) || (wasClean && recoveryPoint === undefined)) return undefined
-    return wasClean ? {} : { unflushed: { recoveryPoint: recoveryPoint ?? 0n, soundLogs } }
+    return { recoveryPoint: recoveryPoint ?? 0n, ...(!wasClean && { soundLogs }) }
   }
 
   /** How a log is opened first. */

@@ -6,7 +6,6 @@ import type { FileSystem } from '../files/file-system.ts'
 import {
   LEADER_EPOCH_CHECKPOINT_NAME,
   LOG_SUFFIX,
-  logFileName,
   OFFSET_INDEX_SUFFIX,
   offsetInFileName,
   PARTITION_METADATA_NAME,
@@ -16,6 +15,7 @@ import {
 } from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'
 import { isIntact, type UnflushedLog } from '../opening/intact-log.ts'
+import { checkSnapshotFile } from '../producers/snapshot.ts'
 import type { IdentifiedPartition, TopicPartition } from './managed-log.ts'
 
 /** A log is opened in one step, which takes some 20 ms with so many. */
@@ -25,27 +25,33 @@ const MAX_SNAPSHOT_BYTES = 500_000
 /** And with so many bytes of small batches that no index leads past. */
 const MAX_UNINDEXED_BYTES = 2_000_000
 
+/** How the last stop left a log. */
+export interface LeftLog {
+  readonly recoveryPoint: bigint
+  /** Only of a log that was not closed. */
+  readonly soundLogs?: UnflushedLog['soundLogs']
+}
+
 /** Logs of a data root that lose nothing when they are opened, and wait for that; by `topic-partition`. */
 export class WaitingLogs extends Map<string, IdentifiedPartition> {
   /**
    * Adds a log if opening it takes no record away.
-   * @param unflushed of a log that was not closed: what its recovery begins with
    * @returns false for a log that may have something to repair, or that takes long to open
    */
   accept(
     fs: FileSystem,
     dir: string,
     { topic, partition }: TopicPartition,
-    unflushed?: Omit<UnflushedLog, 'names'>,
+    left: LeftLog,
   ): boolean {
+    const { recoveryPoint, soundLogs } = left
+    const unflushed = soundLogs && { recoveryPoint, soundLogs }
     const name = partitionFolderName(topic, partition)
     try {
       const names = fs.list(dir)
       if (names.length > MAX_FILES || name !== basename(dir) || !looksClosed(names)) return false
       if (snapshotBytes(fs, dir, names, unflushed?.recoveryPoint) > MAX_SNAPSHOT_BYTES) return false
-      if (unflushed === undefined && needsWalk(fs, dir, names)) return false
-      if (unflushed !== undefined && lacksSnapshot(fs, dir, names, unflushed.recoveryPoint))
-        return false
+      if (needsWalk(fs, dir, names, left)) return false
       if (unflushed !== undefined && !isIntact(fs, dir, { names, ...unflushed })) return false
       const { topicId } = readPartitionMetadata(fs, pathIn(dir, PARTITION_METADATA_NAME))
       this.set(name, { topic, partition, topicId })
@@ -77,29 +83,34 @@ function snapshotBytes(
     .reduce((sum, name) => sum + (fs.stat(`${dir}/${name}`)?.size ?? 0), 0)
 }
 
-/** Whether the snapshot that recovery begins with is missing or empty: the segments before it are replayed then, however long they are. */
-function lacksSnapshot(
+/**
+ * Whether an opening would read many batches in the place of an index or a snapshot of the producers that is lost.
+ * @throws KafkatsError if that snapshot cannot be read
+ */
+function needsWalk(
   fs: FileSystem,
   dir: string,
   names: readonly string[],
-  recoveryPoint: bigint,
+  { recoveryPoint, soundLogs }: LeftLog,
 ): boolean {
-  const lastName = logFileName(recoveryPoint)
-  const logs = names.filter((name) => name.endsWith(LOG_SUFFIX) && name <= lastName).sort()
-  const stem = logs.slice(1).at(-1)?.slice(0, -LOG_SUFFIX.length)
-  return stem !== undefined && (fs.stat(pathIn(dir, stem + SNAPSHOT_SUFFIX))?.size ?? 0) === 0
-}
-
-/** Whether a log that was closed has lost what its last snapshot or its last offset index held: batches are read in their place. */
-function needsWalk(fs: FileSystem, dir: string, names: readonly string[]): boolean {
-  const sizeOfLast = (suffix: string): number | undefined => {
-    const name = names.findLast((each) => each.endsWith(suffix))
-    return name === undefined ? undefined : fs.stat(pathIn(dir, name))?.size
-  }
-  if (sizeOfLast(SNAPSHOT_SUFFIX) === 0) return true
-  return (
-    (sizeOfLast(LOG_SUFFIX) ?? 0) > MAX_UNINDEXED_BYTES && sizeOfLast(OFFSET_INDEX_SUFFIX) === 0
-  )
+  const sizeOf = (name: string): number => fs.stat(pathIn(dir, name))?.size ?? 0
+  const stems = names
+    .filter((name) => name.endsWith(LOG_SUFFIX))
+    .map((name) => name.slice(0, -LOG_SUFFIX.length))
+    .sort()
+  const point = offsetInFileName(recoveryPoint)
+  /** Of the snapshot that the opening begins with. */
+  let stem: string | undefined
+  if (soundLogs === undefined) {
+    const [last = ''] = stems.slice(-1)
+    const isLong = sizeOf(last + LOG_SUFFIX) > MAX_UNINDEXED_BYTES
+    if (isLong && sizeOf(last + OFFSET_INDEX_SUFFIX) === 0) return true
+    // A log that was closed without any snapshot has no producers.
+    if ((isLong || stems.length > 1) && names.some((name) => name.endsWith(SNAPSHOT_SUFFIX)))
+      stem = point
+  } else stem = stems.slice(1).findLast((each) => each <= point)
+  if (stem !== undefined) checkSnapshotFile(fs, pathIn(dir, stem + SNAPSHOT_SUFFIX))
+  return false
 }
 
 const STEM = /^\d{20}$/

@@ -131,6 +131,11 @@ export function readSnapshotFile(fileSystem: FileSystem, path: string): Producer
   return [...eachOfSnapshotFile(fileSystem, path)]
 }
 
+/** Throws what {@link readSnapshotFile} throws, without decoding all entries. */
+export function checkSnapshotFile(fileSystem: FileSystem, path: string): void {
+  eachOfSnapshotFile(fileSystem, path)[Symbol.iterator]().next()
+}
+
 /** {@link readSnapshotFile}, which decodes each entry when it is asked for. */
 export function eachOfSnapshotFile(
   fileSystem: FileSystem,

@@ -137,10 +137,6 @@ describe('the logs of a large root that was closed cleanly', () => {
       (dir) => writeFileSync(join(dir, `${'1'.padStart(20, '0')}.index`), ''),
     ],
     [
-      'an empty snapshot',
-      (dir) => writeFileSync(join(dir, `${'2'.padStart(20, '0')}.snapshot`), ''),
-    ],
-    [
       'an empty index of a long segment',
       (dir) =>
         appendFileSync(
@@ -223,6 +219,7 @@ describe('the logs of a large root that was not closed', () => {
     ['is there', () => undefined, []],
     ['is missing', (path) => rmSync(path), ['orders-1']],
     ['is empty', (path) => writeFileSync(path, ''), ['orders-1']],
+    ['is damaged', (path) => appendFileSync(path, 'x'), ['orders-1']],
   ])('wait only with the snapshot that their recovery begins with: it %s', (_, harm, opened) => {
     const root = killed()
     const log = Log.open(join(root, 'orders-1'))
@@ -259,3 +256,25 @@ it('a new log does not find the recovery point of a namesake that waited while c
   expect(linesOf(root, 'recovery-point-offset-checkpoint')).not.toContain('orders 1 2')
   manager.close()
 })
+
+it.each<[string, (path: string) => void, string[]]>([
+  ['is there', () => undefined, []],
+  ['is missing, and an older one is there', (path) => rmSync(path), ['orders-1']],
+  ['is damaged', (path) => appendFileSync(path, 'x'), ['orders-1']],
+])(
+  'a closed log of several segments waits only with its last snapshot: it %s',
+  (_, harm, opened) => {
+    const root = copy()
+    const before = LogManager.open(root, { configOf: () => ({}) })
+    const { log } = before.logs.get('orders-1') ?? expect.fail('no log')
+    log.roll()
+    append(log)
+    before.close()
+    harm(join(root, 'orders-1', `${'3'.padStart(20, '0')}.snapshot`))
+    const disk = new UntouchedFileSystem(diskFileSystem)
+    const manager = LogManager.openUntouched(root, { configOf: () => ({}), fs: disk }, 0)
+    // Without a manager, that log was opened and had something to repair.
+    expect(manager === undefined ? ['orders-1'] : [...manager.opened.keys()]).toEqual(opened)
+    manager?.abandon()
+  },
+)
