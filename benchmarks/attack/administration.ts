@@ -191,4 +191,18 @@ export const ATTACKS_BY_ADMINISTRATION: readonly Attack[] = [
       return (await Promise.all(clients.map((each) => sizeOfAnswer(each, frame))))[0] ?? ''
     },
   },
+  {
+    name: '990 lists of listeners with 7900 commas each, as settings of the broker',
+    run: async (port) => {
+      const client = await AttackClient.connect(port)
+      const configs = range(990).map((i) => ({
+        name: `listener.name.l${i}.ssl.cipher.suites`,
+        ...{ configOperation: 0, value: ','.repeat(7900) },
+      }))
+      const resources = [{ resourceType: RESOURCE_TYPES.broker, resourceName: '1', configs }]
+      const request = { resources, validateOnly: false }
+      const answer = await client.call(INCREMENTAL_ALTER_CONFIGS, 1, request)
+      return `error ${answer?.responses[0]?.errorCode}`
+    },
+  },
 ]

@@ -207,8 +207,10 @@ function checkBroker(node: string, next: ConfigValues, level: number): ApiError 
     const base = baseName(name)
     const kafka = settings.get(base)
     const key = BROKER_CONFIGS.get(name) ?? (kafka && { ...kafka, documentation: '' })
-    const parsed = key === undefined ? undefined : parseConfigValue(base, key, text)
-    if (parsed !== undefined && 'error' in parsed) return invalid(parsed.error)
+    // Any text is a list. With the prefixes of listeners one request can have millions of words.
+    if (key === undefined || (key.type === 'LIST' && !('check' in key))) continue
+    const parsed = parseConfigValue(base, key, text)
+    if ('error' in parsed) return invalid(parsed.error)
   }
   const own = node === '' ? perBrokerFault(settings, next.keys()) : undefined
   const reason = own ?? topicDefaultsFault(next)

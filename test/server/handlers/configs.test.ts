@@ -483,3 +483,14 @@ it('ListConfigResources lists the resources with settings', async () => {
   expect(await list(1, [16, 32])).toEqual([0])
   expect(await list(1, [2, 99])).toEqual([35])
 })
+
+it('does not take apart the lists of listeners, which any text is valid for', async () => {
+  const client = await connected()
+  const text = 'a,b,c'
+  const split = vi.spyOn(String.prototype, 'split')
+  await change(client, [BROKER, '1'], [['listener.name.a.ssl.cipher.suites', SET, text]])
+  const texts = [...split.mock.contexts]
+  split.mockRestore()
+  expect(texts).not.toContain(text)
+  expect((await entry(client, BROKER, '1', 'listener.name.a.ssl.cipher.suites'))[0]).toBe(text)
+})
