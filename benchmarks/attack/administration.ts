@@ -11,6 +11,7 @@ import {
   ALTER_USER_SCRAM_CREDENTIALS,
   DELETE_TOPICS,
   DESCRIBE_CONFIGS,
+  DESCRIBE_USER_SCRAM_CREDENTIALS,
   INCREMENTAL_ALTER_CONFIGS,
   METADATA,
   OFFSET_COMMIT,
@@ -203,6 +204,22 @@ export const ATTACKS_BY_ADMINISTRATION: readonly Attack[] = [
       const request = { resources, validateOnly: false }
       const answer = await client.call(INCREMENTAL_ALTER_CONFIGS, 1, request)
       return `error ${answer?.responses[0]?.errorCode}`
+    },
+  },
+  {
+    name: 'DescribeUserScramCredentials of 50,000 users with names of 1 KB',
+    run: async (port) => {
+      const client = await AttackClient.connect(port)
+      const secret = { salt: Buffer.alloc(16), saltedPassword: Buffer.alloc(32) }
+      for (const part of range(25)) {
+        const upsertions = range(2000).map((i) => ({
+          name: `€${part}-${i}`.padEnd(1024, 'x'),
+          ...{ mechanism: 1, iterations: 4096, ...secret },
+        }))
+        await client.call(ALTER_USER_SCRAM_CREDENTIALS, 0, { deletions: [], upsertions })
+      }
+      const answer = await client.call(DESCRIBE_USER_SCRAM_CREDENTIALS, 0, { users: null })
+      return `${answer?.results.length} described`
     },
   },
 ]

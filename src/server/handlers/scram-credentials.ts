@@ -192,11 +192,16 @@ export function describeUserScramCredentialsHandler({ metadata }: BrokerServices
     const names = isAll ? [...scramCredentials.keys()] : users.map(({ name }) => name)
     const counts = new Map<string, number>()
     yield* eachInSteps(names, (name) => counts.set(name, (counts.get(name) ?? 0) + 1))
+    const hashed = yield* mapInSteps(counts.keys(), (user) => ({
+      user,
+      hash: javaStringHash(user),
+    }))
+    const ordered = hashMapOrder(hashed, ({ hash }) => hash)
     return {
       throttleTimeMs: 0,
       errorCode: ERROR_CODES.NONE,
       errorMessage: '', // not null, as in Kafka
-      results: yield* mapInSteps(hashMapOrder([...counts.keys()], javaStringHash), (user) => {
+      results: yield* mapInSteps(ordered, ({ user }) => {
         const own = scramCredentials.get(user)
         if (counts.get(user) !== 1) {
           const message = `Cannot describe SCRAM credentials for the same user twice in a single request: ${user}`
