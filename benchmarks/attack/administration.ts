@@ -9,6 +9,7 @@ import { AttackClient, frameOf } from './client.ts'
 import { connectToCoordinators, offsetsOf, OUTSIDER } from './coordinators.ts'
 import {
   ALTER_USER_SCRAM_CREDENTIALS,
+  CONSUMER_GROUP_HEARTBEAT,
   DELETE_TOPICS,
   DESCRIBE_CONFIGS,
   DESCRIBE_USER_SCRAM_CREDENTIALS,
@@ -220,6 +221,30 @@ export const ATTACKS_BY_ADMINISTRATION: readonly Attack[] = [
       }
       const answer = await client.call(DESCRIBE_USER_SCRAM_CREDENTIALS, 0, { users: null })
       return `${answer?.results.length} described`
+    },
+  },
+  {
+    name: '5000 members of a consumer group with an expression of 32 KB each',
+    run: async (port) => {
+      const client = await connectToCoordinators(port)
+      const configs = [{ name: 'consumer.session.timeout.ms', configOperation: 0, value: '60000' }]
+      const resources = [{ resourceType: RESOURCE_TYPES.group, resourceName: 'g', configs }]
+      await client.call(INCREMENTAL_ALTER_CONFIGS, 1, { resources, validateOnly: false })
+      const endMs = performance.now() + 55_000
+      let [asked, joined] = [0, 0]
+      const joining = (await connectAll(port, 16)).map(async (each) => {
+        while (asked++ < 5000 && performance.now() < endMs) {
+          const answer = await each.call(CONSUMER_GROUP_HEARTBEAT, 1, {
+            ...{ groupId: 'g', memberId: `m${asked}`, memberEpoch: 0, instanceId: null },
+            ...{ rackId: null, rebalanceTimeoutMs: 60_000, serverAssignor: null },
+            ...{ subscribedTopicNames: null, topicPartitions: [] },
+            subscribedTopicRegex: `${asked}[${'ā'.repeat(15_900)}]`,
+          })
+          if (answer?.errorCode === 0) joined++
+        }
+      })
+      await Promise.all(joining)
+      return `${joined} joined`
     },
   },
 ]

@@ -61,3 +61,25 @@ it('the topics of an expression are not written if its member leaves while they 
   expect(groups.batches()).toHaveLength(count)
   expect(groups.failures).toEqual([])
 })
+
+it('topics are not searched for more expressions than a batch has room for', async () => {
+  const groups = new GroupHarness()
+  onTestFinished(() => groups.close())
+  const match = vi.spyOn(TopicPatterns.prototype, 'match').mockResolvedValue([])
+  onTestFinished(() => match.mockRestore())
+  const join = { rebalanceTimeoutMs: 300_000, topicPartitions: [] }
+  const joinWith = async (i: number): Promise<void> => {
+    const says = { ...join, subscribedTopicRegex: `${i}`.padEnd(16_000, 'x') }
+    for (const step of groups.heartbeatInSteps('g', `m${i}`, 0, says)) await step
+  }
+  // One search is held until the expressions are too long together.
+  let fail = (): void => undefined
+  const held = new Promise<never>((_, reject) => (fail = () => reject(new Error('no thread'))))
+  match.mockResolvedValueOnce([]).mockReturnValueOnce(held)
+  for (let i = 0; i < 530; i++) await joinWith(i)
+  fail()
+  await nextTurn()
+  await joinWith(530)
+  expect(match.mock.calls.filter(([patterns]) => patterns.length > 1).length).toBe(0)
+  expect(String(groups.failures.at(-1))).toContain('too long together')
+})

@@ -19,6 +19,8 @@ const LEAST_INTERVAL_MS = 10_000
 const REFRESH_INTERVAL_MS = 600_000
 /** What the expressions of a group match is written in one batch, and taken over in one step. */
 const MOST_MATCHED = { topics: 20_000, chars: 1_000_000 }
+/** Of a group's expressions together. They are copied to a thread in one step, and no batch of a group has room for more. */
+const MOST_PATTERN_CHARS = 8 * 1024 * 1024
 const BACKGROUND = { lane: TURNS.lane('background') }
 
 /**
@@ -140,6 +142,12 @@ export class PatternResolver {
     if (group?.type !== 'consumer') return
     this.#lastNewTopics()
     const patterns = [...subscribedPatterns(group)]
+    if (patterns.reduce((sum, { length }) => sum + length, 0) > MOST_PATTERN_CHARS) {
+      const limit =
+        'the regular expressions of a group are too long together, and match no new topics'
+      this.#table.tellLimit(limit, 'give its consumers the same one')
+      return
+    }
     const found = { version: this.#metadataOffset(), timestamp: BigInt(this.#clock.now()) }
     this.#resolving.add(groupId)
     this.#matcher
