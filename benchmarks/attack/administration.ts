@@ -4,7 +4,7 @@ import { DELETE_RECORDS_REQUEST } from '../../src/protocol/messages/delete-recor
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
 import { ProtocolWriter } from '../../src/protocol/writer.ts'
 import { RESOURCE_TYPES } from '../../src/server/config/resource.ts'
-import { type Attack, connectAll, createWide, fill, range } from './attacks.ts'
+import { type Attack, connectAll, createTopics, createWide, fill, range } from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
 import { connectToCoordinators, offsetsOf, OUTSIDER } from './coordinators.ts'
 import {
@@ -14,6 +14,7 @@ import {
   DESCRIBE_CONFIGS,
   DESCRIBE_USER_SCRAM_CREDENTIALS,
   INCREMENTAL_ALTER_CONFIGS,
+  LEAVE_GROUP,
   METADATA,
   OFFSET_COMMIT,
   OFFSET_FETCH,
@@ -245,6 +246,31 @@ export const ATTACKS_BY_ADMINISTRATION: readonly Attack[] = [
       })
       await Promise.all(joining)
       return `${joined} joined`
+    },
+  },
+  {
+    name: 'a heartbeat of a group of 600 members with 2000 topics, while others leave',
+    run: async (port) => {
+      const client = await connectToCoordinators(port)
+      const names = range(2000).map((i) => `t${i}`)
+      const join = (memberId: string, subscribedTopicNames: readonly string[]) =>
+        client.call(CONSUMER_GROUP_HEARTBEAT, 1, {
+          ...{ groupId: 'g', memberId, memberEpoch: 0, instanceId: null, rackId: null },
+          ...{ rebalanceTimeoutMs: 60_000, serverAssignor: null, topicPartitions: [] },
+          ...{ subscribedTopicNames, subscribedTopicRegex: null },
+        })
+      for (const i of range(50)) await join(`idle${i}`, names)
+      for (const i of range(600)) await join(`m${i}`, names)
+      await createTopics(port, names)
+      const other = await AttackClient.connect(port)
+      const leaving = async (): Promise<void> => {
+        for (const i of range(50)) {
+          const members = [{ memberId: `idle${i}`, groupInstanceId: null, reason: null }]
+          await other.call(LEAVE_GROUP, 4, { groupId: 'g', memberId: '', members })
+        }
+      }
+      const [answer] = await Promise.all([join('last', names.slice(1)), leaving()])
+      return `error ${answer?.errorCode}`
     },
   },
 ]

@@ -211,8 +211,13 @@ export class GroupCoordinator {
   /** Only a join of a consumer group has pauses. Its steps must be taken to their end, as those of a heartbeat. */
   *join(request: JoinRequest, answer: (answer: JoinAnswer) => void): Steps<void> {
     const join = (): Steps<void> => this.#join(request, answer)
-    if (this.#table.find(request.groupId)?.type !== 'consumer') inOneGo(join())
-    else yield* this.#consumers.inOrder(request, join)
+    if (this.#table.find(request.groupId)?.type !== 'consumer') return inOneGo(join())
+    try {
+      yield* this.#consumers.inOrder(request, join)
+    } catch (error) {
+      if (!(error instanceof GroupRefusal)) throw error
+      answer(refusedJoin(error.code, request.memberId))
+    }
   }
 
   *#join(request: JoinRequest, answer: (answer: JoinAnswer) => void): Steps<void> {

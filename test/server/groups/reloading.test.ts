@@ -83,3 +83,18 @@ it('topics are not searched for more expressions than a batch has room for', asy
   expect(match.mock.calls.filter(([patterns]) => patterns.length > 1).length).toBe(0)
   expect(String(groups.failures.at(-1))).toContain('too long together')
 })
+
+it('a large group that keeps changing is not planned without a pause', () => {
+  const groups = new GroupHarness()
+  onTestFinished(() => groups.close())
+  const subscribedTopicNames = Array.from({ length: 2000 }, (_, i) => `t${i}`)
+  const says = { rebalanceTimeoutMs: 300_000, topicPartitions: [], subscribedTopicNames }
+  for (let i = 0; i < 30; i++) groups.heartbeat('g', `m${i}`, 0, says)
+  const steps = groups.heartbeatInSteps('g', 'last', 0, says)
+  expect(() => {
+    for (let i = 0; steps.next().done !== true; i++) {
+      groups.coordinator.leave('g', [{ memberId: `m${i}`, groupInstanceId: null }])
+    }
+  }).toThrow('The group is changing.')
+  expect(() => groups.heartbeat('g', 'last', 0, says)).not.toThrow()
+})

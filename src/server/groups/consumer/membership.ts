@@ -45,6 +45,8 @@ import { MemberTimers } from './timers.ts'
 const RETRY_MS = 500
 /** A larger classic group is upgraded only while it does not change. */
 const UPGRADED_AT_ONCE = 100
+/** Of members times topics. A larger consumer group gets new targets only while it does not change. */
+const PLANNED_AT_ONCE = 50_000
 
 /** Settings of consumer groups; functions because they may be altered. */
 export interface ConsumerGroupSettings {
@@ -117,6 +119,7 @@ export class ConsumerMembership {
   /**
    * Other heartbeats and joins of the group wait for the work; after any other change of the group it begins again.
    * @param work plans in steps and writes in the last one
+   * @throws GroupRefusal if a large group keeps changing
    */
   inOrder<Result>(
     request: { readonly groupId: string; readonly memberId: string },
@@ -124,7 +127,14 @@ export class ConsumerMembership {
   ): Steps<Result> {
     const { table } = this.options
     const stateOf = (): readonly unknown[] => table.stateOf(request.groupId)
-    return this.#queue.inOrder(request, undisturbed(stateOf, work))
+    const attempt = (isUninterrupted: boolean): Steps<Result> => {
+      const group = isUninterrupted ? table.find(request.groupId) : undefined
+      if (group?.type === 'consumer' && group.subscriptionCount > PLANNED_AT_ONCE) {
+        throw new GroupRefusal('COORDINATOR_LOAD_IN_PROGRESS', 'The group is changing.')
+      }
+      return work(isUninterrupted)
+    }
+    return this.#queue.inOrder(request, undisturbed(stateOf, attempt))
   }
 
   *#handle(request: HeartbeatRequest, isUninterrupted: boolean): Steps<HeartbeatAnswer> {
