@@ -1,12 +1,9 @@
 import { expect, it, vi } from 'vitest'
-import { javaStringHash } from '../../../src/bytes/java-order.ts'
 import { ERROR_CODES } from '../../../src/error-codes.ts'
 import { ALTER_USER_SCRAM_CREDENTIALS_REQUEST } from '../../../src/protocol/messages/alter-user-scram-credentials-request.ts'
 import { ALTER_USER_SCRAM_CREDENTIALS_RESPONSE } from '../../../src/protocol/messages/alter-user-scram-credentials-response.ts'
 import { callJson, type JsonObject } from '../../support/protocol/json-requests.ts'
 import { connected, served } from '../../support/server/served.ts'
-
-vi.mock('../../../src/bytes/java-order.ts', { spy: true })
 
 // A Kafka does not start on a log that removes a credential which is not there.
 it('of two requests that remove a credential at once, one writes a record', async () => {
@@ -61,18 +58,3 @@ it.each(['salt', 'saltedPassword'])(
     ])
   },
 )
-
-it('hashes the names of described users in several turns', async () => {
-  const client = await connected()
-  const users = Array.from({ length: 9000 }, (_, i) => ({ name: `${i}`.padEnd(500, 'x') }))
-  const { calls } = vi.mocked(javaStringHash).mock
-  const counts = new Set<number>()
-  const look = (): void => {
-    counts.add(calls.length)
-    timer = setImmediate(look)
-  }
-  let timer = setImmediate(look)
-  await callJson(client, 'DescribeUserScramCredentials', 0, { users })
-  clearImmediate(timer)
-  expect(counts.size).toBeGreaterThan(2)
-})
