@@ -56,25 +56,21 @@ export class OffsetIndex extends IndexFile {
     }
   }
 
-  /** The entry with the greatest offset not above `target`; base offset and position 0 when there is none. */
-  lookup(target: bigint): OffsetPosition {
-    const slot = this.#slotAtOrBelow(target)
+  /**
+   * The entry with the greatest offset not above `target`; base offset and position 0 when there is none.
+   * @param mayBeUntrimmed as a crash or a running broker leaves the file: its unused slots would draw every search to position 0
+   */
+  lookup(target: bigint, mayBeUntrimmed = false): OffsetPosition {
+    const slot = this.#slotAtOrBelow(target, mayBeUntrimmed)
     return slot === -1 ? { offset: this.baseOffset, position: 0 } : this.entry(slot)
   }
 
-  /** {@link lookup} in a file that a crash or a running broker has not trimmed: its unused slots would draw every search to position 0. */
-  lookupUsed(target: bigint): OffsetPosition {
-    const relative = Math.min(Number(target - this.baseOffset), MAX_OFFSET_DELTA + 1)
-    const slot = this.lowerBound((bytes, at) =>
-      bytes.readInt32BE(at + 4) === 0 ? 1 : bytes.readInt32BE(at) - relative,
-    )
-    return slot === -1 ? { offset: this.baseOffset, position: 0 } : this.entry(slot)
-  }
-
-  #slotAtOrBelow(target: bigint): number {
+  #slotAtOrBelow(target: bigint, mayBeUntrimmed = false): number {
     // Numbers compare faster; what lies outside int32 compares alike with every entry.
     const relative = Math.min(Number(target - this.baseOffset), MAX_OFFSET_DELTA + 1)
-    return this.lowerBound((bytes, at) => bytes.readInt32BE(at) - relative)
+    return this.lowerBound((bytes, at) =>
+      mayBeUntrimmed && bytes.readInt32BE(at + 4) === 0 ? 1 : bytes.readInt32BE(at) - relative,
+    )
   }
 
   /**

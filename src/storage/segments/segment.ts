@@ -356,8 +356,9 @@ export class LogSegment {
 
   /** Read-only, an index entry must fit the log to be believed; otherwise it may be anything, even negative. */
   #positionFor(offset: bigint): number {
-    if (!this.#context.readOnly) return this.offsetIndex.lookup(offset).position
-    const entry = this.offsetIndex.lookupUsed(offset)
+    const { readOnly } = this.#context
+    const entry = this.offsetIndex.lookup(offset, readOnly)
+    if (!readOnly) return entry.position
     const passed = this.waypoints?.positionFor(offset) ?? 0
     const isBetter = entry.position > passed && this.#isBatchAt(entry.position, entry.offset)
     return isBetter ? entry.position : passed
