@@ -131,20 +131,12 @@ export class PreparationThread implements BatchCodecs {
     if (ordinary.length === 0 || huge.length === 0) this.#hugeLeadMs = 0
     const job = (ordinary.length > 0 && this.#hugeLeadMs >= 0 ? ordinary : huge).shift()
     if (job === undefined) return
-    if (job.signal?.aborted === true) {
-      job.failed(unwanted())
-      // There may be thousands.
-      setImmediate(() => this.#next())
-      return
-    }
+    if (job.signal?.aborted === true) return this.#skip(job, unwanted())
     try {
       this.#worker ??= this.#start()
     } catch (cause) {
-      job.failed(
-        new CompressionFailedError('no thread can be started to unpack the batch', { cause }),
-      )
-      setImmediate(() => this.#next())
-      return
+      const message = 'no thread can be started to unpack the batch'
+      return this.#skip(job, new CompressionFailedError(message, { cause }))
     }
     this.#current = job
     this.#startedAt = performance.now()
@@ -156,6 +148,12 @@ export class PreparationThread implements BatchCodecs {
     this.#timer = setTimeout(() => {
       this.#stop(new CompressionFailedError(`the batch took more than ${this.#maxMs} ms to unpack`))
     }, this.#maxMs)
+  }
+
+  #skip(job: Job, error: KafkatsError): void {
+    job.failed(error)
+    // There may be thousands.
+    setImmediate(() => this.#next())
   }
 
   #start(): Worker {
