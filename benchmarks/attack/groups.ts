@@ -86,6 +86,15 @@ function errorCodes(answers: readonly ({ readonly errorCode: number } | undefine
   return `error codes ${[...new Set(answers.map((answer) => answer?.errorCode))].join(', ')}`
 }
 
+/** Takes members of `g` out, one with each request, as an administrator does. */
+async function removeMembers(port: number, memberIds: readonly string[]): Promise<void> {
+  const client = await AttackClient.connect(port)
+  for (const memberId of memberIds) {
+    const members = [{ memberId, groupInstanceId: null, reason: null }]
+    await client.call(LEAVE_GROUP, 5, { groupId: 'g', memberId: '', members })
+  }
+}
+
 /** Attacks by what groups keep, and by giving it up. */
 export const ATTACKS_ON_GROUPS: readonly Attack[] = [
   {
@@ -292,6 +301,23 @@ export const ATTACKS_ON_GROUPS: readonly Attack[] = [
       for (const groupId of groupIds) await heartbeat(member, { groupId, subscribedTopicNames })
       const request = { groupIds, includeAuthorizedOperations: false }
       return answeredOf(port, 30, frameOf(CONSUMER_GROUP_DESCRIBE_REQUEST, 1, request))
+    },
+  },
+  {
+    name: 'a heartbeat of a group of 900 members with 30 topics of 1000 partitions, while others leave',
+    run: async (port) => {
+      const client = await connectToCoordinators(port)
+      const names = range(30).map((i) => `t${i}`)
+      const memberIds = range(900).map((i) => `m${i}`)
+      for (const [i, memberId] of memberIds.entries()) {
+        await heartbeat(client, { memberId, subscribedTopicNames: names.toSpliced(i % 30, 1) })
+      }
+      for (const name of names) await createTopics(port, [name], 1000)
+      const [answer] = await Promise.all([
+        heartbeat(client, { subscribedTopicNames: names }),
+        removeMembers(port, memberIds.slice(0, 100)),
+      ])
+      return errorCodes([answer])
     },
   },
 ]

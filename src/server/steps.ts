@@ -2,7 +2,7 @@ import { inOneGo, type Steps } from '../storage/index.ts'
 
 /** Of items that take microseconds each. */
 const ITEMS_A_STEP = 200
-/** After these attempts work is done without a pause, so that it ends. */
+/** Of work that is disturbed again and again. */
 const MOST_ATTEMPTS = 3
 
 /** Does something small for each item. Few items take no pause. */
@@ -52,20 +52,22 @@ export function* sortInSteps(names: readonly string[]): Steps<string[]> {
 /**
  * Does work as if it had no pauses: it begins again if what it depends on has changed in one of them.
  * @param stateOf what it depends on, as values that are compared by identity
- * @param work changes nothing before its last step; it learns whether this attempt has no pauses
+ * @param work changes nothing before its last step
+ * @param atLast ends it after three attempts; by default the work is done without a pause
  */
 export function* undisturbed<Result>(
   stateOf: () => readonly unknown[],
-  work: (isUninterrupted: boolean) => Steps<Result>,
+  work: () => Steps<Result>,
+  atLast: () => Result = () => inOneGo(work()),
 ): Steps<Result> {
   for (let attempt = 0; attempt < MOST_ATTEMPTS; attempt++) {
     const before = stateOf()
-    const steps = work(false)
+    const steps = work()
     do {
       const step = steps.next()
       if (step.done === true) return step.value
       yield step.value
     } while (stateOf().every((value, i) => value === before[i]))
   }
-  return inOneGo(work(true))
+  return atLast()
 }

@@ -79,10 +79,14 @@ it('a coordinator that is closed during a join writes nothing more', () => {
   })
 })
 
-it('a join ends although the group changes in every pause', () => {
+it('a join is refused if the group changes in every pause, and succeeds later', () => {
   const groups = harness()
   const steps = groups.heartbeatInSteps('g', 'b', 0, JOIN)
-  for (let i = 0; i < 10 && steps.next().done !== true; i++) groups.coordinator.rebalance('g')
+  expect(() => {
+    for (let i = 0; i < 10 && steps.next().done !== true; i++) groups.coordinator.rebalance('g')
+  }).toThrow(expect.objectContaining({ code: 'COORDINATOR_LOAD_IN_PROGRESS' }))
+  expect(described(groups).members).toHaveLength(1)
+  groups.heartbeat('g', 'b', 0, JOIN)
   expect(described(groups).members).toHaveLength(2)
 })
 

@@ -97,15 +97,6 @@ export class ConsumerGroup {
     return this.#topicNames
   }
 
-  /** The topics that each member names or matches, summed over the members. */
-  get subscriptionCount(): number {
-    let count = 0
-    for (const { topicNames, topicPattern } of this.#members.values()) {
-      count += topicNames.length + (this.#patterns.get(topicPattern ?? '')?.topics.length ?? 0)
-    }
-    return count
-  }
-
   /** The subscriptions of its members, what they match, and what is assigned; a list that several have counts once. */
   get protocolBytes(): number {
     return (this.#protocolBytes ??= this.#countProtocolBytes())

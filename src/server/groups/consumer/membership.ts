@@ -37,16 +37,12 @@ import {
   patternTombstone,
   progressRecord,
 } from './records.ts'
-import { GroupRefusal } from './refusal.ts'
+import { GroupRefusal, refuseChangingGroup } from './refusal.ts'
 import { membershipWith, metadataHashOf, topicsRevision } from './subscriptions.ts'
 import { MemberTimers } from './timers.ts'
 
 /** Pause before a member is taken out again, if its records could not be written. */
 const RETRY_MS = 500
-/** A larger classic group is upgraded only while it does not change. */
-const UPGRADED_AT_ONCE = 100
-/** Of members times topics. A larger consumer group gets new targets only while it does not change. */
-const PLANNED_AT_ONCE = 50_000
 
 /** Settings of consumer groups; functions because they may be altered. */
 export interface ConsumerGroupSettings {
@@ -113,39 +109,28 @@ export class ConsumerMembership {
 
   /** @throws GroupRefusal */
   heartbeat(request: HeartbeatRequest): Steps<HeartbeatAnswer> {
-    return this.inOrder(request, (isUninterrupted) => this.#handle(request, isUninterrupted))
+    return this.inOrder(request, () => this.#handle(request))
   }
 
   /**
    * Other heartbeats and joins of the group wait for the work; after any other change of the group it begins again.
    * @param work plans in steps and writes in the last one
-   * @throws GroupRefusal if a large group keeps changing
+   * @throws GroupRefusal if the group keeps changing
    */
   inOrder<Result>(
     request: { readonly groupId: string; readonly memberId: string },
-    work: (isUninterrupted: boolean) => Steps<Result>,
+    work: () => Steps<Result>,
   ): Steps<Result> {
     const { table } = this.options
     const stateOf = (): readonly unknown[] => table.stateOf(request.groupId)
-    const attempt = (isUninterrupted: boolean): Steps<Result> => {
-      const group = isUninterrupted ? table.find(request.groupId) : undefined
-      if (group?.type === 'consumer' && group.subscriptionCount > PLANNED_AT_ONCE) {
-        throw new GroupRefusal('COORDINATOR_LOAD_IN_PROGRESS', 'The group is changing.')
-      }
-      return work(isUninterrupted)
-    }
-    return this.#queue.inOrder(request, undisturbed(stateOf, attempt))
+    return this.#queue.inOrder(request, undisturbed(stateOf, work, refuseChangingGroup))
   }
 
-  *#handle(request: HeartbeatRequest, isUninterrupted: boolean): Steps<HeartbeatAnswer> {
+  *#handle(request: HeartbeatRequest): Steps<HeartbeatAnswer> {
     const { groupId, memberEpoch } = request
     const refusal = this.options.table.refusal(groupId)
     if (refusal !== undefined) throw new GroupRefusal(refusal, '')
     if (memberEpoch === LEAVING || memberEpoch === LEAVING_STATIC) return this.#leave(request)
-    const known = this.options.table.find(groupId)
-    if (isUninterrupted && known?.type === 'classic' && known.members.size > UPGRADED_AT_ONCE) {
-      throw new GroupRefusal('COORDINATOR_LOAD_IN_PROGRESS', 'The group is changing.')
-    }
     return yield* this.#stay(request)
   }
 

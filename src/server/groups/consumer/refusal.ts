@@ -14,3 +14,8 @@ export class GroupRefusal extends Error {
     this.code = code
   }
 }
+
+/** Gives up a plan that changes of its group have disturbed again and again. Without pauses it could take seconds; the client asks again. */
+export function refuseChangingGroup(): never {
+  throw new GroupRefusal('COORDINATOR_LOAD_IN_PROGRESS', 'The group is changing.')
+}
