@@ -165,3 +165,12 @@ it('a large classic group that changes in every pause is upgraded later', () => 
   }).toThrow(expect.objectContaining({ code: 'COORDINATOR_LOAD_IN_PROGRESS' }))
   expect(groups.heartbeat('classic', 'b', 0, JOIN).memberId).toBe('b')
 })
+
+it('new partitions are assigned although a static member has gone away since', () => {
+  const groups = harness()
+  groups.heartbeat('g', 's', 0, { ...JOIN, instanceId: 'i' })
+  groups.addPartitions(ORDERS, 8)
+  groups.heartbeat('g', 's', -2, { instanceId: 'i' })
+  groups.heartbeat('g', 'a', 1)
+  expect(described(groups).members.flatMap(({ target }) => target.get(ORDERS))).toHaveLength(8)
+})

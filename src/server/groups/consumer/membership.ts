@@ -280,19 +280,19 @@ export class ConsumerMembership {
     }
   }
 
-  /** Writes the records in one batch and takes them over. @throws GroupRefusal if that fails; nothing has changed then */
+  /** Writes the records of a plan in one batch and takes them over. @throws GroupRefusal if that fails; nothing has changed then */
   write(
     { groupId }: ConsumerGroup,
     records: readonly GroupRecord[],
-    planned?: { readonly batch: GroupBatch; readonly image: MetadataImage },
+    planned: { readonly batch: GroupBatch; readonly image: MetadataImage },
   ): ConsumerGroup {
-    const { table, image } = this.options
-    table.write(groupId, records, planned?.batch)
+    const { table } = this.options
+    table.write(groupId, records, planned.batch)
     const group = table.find(groupId)
     if (group?.type !== 'consumer')
       throw new Error(`group ${groupId} has not become a consumer group`)
     // Topics that have changed since the plan are noticed by the next heartbeat.
-    group.comparedRevision = topicsRevision(planned?.image ?? image())
+    group.comparedRevision = topicsRevision(planned.image)
     return group
   }
 
@@ -318,7 +318,7 @@ export class ConsumerMembership {
       this.fence(group, [member])
     } else {
       const away = { ...member, epoch: LEAVING_STATIC, revoking: new Map<string, number[]>() }
-      this.write(group, [progressRecord(groupId, away)])
+      this.options.table.write(groupId, [progressRecord(groupId, away)])
     }
     return answer
   }
