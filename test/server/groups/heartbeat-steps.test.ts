@@ -174,3 +174,20 @@ it('new partitions are assigned although a static member has gone away since', (
   groups.heartbeat('g', 'a', 1)
   expect(described(groups).members.flatMap(({ target }) => target.get(ORDERS))).toHaveLength(8)
 })
+
+it.each([
+  [4000, 3],
+  [5000, 4],
+])('after a reader of %d topics has left, the next heartbeat has epoch %d', (length, epoch) => {
+  const groups = harness()
+  const subscribedTopicNames = Array.from({ length }, (_, i) => `topic-${i}`)
+  groups.createTopics(subscribedTopicNames)
+  const joining = groups.heartbeatInSteps('g', 'b', 0, { ...JOIN, subscribedTopicNames })
+  expect([...joining].length).toBeGreaterThan(length / 20)
+  groups.heartbeat('g', 'b', -1)
+  expect(groups.heartbeat('g', 'a', 1).memberEpoch).toBe(epoch)
+  // The hash is right again.
+  groups.restart()
+  groups.clock.advance(0)
+  expect(groups.heartbeat('g', 'a', epoch).memberEpoch).toBe(epoch)
+})

@@ -88,6 +88,12 @@ export class GroupHarness {
     ])
   }
 
+  /** In the metadata only, with one partition each. */
+  createTopics(names: readonly string[]): void {
+    const topic = { kind: 'create-topic', partitionCount: 1, configs: new Map() } as const
+    this.#metadata.apply(names.map((name) => ({ ...topic, name, topicId: randomUuid() })))
+  }
+
   /** In the metadata only. @param partitionCount the new total */
   addPartitions(topicId: string, partitionCount: number): void {
     this.#metadata.apply([{ kind: 'create-partitions', topicId, partitionCount }])

@@ -97,6 +97,12 @@ export class ConsumerGroup {
     return this.#topicNames
   }
 
+  /** The topics that members name, and those that each expression matches. */
+  get topicCount(): number {
+    const { size } = this.#topicNames
+    return this.#patterns.values().reduce((sum, { topics }) => sum + topics.length, size)
+  }
+
   /** The subscriptions of its members, what they match, and what is assigned; a list that several have counts once. */
   get protocolBytes(): number {
     return (this.#protocolBytes ??= this.#countProtocolBytes())

@@ -43,6 +43,8 @@ import { MemberTimers } from './timers.ts'
 
 /** Pause before a member is taken out again, if its records could not be written. */
 const RETRY_MS = 500
+/** The hash of so many topics takes up to 20 ms. */
+const HASHED_AT_ONCE = 5000
 
 /** Settings of consumer groups; functions because they may be altered. */
 export interface ConsumerGroupSettings {
@@ -340,10 +342,15 @@ export class ConsumerMembership {
     const left = new Set(membership.members.map(patternOf))
     const patterns = new Set(members.map(patternOf))
     const unused = [...patterns].filter((pattern) => pattern !== undefined && !left.has(pattern))
+    const image = this.options.image()
+    // A group of more topics keeps its hash. The next heartbeat computes it in steps, and may raise the epoch once more.
+    const isHashed = Math.min(group.topicCount, image.topics.size) <= HASHED_AT_ONCE
+    const hash = isHashed ? metadataHashOf(membership, image) : group.metadataHash
+    if (!isHashed) group.comparedRevision = undefined
     this.options.table.write(groupId, [
       ...members.flatMap(({ memberId }) => memberTombstones(groupId, memberId)),
       ...unused.map((pattern) => patternTombstone(groupId, pattern ?? '')),
-      epochRecord(groupId, group.epoch + 1, metadataHashOf(membership, this.options.image())),
+      epochRecord(groupId, group.epoch + 1, hash),
     ])
   }
 

@@ -1,6 +1,8 @@
 import { createRequire } from 'node:module'
 import { parseUuid, UUID_BYTES } from '../../../bytes/uuid.ts'
 import type { TopicImage } from '../../../cluster/metadata/image.ts'
+import type { Steps } from '../../../storage/index.ts'
+import { eachInSteps, sortInSteps } from '../../steps.ts'
 
 type Xxh3 = (input: Uint8Array) => bigint
 
@@ -52,11 +54,13 @@ export function topicHash(topic: TopicImage, rack?: string): bigint {
  * Kafka: coordinator/group/Utils.java, computeGroupHash
  * @param topicHashes by topic name; topics that do not exist are left out
  */
-export function groupHash(topicHashes: ReadonlyMap<string, bigint>): bigint {
+export function* groupHash(topicHashes: ReadonlyMap<string, bigint>): Steps<bigint> {
   if (topicHashes.size === 0) return 0n
   const bytes = Buffer.alloc(8 * topicHashes.size)
-  const names = [...topicHashes.keys()].sort()
-  names.forEach((name, i) => bytes.writeBigInt64LE(topicHashes.get(name) ?? 0n, 8 * i))
+  let at = 0
+  yield* eachInSteps(yield* sortInSteps([...topicHashes.keys()]), (name) => {
+    at = bytes.writeBigInt64LE(topicHashes.get(name) ?? 0n, at)
+  })
   return hashOf(bytes)
 }
 

@@ -9,7 +9,7 @@ import type { GroupTable } from '../table.ts'
 import type { ConsumerGroup } from './group.ts'
 import { isSameSet, patternOf, sizeOfNames, type ConsumerMember } from './member.ts'
 import { epochRecord, patternRecord, patternTombstone, type ResolvedPattern } from './records.ts'
-import { GroupRefusal } from './refusal.ts'
+import { GroupRefusal, refuseChangingGroup } from './refusal.ts'
 import { membershipWith, metadataHashInSteps } from './subscriptions.ts'
 import { TOO_MANY_MATCHES, type TopicPatterns } from './topic-patterns.ts'
 
@@ -169,11 +169,9 @@ export class PatternResolver {
               : matchedBy(group, pattern)
           return [pattern, { ...found, topics }]
         })
-        const stateOf = (): unknown[] => [...this.#table.stateOf(groupId), this.#image().topics]
-        await inSlices(
-          BACKGROUND,
-          undisturbed(stateOf, () => this.#write(groupId, new Map(resolved))),
-        )
+        const stateOf = (): readonly unknown[] => this.#table.stateOf(groupId)
+        const write = (): Steps<void> => this.#write(groupId, new Map(resolved))
+        await inSlices(BACKGROUND, undisturbed(stateOf, write, refuseChangingGroup))
         this.#resolving.delete(groupId)
       })
       .catch((error: unknown) => {
@@ -198,7 +196,7 @@ export class PatternResolver {
   }
 
   /**
-   * Plans in steps and writes in the last one. Neither the group nor the topics may change before that.
+   * Plans in steps and writes in the last one. The group must not change before that. The next heartbeat notices topics that do.
    *
    * Kafka: handleRegularExpressionsResult
    */
@@ -230,7 +228,9 @@ export class PatternResolver {
     const batch = yield* this.#table.encode(groupId, records)
     yield
     // Other groups may have taken the room meanwhile; a later heartbeat searches again then.
-    if (this.#hasRoom(group, resolved)) this.#table.write(groupId, records, batch)
+    if (!this.#hasRoom(group, resolved)) return
+    this.#table.write(groupId, records, batch)
+    group.comparedRevision = undefined
   }
 }
 

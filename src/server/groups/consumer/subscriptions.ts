@@ -55,10 +55,10 @@ export function topicsRevision({ topics }: Pick<MetadataImage, 'topics'>): objec
 }
 
 /** The topics that exist and that somebody subscribes to, by name or by a resolved regular expression. */
-export function subscribedTopics(
+export function* subscribedTopics(
   membership: Membership,
   { topics }: MetadataImage,
-): ReadonlySet<TopicImage> {
+): Steps<ReadonlySet<TopicImage>> {
   const { members, subscribersOf, topicNames, topicsOf } = membership
   const subscribed = new Set<TopicImage>()
   const add = (name: string): void => {
@@ -67,10 +67,12 @@ export function subscribedTopics(
   }
   const isFew = topicNames.reduce((sum, { size }) => sum + size, 0) < topics.size
   for (const names of isFew ? topicNames : [topics]) {
-    for (const name of names.keys()) if (subscribersOf(name) > 0) add(name)
+    yield* eachInSteps(names.keys(), (name) => {
+      if (subscribersOf(name) > 0) add(name)
+    })
   }
   for (const pattern of new Set(members.map(patternOf))) {
-    if (pattern !== undefined) topicsOf(pattern).forEach(add)
+    if (pattern !== undefined) yield* eachInSteps(topicsOf(pattern), add)
   }
   return subscribed
 }
@@ -82,10 +84,10 @@ export function metadataHashOf(membership: Membership, image: MetadataImage): bi
 
 export function* metadataHashInSteps(membership: Membership, image: MetadataImage): Steps<bigint> {
   const hashes = new Map<string, bigint>()
-  yield* eachInSteps(subscribedTopics(membership, image), (topic) =>
+  yield* eachInSteps(yield* subscribedTopics(membership, image), (topic) =>
     hashes.set(topic.name, topicHash(topic)),
   )
-  return groupHash(hashes)
+  return yield* groupHash(hashes)
 }
 
 /**

@@ -12,6 +12,7 @@ import { hashMapOrder, javaStringHash } from '../../../bytes/java-order.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
 import type { MetadataImage } from '../../../cluster/metadata/image.ts'
 import type { Steps } from '../../../storage/index.ts'
+import { eachInSteps } from '../../steps.ts'
 import type { ConsumerGroup } from './group.ts'
 import { patternOf, type ConsumerMember } from './member.ts'
 import { targetEpochRecord, targetRecord } from './records.ts'
@@ -90,11 +91,9 @@ export function* computeTargets(
     looked = 0
     yield
   }
-  const partitionCounts = new Map(
-    Array.from(subscribedTopics(membership, image), ({ topicId, partitions }) => [
-      topicId,
-      partitions.length,
-    ]),
+  const partitionCounts = new Map<string, number>()
+  yield* eachInSteps(yield* subscribedTopics(membership, image), ({ topicId, partitions }) =>
+    partitionCounts.set(topicId, partitions.length),
   )
   const name = preferredAssignor(members, options.fallbackAssignor)
   const assign = SERVER_ASSIGNORS[name] ?? assignUniformlyInSteps
