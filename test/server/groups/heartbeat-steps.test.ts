@@ -188,6 +188,7 @@ it.each([
   expect(groups.heartbeat('g', 'a', 1).memberEpoch).toBe(epoch)
   // The hash is right again.
   groups.restart()
+  groups.coordinator.start()
   groups.clock.advance(0)
   expect(groups.heartbeat('g', 'a', epoch).memberEpoch).toBe(epoch)
 })
