@@ -10,6 +10,7 @@ import { connectToCoordinators, NEW_PRODUCER, offsetsOf, OUTSIDER } from './coor
 import {
   CONSUMER_GROUP_HEARTBEAT,
   CREATE_PARTITIONS,
+  DELETE_GROUPS,
   END_TXN,
   INCREMENTAL_ALTER_CONFIGS,
   INIT_PRODUCER_ID,
@@ -337,6 +338,35 @@ export const ATTACKS_ON_GROUPS: readonly Attack[] = [
       answers.push(await heartbeat(client, { subscribedTopicRegex: 't*1.*-0' }))
       await removeMembers(port, memberIds)
       return errorCodes(answers)
+    },
+  },
+  {
+    name: 'commits of 24,000 offsets while topics are created, and DeleteGroups beside commits',
+    run: async (port) => {
+      const names = ['a', 'b', 'c']
+      for (const name of names) await createTopics(port, [name], 8000)
+      const [client, other] = [await connectToCoordinators(port), await AttackClient.connect(port)]
+      const configs = [{ name: 'max.message.bytes', configOperation: 0, value: '8000000' }]
+      const resources = [{ resourceType: 2, resourceName: '__consumer_offsets', configs }]
+      await client.call(INCREMENTAL_ALTER_CONFIGS, 1, { resources, validateOnly: false })
+      const commit = (from: AttackClient, count: number) => {
+        const topics = names.flatMap((name) => offsetsOf(range(count)).map((t) => ({ ...t, name })))
+        const group = { ...OUTSIDER, groupId: 'g'.repeat(200), retentionTimeMs: -1n }
+        return from.call(OFFSET_COMMIT, 8, { ...group, topics })
+      }
+      const beside = async <Answer>(work: Promise<Answer>, disturb: () => Promise<unknown>) => {
+        const state = { isOver: false }
+        void work.finally(() => (state.isOver = true))
+        while (!state.isOver) await disturb()
+        return work
+      }
+      let count = 0
+      const committed = await beside(commit(client, 8000), () =>
+        createTopics(port, [`t${count++}`]),
+      )
+      const deletion = client.call(DELETE_GROUPS, 2, { groupsNames: ['g'.repeat(200)] })
+      const deleted = await beside(deletion, () => commit(other, 1))
+      return `${errorCodes(committed?.topics[0]?.partitions)}; ${errorCodes(deleted?.results)}`
     },
   },
 ]

@@ -448,9 +448,10 @@ export class GroupCoordinator {
   }
 
   /** For work that depends on a group and on which offsets it has. */
-  #undisturbed<Result>(groupId: string, work: () => Steps<Result>): Steps<Result> {
+  #undisturbed<Result>(groupId: string, work: () => Steps<Result>): Steps<Result | ErrorName> {
     const table = this.#table
-    return undisturbed(() => [...table.stateOf(groupId), table.find(groupId)?.commitCount], work)
+    const stateOf = (): unknown[] => [...table.stateOf(groupId), table.find(groupId)?.commitCount]
+    return undisturbed<Result | ErrorName>(stateOf, work, () => 'COORDINATOR_LOAD_IN_PROGRESS')
   }
 
   /** The topic was removed from the metadata: takes its offsets away, in steps; during a stop, too. */

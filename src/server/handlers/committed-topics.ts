@@ -1,4 +1,5 @@
 import { ZERO_UUID } from '../../bytes/uuid.ts'
+import type { MetadataImage, TopicImage } from '../../cluster/metadata/image.ts'
 import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
 import type { OffsetToCommit } from '../groups/offsets.ts'
 import type { Rights } from '../security/authorizer.ts'
@@ -48,11 +49,36 @@ export function* commitKnown(
 ): Steps<{ readonly throttleTimeMs: number; readonly topics: CommittedTopic[] }> {
   // The offsets of a topic that is deleted in a pause must not be written after their tombstones.
   const answer = yield* undisturbed(
-    () => [metadata.image.topics],
+    topicIdsOf(metadata, asked),
     () => attempt(metadata, asked, commit),
+    function* () {
+      return yield* yield* attempt(metadata, asked, askAgain)
+    },
   )
   yield
   return { throttleTimeMs: 0, topics: yield* answer }
+}
+
+/** @returns gives the ids that the topics of a request have now; other topics may come and go */
+function topicIdsOf(metadata: BrokerServices['metadata'], asked: Asked): () => readonly unknown[] {
+  let seen: unknown
+  let ids: readonly unknown[] = []
+  return () => {
+    const { image } = metadata
+    if (image.topics !== seen)
+      ids = asked.topics.map((each) => topicOf(image, asked, each)?.topicId)
+    seen = image.topics
+    return ids
+  }
+}
+
+function topicOf(image: MetadataImage, { byId }: Asked, topic: AskedTopic): TopicImage | undefined {
+  return byId ? image.topicsById.get(topic.topicId) : image.topics.get(topic.name)
+}
+
+function* askAgain(): Steps<ErrorName> {
+  yield
+  return 'COORDINATOR_LOAD_IN_PROGRESS'
 }
 
 /** @returns the steps that make the answer */
@@ -63,8 +89,9 @@ function* attempt(
 ): Steps<Steps<CommittedTopic[]>> {
   const { byId, refused, rights } = asked
   const known: OffsetToCommit[] = []
-  const topics = yield* mapInSteps(asked.topics, ({ name, topicId, partitions }) => {
-    const topic = byId ? image.topicsById.get(topicId) : image.topics.get(name)
+  const topics = yield* mapInSteps(asked.topics, (askedTopic) => {
+    const { name, topicId, partitions } = askedTopic
+    const topic = topicOf(image, asked, askedTopic)
     const isAllowed = rights.may('read', 'topic', topic?.name ?? name)
     const unknown =
       refused ??

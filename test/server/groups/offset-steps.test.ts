@@ -59,11 +59,24 @@ it('a commit writes only what there is still room for', () => {
   expectOffsets(groups, 500)
 })
 
-it('a commit writes nothing of a topic that was deleted meanwhile', () => {
-  const groups = harness()
+/** A commit of 500 offsets of `orders`, and what makes or deletes a topic. */
+function committing(groups: GroupHarness) {
   const metadata = new MemoryMetadataStore(emptyImage(randomUuid(), 1))
-  const topic = { name: 'orders', topicId: randomUuid() }
-  metadata.apply([{ kind: 'create-topic', ...topic, partitionCount: 500, configs: new Map() }])
+  const create = (name: string): unknown =>
+    metadata.apply([
+      {
+        kind: 'create-topic',
+        name,
+        topicId: randomUuid(),
+        partitionCount: 500,
+        configs: new Map(),
+      },
+    ])
+  const remove = (name: string): unknown =>
+    metadata.apply([
+      { kind: 'delete-topic', topicId: metadata.image.topics.get(name)?.topicId ?? '' },
+    ])
+  create('orders')
   const said = { committedOffset: 7n, committedLeaderEpoch: -1, committedMetadata: '' }
   const partitions = Array.from({ length: 500 }, (_, partitionIndex) => ({
     ...said,
@@ -71,13 +84,60 @@ it('a commit writes nothing of a topic that was deleted meanwhile', () => {
   }))
   const steps = commitKnown(
     metadata,
-    { topics: [{ ...topic, partitions }], byId: false, rights: ALL_RIGHTS },
+    {
+      topics: [{ name: 'orders', topicId: ZERO_UUID, partitions }],
+      byId: false,
+      rights: ALL_RIGHTS,
+    },
     (offsets) => groups.coordinator.commitOffsets({ ...request(0), offsets }),
   )
-  const { topics } = interrupted(steps, () => metadata.apply([{ kind: 'delete-topic', ...topic }]))
+  return { steps, create, remove }
+}
+
+/** @param meanwhile runs in every pause */
+function harassed<Result>(steps: Steps<Result>, meanwhile: () => unknown): Result {
+  for (let step = steps.next(); ; step = steps.next()) {
+    if (step.done === true) return step.value
+    meanwhile()
+  }
+}
+
+it('a commit writes nothing of a topic that was deleted meanwhile', () => {
+  const groups = harness()
+  const { steps, remove } = committing(groups)
+  const { topics } = interrupted(steps, () => remove('orders'))
   expect(topics[0]?.partitions[0]?.errorCode).toBe(ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION)
   expectOffsets(groups, 0)
 })
+
+it('a commit goes on while other topics are created', () => {
+  const groups = harness()
+  const { steps, create } = committing(groups)
+  let count = 0
+  harassed(steps, () => create(`other-${count++}`))
+  expect(count).toBe([...committing(harness()).steps].length)
+  expectOffsets(groups, 500)
+})
+
+it('a commit whose topic is created again in every pause is refused for the moment', () => {
+  const groups = harness()
+  const { steps, create, remove } = committing(groups)
+  const { topics } = harassed(steps, () => [remove('orders'), create('orders')])
+  expect(topics[0]?.partitions[0]?.errorCode).toBe(ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS)
+  expectOffsets(groups, 0)
+})
+
+it.each(['delete', 'deleteOffsets'] as const)(
+  '%s is refused for the moment if the group commits in every pause',
+  (how) => {
+    const groups = harness()
+    const commit = (): unknown => inOneGo(groups.coordinator.commitOffsets(request(500)))
+    commit()
+    const steps: Steps<unknown> = groups.coordinator[how]('g', request(500).offsets)
+    expect(harassed(steps, commit)).toBe('COORDINATOR_LOAD_IN_PROGRESS')
+    expectOffsets(groups, 500)
+  },
+)
 
 it('a commit with a long group id is encoded only as far as a batch reaches', () => {
   const { coordinator } = harness()
