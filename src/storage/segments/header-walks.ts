@@ -1,4 +1,6 @@
 import type { Batch } from '../../records/batch.ts'
+import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
+import { RecordBatch } from '../../records/record-batch.ts'
 import type { BatchScanner } from './batch-scanner.ts'
 import type { Steps } from './in-one-go.ts'
 import type { TimeIndex, TimestampOffset } from './time-index.ts'
@@ -11,6 +13,60 @@ interface WalkedSegment {
   readonly timeIndex: TimeIndex
   indexedPosition(offset: bigint): number
   scanner(options: { readonly start: number; readonly read: 'headers' }): BatchScanner
+}
+
+export interface BatchPosition {
+  readonly position: number
+  readonly sizeInBytes: number
+  readonly baseOffset: bigint
+}
+
+export type VisitHeader = (
+  batch: Batch,
+  position: number,
+  scanner: BatchScanner,
+) => 'stop' | undefined
+
+/**
+ * The batch that holds `offset` or follows it. Base offsets decide, the last offset only of the batch before. That costs one more
+ * header, and in a log with other offsets than it should have it finds another batch. Old batches are decompressed.
+ *
+ * Kafka: common/record/FileRecords.java, searchForOffsetFromPosition
+ * @param scan walks the headers from where the search begins
+ */
+export function searchAsKafka(
+  offset: bigint,
+  scan: (visit: VisitHeader) => void,
+): BatchPosition | undefined {
+  let found: BatchPosition | undefined
+  // Of the batch before, in pieces: this runs for every batch between two index entries.
+  let positionBefore = -1
+  let sizeBefore = 0
+  let baseBefore = 0n
+  let lastBefore: number | bigint = 0
+  const before = (): BatchPosition | undefined => {
+    if (positionBefore < 0) return undefined
+    const last =
+      typeof lastBefore === 'bigint'
+        ? lastBefore
+        : BigInt.asIntN(64, baseBefore + BigInt(lastBefore))
+    if (last < offset) return undefined
+    return { position: positionBefore, sizeInBytes: sizeBefore, baseOffset: baseBefore }
+  }
+  scan((batch, position, scanner) => {
+    const { sizeInBytes } = batch
+    const { baseOffset } = batch.magic < MAGIC_VALUE_V2 ? scanner.whole(batch) : batch
+    if (baseOffset < offset) {
+      positionBefore = position
+      sizeBefore = sizeInBytes
+      baseBefore = baseOffset
+      lastBefore = batch instanceof RecordBatch ? batch.lastOffsetDelta : batch.lastOffset
+      return undefined
+    }
+    found = (baseOffset > offset ? before() : undefined) ?? { position, sizeInBytes, baseOffset }
+    return 'stop'
+  })
+  return found ?? before()
 }
 
 /** The last entry of the time index, unless a batch after it has a larger timestamp. */

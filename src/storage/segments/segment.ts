@@ -9,7 +9,6 @@ import {
 import { NO_TIMESTAMP, type Batch } from '../../records/batch.ts'
 import { offsetAfter } from '../../records/batches.ts'
 import { MAGIC_VALUE_V2, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
-import { RecordBatch } from '../../records/record-batch.ts'
 import { isZero } from '../files/zeros.ts'
 import type { BatchScanner } from './batch-scanner.ts'
 import {
@@ -27,7 +26,13 @@ import type { OffsetIndex } from './offset-index.ts'
 import type { CompletedTxn } from '../producers/append-info.ts'
 import type { ProducerState } from '../producers/state.ts'
 import type { SegmentContext } from './context.ts'
-import { readLargestTimestamp, Waypoints } from './header-walks.ts'
+import {
+  readLargestTimestamp,
+  searchAsKafka,
+  Waypoints,
+  type BatchPosition,
+  type VisitHeader,
+} from './header-walks.ts'
 import { SegmentIndexes } from './indexes.ts'
 import { inOneGo, type Steps } from './in-one-go.ts'
 import { recoverSegment } from './recovery.ts'
@@ -35,6 +40,7 @@ import type { TimeIndex, TimestampOffset } from './time-index.ts'
 import type { TransactionIndex } from './txn-index.ts'
 
 export type { SegmentContext } from './context.ts'
+export type { BatchPosition } from './header-walks.ts'
 
 /** A byte range of a `.log` file. */
 export interface LogSlice {
@@ -43,12 +49,6 @@ export interface LogSlice {
   readonly position: number
   /** How many bytes. */
   readonly length: number
-}
-
-export interface BatchPosition {
-  readonly position: number
-  readonly sizeInBytes: number
-  readonly baseOffset: bigint
 }
 
 /** Consecutive batches in `bytes`. */
@@ -270,10 +270,7 @@ export class LogSegment {
   }
 
   /** Walks the headers of batches from a position until `visit` returns `stop`; returns where the walk ended. */
-  #scan(
-    start: number,
-    visit: (batch: Batch, position: number, scanner: BatchScanner) => 'stop' | undefined,
-  ): number {
+  #scan(start: number, visit: VisitHeader): number {
     return this.#log.scan({ start, name: this.logPath }, visit)
   }
 
@@ -299,45 +296,12 @@ export class LogSegment {
     return found
   }
 
-  /**
-   * {@link translateOffset} by the search of Kafka, step by step, for what decides over the files: base offsets decide, the
-   * last offset only of the batch before. It costs one more header, and in a log with other offsets than it should have it
-   * finds another batch. Old batches are decompressed.
-   *
-   * Kafka: common/record/FileRecords.java, searchForOffsetFromPosition
-   */
+  /** {@link translateOffset} by {@link searchAsKafka}, for what decides over the files. */
   translateOffsetAsKafka(offset: bigint): BatchPosition | undefined {
     // A log that may be damaged is not decompressed to examine it.
     if (this.#context.readOnly) return this.translateOffset(offset)
-    let found: BatchPosition | undefined
-    // Of the batch before, in pieces: this runs for every batch between two index entries.
-    let positionBefore = -1
-    let sizeBefore = 0
-    let baseBefore = 0n
-    let lastBefore: number | bigint = 0
-    const before = (): BatchPosition | undefined => {
-      if (positionBefore < 0) return undefined
-      const last =
-        typeof lastBefore === 'bigint'
-          ? lastBefore
-          : BigInt.asIntN(64, baseBefore + BigInt(lastBefore))
-      if (last < offset) return undefined
-      return { position: positionBefore, sizeInBytes: sizeBefore, baseOffset: baseBefore }
-    }
-    this.#scan(Math.max(this.#positionFor(offset), 0), (batch, position, scanner) => {
-      const { sizeInBytes } = batch
-      const { baseOffset } = batch.magic < MAGIC_VALUE_V2 ? scanner.whole(batch) : batch
-      if (baseOffset < offset) {
-        positionBefore = position
-        sizeBefore = sizeInBytes
-        baseBefore = baseOffset
-        lastBefore = batch instanceof RecordBatch ? batch.lastOffsetDelta : batch.lastOffset
-        return undefined
-      }
-      found = (baseOffset > offset ? before() : undefined) ?? { position, sizeInBytes, baseOffset }
-      return 'stop'
-    })
-    return found ?? before()
+    const start = Math.max(this.#positionFor(offset), 0)
+    return searchAsKafka(offset, (visit) => this.#scan(start, visit))
   }
 
   /**
