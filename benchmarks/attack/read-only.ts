@@ -215,4 +215,14 @@ export const ATTACKS_ON_A_MOUNT: readonly Attack[] = [
     },
     run: firstFetch(0),
   },
+  {
+    name: 'a first fetch at the end of 300,000 batches with an emptied index, after a kill',
+    beforeKill: async (port, root) => {
+      await sameBatches(port)
+      await rollAndRemove(port, root, /^$/)
+      writeFileSync(join(root, 't-0', '00000000000000000000.index'), '')
+      writeFileSync(join(root, 'recovery-point-offset-checkpoint'), '0\n1\nt 0 300001\n')
+    },
+    run: firstFetch(0, 299_990n),
+  },
 ]

@@ -7,8 +7,8 @@ import { stepsInTurns } from '../start/turns.ts'
 const OFFSETS_AT_ONCE = 10_000n
 
 /**
- * A log that is only read was not recovered: its producers may have no snapshot, and its segments no index. What it takes long to find
- * then is looked for in the background, one walk at a time, and the client asks again.
+ * A log that is only read was not recovered: its producers may have no snapshot, and its segments no index. Other logs may have a
+ * sparse one. What it takes long to find then is looked for in the background, one walk at a time, and the client asks again.
  */
 export class LongWalks {
   readonly #turn = new Lock()
@@ -28,18 +28,18 @@ export class LongWalks {
   /** Whether a read from `offset` can begin at once. It also looks up where it has to end. */
   canRead(log: Log, offset: bigint, isolation: Isolation): boolean {
     if (!this.hasProducers(log)) return false
-    if (log.segments[0]?.waypoints === undefined) return true
-    const ends = [log.highWatermark]
-    if (isolation === 'read_committed') ends.push(log.lastStableOffset)
-    const places = [offset, ...ends.filter((end) => end < log.logEndOffset)]
-    return places.every((place) => this.#reaches(log, place))
+    return (
+      this.#reaches(log, offset) &&
+      this.#reaches(log, log.highWatermark) &&
+      (isolation !== 'read_committed' || this.#reaches(log, log.lastStableOffset))
+    )
   }
 
   #reaches(log: Log, offset: bigint): boolean {
+    if (offset >= log.logEndOffset) return true
     const segment = log.segments.findLast(({ baseOffset }) => baseOffset <= offset)
-    if (segment?.waypoints === undefined || isShort(segment.waypoints.approach(segment, offset)))
-      return true
-    this.#begin(log, segment.waypoints.approach(segment, offset))
+    if (segment === undefined || isShort(segment.approach(offset))) return true
+    this.#begin(log, segment.approach(offset))
     return false
   }
 

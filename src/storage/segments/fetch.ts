@@ -164,7 +164,7 @@ function abortedTransactions(
   }))
 }
 
-/** The offset after the whole batches of a read, in a dense segment that is only read: its index may be missing or far behind. */
+/** The offset after the whole batches of a read, in a dense segment whose index may be missing, sparse or far behind. */
 function walkedEnd(segment: LogSegment, { fetchOffset, slice }: FetchData): bigint | undefined {
   if (segment.waypoints === undefined || segment.txnIndex.entries <= MANY_ABORTED_TXNS)
     return undefined

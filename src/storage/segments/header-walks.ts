@@ -93,7 +93,7 @@ interface Waypoint {
   readonly lastOffset: bigint
 }
 
-/** Places that searches have passed in a segment that is only read. Its offset index may be missing or far behind, and cannot be rebuilt. */
+/** Places that searches have passed in a segment whose offset index may be missing, sparse or far behind. */
 export class Waypoints {
   /** By position. */
   readonly #all: Waypoint[] = []
@@ -123,7 +123,8 @@ export class Waypoints {
 
   /** Walks to `offset`, so that a search for it is quick afterwards. Without a step if it is so already. */
   *approach(segment: WalkedSegment, offset: bigint): Steps<void> {
-    const scanner = segment.scanner({ start: segment.indexedPosition(offset), read: 'headers' })
+    const start = Math.max(segment.indexedPosition(offset), this.positionFor(offset))
+    const scanner = segment.scanner({ start, read: 'headers' })
     const pass = this.passing(offset)
     try {
       for (;;) {

@@ -42,6 +42,9 @@ import type { TransactionIndex } from './txn-index.ts'
 export type { SegmentContext } from './context.ts'
 export type { BatchPosition } from './header-walks.ts'
 
+/** An offset index is sparse if it has fewer entries than one for so many bytes. */
+const SPARSE_BYTES = 2 * 1024 * 1024
+
 /** A byte range of a `.log` file. */
 export interface LogSlice {
   readonly file: OpenFile
@@ -67,8 +70,6 @@ export interface SegmentAppend {
  */
 export class LogSegment {
   readonly baseOffset: bigint
-  /** Of a segment that is only read. */
-  readonly waypoints: Waypoints | undefined
   readonly #context: SegmentContext
   #suffix: FileSuffix
   readonly #log: LogFile
@@ -79,6 +80,7 @@ export class LogSegment {
   #bytesSinceLastIndexEntry = 0
   #maxTimestampSoFar: TimestampOffset | undefined
   #firstBatchTimestamp: bigint | undefined
+  #waypoints: Waypoints | undefined
 
   private constructor(
     context: SegmentContext,
@@ -87,7 +89,6 @@ export class LogSegment {
     log: LogFile,
   ) {
     this.#context = context
-    this.waypoints = context.readOnly ? new Waypoints() : undefined
     this.baseOffset = baseOffset
     this.#suffix = suffix
     this.#log = log
@@ -135,6 +136,20 @@ export class LogSegment {
 
   get offsetIndex(): OffsetIndex {
     return this.#indexes.offset
+  }
+
+  /** Of a segment that is only read, or whose offset index is sparse. Kafka does not rebuild one that was emptied. */
+  get waypoints(): Waypoints | undefined {
+    const { size } = this
+    const areNeeded =
+      this.#context.readOnly ||
+      (size > SPARSE_BYTES && size > SPARSE_BYTES * (this.offsetIndex.entries + 1))
+    return areNeeded ? (this.#waypoints ??= new Waypoints()) : undefined
+  }
+
+  /** Walks to `offset` where the index does not lead there, so that {@link translateOffset} is quick afterwards. */
+  *approach(offset: bigint): Steps<void> {
+    yield* this.waypoints?.approach(this, offset) ?? []
   }
 
   get timeIndex(): TimeIndex {
@@ -286,8 +301,10 @@ export class LogSegment {
   /** The first batch whose last offset is at or above `offset`, undefined if the segment has none. */
   translateOffset(offset: bigint): BatchPosition | undefined {
     let found: BatchPosition | undefined
-    const pass = this.waypoints?.passing(offset)
-    this.#scan(Math.max(this.#positionFor(offset), 0), (batch, position, scanner) => {
+    const { waypoints } = this
+    const pass = waypoints?.passing(offset)
+    const start = Math.max(this.#positionFor(offset), waypoints?.positionFor(offset) ?? 0)
+    this.#scan(start, (batch, position, scanner) => {
       if (batch.lastOffset < offset) return void pass?.(batch, position)
       const { baseOffset } = batch.magic < MAGIC_VALUE_V2 ? scanner.whole(batch) : batch
       found = { position, sizeInBytes: batch.sizeInBytes, baseOffset }
@@ -402,6 +419,7 @@ export class LogSegment {
     beforeCut: (bytes: number, reason: string) => void,
   ): Steps<number> {
     this.#indexes.reset()
+    this.#waypoints = undefined
     this.#maxTimestampSoFar = { timestamp: NO_TIMESTAMP, offset: this.baseOffset }
     const truncated = yield* recoverSegment(
       {
@@ -432,6 +450,7 @@ export class LogSegment {
   truncateTo(offset: bigint): number {
     const mapping = this.translateOffsetAsKafka(offset)
     this.#indexes.truncateTo(offset)
+    this.#waypoints = undefined
     let truncated = 0
     if (mapping !== undefined) {
       truncated = this.size - mapping.position
