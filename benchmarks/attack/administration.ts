@@ -1,3 +1,4 @@
+import { ERROR_CODES } from '../../src/error-codes.ts'
 import { ALTER_REPLICA_LOG_DIRS_REQUEST } from '../../src/protocol/messages/alter-replica-log-dirs-request.ts'
 import { ALTER_REPLICA_LOG_DIRS_RESPONSE } from '../../src/protocol/messages/alter-replica-log-dirs-response.ts'
 import { DELETE_RECORDS_REQUEST } from '../../src/protocol/messages/delete-records-request.ts'
@@ -6,7 +7,7 @@ import { ProtocolWriter } from '../../src/protocol/writer.ts'
 import { RESOURCE_TYPES } from '../../src/server/config/resource.ts'
 import { type Attack, connectAll, createTopics, createWide, fill, range } from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
-import { connectToCoordinators, offsetsOf, OUTSIDER } from './coordinators.ts'
+import { ALL_TRANSACTIONS, connectToCoordinators, offsetsOf, OUTSIDER } from './coordinators.ts'
 import {
   ALTER_USER_SCRAM_CREDENTIALS,
   CONSUMER_GROUP_HEARTBEAT,
@@ -15,6 +16,8 @@ import {
   DESCRIBE_USER_SCRAM_CREDENTIALS,
   INCREMENTAL_ALTER_CONFIGS,
   LEAVE_GROUP,
+  LIST_GROUPS,
+  LIST_TRANSACTIONS,
   METADATA,
   OFFSET_COMMIT,
   OFFSET_FETCH,
@@ -23,6 +26,19 @@ import {
 const QUERY = {
   allowAutoTopicCreation: false,
   ...{ includeClusterAuthorizedOperations: false, includeTopicAuthorizedOperations: false },
+}
+
+/** Asks again as long as the coordinator reads its log. */
+async function whenLoaded(
+  port: number,
+  ask: (client: AttackClient) => Promise<{ readonly errorCode: number } | undefined>,
+): Promise<string> {
+  const client = await AttackClient.connect(port)
+  for (let count = 1; ; count++) {
+    const errorCode = (await ask(client))?.errorCode
+    if (errorCode !== ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS)
+      return `error code ${errorCode} for request ${count}`
+  }
 }
 
 /** Sends a request, and leaves when the answer begins. */
@@ -272,5 +288,19 @@ export const ATTACKS_BY_ADMINISTRATION: readonly Attack[] = [
       const [answer] = await Promise.all([join('last', names.slice(1)), leaving()])
       return `error ${answer?.errorCode}`
     },
+  },
+  {
+    name: 'ListGroups of a __consumer_offsets with 10,000 partitions after a kill',
+    beforeKill: (port) => createTopics(port, ['__consumer_offsets'], 10_000),
+    run: (port) =>
+      whenLoaded(port, (client) =>
+        client.call(LIST_GROUPS, 5, { statesFilter: [], typesFilter: [] }),
+      ),
+  },
+  {
+    name: 'ListTransactions of a __transaction_state with 10,000 partitions after a kill',
+    beforeKill: (port) => createTopics(port, ['__transaction_state'], 10_000),
+    run: (port) =>
+      whenLoaded(port, (client) => client.call(LIST_TRANSACTIONS, 2, ALL_TRANSACTIONS)),
   },
 ]

@@ -34,7 +34,7 @@ export const NEW_PRODUCER = {
   ...{ transactionTimeoutMs: 60_000, producerId: -1n, producerEpoch: -1 },
   ...{ enable2Pc: false, keepPreparedTxn: false },
 }
-const ALL_TRANSACTIONS = {
+export const ALL_TRANSACTIONS = {
   ...{ stateFilters: [], producerIdFilters: [] },
   ...{ durationFilter: -1n, transactionalIdPattern: null },
 }

@@ -11,3 +11,6 @@ export function weightOf({
 }): number {
   return 1 + RECORDS_A_KIB * Math.floor(((key?.length ?? 0) + (value?.length ?? 0)) / 1024)
 }
+
+/** Partitions that one request begins to read, even empty ones: a client can create the topic with 10,000, whose logs may have to be opened. */
+export const PARTITIONS_A_SLICE = 64

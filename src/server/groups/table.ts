@@ -25,7 +25,7 @@ import {
 import { OffsetStore, type OffsetTransaction } from '../../cluster/groups/offset-store.ts'
 import { inOneGo, type Steps } from '../../storage/index.ts'
 import { isLongName, MAX_NAME_LENGTH } from '../long-names.ts'
-import { weightOf } from './record-weight.ts'
+import { PARTITIONS_A_SLICE, weightOf } from './record-weight.ts'
 
 /** A group of either protocol. */
 export type Group = ClassicGroup | ConsumerGroup
@@ -242,8 +242,9 @@ export class GroupTable {
   /** Whether all partitions are loaded; loads the rest if it is small. */
   get isLoaded(): boolean {
     const end = this.#replayed + RECORDS_A_SLICE
+    const most = this.#partitions.size + PARTITIONS_A_SLICE
     for (let partition = 0; partition < this.log.partitionCount; partition++) {
-      if (this.#load(partition, end - this.#replayed)) continue
+      if (this.#load(partition, end - this.#replayed) && this.#partitions.size < most) continue
       this.#onWaiting()
       return false
     }

@@ -1,5 +1,6 @@
 import type { ErrorName } from '../../error-codes.ts'
 import { StorageIoError } from '../../errors.ts'
+import { PARTITIONS_A_SLICE } from '../groups/record-weight.ts'
 import type { TransactionLog } from './log.ts'
 import { sizeOfTransaction, type Transaction } from './transaction.ts'
 
@@ -117,8 +118,10 @@ export class TransactionTable {
   listRefusal(): ErrorName | undefined {
     if (this.#isClosed) return 'COORDINATOR_NOT_AVAILABLE'
     const end = this.#read + RECORDS_A_SLICE
+    const most = this.#partitions.size + PARTITIONS_A_SLICE
     for (const partition of this.#served()) {
-      if (this.#load(partition, end - this.#read).status === 'loading') {
+      const { status } = this.#load(partition, end - this.#read)
+      if (status === 'loading' || this.#partitions.size >= most) {
         return 'COORDINATOR_LOAD_IN_PROGRESS'
       }
     }

@@ -1,0 +1,25 @@
+import { expect, it, onTestFinished } from 'vitest'
+import { inOneGo } from '../../../src/storage/index.ts'
+import { TransactionHarness } from '../../support/transaction-harness.ts'
+
+const ALL = { states: [], producerIds: [], durationMs: -1n, idPattern: null }
+const LOADING = 'COORDINATOR_LOAD_IN_PROGRESS'
+
+function harness(partitions: number): TransactionHarness {
+  const count = String(partitions)
+  const node = new TransactionHarness({
+    config: {
+      'offsets.topic.num.partitions': count,
+      'transaction.state.log.num.partitions': count,
+    },
+  })
+  onTestFinished(() => node.close())
+  return node
+}
+
+it('a listing reads only some of many empty partitions', () => {
+  const { groups, coordinator } = harness(70)
+  const list = (): unknown[] => [inOneGo(groups.listIds()), inOneGo(coordinator.list(ALL))]
+  expect(list()).toEqual([LOADING, LOADING])
+  expect(list()).toEqual([[], []])
+})
