@@ -7,7 +7,13 @@ import { ProtocolWriter } from '../../src/protocol/writer.ts'
 import { RESOURCE_TYPES } from '../../src/server/config/resource.ts'
 import { type Attack, connectAll, createTopics, createWide, fill, range } from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
-import { ALL_TRANSACTIONS, connectToCoordinators, offsetsOf, OUTSIDER } from './coordinators.ts'
+import {
+  ALL_TRANSACTIONS,
+  connectToCoordinators,
+  NEW_PRODUCER,
+  offsetsOf,
+  OUTSIDER,
+} from './coordinators.ts'
 import {
   ALTER_USER_SCRAM_CREDENTIALS,
   CONSUMER_GROUP_HEARTBEAT,
@@ -15,12 +21,14 @@ import {
   DESCRIBE_CONFIGS,
   DESCRIBE_USER_SCRAM_CREDENTIALS,
   INCREMENTAL_ALTER_CONFIGS,
+  INIT_PRODUCER_ID,
   LEAVE_GROUP,
   LIST_GROUPS,
   LIST_TRANSACTIONS,
   METADATA,
   OFFSET_COMMIT,
   OFFSET_FETCH,
+  WRITE_TXN_MARKERS,
 } from './exchanges.ts'
 
 const QUERY = {
@@ -302,5 +310,23 @@ export const ATTACKS_BY_ADMINISTRATION: readonly Attack[] = [
     beforeKill: (port) => createTopics(port, ['__transaction_state'], 10_000),
     run: (port) =>
       whenLoaded(port, (client) => client.call(LIST_TRANSACTIONS, 2, ALL_TRANSACTIONS)),
+  },
+  {
+    name: '400,000 markers in __transaction_state, read after a kill',
+    beforeKill: async (port) => {
+      // That of `id` is the last, so the start has not read it when the measuring begins.
+      await createTopics(port, ['__transaction_state'], 3356)
+      const client = await AttackClient.connect(port)
+      const topics = [
+        { name: '__transaction_state', partitionIndexes: range(20_000).map(() => 3355) },
+      ]
+      const marker = { producerId: 1n, producerEpoch: 0, coordinatorEpoch: 0, topics }
+      const markers = [{ ...marker, transactionResult: true, transactionVersion: 0 }]
+      for (let i = 0; i < 20; i++) await client.call(WRITE_TXN_MARKERS, 1, { markers })
+    },
+    run: (port) =>
+      whenLoaded(port, (client) =>
+        client.call(INIT_PRODUCER_ID, 4, { ...NEW_PRODUCER, transactionalId: 'id' }),
+      ),
   },
 ]

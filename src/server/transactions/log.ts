@@ -94,6 +94,7 @@ export class TransactionLog {
    * not the high watermark of a checkpoint covers it.
    * @param range.startOffset undefined for the log start
    * @param range.records the slice ends with the batch that reaches this number of records
+   * @param onRecord gets undefined for a marker, which clients can have written here
    * @returns the offset to continue at, undefined at the end
    * @throws UnsupportedVersionError, InvalidRecordError, CorruptBatchError for records that cannot be read: an id whose
    *   newest state is unknown cannot be coordinated
@@ -101,7 +102,7 @@ export class TransactionLog {
   read(
     partition: number,
     range: { readonly startOffset: bigint | undefined; readonly records: number },
-    onRecord: (read: ReadTransaction, weight: number) => void,
+    onRecord: (read: ReadTransaction | undefined, weight: number) => void,
   ): bigint | undefined {
     const target = this.#replicas.partition(TRANSACTIONS_TOPIC, partition)
     if (typeof target === 'string') return undefined
@@ -114,7 +115,11 @@ export class TransactionLog {
     })) {
       if (left <= 0) return batch.baseOffset
       batch.ensureValid()
-      if (batch.isControl) continue
+      if (batch.isControl) {
+        left--
+        onRecord(undefined, 1)
+        continue
+      }
       for (const { key, value } of batch.records()) {
         const weight = weightOf({ key, value })
         left -= weight

@@ -170,14 +170,10 @@ export class TransactionTable {
     if (loading.status !== 'loading') return loading
     const { transactions, nextOffset: startOffset } = loading
     try {
-      loading.nextOffset = this.log.read(
-        partition,
-        { startOffset, records },
-        ({ transactionalId, transaction }, weight) => {
-          this.#read += weight
-          this.#put(partition, transactionalId, transaction)
-        },
-      )
+      loading.nextOffset = this.log.read(partition, { startOffset, records }, (read, weight) => {
+        this.#read += weight
+        if (read !== undefined) this.#put(partition, read.transactionalId, read.transaction)
+      })
     } catch (error) {
       loading.status = 'failed'
       if (error instanceof StorageIoError) this.#refused.add(partition)

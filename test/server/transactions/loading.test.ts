@@ -1,4 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest'
+import { TRANSACTIONS_TOPIC } from '../../../src/server/transactions/log.ts'
 import { inOneGo } from '../../../src/storage/index.ts'
 import { TransactionHarness } from '../../support/transaction-harness.ts'
 
@@ -22,4 +23,17 @@ it('a listing reads only some of many empty partitions', () => {
   const list = (): unknown[] => [inOneGo(groups.listIds()), inOneGo(coordinator.list(ALL))]
   expect(list()).toEqual([LOADING, LOADING])
   expect(list()).toEqual([[], []])
+})
+
+it('markers in the log of transactions count for a slice, also those of several partitions', () => {
+  const { coordinator } = harness(2)
+  const marker = {
+    producerId: 1n,
+    producerEpoch: 0,
+    coordinatorEpoch: 0,
+    outcome: 'ABORT',
+  } as const
+  for (let i = 0; i < 3000; i++) void coordinator.writeMarker(TRANSACTIONS_TOPIC, i % 2, marker)
+  expect(inOneGo(coordinator.list(ALL))).toBe(LOADING)
+  expect(inOneGo(coordinator.list(ALL))).toEqual([])
 })
