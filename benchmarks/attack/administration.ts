@@ -20,6 +20,7 @@ import {
   DELETE_TOPICS,
   DESCRIBE_CONFIGS,
   DESCRIBE_USER_SCRAM_CREDENTIALS,
+  END_TXN,
   INCREMENTAL_ALTER_CONFIGS,
   INIT_PRODUCER_ID,
   LEAVE_GROUP,
@@ -28,6 +29,7 @@ import {
   METADATA,
   OFFSET_COMMIT,
   OFFSET_FETCH,
+  TXN_OFFSET_COMMIT,
   WRITE_TXN_MARKERS,
 } from './exchanges.ts'
 
@@ -46,6 +48,33 @@ async function whenLoaded(
     const errorCode = (await ask(client))?.errorCode
     if (errorCode !== ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS)
       return `error code ${errorCode} for request ${count}`
+  }
+}
+
+/** Opens a transaction for each count, with so many offsets of the group `g`. @returns what commits them all */
+async function openOverOffsets(
+  client: AttackClient,
+  counts: readonly number[],
+): Promise<() => Promise<void>> {
+  const ends: Buffer[] = []
+  for (const [i, count] of counts.entries()) {
+    const transactionalId = `id-${i}`
+    const begun = await client.call(INIT_PRODUCER_ID, 4, { ...NEW_PRODUCER, transactionalId })
+    const { producerId = -1n, producerEpoch = -1 } = begun ?? {}
+    const producer = { transactionalId, producerId, producerEpoch }
+    await client.call(TXN_OFFSET_COMMIT, 5, {
+      ...producer,
+      ...OUTSIDER,
+      groupId: 'g',
+      topics: offsetsOf(range(count)),
+    })
+    ends.push(frameOf(END_TXN.request, 5, { ...producer, committed: true }))
+  }
+  return async () => {
+    for (const frame of ends) {
+      client.socket.write(frame)
+      await client.receive()
+    }
   }
 }
 
@@ -328,5 +357,15 @@ export const ATTACKS_BY_ADMINISTRATION: readonly Attack[] = [
       whenLoaded(port, (client) =>
         client.call(INIT_PRODUCER_ID, 4, { ...NEW_PRODUCER, transactionalId: 'id' }),
       ),
+  },
+  {
+    name: '450 transactions over the same 2000 offsets that end before a small one',
+    run: async (port) => {
+      await createWide(port, 2000)
+      const client = await connectToCoordinators(port)
+      const commitAll = await openOverOffsets(client, [...range(450).map(() => 2000), 1])
+      await commitAll()
+      return 'done'
+    },
   },
 ]

@@ -236,7 +236,9 @@ export class OffsetStore {
     this.#ended.set(offsets, outcome)
     this.#endings++
     if (offsets.writtenCount > SETTLED_AT_ONCE) return true
-    for (const group of offsets.groups.keys()) this.#settle(group)
+    for (const group of offsets.groups.keys()) {
+      for (const key of offsets.keysOf(group)) this.#settleOne(offsets, key)
+    }
     return false
   }
 

@@ -241,3 +241,16 @@ it("a group's offsets are settled in steps, and a commit between two of them sta
   expect([300, 301, 302].map((i) => store.get(keyAt(i))?.offset)).toEqual([2n, undefined, 1n])
   expect(store.size).toBe(499)
 })
+
+it('the end of a small transaction does not settle a large one of the same group', () => {
+  const store = new OffsetStore()
+  const valueAt = (at: bigint): CommittedOffset =>
+    committedOffset({ offset: at, metadata: '', commitTimestamp: 0n }, at)
+  const keyAt = (partition: number): OffsetKey => ({ group: 'g', topic: 'a', partition })
+  for (let i = 0; i < 1000; i++) store.commitInTransaction(transactionOf(1n), keyAt(i), valueAt(1n))
+  store.commitInTransaction(transactionOf(2n), keyAt(0), valueAt(2n))
+  store.endTransactionLazily(transactionOf(1n), 'COMMIT')
+  expect(store.endTransactionLazily(transactionOf(2n), 'COMMIT')).toBe(false)
+  expect(store.settleNext()).toBe(true)
+  expect([0, 999].map((i) => store.get(keyAt(i))?.offset)).toEqual([2n, 1n])
+})
