@@ -17,6 +17,7 @@ import {
 import {
   ALTER_USER_SCRAM_CREDENTIALS,
   CONSUMER_GROUP_HEARTBEAT,
+  DELETE_GROUPS,
   DELETE_TOPICS,
   DESCRIBE_CONFIGS,
   DESCRIBE_USER_SCRAM_CREDENTIALS,
@@ -366,6 +367,34 @@ export const ATTACKS_BY_ADMINISTRATION: readonly Attack[] = [
       const commitAll = await openOverOffsets(client, [...range(450).map(() => 2000), 1])
       await commitAll()
       return 'done'
+    },
+  },
+  {
+    name: '450 transactions over the same 2000 offsets that end before a commit',
+    run: async (port) => {
+      await createWide(port, 2000)
+      const client = await connectToCoordinators(port)
+      const commitAll = await openOverOffsets(
+        client,
+        range(450).map(() => 2000),
+      )
+      await commitAll()
+      const commit = { ...OUTSIDER, retentionTimeMs: -1n, topics: offsetsOf(range(2000)) }
+      await client.call(OFFSET_COMMIT, 8, { ...commit, groupId: 'g' })
+      return 'done'
+    },
+  },
+  {
+    name: '450 transactions over the same 2000 offsets whose group is deleted',
+    run: async (port) => {
+      await createWide(port, 2000)
+      const client = await connectToCoordinators(port)
+      await openOverOffsets(
+        client,
+        range(450).map(() => 2000),
+      )
+      const answer = await client.call(DELETE_GROUPS, 2, { groupsNames: ['g'] })
+      return `error code ${answer?.results[0]?.errorCode}`
     },
   },
 ]
