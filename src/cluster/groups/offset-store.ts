@@ -122,7 +122,7 @@ class PendingOffsets extends OffsetMap<CommittedOffset> {
 
 /** The transactions over one offset, if there are several. */
 class SharedOffset extends Set<PendingOffsets> {
-  /** How many transactions had ended when these were last looked through. */
+  /** How many large transactions had ended when these were last looked through. */
   endings = -1
 }
 
@@ -147,6 +147,7 @@ export class OffsetStore {
   #endings = 0
   #metadataChars = 0
   #size = 0
+  #overlaps = 0
 
   /** The metadata of all offsets together, committed and pending. */
   get metadataChars(): number {
@@ -156,6 +157,11 @@ export class OffsetStore {
   /** The number of all offsets, committed and pending. */
   get size(): number {
     return this.#size
+  }
+
+  /** Pending offsets beside another transaction's over the same partition. A look at that offset may have to go through all. */
+  get overlaps(): number {
+    return this.#overlaps
   }
 
   get(key: OffsetKey): CommittedOffset | undefined {
@@ -206,10 +212,14 @@ export class OffsetStore {
     const owner = transactionKey(transaction)
     let offsets = this.#pending.get(owner)
     if (offsets === undefined) this.#pending.set(owner, (offsets = new PendingOffsets()))
-    this.#count(value, offsets.get(key))
+    // Transactions that have ended must not pile up over an offset.
+    this.#settleKey(key)
+    const before = offsets.get(key)
+    this.#count(value, before)
     offsets.set(key, this.#stored(value))
     offsets.writtenCount++
     const others = this.#transactions.get(key) ?? offsets
+    if (before === undefined && others !== offsets) this.#overlaps++
     if (others instanceof Set) others.add(offsets)
     else
       this.#transactions.set(
@@ -234,8 +244,10 @@ export class OffsetStore {
     this.#pending.delete(owner)
     if (offsets === undefined || offsets.groups.size === 0) return false
     this.#ended.set(offsets, outcome)
-    this.#endings++
-    if (offsets.writtenCount > SETTLED_AT_ONCE) return true
+    if (offsets.writtenCount > SETTLED_AT_ONCE) {
+      this.#endings++
+      return true
+    }
     for (const group of offsets.groups.keys()) {
       for (const key of offsets.keysOf(group)) this.#settleOne(offsets, key)
     }
@@ -294,8 +306,10 @@ export class OffsetStore {
     offsets.delete(key)
     if (offsets.groups.size === 0) this.#ended.delete(offsets)
     const open = this.#transactions.get(key)
-    if (open instanceof Set && open.size > 1) open.delete(offsets)
-    else this.#transactions.delete(key)
+    if (open instanceof Set && open.size > 1) {
+      open.delete(offsets)
+      this.#overlaps--
+    } else this.#transactions.delete(key)
     const before = this.#committed.get(key)
     const counts = isCommitted && (before === undefined || value.recordOffset > before.recordOffset)
     if (counts) this.#committed.set(key, value)
@@ -316,6 +330,8 @@ export class OffsetStore {
       this.#count(undefined, offsets.get(key))
       offsets.delete(key)
     }
+    const open = this.#transactions.get(key)
+    if (open instanceof Set) this.#overlaps -= open.size - 1
     this.#transactions.delete(key)
   }
 

@@ -25,6 +25,8 @@ const TXN_GROUP_NOT_FOUND_VERSION = 6
 
 /** Offsets that are looked at, or taken away, in one step. */
 const OFFSETS_AT_ONCE = 1000
+/** Of `OffsetStore.overlaps`; so many are gone through in 20 ms. */
+const MOST_OVERLAPS = 20_000
 
 export interface OffsetToCommit {
   readonly topic: string
@@ -205,6 +207,9 @@ export class GroupOffsets {
     }
     const coordinatorPartition = log.partitionFor(groupId)
     const transaction = producer && { producerId: producer.producerId, coordinatorPartition }
+    if (transaction !== undefined && this.#overlapsTooMuch(commit, transaction)) {
+      return 'COORDINATOR_LOAD_IN_PROGRESS'
+    }
     const { errors, hasRoom } = this.#admit(commit, transaction)
     const offsets = commit.offsets.filter((_, i) => errors[i] === 'NONE')
     const batch = hasRoom ? encoded : inOneGo(this.#encode({ ...commit, offsets }))
@@ -218,6 +223,16 @@ export class GroupOffsets {
       else store.commitInTransaction(transaction, keyOf(groupId, each), value)
     }
     return errors
+  }
+
+  #overlapsTooMuch({ groupId, offsets }: Commit, transaction: OffsetTransaction): boolean {
+    const store = this.#table.offsets
+    if (store.overlaps + offsets.length <= MOST_OVERLAPS) return false
+    const own = store.pendingOf(transaction)
+    const { length } = offsets
+      .map((each) => keyOf(groupId, each))
+      .filter((key) => own?.get(key) === undefined && store.isPending(key))
+    return length > 0 && store.overlaps + length > MOST_OVERLAPS
   }
 
   /** @returns an error for each offset, and whether none has met a limit of all groups together */

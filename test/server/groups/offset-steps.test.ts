@@ -158,6 +158,20 @@ it('the pending offsets of each transaction count against the limit', () => {
   expect(errors).toEqual(['NONE', 'NONE', 'POLICY_VIOLATION', 'NONE'])
 })
 
+it('transactions overlap in 20,000 offsets at most, and others go on', () => {
+  const { coordinator } = harness(100_000)
+  const commit = (producerId: bigint, asked = request(5000)): unknown => {
+    const steps = coordinator.commitTransactionalOffsets({ ...asked, producerId, producerEpoch: 0 })
+    const errors = inOneGo(steps)
+    return typeof errors === 'string' ? errors : errors[0]
+  }
+  for (const producerId of [1n, 2n, 3n, 4n, 5n, 5n]) expect(commit(producerId)).toBe('NONE')
+  expect(commit(6n, request(1))).toBe('COORDINATOR_LOAD_IN_PROGRESS')
+  expect(commit(6n, request(1, 'pay'))).toBe('NONE')
+  coordinator.transactionEnded(coordinator.partitionFor('g'), 1n, 'ABORT')
+  expect(commit(6n)).toBe('NONE')
+})
+
 it('a large transaction that is aborted frees its room although nobody looks at its group', () => {
   const { coordinator, clock } = harness(500)
   inOneGo(

@@ -138,6 +138,7 @@ it('plain and transactional commits, their ends and tombstones in any order', ()
       for (const [key, at] of model.committed) expected.set(key, BigInt(at))
       expect(new Map(seen)).toEqual(expected)
       expect(seen.length).toBe(expected.size)
+      expect(store.overlaps).toBe(model.pending.size - pending.size)
       for (const group of ['g', 'h']) {
         expect(store.hasPending(group)).toBe([...pending].some((key) => key.startsWith(group)))
       }
@@ -186,11 +187,11 @@ it('a large transaction that is settled later shows what one that is settled at 
           expect(seen).toEqual(expected)
         }
         for (const producerId of [1n, 2n]) lazy.endTransaction(transactionOf(producerId), 'ABORT')
-        const { size, metadataChars } = lazy
+        const { size, metadataChars, overlaps } = lazy
         const notes = ['g', 'h']
           .flatMap((group) => lazy.keysOf(group))
           .map((key) => eager.get(key)?.metadata)
-        expect([size, metadataChars]).toEqual([notes.length, notes.join('').length])
+        expect([size, metadataChars, overlaps]).toEqual([notes.length, notes.join('').length, 0])
       },
     ),
   )
@@ -253,4 +254,16 @@ it('the end of a small transaction does not settle a large one of the same group
   expect(store.endTransactionLazily(transactionOf(2n), 'COMMIT')).toBe(false)
   expect(store.settleNext()).toBe(true)
   expect([0, 999].map((i) => store.get(keyAt(i))?.offset)).toEqual([2n, 1n])
+})
+
+it('transactions that follow each other over the same offsets do not overlap', () => {
+  const store = new OffsetStore()
+  const value = committedOffset({ offset: 1n, metadata: '', commitTimestamp: 0n }, 0n)
+  for (const transaction of [1n, 2n, 3n].map(transactionOf)) {
+    for (let partition = 0; partition < 300; partition++) {
+      store.commitInTransaction(transaction, { group: 'g', topic: 'a', partition }, value)
+    }
+    store.endTransactionLazily(transaction, 'COMMIT')
+  }
+  expect([store.overlaps, store.size]).toEqual([0, 600])
 })
