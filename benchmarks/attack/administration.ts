@@ -1,3 +1,6 @@
+import { renameSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { ERROR_CODES } from '../../src/error-codes.ts'
 import { ALTER_REPLICA_LOG_DIRS_REQUEST } from '../../src/protocol/messages/alter-replica-log-dirs-request.ts'
 import { ALTER_REPLICA_LOG_DIRS_RESPONSE } from '../../src/protocol/messages/alter-replica-log-dirs-response.ts'
@@ -13,6 +16,7 @@ import {
   NEW_PRODUCER,
   offsetsOf,
   OUTSIDER,
+  sendMany,
 } from './coordinators.ts'
 import {
   ALTER_USER_SCRAM_CREDENTIALS,
@@ -77,6 +81,21 @@ async function openOverOffsets(
       await client.receive()
     }
   }
+}
+
+async function commitTo(client: AttackClient, groupId: string, count: number): Promise<number> {
+  const commit = { ...OUTSIDER, groupId, retentionTimeMs: -1n, topics: offsetsOf(range(count)) }
+  return (await client.call(OFFSET_COMMIT, 8, commit))?.topics[0]?.partitions[0]?.errorCode ?? -1
+}
+
+/** Moves the only partition of `__consumer_offsets` away for one commit, and waits until it takes commits again. */
+async function awayAndBack(client: AttackClient, root: string): Promise<string> {
+  const [dir, away] = [join(root, '__consumer_offsets-0'), join(root, '../away')]
+  renameSync(dir, away)
+  const errorCode = await commitTo(client, 'g', 1)
+  renameSync(away, dir)
+  while ((await commitTo(client, 'g', 1)) !== ERROR_CODES.NONE) await sleep(200)
+  return `error code ${errorCode}, then 0`
 }
 
 /** Sends a request, and leaves when the answer begins. */
@@ -395,6 +414,29 @@ export const ATTACKS_BY_ADMINISTRATION: readonly Attack[] = [
       )
       const answer = await client.call(DELETE_GROUPS, 2, { groupsNames: ['g'] })
       return `error code ${answer?.results[0]?.errorCode}`
+    },
+  },
+  {
+    name: '900,000 offsets in one partition of __consumer_offsets, whose folder goes and comes back',
+    run: async (port, root) => {
+      await createWide(port, 2000)
+      await createTopics(port, ['__consumer_offsets'])
+      const client = await connectToCoordinators(port)
+      for (const i of range(450)) await commitTo(client, `g${i}`, 2000)
+      return awayAndBack(client, root)
+    },
+  },
+  {
+    name: '190,000 groups in one partition of __consumer_offsets, whose folder goes and comes back',
+    run: async (port, root) => {
+      await createWide(port, 1)
+      await createTopics(port, ['__consumer_offsets'])
+      const client = await connectToCoordinators(port)
+      const commit = { ...OUTSIDER, retentionTimeMs: -1n, topics: offsetsOf([0]) }
+      await sendMany(client, 190_000, (i) =>
+        frameOf(OFFSET_COMMIT.request, 8, { ...commit, groupId: `${i}`.padEnd(100, 'g') }),
+      )
+      return awayAndBack(client, root)
     },
   },
 ]

@@ -335,6 +335,32 @@ export class OffsetStore {
     this.#transactions.delete(key)
   }
 
+  /** {@link remove} for all that a group has, in a small part of the time: it may be a million. */
+  removeGroup(group: string): void {
+    this.#drop(this.#committed, group)
+    const transactions = new Set<PendingOffsets>()
+    for (const partitions of this.#transactions.groups.get(group)?.values() ?? []) {
+      for (const open of partitions.values()) {
+        if (open instanceof Set) {
+          this.#overlaps -= open.size - 1
+          for (const offsets of open) transactions.add(offsets)
+        } else transactions.add(open)
+      }
+    }
+    this.#transactions.groups.delete(group)
+    for (const offsets of transactions) {
+      this.#drop(offsets, group)
+      if (offsets.groups.size === 0) this.#ended.delete(offsets)
+    }
+  }
+
+  #drop({ groups }: OffsetMap<CommittedOffset>, group: string): void {
+    for (const partitions of groups.get(group)?.values() ?? []) {
+      for (const value of partitions.values()) this.#count(undefined, value)
+    }
+    groups.delete(group)
+  }
+
   /** An open transaction may change the offset. */
   isPending(key: OffsetKey): boolean {
     this.#settleKey(key)

@@ -6,7 +6,6 @@ import {
 import type { GroupRecord } from '../../protocol/messages/group-records.ts'
 import type { ErrorName } from '../../error-codes.ts'
 import { StorageIoError } from '../../errors.ts'
-import { eachInSteps } from '../steps.ts'
 import { ClassicGroup } from './classic-group.ts'
 import type { Clock } from '../clock.ts'
 import { ConsumerGroup } from './consumer/group.ts'
@@ -284,7 +283,7 @@ export class GroupTable {
       ({ groupId }) => this.log.partitionFor(groupId) === partition,
     )
     for (const { groupId } of groups) {
-      for (const key of this.offsets.keysOf(groupId)) this.offsets.remove(key)
+      this.offsets.removeGroup(groupId)
       this.forget(groupId)
     }
     return groups
@@ -293,7 +292,7 @@ export class GroupTable {
   /** Leaves {@link unload} nothing to go through, in steps. No partition may be served meanwhile. */
   *forgetAll(onGone: (group: Group) => void): Steps<void> {
     for (const group of this.#groups.values()) {
-      yield* eachInSteps(this.offsets.eachOf(group.groupId), (key) => this.offsets.remove(key))
+      this.offsets.removeGroup(group.groupId)
       this.forget(group.groupId)
       onGone(group)
       yield
@@ -312,6 +311,7 @@ export class GroupTable {
 
   /** Takes a group and its offsets away, in the last step. Neither may change before that. */
   *delete(groupId: string): Steps<ErrorName> {
+    yield* this.offsets.settleInSteps(groupId)
     const keys = this.offsets.keysOf(groupId)
     const partition = this.log.partitionFor(groupId)
     const batch = yield* this.log.build(
@@ -321,7 +321,7 @@ export class GroupTable {
     )
     const appended = this.log.appendBatch(partition, batch)
     if (typeof appended === 'string') return appended
-    for (const key of keys) this.offsets.remove(key)
+    this.offsets.removeGroup(groupId)
     this.forget(groupId)
     return 'NONE'
   }
@@ -521,7 +521,7 @@ export class GroupTable {
       this.#otherKeys.delete(groupId)
       const group = this.#groups.get(groupId)
       const isBare = group?.type === 'classic' && group.protocolType === null
-      if (isBare && this.offsets.keysOf(groupId).length === 0) this.remove(groupId)
+      if (isBare && this.offsets.eachOf(groupId).next().done === true) this.remove(groupId)
       return
     }
     if (keys === undefined) this.#otherKeys.set(groupId, (keys = new Map<string, Buffer>()))

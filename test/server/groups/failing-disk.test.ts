@@ -96,13 +96,10 @@ it('groups are forgotten with the topic of their records', async () => {
   expect(afterTransaction(services, 9n)).toBe(9n)
 })
 
-it('the offsets of one partition are forgotten in steps with their topic', async () => {
+it('groups and their offsets are forgotten in steps with their topic', async () => {
   const { groups, topics, metadata } = await servedGroup()
   const request = commitOf(1n)
-  const offsets = request.offsets.flatMap((each) =>
-    Array.from({ length: 2000 }, (_, partition) => ({ ...each, partition })),
-  )
-  inOneGo(groups.commitOffsets({ ...request, offsets }))
+  for (let i = 0; i < 20; i++) inOneGo(groups.commitOffsets({ ...request, groupId: `g${i}` }))
   let steps = 0
   topics.onDelete = ({ name }) => {
     steps = [...groups.topicDeleted(name)].length
@@ -111,7 +108,7 @@ it('the offsets of one partition are forgotten in steps with their topic', async
   topics.delete(metadata.image.topics.get(OFFSETS_TOPIC) ?? expect.fail('no topic'))
   expect(steps).toBeGreaterThan(10)
   topics.create(OFFSETS_TOPIC, 2, new Map())
-  expect(groups.fetchOffsets('g', undefined, false)).toEqual([])
+  expect(groups.fetchOffsets('g0', undefined, false)).toEqual([])
 })
 
 it.each([

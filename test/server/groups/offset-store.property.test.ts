@@ -150,6 +150,7 @@ it('a large transaction that is settled later shows what one that is settled at 
   const then = fc.constantFrom(
     'nothing',
     'settle',
+    'removeGroup',
     'get',
     'isPending',
     'keysOf',
@@ -178,7 +179,10 @@ it('a large transaction that is settled later shows what one that is settled at 
               store.endTransaction(transactionOf(step.producerId), step.kind)
             else store.endTransactionLazily(transactionOf(step.producerId), step.kind)
             if (next === 'settle') store.settleNext()
-            if (next === 'settle' || next === 'nothing') return undefined
+            if (next === 'removeGroup' && store === lazy) store.removeGroup(key.group)
+            else if (next === 'removeGroup')
+              for (const each of store.keysOf(key.group)) store.remove(each)
+            if (next === 'settle' || next === 'nothing' || next === 'removeGroup') return undefined
             if (next === 'keysOf') return store.keysOf(key.group).map(textOf).sort()
             return next === 'get' || next === 'isPending'
               ? store[next](key)
