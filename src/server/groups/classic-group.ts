@@ -142,6 +142,11 @@ export class ClassicGroup {
     return this.#own.pendingMembers
   }
 
+  /** The size of {@link pendingMembers}. To ask for it takes no memory in a group that has only offsets. */
+  get pendingCount(): number {
+    return this.#roster?.pendingMembers.size ?? 0
+  }
+
   /** Members of this generation that have not synced. */
   get pendingSync(): Set<string> {
     return this.#own.pendingSync

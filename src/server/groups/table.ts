@@ -47,6 +47,7 @@ export const MAKE_ROOM = 'delete some with their offsets, or lower offsets.reten
 interface Loading {
   nextOffset: bigint | undefined
   isDone: boolean
+  /** Groups that have members. */
   readonly found: Set<string>
 }
 
@@ -91,7 +92,7 @@ export class GroupTable {
     readonly maxMembers: number
     /** Takes back an id with which nobody has joined. */
     readonly expirePending: (group: ClassicGroup, memberId: string) => void
-    /** Called for each loaded group. */
+    /** Called for each loaded group that has members. */
     readonly onLoaded: (group: Group) => void
     /** Called when there is work for {@link loadNext}. */
     readonly onWaiting: () => void
@@ -193,8 +194,7 @@ export class GroupTable {
     let most: ClassicGroup | undefined
     for (const group of this.#withMembers()) {
       count += memberCount(group)
-      if (group.type === 'classic' && group.pendingMembers.size > (most?.pendingMembers.size ?? 0))
-        most = group
+      if (group.type === 'classic' && group.pendingCount > (most?.pendingCount ?? 0)) most = group
     }
     if (count < this.#maxMembers) return true
     if (most !== undefined && most.groupId !== groupId) {
@@ -414,7 +414,7 @@ export class GroupTable {
     for (const groupId of found) {
       const group = this.#groups.get(groupId)
       if (group === undefined) continue
-      if (memberCount(group) > 0) this.occupy(group)
+      this.occupy(group)
       this.#onLoaded(group)
     }
     found.clear()
@@ -452,7 +452,9 @@ export class GroupTable {
     }
     const { record, offset, producerId } = event
     if (record.type !== 'LegacyOffsetCommit' && record.type !== 'OffsetCommit') {
-      found.add(this.#replayGroup(record))
+      const groupId = this.#replayGroup(record)
+      if ((this.#groups.get(groupId)?.members.size ?? 0) > 0) found.add(groupId)
+      else found.delete(groupId)
       return
     }
     const { key, value } = record
@@ -460,7 +462,6 @@ export class GroupTable {
       this.offsets.remove(key)
       return
     }
-    found.add(key.group)
     if (!this.#groups.has(key.group)) {
       this.#add(new ClassicGroup(key.group, this.clock))
     }
@@ -534,7 +535,7 @@ export class GroupTable {
 
 /** Those that have an id and have not joined with it yet count, too. */
 function memberCount(group: Group): number {
-  return group.members.size + (group.type === 'classic' ? group.pendingMembers.size : 0)
+  return group.members.size + (group.type === 'classic' ? group.pendingCount : 0)
 }
 
 function encoded(record: GroupRecord): CoordinatorRecord {

@@ -1,9 +1,10 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { randomUuid } from '../../../src/bytes/uuid.ts'
+import { randomUuid, ZERO_UUID } from '../../../src/bytes/uuid.ts'
 import { TopicPatterns } from '../../../src/server/groups/consumer/topic-patterns.ts'
-import { GroupTable } from '../../../src/server/groups/table.ts'
+import { GroupTable, type Group } from '../../../src/server/groups/table.ts'
 import { TURNS } from '../../../src/server/network/turns.ts'
+import { inOneGo } from '../../../src/storage/index.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 
 it('the topics of an expression are not written for a group that is half read', async () => {
@@ -97,4 +98,35 @@ it('a large group that keeps changing is not planned without a pause', () => {
     }
   }).toThrow('The group is changing.')
   expect(() => groups.heartbeat('g', 'last', 0, says)).not.toThrow()
+})
+
+/** A table over the log that `groups` has written. */
+function tableOver(groups: GroupHarness, onLoaded: (group: Group) => void = () => undefined) {
+  const { clock } = groups
+  const table = new GroupTable({
+    ...{ log: groups.groupLog(), clock, maxGroups: Infinity, maxMembers: Infinity, onLoaded },
+    ...{ expirePending: () => undefined, onWaiting: () => undefined },
+    onFailure: (error) => expect.fail(String(error)),
+  })
+  while (table.loadNext());
+  return table
+}
+
+function commit(groups: GroupHarness, groupId: string): void {
+  const offset = { topic: 'orders', partition: 0, offset: 7n, leaderEpoch: -1, metadata: '' }
+  const who = { groupId, memberId: '', groupInstanceId: null, generation: -1 }
+  const offsets = [{ ...offset, topicId: ZERO_UUID }]
+  inOneGo(groups.coordinator.commitOffsets({ ...who, retentionMs: -1n, apiVersion: 8, offsets }))
+}
+
+it('the end of a load concerns only groups with members', () => {
+  const groups = new GroupHarness()
+  onTestFinished(() => groups.close())
+  const join = { rebalanceTimeoutMs: 300_000, topicPartitions: [], subscribedTopicNames: [] }
+  commit(groups, 'offsets')
+  for (const groupId of ['left', 'stays']) groups.heartbeat(groupId, 'a', 0, join)
+  groups.heartbeat('left', 'a', -1)
+  const loaded: string[] = []
+  const table = tableOver(groups, ({ groupId }) => loaded.push(groupId))
+  expect([loaded, table.all().length]).toEqual([['stays'], 3])
 })

@@ -1,3 +1,5 @@
+import type { MetadataImage } from '../../../src/cluster/metadata/image.ts'
+import { GroupLog } from '../../../src/server/groups/log.ts'
 import { BrokerConfig } from '../../../src/server/config/broker-config.ts'
 import type { JoinAnswer, SyncAnswer } from '../../../src/server/groups/answers.ts'
 import type {
@@ -73,6 +75,13 @@ export class GroupHarness {
       onFailure: (error) => this.failures.push(error),
       ...this.#limits,
     })
+  }
+
+  /** The coordinator's log, for another reader. */
+  groupLog(): GroupLog {
+    const { replicas, clock } = this
+    const image = (): MetadataImage => this.#metadata.image
+    return new GroupLog({ replicas, image, clock, readOnly: false, config: this.#config })
   }
 
   /** The coordinator stops and another one reads what it has left. */
