@@ -6,6 +6,7 @@ import { RestartableTimer, type Clock } from '../clock.ts'
 import { GroupMember, sizeOfProtocols, type GroupProtocol } from './member.ts'
 import { topicsIn } from './subscribed-topics.ts'
 import { hashMapOrder, javaStringHash } from '../../bytes/java-order.ts'
+import { coordinatorHash } from './coordinator-partition.ts'
 
 /**
  * Empty: no members, perhaps offsets. PreparingRebalance: members must join again. CompletingRebalance: all have
@@ -65,6 +66,8 @@ const NO_MEMBERS: ReadonlyMap<string, GroupMember> = new Map()
 export class ClassicGroup {
   readonly type = 'classic'
   readonly groupId: string
+  /** `coordinatorHash` of its id. */
+  readonly idHash: number
   readonly #clock: Clock
   /** Undefined until somebody joins: most groups only keep offsets, and this takes a kilobyte. */
   #roster: Roster | undefined
@@ -90,6 +93,7 @@ export class ClassicGroup {
 
   constructor(groupId: string, clock: Clock) {
     this.groupId = groupId
+    this.idHash = coordinatorHash(groupId)
     this.#clock = clock
     this.#stateTimestamp = BigInt(clock.now())
   }

@@ -35,6 +35,9 @@ const CONSUMER_VERSION = 0
 /** Records that are read at a time: some milliseconds. */
 const RECORDS_A_SLICE = 2000
 
+/** Groups that are forgotten at a time. */
+const GROUPS_A_SLICE = 2000
+
 /** After the disk has refused to give records. */
 const READ_AGAIN_MS = 5000
 
@@ -72,6 +75,8 @@ export class GroupTable {
   readonly #partitions = new Map<number, Loading>()
   /** Partitions that are not served until they may be read again. */
   readonly #unreadable = new Set<number>()
+  /** Of unloaded partitions, and not forgotten yet. No partition begins to be read before they are. */
+  #leftovers: Group[] = []
   readonly #maxGroups: number
   readonly #maxMembers: number
   readonly #onLoaded: (group: Group) => void
@@ -135,7 +140,12 @@ export class GroupTable {
 
   /** Ask for a refusal first, which reads the group's partition. */
   find(groupId: string): Group | undefined {
-    return this.#groups.get(groupId)
+    const group = this.#groups.get(groupId)
+    return group === undefined || this.#isLeftover(group) ? undefined : group
+  }
+
+  #isLeftover({ idHash }: Group): boolean {
+    return this.#leftovers.length > 0 && !this.#partitions.has(idHash % this.log.partitionCount)
   }
 
   /** What changes with a group, but not with its offsets. */
@@ -235,7 +245,7 @@ export class GroupTable {
     for (let partition = 0; partition < this.log.partitionCount; partition++) {
       this.#load(partition, Infinity)
     }
-    return [...this.#groups.values()]
+    return [...this.#groups.values()].filter((group) => !this.#isLeftover(group))
   }
 
   /** Whether all partitions are loaded; loads the rest if it is small. */
@@ -257,7 +267,7 @@ export class GroupTable {
 
   /** Settles ended transactions and reads on, first what clients have asked for. @returns false when all is done */
   loadNext(): boolean {
-    if (this.offsets.settleNext()) return true
+    if (this.offsets.settleNext() || !this.#forgetLeftovers()) return true
     for (const partition of [
       ...this.#partitions.keys(),
       ...Array(this.log.partitionCount).keys(),
@@ -279,14 +289,23 @@ export class GroupTable {
   unload(partition: number): readonly Group[] {
     this.#partitions.delete(partition)
     this.#unreadable.delete(partition)
+    const { partitionCount } = this.log
     const groups = [...this.#groups.values()].filter(
-      ({ groupId }) => this.log.partitionFor(groupId) === partition,
+      ({ idHash }) => idHash % partitionCount === partition,
     )
-    for (const { groupId } of groups) {
-      this.offsets.removeGroup(groupId)
-      this.forget(groupId)
-    }
+    this.#leftovers = this.#leftovers.concat(groups)
+    if (!this.#forgetLeftovers()) this.#onWaiting()
     return groups
+  }
+
+  /** Forgets some. @returns whether none is left */
+  #forgetLeftovers(): boolean {
+    for (const group of this.#leftovers.splice(-GROUPS_A_SLICE)) {
+      if (this.#groups.get(group.groupId) !== group) continue
+      this.offsets.removeGroup(group.groupId)
+      this.forget(group.groupId)
+    }
+    return this.#leftovers.length === 0
   }
 
   /** Leaves {@link unload} nothing to go through, in steps. No partition may be served meanwhile. */
@@ -386,6 +405,7 @@ export class GroupTable {
     let loading = this.#partitions.get(partition)
     if (loading?.isDone !== true && !this.#serves(partition)) return true
     if (loading === undefined) {
+      if (!this.#forgetLeftovers()) return false
       loading = { nextOffset: undefined, isDone: false, found: new Set() }
       this.#partitions.set(partition, loading)
     }

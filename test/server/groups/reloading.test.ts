@@ -130,3 +130,18 @@ it('the end of a load concerns only groups with members', () => {
   const table = tableOver(groups, ({ groupId }) => loaded.push(groupId))
   expect([loaded, table.all().length]).toEqual([['stays'], 3])
 })
+
+it('many groups of an unloaded partition are gone at once, and forgotten before it is read again', () => {
+  const groups = new GroupHarness()
+  onTestFinished(() => groups.close())
+  const ids = Array.from({ length: 13_000 }, (_, i) => `g${i}`)
+  for (const groupId of ids) commit(groups, groupId)
+  const table = tableOver(groups)
+  const gone = table.unload(0).map(({ groupId }) => groupId)
+  expect(gone).toEqual(ids.filter((groupId) => table.log.partitionFor(groupId) === 0))
+  expect(table.offsets.size).toBe(ids.length - 2000)
+  expect(ids.filter((groupId) => table.find(groupId) === undefined)).toEqual(gone)
+  expect(table.refusal(gone[0] ?? '')).toBe('COORDINATOR_LOAD_IN_PROGRESS')
+  while (table.loadNext());
+  expect([table.all().length, table.offsets.size]).toEqual([ids.length, ids.length])
+})

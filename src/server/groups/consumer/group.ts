@@ -2,6 +2,7 @@ import { NOTHING_ASSIGNED, type Assignment } from '../../../assignors/assignment
 import { hashSetOrder, javaStringHash, TimelineMap } from '../../../bytes/java-order.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
 import { sizeOfProtocols } from '../member.ts'
+import { coordinatorHash } from '../coordinator-partition.ts'
 import {
   LEAVING,
   MEMBER_STATES,
@@ -37,6 +38,8 @@ const PARTITION_BYTES = 128
 export class ConsumerGroup {
   readonly type = 'consumer'
   readonly groupId: string
+  /** `coordinatorHash` of its id. */
+  readonly idHash: number
   readonly #members = new TimelineMap<ConsumerMember>()
   readonly #staticMembers = new Map<string, string>()
   readonly #targets = new Map<string, Assignment>()
@@ -66,6 +69,7 @@ export class ConsumerGroup {
 
   constructor(groupId: string) {
     this.groupId = groupId
+    this.idHash = coordinatorHash(groupId)
   }
 
   /** Raised by each record. */
