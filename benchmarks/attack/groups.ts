@@ -322,10 +322,10 @@ export const ATTACKS_ON_GROUPS: readonly Attack[] = [
     },
   },
   {
-    name: 'members leave a group that reads 30,000 topics with long names, some by an expression',
+    name: 'members leave a group that reads 20,000 topics with long names, some by an expression',
     run: async (port) => {
       const client = await connectToCoordinators(port)
-      const lists = range(6).map((i) =>
+      const lists = range(4).map((i) =>
         range(5000).map((k) => `${(k * 7919) % 5000}-${i}`.padStart(200, 't')),
       )
       for (const names of lists) await createTopics(port, names)

@@ -142,6 +142,7 @@ export class GroupLog {
       yield
     }
     const bytes = builder.build()
+    if (pauseAt > BYTES_A_STEP) yield
     return bytes && { bytes, isTransactional: producer !== undefined }
   }
 
@@ -196,6 +197,8 @@ export class GroupLog {
     const isolation = target.followers === undefined ? 'read_uncommitted' : 'log_end'
     for (const batch of target.log.batches({ startOffset, isolation, missesNothing: true })) {
       if (left <= 0) return batch.baseOffset
+      // Compaction keeps an empty one for each producer.
+      if (batch.count === 0) left--
       for (const record of batch.records()) {
         left -= weightOf(record)
         try {

@@ -94,7 +94,7 @@ export class TransactionLog {
    * not the high watermark of a checkpoint covers it.
    * @param range.startOffset undefined for the log start
    * @param range.records the slice ends with the batch that reaches this number of records
-   * @param onRecord gets undefined for a marker, which clients can have written here
+   * @param onRecord gets undefined for a marker, which clients can have written here, and for an empty batch
    * @returns the offset to continue at, undefined at the end
    * @throws UnsupportedVersionError, InvalidRecordError, CorruptBatchError for records that cannot be read: an id whose
    *   newest state is unknown cannot be coordinated
@@ -115,7 +115,7 @@ export class TransactionLog {
     })) {
       if (left <= 0) return batch.baseOffset
       batch.ensureValid()
-      if (batch.isControl) {
+      if (batch.isControl || batch.count === 0) {
         left--
         onRecord(undefined, 1)
         continue

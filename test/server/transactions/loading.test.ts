@@ -1,4 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest'
+import { writeRecordBatchHeader } from '../../../src/records/batch-builder.ts'
+import { RECORD_BATCH_OVERHEAD } from '../../../src/records/layout.ts'
+import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
 import { TRANSACTIONS_TOPIC } from '../../../src/server/transactions/log.ts'
 import { inOneGo } from '../../../src/storage/index.ts'
 import { TransactionHarness } from '../../support/transaction-harness.ts'
@@ -36,4 +39,25 @@ it('markers in the log of transactions count for a slice, also those of several 
   for (let i = 0; i < 3000; i++) void coordinator.writeMarker(TRANSACTIONS_TOPIC, i % 2, marker)
   expect(inOneGo(coordinator.list(ALL))).toBe(LOADING)
   expect(inOneGo(coordinator.list(ALL))).toEqual([])
+})
+
+it('batches that compaction has emptied count for a slice', () => {
+  const { groups, coordinator, replicas } = harness(1)
+  for (const topic of [OFFSETS_TOPIC, TRANSACTIONS_TOPIC]) {
+    const partition = replicas.partition(topic, 0)
+    if (typeof partition === 'string') expect.fail(partition)
+    for (let baseOffset = 0n; baseOffset < 3000n; baseOffset++) {
+      const header = Buffer.alloc(RECORD_BATCH_OVERHEAD)
+      writeRecordBatchHeader(header, {
+        ...{ baseOffset, lastOffsetDelta: 0, partitionLeaderEpoch: 0, attributes: 0 },
+        ...{ baseTimestamp: -1n, maxTimestamp: 1n, recordsCount: 0 },
+        ...{ producerId: baseOffset, producerEpoch: 0, baseSequence: 0 },
+      })
+      partition.log.appendAsFollower(header)
+    }
+    partition.log.updateHighWatermark(3000n)
+  }
+  const list = (): unknown[] => [inOneGo(groups.listIds()), inOneGo(coordinator.list(ALL))]
+  expect(list()).toEqual([LOADING, LOADING])
+  expect(list()).toEqual([[], []])
 })
