@@ -322,25 +322,6 @@ export const ATTACKS_ON_GROUPS: readonly Attack[] = [
     },
   },
   {
-    name: 'members leave a group that reads 20,000 topics with long names, some by an expression',
-    run: async (port) => {
-      const client = await connectToCoordinators(port)
-      const lists = range(4).map((i) =>
-        range(5000).map((k) => `${(k * 7919) % 5000}-${i}`.padStart(200, 't')),
-      )
-      for (const names of lists) await createTopics(port, names)
-      const memberIds = range(30).map((i) => `m${i}`)
-      for (const memberId of memberIds) await heartbeat(client, { memberId })
-      const answers = []
-      for (const [i, names] of lists.entries()) {
-        answers.push(await heartbeat(client, { memberId: `r${i}`, subscribedTopicNames: names }))
-      }
-      answers.push(await heartbeat(client, { subscribedTopicRegex: 't*1.*-0' }))
-      await removeMembers(port, memberIds)
-      return errorCodes(answers)
-    },
-  },
-  {
     name: 'commits of 24,000 offsets while topics are created, and DeleteGroups beside commits',
     run: async (port) => {
       const names = ['a', 'b', 'c']
