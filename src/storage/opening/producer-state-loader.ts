@@ -67,7 +67,7 @@ function max(...offsets: readonly bigint[]): bigint {
 
 /** Applies the batches of one segment from the one that holds `startOffset` up to byte position `end`. */
 function* replaySegment(
-  { producerState, highWatermark }: RebuildParams,
+  { producerState, highWatermark = -1n }: RebuildParams,
   segment: LogSegment,
   startOffset: bigint,
   end: number,
@@ -91,7 +91,9 @@ function* replaySegment(
         infos.put(producerId, info)
       }
       const txn = info.append(batch.isControl ? scanner.whole(batch) : batch)
-      if (txn !== undefined) completed.push(txn)
+      if (txn === undefined) continue
+      // A segment may have millions, and nothing is kept of those below the high watermark.
+      if (txn.lastOffset >= highWatermark || !info.forget(txn)) completed.push(txn)
     }
   } finally {
     scanner.close()

@@ -73,6 +73,11 @@ export class ProducerAppendInfo {
     return this.#started
   }
 
+  /** Takes a transaction that has just ended out of {@link startedTransactions}. @returns false if it began before this append */
+  forget({ firstOffset }: CompletedTxn): boolean {
+    return this.#started.at(-1)?.firstOffset === firstOffset && this.#started.pop() !== undefined
+  }
+
   /**
    * Checks `batch` and adds its effect; returns the transaction that it ends. An empty control batch does nothing.
    * @param transactionVersion of that transaction, see `LogAppend`
