@@ -39,7 +39,7 @@ export class LongWalks {
     if (offset >= log.logEndOffset) return true
     const segment = log.segments.findLast(({ baseOffset }) => baseOffset <= offset)
     if (segment === undefined || isShort(segment.approach(offset))) return true
-    this.#begin(log, segment.approach(offset))
+    this.#begin(log, walkPast(segment, offset, log.logEndOffset))
     return false
   }
 
@@ -51,6 +51,12 @@ export class LongWalks {
       .catch(() => undefined)
       .finally(() => this.#waiting.delete(log))
   }
+}
+
+/** Goes on to the end, because a consumer's next fetch lies further. */
+function* walkPast(segment: Log['segments'][number], offset: bigint, end: bigint): Steps<void> {
+  yield* segment.approach(offset)
+  yield* segment.approach(end)
 }
 
 /** Whether a walk ends, or fails, within two steps. Otherwise it is given up. */

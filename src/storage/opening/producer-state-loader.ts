@@ -72,7 +72,7 @@ function* replaySegment(
   startOffset: bigint,
   end: number,
 ): Steps<void> {
-  yield* segment.approach(startOffset)
+  if (segment.isReadOnly) yield* segment.approach(startOffset)
   const start = segment.translateOffsetAsKafka(startOffset)
   if (start === undefined) return
   const infos = new JavaLongHashMap<ProducerAppendInfo>()

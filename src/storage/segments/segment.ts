@@ -81,6 +81,7 @@ export class LogSegment {
   #maxTimestampSoFar: TimestampOffset | undefined
   #firstBatchTimestamp: bigint | undefined
   #waypoints: Waypoints | undefined
+  #passAppended: ReturnType<Waypoints['passing']> | undefined
 
   private constructor(
     context: SegmentContext,
@@ -118,6 +119,10 @@ export class LogSegment {
   /** Bytes of batches in the `.log` file. */
   get size(): number {
     return this.#log.size
+  }
+
+  get isReadOnly(): boolean {
+    return this.#context.readOnly
   }
 
   get logPath(): string {
@@ -247,6 +252,10 @@ export class LogSegment {
       this.#bytesSinceLastIndexEntry = 0
     }
     this.#bytesSinceLastIndexEntry += batch.sizeInBytes
+    if (this.#context.config.indexIntervalBytes < SPARSE_BYTES) return
+    // No walk would keep up with a busy producer.
+    this.#passAppended ??= (this.#waypoints ??= new Waypoints()).passing(lastOffset)
+    this.#passAppended(batch, position)
   }
 
   #raiseMaxTimestamp(timestamp: bigint, offset: bigint): TimestampOffset {
@@ -419,7 +428,7 @@ export class LogSegment {
     beforeCut: (bytes: number, reason: string) => void,
   ): Steps<number> {
     this.#indexes.reset()
-    this.#waypoints = undefined
+    this.#waypoints = this.#passAppended = undefined
     this.#maxTimestampSoFar = { timestamp: NO_TIMESTAMP, offset: this.baseOffset }
     const truncated = yield* recoverSegment(
       {
@@ -450,7 +459,7 @@ export class LogSegment {
   truncateTo(offset: bigint): number {
     const mapping = this.translateOffsetAsKafka(offset)
     this.#indexes.truncateTo(offset)
-    this.#waypoints = undefined
+    this.#waypoints = this.#passAppended = undefined
     let truncated = 0
     if (mapping !== undefined) {
       truncated = this.size - mapping.position

@@ -1,7 +1,8 @@
+import { rmSync, writeFileSync } from 'node:fs'
 import { expect, it, onTestFinished } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { LongWalks } from '../../../src/server/replicas/long-walks.ts'
-import { inOneGo, Log } from '../../../src/storage/index.ts'
+import { inOneGo, Log, type LogOptions } from '../../../src/storage/index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 function append(log: Log, count: number, valueBytes: number): void {
@@ -12,29 +13,54 @@ function append(log: Log, count: number, valueBytes: number): void {
   }
 }
 
-/** With 8000 batches in 3 MB. */
-function logWithInterval(bytes: number): Log {
-  const config = { 'index.interval.bytes': String(bytes) }
-  const log = Log.open(`${temporaryFolder()}/orders-0`, { config })
+const SPARSE = { 'index.interval.bytes': '1000000000' }
+
+function opened(dir: string, options: LogOptions): Log {
+  const log = Log.open(dir, options)
   onTestFinished(() => log.abandon())
+  return log
+}
+
+/** With 8000 batches in 3 MB. */
+function written(config: Readonly<Record<string, string>>): Log {
+  const log = opened(`${temporaryFolder()}/orders-0`, { config })
   append(log, 8000, 300)
   return log
 }
 
-it('a log with an ordinary index can be read at once', () => {
-  expect(new LongWalks().canRead(logWithInterval(4096), 7990n, 'read_committed')).toBe(true)
+function reopened(): Log {
+  const log = written(SPARSE)
+  log.close()
+  return opened(log.dir, { config: SPARSE })
+}
+
+it.each([{}, SPARSE])('what was appended with %o can be read at once', (config) => {
+  expect(new LongWalks().canRead(written(config), 7990n, 'read_committed')).toBe(true)
 })
 
-it('a log with a sparse index is walked in the background, and can be read then', async () => {
-  const [log, walks] = [logWithInterval(1e9), new LongWalks()]
-  const canRead = (): boolean => walks.canRead(log, 7990n, 'read_committed')
-  expect(canRead()).toBe(false)
-  await expect.poll(canRead).toBe(true)
-  expect(log.read(7990n).fetchOffset.position).toBe((log.sizeInBytes / 8000) * 7990)
+it('a segment with a sparse index is walked to its end in the background', async () => {
+  const [log, walks] = [reopened(), new LongWalks()]
+  const batchBytes = log.sizeInBytes / 8000
+  expect(walks.canRead(log, 3000n, 'read_committed')).toBe(false)
+  await expect
+    .poll(() => log.segments[0]?.waypoints?.positionFor(7990n))
+    .toBeGreaterThan(6000 * batchBytes)
+  expect(walks.canRead(log, 7990n, 'read_committed')).toBe(true)
+  expect(log.read(7990n).fetchOffset.position).toBe(7990 * batchBytes)
+})
+
+it('a log opens although its sparse index has a negative position', () => {
+  const log = reopened()
+  append(log, 20, 100_000)
+  log.close()
+  rmSync(`${log.dir}/00000000000000008020.snapshot`)
+  writeFileSync(`${log.dir}/00000000000000000000.index`, Buffer.from('00000005ffffffff', 'hex'))
+  const options = { config: SPARSE, cleanShutdown: true, recoveryPoint: 8020n }
+  expect(opened(log.dir, options).logEndOffset).toBe(8020n)
 })
 
 it('a truncation ends what a walk has found, also during the walk', () => {
-  const log = logWithInterval(1e9)
+  const log = reopened()
   const batchBytes = log.sizeInBytes / 8000
   const walk = log.segments[0]?.approach(7990n) ?? expect.fail('no segment')
   for (let i = 0; i < 6; i++) walk.next()
