@@ -33,6 +33,8 @@ interface Asked {
   readonly rights: Rights
   /** An error for all of them. */
   readonly refused?: ErrorName | undefined
+  /** In the place of COORDINATOR_LOAD_IN_PROGRESS, for a version that does not know it. */
+  readonly loading?: ErrorName
 }
 
 /** Writes in its last step. @returns an error for the whole, else one for each of the offsets */
@@ -52,7 +54,7 @@ export function* commitKnown(
     topicIdsOf(metadata, asked),
     () => attempt(metadata, asked, commit),
     function* () {
-      return yield* yield* attempt(metadata, asked, askAgain)
+      return yield* yield* attempt(metadata, asked, () => askAgain(asked))
     },
   )
   yield
@@ -76,9 +78,9 @@ function topicOf(image: MetadataImage, { byId }: Asked, topic: AskedTopic): Topi
   return byId ? image.topicsById.get(topic.topicId) : image.topics.get(topic.name)
 }
 
-function* askAgain(): Steps<ErrorName> {
+function* askAgain({ loading = 'COORDINATOR_LOAD_IN_PROGRESS' }: Asked): Steps<ErrorName> {
   yield
-  return 'COORDINATOR_LOAD_IN_PROGRESS'
+  return loading
 }
 
 /** @returns the steps that make the answer */

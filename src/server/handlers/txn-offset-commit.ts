@@ -45,7 +45,8 @@ export function txnOffsetCommitHandler(services: BrokerServices): ApiHandler {
     handle: (request, { apiVersion, connection, rights }) => {
       const byId = apiVersion >= TOPIC_ID_VERSION
       const unauthorized = authorizationError(request, rights)
-      const asked = { topics: request.topics, byId, rights, refused: unauthorized }
+      const loading = errorInVersion('COORDINATOR_LOAD_IN_PROGRESS', apiVersion)
+      const asked = { topics: request.topics, byId, rights, refused: unauthorized, loading }
       const answer = (
         verdict: Verdict,
       ): TxnOffsetCommitResponse | Promise<TxnOffsetCommitResponse> =>

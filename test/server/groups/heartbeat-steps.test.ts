@@ -90,6 +90,18 @@ it('a join is refused if the group changes in every pause, and succeeds later', 
   expect(described(groups).members).toHaveLength(2)
 })
 
+it('a member that is refused because its group changes keeps its session', () => {
+  const groups = harness()
+  groups.coordinator.rebalance('g')
+  groups.clock.advance(SESSION_MS - 1)
+  const steps = groups.heartbeatInSteps('g', 'a', 1)
+  expect(() => {
+    while (steps.next().done !== true) groups.coordinator.rebalance('g')
+  }).toThrow('The group is changing.')
+  groups.clock.advance(SESSION_MS - 1)
+  expect(described(groups).members).toHaveLength(1)
+})
+
 it('heartbeats wait in order, also behind a refused one, and keep their sessions', async () => {
   const groups = harness()
   const joining = groups.heartbeatInSteps('g', 'b', 0, JOIN)

@@ -125,7 +125,16 @@ export class ConsumerMembership {
   ): Steps<Result> {
     const { table } = this.options
     const stateOf = (): readonly unknown[] => table.stateOf(request.groupId)
-    return this.#queue.inOrder(request, undisturbed(stateOf, work, refuseChangingGroup))
+    const refuse = (): never => {
+      const group = table.refusal(request.groupId) ?? table.find(request.groupId)
+      if (typeof group === 'object' && group.type === 'consumer') {
+        // Who is refused is not silent.
+        const member = group.members.get(request.memberId)
+        if (member !== undefined) this.restartSession(group, member)
+      }
+      return refuseChangingGroup()
+    }
+    return this.#queue.inOrder(request, undisturbed(stateOf, work, refuse))
   }
 
   *#handle(request: HeartbeatRequest): Steps<HeartbeatAnswer> {
