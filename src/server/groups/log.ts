@@ -47,6 +47,8 @@ export type GroupEvent =
       readonly producerId: bigint
       readonly outcome: 'COMMIT' | 'ABORT'
     }
+  /** Compaction keeps one for each producer. */
+  | { readonly kind: 'empty batch' }
 
 /** The offset of the first written record, or the error for the client. */
 export type GroupAppend = { readonly baseOffset: bigint } | ErrorName
@@ -197,8 +199,10 @@ export class GroupLog {
     const isolation = target.followers === undefined ? 'read_uncommitted' : 'log_end'
     for (const batch of target.log.batches({ startOffset, isolation, missesNothing: true })) {
       if (left <= 0) return batch.baseOffset
-      // Compaction keeps an empty one for each producer.
-      if (batch.count === 0) left--
+      if (batch.count === 0) {
+        left--
+        onEvent({ kind: 'empty batch' })
+      }
       for (const record of batch.records()) {
         left -= weightOf(record)
         try {

@@ -190,7 +190,7 @@ export class GroupTable {
 
   *#withMembers(): Generator<Group, void, void> {
     for (const group of this.#occupied) {
-      if (memberCount(group) === 0) this.#occupied.delete(group)
+      if (memberCount(group) === 0 || this.#isLeftover(group)) this.#occupied.delete(group)
       else yield group
     }
   }
@@ -465,6 +465,7 @@ export class GroupTable {
 
   #replay(coordinatorPartition: number, event: GroupEvent, found: Set<string>): void {
     this.#replayed += event.kind === 'record' ? weightOf(event.raw) : 1
+    if (event.kind === 'empty batch') return
     if (event.kind === 'marker') {
       const { producerId, outcome } = event
       this.#endTransaction({ producerId, coordinatorPartition }, outcome)

@@ -41,12 +41,14 @@ it('markers in the log of transactions count for a slice, also those of several 
   expect(inOneGo(coordinator.list(ALL))).toEqual([])
 })
 
-it('batches that compaction has emptied count for a slice', () => {
-  const { groups, coordinator, replicas } = harness(1)
-  for (const topic of [OFFSETS_TOPIC, TRANSACTIONS_TOPIC]) {
-    const partition = replicas.partition(topic, 0)
+it('batches that compaction has emptied count for a slice, also those of several partitions', () => {
+  const { groups, coordinator, replicas } = harness(2)
+  const both = [OFFSETS_TOPIC, TRANSACTIONS_TOPIC]
+  for (const partition of both.flatMap((topic) =>
+    [0, 1].map((i) => replicas.partition(topic, i)),
+  )) {
     if (typeof partition === 'string') expect.fail(partition)
-    for (let baseOffset = 0n; baseOffset < 3000n; baseOffset++) {
+    for (let baseOffset = 0n; baseOffset < 1500n; baseOffset++) {
       const header = Buffer.alloc(RECORD_BATCH_OVERHEAD)
       writeRecordBatchHeader(header, {
         ...{ baseOffset, lastOffsetDelta: 0, partitionLeaderEpoch: 0, attributes: 0 },
@@ -55,7 +57,7 @@ it('batches that compaction has emptied count for a slice', () => {
       })
       partition.log.appendAsFollower(header)
     }
-    partition.log.updateHighWatermark(3000n)
+    partition.log.updateHighWatermark(1500n)
   }
   const list = (): unknown[] => [inOneGo(groups.listIds()), inOneGo(coordinator.list(ALL))]
   expect(list()).toEqual([LOADING, LOADING])
