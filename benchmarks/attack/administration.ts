@@ -46,7 +46,7 @@ const QUERY = {
 /** Asks again as long as the coordinator reads its log. */
 async function whenLoaded(
   port: number,
-  ask: (client: AttackClient) => Promise<{ readonly errorCode: number } | undefined>,
+  ask: (client: AttackClient) => Promise<{ readonly errorCode?: number | undefined } | undefined>,
 ): Promise<string> {
   const client = await AttackClient.connect(port)
   for (let count = 1; ; count++) {
@@ -86,6 +86,11 @@ async function openOverOffsets(
 async function commitTo(client: AttackClient, groupId: string, count: number): Promise<number> {
   const commit = { ...OUTSIDER, groupId, retentionTimeMs: -1n, topics: offsetsOf(range(count)) }
   return (await client.call(OFFSET_COMMIT, 8, commit))?.topics[0]?.partitions[0]?.errorCode ?? -1
+}
+
+/** The first partition of `wide`, again and again. */
+function repeatedOffsets(count: number): ReturnType<typeof offsetsOf> {
+  return offsetsOf(range(count).map(() => 0))
 }
 
 /** Moves the only partition of `__consumer_offsets` away for one commit, and waits until it takes commits again. */
@@ -438,5 +443,30 @@ export const ATTACKS_BY_ADMINISTRATION: readonly Attack[] = [
       )
       return awayAndBack(client, root)
     },
+  },
+  {
+    name: 'commits of 19,500 offsets each, read after a kill',
+    beforeKill: async (port) => {
+      await createWide(port, 1)
+      // That of `id` is the last, so the start has not read it when the measuring begins.
+      await createTopics(port, ['__consumer_offsets'], 3356)
+      const client = await connectToCoordinators(port)
+      const commit = {
+        ...OUTSIDER,
+        groupId: 'id',
+        retentionTimeMs: -1n,
+        topics: repeatedOffsets(19_500),
+      }
+      for (let i = 0; i < 3; i++) await client.call(OFFSET_COMMIT, 8, commit)
+    },
+    run: (port) =>
+      whenLoaded(port, (client) =>
+        client.call(OFFSET_FETCH, 7, {
+          groupId: 'id',
+          groups: [],
+          topics: null,
+          requireStable: false,
+        }),
+      ),
   },
 ]

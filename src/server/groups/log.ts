@@ -1,7 +1,7 @@
 import type { ErrorName } from '../../error-codes.ts'
 import { readGroupRecord, type CoordinatorRecord } from '../../protocol/coordinator-record.ts'
 import type { GroupRecord } from '../../protocol/messages/group-records.ts'
-import type { Batch } from '../../records/batch.ts'
+import type { Batch, ReadRecordsOptions } from '../../records/batch.ts'
 import { BatchBuilder } from '../../records/batch-builder.ts'
 import { readEndTransactionMarker } from '../../records/control-record.ts'
 import type { LogRecord } from '../../records/record.ts'
@@ -183,7 +183,7 @@ export class GroupLog {
    * Reads some records of a partition, up to its high watermark; a leader with followers reads to the end, because its high
    * watermark follows later. Records of unknown types and damaged records are skipped;
    * `onDamage` is called for the latter.
-   * @param range.records whole batches are read until this number of records is reached
+   * @param range.records the slice ends with the record that reaches this number, also inside a batch
    * @returns the offset to continue at, undefined at the end
    */
   read(
@@ -198,12 +198,20 @@ export class GroupLog {
     let left = range.records
     const isolation = target.followers === undefined ? 'read_uncommitted' : 'log_end'
     for (const batch of target.log.batches({ startOffset, isolation, missesNothing: true })) {
-      if (left <= 0) return batch.baseOffset
+      const from =
+        startOffset !== undefined && startOffset > batch.baseOffset ? startOffset : batch.baseOffset
+      if (left <= 0) return from
       if (batch.count === 0) {
         left--
         onEvent({ kind: 'empty batch' })
       }
-      for (const record of batch.records()) {
+      const doneCount = Number(from - batch.baseOffset)
+      const rest: ReadRecordsOptions = { accepts: ({ offsetDelta }) => offsetDelta >= doneCount }
+      for (const record of batch.records(doneCount > 0 ? rest : {})) {
+        // A damaged offset is no place to continue at.
+        const { offset } = record
+        if (left <= 0 && batch.magic >= 2 && offset > from && offset <= batch.lastOffset)
+          return offset
         left -= weightOf(record)
         try {
           const event = eventOf(batch, record)
