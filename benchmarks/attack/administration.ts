@@ -469,4 +469,23 @@ export const ATTACKS_BY_ADMINISTRATION: readonly Attack[] = [
         }),
       ),
   },
+  {
+    name: 'a commit of 24,900 offsets in 8 MB, and of one more whose metadata has no room',
+    run: async (port) => {
+      await createTopics(port, ['__consumer_offsets'], 1, { 'max.message.bytes': '9000000' })
+      await createWide(port, 200)
+      const client = await connectToCoordinators(port)
+      const committedMetadata = 'x'.repeat(4096)
+      const long = (partitions: readonly number[]): ReturnType<typeof offsetsOf> =>
+        offsetsOf(partitions).map((topic) => ({
+          ...topic,
+          partitions: topic.partitions.map((partition) => ({ ...partition, committedMetadata })),
+        }))
+      const commit = (groupId: string, topics: ReturnType<typeof offsetsOf>) =>
+        client.call(OFFSET_COMMIT, 8, { ...OUTSIDER, groupId, retentionTimeMs: -1n, topics })
+      for (const i of range(83)) await commit(`g${i}`, long(range(200)))
+      const answer = await commit('€'.repeat(90), [...repeatedOffsets(24_900), ...long([1])])
+      return `error codes ${answer?.topics.map(({ partitions }) => partitions[0]?.errorCode).join(', ')}`
+    },
+  },
 ]

@@ -27,6 +27,8 @@ const TXN_GROUP_NOT_FOUND_VERSION = 6
 const OFFSETS_AT_ONCE = 1000
 /** Of `OffsetStore.overlaps`; so many are gone through in 20 ms. */
 const MOST_OVERLAPS = 20_000
+/** Of a commit whose room keeps changing. */
+const MOST_ATTEMPTS = 3
 
 export interface OffsetToCommit {
   readonly topic: string
@@ -126,18 +128,19 @@ export class GroupOffsets {
   *commit(request: CommitRequest): Steps<ErrorName | readonly ErrorName[]> {
     const { groupId, memberId, offsets, retentionMs } = request
     const commit = { groupId, offsets, ...this.#timestamps(retentionMs) }
-    const batch = yield* this.#encode(commit)
-    const group = this.#groupOf(request, GROUP_NOT_FOUND_VERSION)
-    if (typeof group === 'string') return group
-    const error = checkCommit(group, request, request.apiVersion)
-    if (error !== undefined) return error
-    if (
-      group.type === 'classic' &&
-      (group.state === 'Stable' || group.state === 'PreparingRebalance')
-    ) {
-      this.#onCommit(group, memberId)
-    }
-    return this.#append(group, commit, batch)
+    return yield* this.#write(commit, () => {
+      const group = this.#groupOf(request, GROUP_NOT_FOUND_VERSION)
+      if (typeof group === 'string') return group
+      const error = checkCommit(group, request, request.apiVersion)
+      if (error !== undefined) return error
+      if (
+        group.type === 'classic' &&
+        (group.state === 'Stable' || group.state === 'PreparingRebalance')
+      ) {
+        this.#onCommit(group, memberId)
+      }
+      return group
+    })
   }
 
   /**
@@ -151,12 +154,11 @@ export class GroupOffsets {
     const { groupId, offsets, producerId, producerEpoch, guard } = request
     const producer = { producerId, producerEpoch }
     const commit = { groupId, offsets, producer, guard, ...this.#timestamps(-1n) }
-    const batch = yield* this.#encode(commit)
-    const group = this.#groupOf(request, TXN_GROUP_NOT_FOUND_VERSION)
-    if (typeof group === 'string') return group
-    const error = checkTransactionalCommit(group, request, request.apiVersion)
-    if (error !== undefined) return error
-    return this.#append(group, commit, batch)
+    return yield* this.#write(commit, () => {
+      const group = this.#groupOf(request, TXN_GROUP_NOT_FOUND_VERSION)
+      if (typeof group === 'string') return group
+      return checkTransactionalCommit(group, request, request.apiVersion) ?? group
+    })
   }
 
   /**
@@ -185,35 +187,54 @@ export class GroupOffsets {
     return { commitTimestamp: now, expireTimestamp }
   }
 
-  /** Without the offsets whose metadata is too long. */
   #encode(commit: Commit): Steps<GroupBatch> {
     const { log } = this.#table
     const { groupId, offsets, producer } = commit
     const level = this.#settings.level()
     return log.build(
       log.partitionFor(groupId),
-      offsets.filter(({ metadata }) => metadata.length <= this.#settings.metadataMaxChars),
+      offsets,
       (each) => offsetRecord(keyOf(groupId, each), valueOf(commit, each, -1n), level),
       producer,
     )
   }
 
-  /** Writes the offsets in one batch and takes them over. @param encoded is that batch, if there is room for all */
-  #append(group: Group, commit: Commit, encoded: GroupBatch): ErrorName | readonly ErrorName[] {
-    const { log, offsets: store } = this.#table
+  /**
+   * Writes the offsets in one batch and takes them over. If there is no room for some, the others are encoded again.
+   * @param check gives the group, if the commit is allowed now
+   */
+  *#write(commit: Commit, check: () => Group | ErrorName): Steps<ErrorName | readonly ErrorName[]> {
     const { groupId, producer } = commit
-    if (commit.offsets.some(({ topic }) => this.#deleted.has(topic))) {
-      return 'COORDINATOR_LOAD_IN_PROGRESS'
+    const { metadataMaxChars } = this.#settings
+    let offsets = commit.offsets.filter(({ metadata }) => metadata.length <= metadataMaxChars)
+    for (let attempt = 0; attempt < MOST_ATTEMPTS; attempt++) {
+      const encoded = { ...commit, offsets }
+      const batch = yield* this.#encode(encoded)
+      const group = check()
+      if (typeof group === 'string') return group
+      if (commit.offsets.some(({ topic }) => this.#deleted.has(topic))) break
+      const coordinatorPartition = this.#table.log.partitionFor(groupId)
+      const transaction = producer && { producerId: producer.producerId, coordinatorPartition }
+      if (transaction !== undefined && this.#overlapsTooMuch(commit, transaction)) break
+      const errors = this.#admit(commit, transaction)
+      offsets = commit.offsets.filter((_, i) => errors[i] === 'NONE')
+      const isEncoded =
+        offsets.length === encoded.offsets.length &&
+        offsets.every((each, i) => each === encoded.offsets[i])
+      if (isEncoded) return this.#append(group, encoded, batch, transaction) ?? errors
     }
-    const coordinatorPartition = log.partitionFor(groupId)
-    const transaction = producer && { producerId: producer.producerId, coordinatorPartition }
-    if (transaction !== undefined && this.#overlapsTooMuch(commit, transaction)) {
-      return 'COORDINATOR_LOAD_IN_PROGRESS'
-    }
-    const { errors, hasRoom } = this.#admit(commit, transaction)
-    const offsets = commit.offsets.filter((_, i) => errors[i] === 'NONE')
-    const batch = hasRoom ? encoded : inOneGo(this.#encode({ ...commit, offsets }))
-    const appended = log.appendBatch(coordinatorPartition, batch, commit.guard)
+    return 'COORDINATOR_LOAD_IN_PROGRESS'
+  }
+
+  #append(
+    group: Group,
+    commit: Commit,
+    batch: GroupBatch,
+    transaction: OffsetTransaction | undefined,
+  ): ErrorName | undefined {
+    const { log, offsets: store } = this.#table
+    const { groupId, offsets, guard } = commit
+    const appended = log.appendBatch(log.partitionFor(groupId), batch, guard)
     if (typeof appended === 'string') return appended
     group.commitCount++
     let recordOffset = appended.baseOffset
@@ -222,7 +243,7 @@ export class GroupOffsets {
       if (transaction === undefined) store.commit(keyOf(groupId, each), value)
       else store.commitInTransaction(transaction, keyOf(groupId, each), value)
     }
-    return errors
+    return undefined
   }
 
   #overlapsTooMuch({ groupId, offsets }: Commit, transaction: OffsetTransaction): boolean {
@@ -235,11 +256,11 @@ export class GroupOffsets {
     return length > 0 && store.overlaps + length > MOST_OVERLAPS
   }
 
-  /** @returns an error for each offset, and whether none has met a limit of all groups together */
+  /** @returns an error for each offset */
   #admit(
     { groupId, offsets }: Commit,
     transaction: OffsetTransaction | undefined,
-  ): { readonly errors: readonly ErrorName[]; readonly hasRoom: boolean } {
+  ): readonly ErrorName[] {
     const table = this.#table
     const { maxOffsets, metadataMaxChars, allMetadataMaxChars } = this.#settings
     // A pending offset is kept beside the committed one, and beside those of other transactions.
@@ -260,7 +281,7 @@ export class GroupOffsets {
         `${MAKE_ROOM}, or raise kafkats.max.committed.offsets`,
       )
     }
-    return { errors, hasRoom: freeOffsets >= 0 && freeChars >= 0 }
+    return errors
   }
 
   /** @returns an error for the whole, else the offsets that are wanted */

@@ -139,6 +139,28 @@ it.each(['delete', 'deleteOffsets'] as const)(
   },
 )
 
+it('a commit that meets a limit is encoded again in steps', () => {
+  const stepsWithRoomFor = (count: number): number => {
+    const groups = harness(count)
+    const { length } = [...groups.coordinator.commitOffsets(request(1000))]
+    expectOffsets(groups, count)
+    return length
+  }
+  expect(stepsWithRoomFor(999)).toBe(2 * stepsWithRoomFor(1000))
+})
+
+it('a commit whose room shrinks in every pause is refused for the moment', () => {
+  const groups = harness(500)
+  const { coordinator } = groups
+  let count = 0
+  const commit = (): unknown =>
+    inOneGo(coordinator.commitOffsets({ ...request(1), groupId: `h${count++}` }))
+  expect(harassed(coordinator.commitOffsets(request(500)), commit)).toBe(
+    'COORDINATOR_LOAD_IN_PROGRESS',
+  )
+  expectOffsets(groups, 0)
+})
+
 it('a commit with a long group id is encoded only as far as a batch reaches', () => {
   const { coordinator } = harness()
   const append = vi.spyOn(BatchBuilder.prototype, 'append')
