@@ -1,6 +1,6 @@
 import { JavaLongHashMap } from '../producers/java-long-hash-map.ts'
 import type { CompletedTxn, ProducerAppendInfo } from '../producers/append-info.ts'
-import type { ProducerState } from '../producers/state.ts'
+import { MANY_PRODUCERS, type ProducerState } from '../producers/state.ts'
 import type { Steps } from '../segments/in-one-go.ts'
 import type { LogSegment } from '../segments/segment.ts'
 import type { LogSegments } from '../segments/segments.ts'
@@ -75,15 +75,31 @@ function* replaySegment(
   if (segment.isReadOnly) yield* segment.approach(startOffset)
   const start = segment.translateOffsetAsKafka(startOffset)
   if (start === undefined) return
-  const infos = new JavaLongHashMap<ProducerAppendInfo>()
-  const completed: CompletedTxn[] = []
+  let infos = new JavaLongHashMap<ProducerAppendInfo>()
+  let completed: CompletedTxn[] = []
   const scanner = segment.scanner({ start: start.position, end, read: 'headers' })
   let count = 0
   const isStepOver = (): boolean => ++count % BATCHES_A_STEP === 0
+  function* takeOver(): Steps<void> {
+    for (const [, info] of infos.entries()) {
+      yield* producerState.updateInSteps(info)
+      if (isStepOver()) yield
+    }
+    for (const txn of completed) {
+      producerState.completeTxn(txn, highWatermark)
+      if (isStepOver()) yield
+    }
+  }
   try {
     for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
       if (isStepOver()) yield
       if (!batch.hasProducerId) continue
+      if (infos.size >= MANY_PRODUCERS) {
+        yield* takeOver()
+        yield* producerState.shedExpired()
+        infos = new JavaLongHashMap()
+        completed = []
+      }
       const { producerId } = batch
       let info = infos.get(producerId)
       if (info === undefined) {
@@ -98,12 +114,5 @@ function* replaySegment(
   } finally {
     scanner.close()
   }
-  for (const [, info] of infos.entries()) {
-    yield* producerState.updateInSteps(info)
-    if (isStepOver()) yield
-  }
-  for (const txn of completed) {
-    producerState.completeTxn(txn, highWatermark)
-    if (isStepOver()) yield
-  }
+  yield* takeOver()
 }

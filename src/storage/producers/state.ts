@@ -22,6 +22,9 @@ import {
 import { ProducerStateEntry } from './state-entry.ts'
 import { Verifications, type VerificationGuard, type VerificationRequest } from './verification.ts'
 
+/** More than `serve` lets a partition have at a time. */
+export const MANY_PRODUCERS = 400_000
+
 interface Txn {
   readonly producerId: bigint
   readonly firstOffset: bigint
@@ -51,6 +54,7 @@ export class ProducerState {
   readonly #producers = new JavaLongHashMap<ProducerStateEntry>()
   /** By first offset; see {@link #oldestFirst}. */
   readonly #ongoing = new Map<bigint, Txn>()
+  #shedAt = MANY_PRODUCERS
   #isSorted = true
   /** No open transaction begins above it. */
   #newestStart = -1n
@@ -263,6 +267,16 @@ export class ProducerState {
     while (steps.next().done !== true) {
       if (++count % PRODUCERS_A_STEP === 0) yield
     }
+  }
+
+  /**
+   * For a replay, which meets all producers of a segment: {@link removeExpiredProducers} if they are many. Kafka keeps them until it
+   * loads the snapshot.
+   */
+  *shedExpired(): Generator<void, void, void> {
+    if (this.#producers.size < this.#shedAt) return
+    yield* this.removeExpiredProducers()
+    this.#shedAt = Math.max(MANY_PRODUCERS, 2 * this.#producers.size)
   }
 
   #isExpired(entry: ProducerStateEntry, now: bigint): boolean {

@@ -64,6 +64,7 @@ export function* recoverSegment(
       const { position } = scanner
       if (position >= stepEnd) {
         yield
+        yield* params.producerState.shedExpired()
         stepEnd = position + STEP_BYTES
       }
       const header = known?.headerAt(position)
@@ -135,5 +136,6 @@ function replay(
   const completed = producerState.replay(batch.isControl ? scanner.whole(batch) : batch)
   if (completed === undefined) return
   segment.updateTxnIndex(completed, producerState.lastStableOffset(completed))
-  producerState.completeTxn(completed)
+  // This state only becomes a snapshot, which has no transactions that have ended.
+  producerState.completeTxn(completed, completed.lastOffset + 1n)
 }
