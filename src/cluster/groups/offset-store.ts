@@ -387,12 +387,14 @@ export class OffsetStore {
     }
   }
 
-  /** What all groups have of a topic, committed or pending. Offsets may be removed meanwhile. */
-  *keysOfTopic(topic: string): Generator<OffsetKey, void, void> {
+  /** What all groups have of a topic, committed or pending, and undefined for a group that has nothing of it. Offsets may be removed meanwhile. */
+  *keysOfTopic(topic: string): Generator<OffsetKey | undefined, void, void> {
     // In this order, because pending offsets may be committed meanwhile.
     for (const { groups } of [this.#transactions, this.#committed]) {
       for (const [group, topics] of groups) {
-        for (const partition of topics.get(topic)?.keys() ?? []) yield { group, topic, partition }
+        const partitions = topics.get(topic)
+        if (partitions === undefined) yield
+        else for (const partition of partitions.keys()) yield { group, topic, partition }
       }
     }
   }

@@ -363,8 +363,10 @@ export class GroupOffsets {
       // Partitions that are not loaded yet hold offsets too.
       while (this.#table.loadNext()) yield
       let some: OffsetKey[] = []
+      let looked = 0
       for (const key of offsets.keysOfTopic(topic)) {
-        if (some.push(key) < OFFSETS_AT_ONCE) continue
+        if (key !== undefined) some.push(key)
+        if (++looked % OFFSETS_AT_ONCE > 0) continue
         this.#bury(some)
         some = []
         yield

@@ -145,3 +145,10 @@ it('many groups of an unloaded partition are gone at once, and forgotten before 
   while (table.loadNext());
   expect([table.all().length, table.offsets.size]).toEqual([ids.length, ids.length])
 })
+
+it('groups that have nothing of a deleted topic are looked through in steps', () => {
+  const groups = new GroupHarness()
+  onTestFinished(() => groups.close())
+  for (let i = 0; i < 2000; i++) commit(groups, `g${i}`)
+  expect([...groups.coordinator.topicDeleted('pay')]).toHaveLength(2)
+})
