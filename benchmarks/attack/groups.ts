@@ -6,7 +6,13 @@ import type { JoinGroupRequest } from '../../src/protocol/messages/join-group-re
 import { ProtocolWriter } from '../../src/protocol/writer.ts'
 import { answeredOf, type Attack, connectAll, createTopics, createWide, range } from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
-import { connectToCoordinators, NEW_PRODUCER, offsetsOf, OUTSIDER } from './coordinators.ts'
+import {
+  connectToCoordinators,
+  NEW_PRODUCER,
+  offsetsOf,
+  OUTSIDER,
+  sendMany,
+} from './coordinators.ts'
 import {
   CONSUMER_GROUP_HEARTBEAT,
   CREATE_PARTITIONS,
@@ -348,6 +354,30 @@ export const ATTACKS_ON_GROUPS: readonly Attack[] = [
       const deletion = client.call(DELETE_GROUPS, 2, { groupsNames: ['g'.repeat(200)] })
       const deleted = await beside(deletion, () => commit(other, 1))
       return `${errorCodes(committed?.topics[0]?.partitions)}; ${errorCodes(deleted?.results)}`
+    },
+  },
+  {
+    name: 'TxnOffsetCommit of a million made-up producers, without a coordinator of transactions',
+    run: async (port) => {
+      const client = await AttackClient.connect(port)
+      const commit = {
+        ...OUTSIDER,
+        transactionalId: 'x',
+        groupId: 'g',
+        producerEpoch: 0,
+        topics: [],
+      }
+      const frame = frameOf(TXN_OFFSET_COMMIT.request, 3, { ...commit, producerId: 0x7e7e7e7en })
+      const at = frame.indexOf('~~~~')
+      const end = performance.now() + 75_000
+      let count = 0
+      while (count < 1_100_000 && performance.now() < end) {
+        await sendMany(client, 10_000, () => {
+          frame.writeInt32BE(count++, at)
+          return Buffer.from(frame)
+        })
+      }
+      return `${count} producers`
     },
   },
 ]

@@ -81,11 +81,15 @@ function* verify(
   request: TxnOffsetCommitRequest,
   apiVersion: number,
 ): Steps<Verdict | Promise<Verdict>> {
-  const { groupId } = request
+  const { groupId, producerId } = request
   if (groupId === '') return 'INVALID_GROUP_ID'
   yield* topics.internal(OFFSETS_TOPIC)
   const partition = replicas.partition(OFFSETS_TOPIC, groups.partitionFor(groupId))
   if (typeof partition === 'string') return coordinatorError(partition)
+  // The log keeps each id that it is asked about. No marker could end the transaction of a negative one.
+  if (producerId < 0n) return 'INVALID_PRODUCER_ID_MAPPING'
+  if (partition.writeFailure === undefined && !replicas.producers.admits(partition.log, producerId))
+    return 'COORDINATOR_LOAD_IN_PROGRESS'
   const verdicts = verification.verifyPatiently(
     request,
     [{ partition, baseSequence: -1 }],

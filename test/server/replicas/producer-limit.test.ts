@@ -3,9 +3,12 @@ import { ERROR_CODES } from '../../../src/error-codes.ts'
 import { ZERO_UUID } from '../../../src/protocol/reader.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { ProducerLimit } from '../../../src/server/replicas/producer-limit.ts'
+import { coordinatorPartition } from '../../../src/server/groups/coordinator-partition.ts'
+import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
+import { callJson, errorsOf } from '../../support/protocol/json-requests.ts'
 import { PRODUCE } from '../../support/server/byte-requests.ts'
 import { ID, openTransaction } from '../../support/server/open-transaction.ts'
-import { served } from '../../support/server/served.ts'
+import { connected, served } from '../../support/server/served.ts'
 
 it('counts the producers of all partitions, and refuses only new ones', async () => {
   const { logs } = await served({ topics: { orders: { partitions: 2 } } })
@@ -93,4 +96,26 @@ it('after a refusal for the number of producers, new ones begin with sequence 0 
   now.mockReturnValue(31_001)
   expect(admits(1)).toBe(true)
   now.mockRestore()
+})
+
+it('a commit of offsets in a transaction leaves no producer above the limit, or with a negative id', async () => {
+  const broker = await served({ topics: { orders: {} } })
+  const client = await connected(broker)
+  const commit = async (producerId: number): Promise<number | undefined> => {
+    const partitions = [{ partitionIndex: 0, committedOffset: 1, committedMetadata: '' }]
+    const topics = [{ name: 'orders', partitions }]
+    const request = { transactionalId: ID, groupId: 'g', producerId, producerEpoch: 0, topics }
+    return errorsOf(await callJson(client, 'TxnOffsetCommit', 4, request)).get('orders-0')
+  }
+  expect(await commit(7)).toBe(ERROR_CODES.COORDINATOR_NOT_AVAILABLE)
+  const name = `${OFFSETS_TOPIC}-${coordinatorPartition('g', 50)}`
+  const { producerState } = broker.logs.logs.get(name)?.log ?? expect.fail('no log')
+  const full = vi.spyOn(producerState, 'size', 'get').mockReturnValue(350_000)
+  expect([await commit(7), await commit(8), await commit(-2)]).toEqual([
+    ERROR_CODES.COORDINATOR_NOT_AVAILABLE,
+    ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS,
+    ERROR_CODES.INVALID_PRODUCER_ID_MAPPING,
+  ])
+  full.mockRestore()
+  expect(producerState.verificationCount).toBe(1)
 })
