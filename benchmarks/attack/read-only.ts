@@ -2,8 +2,10 @@ import { strict as assert } from 'node:assert'
 import { readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { crc32c } from '../../src/bytes/checksum.ts'
 import { ERROR_CODES } from '../../src/error-codes.ts'
-import { BatchBuilder } from '../../src/records/batch-builder.ts'
+import { BatchBuilder, buildEndTransactionMarker } from '../../src/records/batch-builder.ts'
+import { ABORTED_TXN_BYTES, writeAbortedTxn } from '../../src/storage/segments/txn-index.ts'
 import { type Attack, batch, createTopics, fetchOf, produceTo, range } from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
 import {
@@ -81,6 +83,56 @@ async function rollAndRemove(port: number, root: string, files: RegExp): Promise
   await client.call(PRODUCE, 9, produceTo([{ name: 't', records: builder.build() ?? null }]))
   const dir = join(root, 't-0')
   for (const name of readdirSync(dir)) if (files.test(name)) rmSync(join(dir, name))
+}
+
+/** Writes a full segment of `t`, in which one transaction is open while so many are aborted. Clients would take minutes. */
+function writeAborts(root: string, count: number): void {
+  const timestamp = BigInt(Date.now())
+  const transaction = (producerId: bigint, type: 'ABORT' | 'COMMIT'): [Buffer, Buffer] => {
+    const producer = { producerId, producerEpoch: 0 }
+    const builder = new BatchBuilder({ ...producer, baseSequence: 0, isTransactional: true })
+    builder.append(timestamp, { key: null, value: null })
+    const marker = buildEndTransactionMarker(
+      { type, coordinatorEpoch: 0 },
+      { ...producer, timestamp },
+    )
+    return [builder.build() ?? assert.fail('no batch'), marker]
+  }
+  const [[begin, end], aborted] = [transaction(1n, 'COMMIT'), transaction(2n, 'ABORT')]
+  const log = Buffer.alloc((count + 1) * (begin.length + end.length))
+  const txnindex = Buffer.alloc(count * ABORTED_TXN_BYTES)
+  const entries: number[] = []
+  let [offset, position] = [0, 0]
+  const put = (bytes: Buffer): void => {
+    if (offset % 60 === 59) entries.push(offset, position)
+    bytes.copy(log, position)
+    log.writeUInt32BE(offset++, position + 4)
+    position += bytes.length
+  }
+  put(begin)
+  for (let i = 0; i < count; i++) {
+    const offsets = { firstOffset: BigInt(offset), lastOffset: BigInt(offset + 1) }
+    writeAbortedTxn(txnindex, i * ABORTED_TXN_BYTES, {
+      producerId: 2n,
+      ...offsets,
+      lastStableOffset: 0n,
+    })
+    aborted.forEach(put)
+  }
+  put(end)
+  const timeindex = Buffer.alloc(12)
+  timeindex.writeBigInt64BE(timestamp)
+  const snapshot = Buffer.alloc(10)
+  snapshot.writeInt16BE(1)
+  snapshot.writeUInt32BE(crc32c(snapshot.subarray(6)), 2)
+  const write = (base: number, files: Readonly<Record<string, Buffer | string>>): void => {
+    for (const [suffix, bytes] of Object.entries(files))
+      writeFileSync(join(root, 't-0', `${String(base).padStart(20, '0')}.${suffix}`), bytes)
+  }
+  const index = Buffer.from(Int32Array.from(entries).buffer).swap32()
+  write(0, { log, index, timeindex, txnindex })
+  write(offset, { log: '', index: '', timeindex: '', snapshot })
+  writeFileSync(join(root, 'recovery-point-offset-checkpoint'), `0\n1\nt 0 ${offset}\n`)
 }
 
 async function searchLargest(port: number): Promise<string> {
@@ -224,5 +276,13 @@ export const ATTACKS_ON_A_MOUNT: readonly Attack[] = [
       writeFileSync(join(root, 'recovery-point-offset-checkpoint'), '0\n1\nt 0 300001\n')
     },
     run: firstFetch(0, 299_990n),
+  },
+  {
+    name: 'two million aborted transactions under a long one in an older segment, after a kill',
+    beforeKill: async (port, root) => {
+      await withTopic(port)
+      writeAborts(root, 2_000_000)
+    },
+    run: firstFetch(1, 1000n),
   },
 ]

@@ -309,7 +309,7 @@ export class TransactionIndex {
     return this.#file
   }
 
-  /** Throws a {@link CorruptIndexError} for a marker below the segment. */
+  /** Throws a {@link CorruptIndexError} for a marker below the segment. Later searches need not read all entries again. */
   sanityCheck(): void {
     let position = 0
     for (const txn of this.abortedTxns()) {
@@ -319,6 +319,7 @@ export class TransactionIndex {
           { file: this.#path, position, offset: txn.lastOffset },
         )
       }
+      this.#note(position / ABORTED_TXN_BYTES, txn.firstOffset, txn.lastStableOffset)
       position += ABORTED_TXN_BYTES
     }
   }

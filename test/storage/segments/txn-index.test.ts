@@ -204,3 +204,21 @@ describe('collecting and truncating', () => {
     expect(index.allAbortedTxns()).toEqual(many.slice(0, 700))
   })
 })
+
+test('after the check of an opening, a search passes over what cannot concern it', () => {
+  const bytes = Buffer.alloc(1000 * ABORTED_TXN_BYTES)
+  const all = Array.from({ length: 1000 }, (_, i) =>
+    txn(7n, BigInt(2 * i + 3), BigInt(2 * i + 4), 0n),
+  )
+  all.forEach((each, i) => writeAbortedTxn(bytes, i * ABORTED_TXN_BYTES, each))
+  fs.writeFileSync(path, bytes)
+  const index = open()
+  index.sanityCheck()
+  // Who reads the second half fails.
+  fs.writeFileSync(path, bytes.fill(0x7f, bytes.length / 2))
+  expect(index.collectAbortedTxns(3n, 7n, abortedTxnAt)).toEqual({
+    abortedTxns: all.slice(0, 2),
+    isComplete: false,
+  })
+  index.close()
+})
