@@ -285,4 +285,18 @@ export const ATTACKS_ON_A_MOUNT: readonly Attack[] = [
     },
     run: firstFetch(1, 1000n),
   },
+  {
+    name: 'a log with 20,000 leader epochs among 2000 others, after a kill',
+    beforeKill: async (port, root) => {
+      const client = await withTopic(port)
+      await createTopics(port, ['a'], 2000)
+      const builder = new BatchBuilder()
+      const epochs = range(20_000)
+      epochs.forEach(() => builder.append(BigInt(Date.now()), { key: null, value: null }))
+      await client.call(PRODUCE, 9, produceTo([{ name: 't', records: builder.build() ?? null }]))
+      const lines = [0, epochs.length, ...epochs.map((epoch) => `${epoch} ${epoch}`)]
+      writeFileSync(join(root, 't-0', 'leader-epoch-checkpoint'), `${lines.join('\n')}\n`)
+    },
+    run: firstFetch(0),
+  },
 ]

@@ -51,7 +51,13 @@ export class LeaderEpochs {
     write: (entries: readonly EpochEntry[]) => void = () => undefined,
   ) {
     this.#write = write
-    for (const { epoch, startOffset } of entries) this.#assign(epoch, startOffset)
+    for (const { epoch, startOffset } of entries) {
+      const { latest } = this
+      const rises = latest !== undefined && epoch > latest.epoch && startOffset > latest.startOffset
+      // An assignment copies all, and there may be tens of thousands.
+      if (rises) this.#entries.push({ epoch, startOffset })
+      else this.#assign(epoch, startOffset)
+    }
   }
 
   /** Epochs kept in a file, which is created empty when absent. */

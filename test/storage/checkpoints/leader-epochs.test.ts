@@ -1,6 +1,6 @@
 import * as fs from 'node:fs'
 import { join } from 'node:path'
-import { beforeEach, describe, expect, test } from 'vitest'
+import { beforeEach, describe, expect, test, vi } from 'vitest'
 import { CorruptCheckpointError, InvalidArgumentError } from '../../../src/errors.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { LeaderEpochs } from '../../../src/storage/checkpoints/leader-epochs.ts'
@@ -216,4 +216,13 @@ describe('the file', () => {
     fs.writeFileSync(path, text)
     expect(() => LeaderEpochs.open(diskFileSystem, path)).toThrow(CorruptCheckpointError)
   })
+})
+
+test('entries that rise are not copied for each one that is read', () => {
+  const pairs = Array.from({ length: 1000 }, (_, i) => [i, BigInt(i)] as const)
+  const slice = vi.spyOn(Array.prototype, 'slice')
+  const epochs = epochsOf(pairs)
+  const copies = slice.mock.calls.length
+  slice.mockRestore()
+  expect([copies, pairsOf(epochs)]).toEqual([1, pairs])
 })
