@@ -88,7 +88,10 @@ function* verify(
   if (typeof partition === 'string') return coordinatorError(partition)
   // The log keeps each id that it is asked about. No marker could end the transaction of a negative one.
   if (producerId < 0n) return 'INVALID_PRODUCER_ID_MAPPING'
-  if (partition.writeFailure === undefined && !replicas.producers.admits(partition.log, producerId))
+  if (
+    partition.writeFailure === undefined &&
+    !replicas.producers.admits(partition.log, producerId, true)
+  )
     return 'COORDINATOR_LOAD_IN_PROGRESS'
   const verdicts = verification.verifyPatiently(
     request,

@@ -117,5 +117,8 @@ it('a commit of offsets in a transaction leaves no producer above the limit, or 
     ERROR_CODES.INVALID_PRODUCER_ID_MAPPING,
   ])
   full.mockRestore()
+  const open = vi.spyOn(producerState, 'ongoingCount', 'get').mockReturnValue(10_000)
+  expect(await commit(8)).toBe(ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS)
+  open.mockRestore()
   expect(producerState.verificationCount).toBe(1)
 })
