@@ -25,6 +25,10 @@ const MAX_SNAPSHOT_BYTES = 500_000
 /** And with so many bytes of small batches that no index leads past. */
 const MAX_UNINDEXED_BYTES = 2_000_000
 
+/** And with so many bytes of leader epochs, of which each has an offset of its own. */
+const MAX_EPOCH_BYTES = 40_000
+const FEW_OFFSETS = 4000n
+
 /** How the last stop left a log. */
 export interface LeftLog {
   readonly recoveryPoint: bigint
@@ -51,7 +55,7 @@ export class WaitingLogs extends Map<string, IdentifiedPartition> {
       const names = fs.list(dir)
       if (names.length > MAX_FILES || name !== basename(dir) || !looksClosed(names)) return false
       if (snapshotBytes(fs, dir, names, unflushed?.recoveryPoint) > MAX_SNAPSHOT_BYTES) return false
-      if (needsWalk(fs, dir, names, left)) return false
+      if (needsWalk(fs, dir, names, left) || hasManyEpochs(fs, dir, left)) return false
       if (unflushed !== undefined && !isIntact(fs, dir, { names, ...unflushed })) return false
       const { topicId } = readPartitionMetadata(fs, pathIn(dir, PARTITION_METADATA_NAME))
       this.set(name, { topic, partition, topicId })
@@ -67,6 +71,15 @@ export class WaitingLogs extends Map<string, IdentifiedPartition> {
     if (this.size === 0) return new Map()
     return new Map([...read()].filter(([name]) => this.has(name)))
   }
+}
+
+function hasManyEpochs(
+  fs: FileSystem,
+  dir: string,
+  { recoveryPoint, soundLogs }: LeftLog,
+): boolean {
+  if (soundLogs === undefined && recoveryPoint <= FEW_OFFSETS) return false
+  return (fs.stat(pathIn(dir, LEADER_EPOCH_CHECKPOINT_NAME))?.size ?? 0) > MAX_EPOCH_BYTES
 }
 
 /** Of the snapshots that an opening reads: the last one, and with a recovery one for each segment. */

@@ -203,6 +203,15 @@ describe('the logs of a large root that was not closed', () => {
     expect(diskFileSystem.exists(join(root, '.kafka_cleanshutdown'))).toBe(true)
   })
 
+  it('do not wait with thousands of leader epochs', () => {
+    const root = killed()
+    const lines = Array.from({ length: 5000 }, (_, epoch) => `${epoch} ${epoch}\n`)
+    writeFileSync(join(root, 'orders-1', 'leader-epoch-checkpoint'), `0\n5000\n${lines.join('')}`)
+    const manager = openKilled(root)
+    expect(openedIn(manager)).toEqual(['orders-1'])
+    manager.close()
+  })
+
   it('do not wait if their recovery reads large snapshots, which are small one by one', () => {
     const root = killed()
     for (const offset of ['3', '4'])
