@@ -286,6 +286,15 @@ export const ATTACKS_ON_A_MOUNT: readonly Attack[] = [
     run: firstFetch(1, 1000n),
   },
   {
+    name: 'two million aborted transactions under a long one in an older segment, read-only',
+    readOnly: true,
+    beforeKill: async (port, root) => {
+      await withTopic(port)
+      writeAborts(root, 2_000_000)
+    },
+    run: firstFetch(1, 1000n),
+  },
+  {
     name: 'a log with 20,000 leader epochs among 2000 others, after a kill',
     beforeKill: async (port, root) => {
       const client = await withTopic(port)

@@ -5,6 +5,9 @@ import { stepsInTurns } from '../start/turns.ts'
 
 /** So many take about 10 ms. */
 const OFFSETS_AT_ONCE = 10_000n
+/** Of transaction indexes; to open one counts like ten. */
+const ENTRIES_A_STEP = 5000
+const ENTRIES_A_SEGMENT = 10
 
 /**
  * A log that is only read was not recovered: its producers may have no snapshot, and its segments no index. Other logs may have a
@@ -13,6 +16,7 @@ const OFFSETS_AT_ONCE = 10_000n
 export class LongWalks {
   readonly #turn = new Lock()
   readonly #waiting = new WeakSet<Log>()
+  readonly #surveyed = new WeakSet<Log>()
 
   /** Whether its producers and its last stable offset can be had at once. */
   hasProducers(log: Log): boolean {
@@ -31,8 +35,33 @@ export class LongWalks {
     return (
       this.#reaches(log, offset) &&
       this.#reaches(log, log.highWatermark) &&
-      (isolation !== 'read_committed' || this.#reaches(log, log.lastStableOffset))
+      (isolation !== 'read_committed' ||
+        (this.#reaches(log, log.lastStableOffset) && this.#hasAborts(log)))
     )
+  }
+
+  /** Whether aborted transactions can be listed at once. Behind a long transaction a search goes through all that follow. */
+  #hasAborts(log: Log): boolean {
+    if (this.#surveyed.has(log) || log.segments[0]?.isReadOnly !== true) return true
+    if (!isShort(this.#survey(log))) this.#begin(log, this.#survey(log))
+    return this.#surveyed.has(log)
+  }
+
+  *#survey(log: Log): Steps<void> {
+    let count = 0
+    for (const segment of log.segments) {
+      try {
+        yield* segment.txnIndex.survey()
+        count += segment.txnIndex.entries + ENTRIES_A_SEGMENT
+      } catch (error) {
+        // A fetch that needs this index meets the same damage.
+        if (!(error instanceof KafkatsError)) throw error
+      }
+      if (count < ENTRIES_A_STEP) continue
+      count = 0
+      yield
+    }
+    this.#surveyed.add(log)
   }
 
   #reaches(log: Log, offset: bigint): boolean {

@@ -95,6 +95,7 @@ export interface CollectedTxns<Txn = AbortedTxn> {
 
 /** Entries read at a time. */
 const CHUNK_ENTRIES = 240
+const CHUNKS_A_STEP = 20
 
 /**
  * The aborted transactions whose markers lie in one segment, in the order of the markers.
@@ -187,6 +188,19 @@ export class TransactionIndex {
     })
     if (firstOffset < chunk.leastFirstOffset) chunk.leastFirstOffset = firstOffset
     if (lastStableOffset > chunk.greatestStableOffset) chunk.greatestStableOffset = lastStableOffset
+  }
+
+  /** Reads the entries that no search has passed, a step for each 4800, so that later searches can skip most. */
+  *survey(): Generator<void, void, void> {
+    while (this.#notedCount < this.#entries) {
+      let n = this.#notedCount
+      const end = Math.min(n + CHUNKS_A_STEP * CHUNK_ENTRIES, this.#entries)
+      for (const { bytes, at } of this.#places(n, end)) {
+        const { firstOffset, lastStableOffset } = abortedTxnAt(bytes, at)
+        this.#note(n++, firstOffset, lastStableOffset)
+      }
+      if (end < this.#entries) yield
+    }
   }
 
   /** After entries were removed. */

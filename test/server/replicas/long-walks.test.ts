@@ -3,6 +3,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { LongWalks } from '../../../src/server/replicas/long-walks.ts'
 import { inOneGo, Log, type LogOptions } from '../../../src/storage/index.ts'
+import { ABORTED_TXN_BYTES, writeAbortedTxn } from '../../../src/storage/segments/txn-index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 function append(log: Log, count: number, valueBytes: number): void {
@@ -73,4 +74,23 @@ it('a truncation ends what a walk has found, also during the walk', () => {
     // Its position may lie inside a new batch.
   }
   expect(log.read(7990n).fetchOffset.position).toBe(1000 * batchBytes + 6990 * newBytes)
+})
+
+it('a large transaction index of a log that is only read is read in the background', async () => {
+  const log = written({})
+  log.close()
+  const aborts = Buffer.alloc(20_000 * ABORTED_TXN_BYTES)
+  for (let i = 0; i < 20_000; i++) {
+    const txn = { producerId: 1n, firstOffset: 7000n, lastOffset: 7001n, lastStableOffset: 0n }
+    writeAbortedTxn(aborts, i * ABORTED_TXN_BYTES, txn)
+  }
+  writeFileSync(`${log.dir}/00000000000000000000.txnindex`, aborts)
+  const [mounted, walks] = [opened(log.dir, { readOnly: true }), new LongWalks()]
+  expect(walks.canRead(mounted, 0n, 'read_uncommitted')).toBe(true)
+  expect(walks.canRead(mounted, 0n, 'read_committed')).toBe(false)
+  await expect.poll(() => walks.canRead(mounted, 0n, 'read_committed')).toBe(true)
+  // No entry is read again.
+  writeFileSync(`${log.dir}/00000000000000000000.txnindex`, Buffer.alloc(aborts.length, 1))
+  const read = mounted.read(0n, { maxBytes: 1000, isolation: 'read_committed' })
+  expect(read.abortedTransactions).toEqual([])
 })
