@@ -34,6 +34,7 @@ import {
 import { guarded, RestartableTimer, SYSTEM_CLOCK, type Clock } from '../clock.ts'
 import { mapInSteps, undisturbed } from '../steps.ts'
 import { type Leaving, leavingAtOnce } from './leaving.ts'
+import { loadIfSmall } from './load-slices.ts'
 import { GroupLog, OFFSETS_TOPIC, TOO_LARGE } from './log.ts'
 import { hasLongName, GroupMembership, type JoinRequest, type SyncRequest } from './membership.ts'
 import {
@@ -186,7 +187,7 @@ export class GroupCoordinator {
   #scheduleExpiry(): void {
     this.#expiry.start(this.#config.number('offsets.retention.check.interval.ms'), () => {
       this.#scheduleExpiry()
-      if (!this.#table.isLoaded) return
+      if (!this.#table.loadSlice()) return
       const steps = this.#offsets.expire()
       const next = (): void => {
         if (steps.next().done !== true) this.#nextExpiry.start(0, next)
@@ -498,9 +499,10 @@ export class GroupCoordinator {
   }
 
   *#mapAll<Result>(work: (group: Group) => Result): Steps<ErrorName | readonly Result[]> {
-    if (this.#table.isClosed) return 'COORDINATOR_NOT_AVAILABLE'
-    if (!this.#table.isLoaded) return 'COORDINATOR_LOAD_IN_PROGRESS'
-    return yield* mapInSteps(this.#table.all(), work)
+    const table = this.#table
+    const isLoaded = yield* loadIfSmall(() => table.isClosed || table.loadSlice())
+    if (table.isClosed) return 'COORDINATOR_NOT_AVAILABLE'
+    return isLoaded ? yield* mapInSteps(table.all(), work) : 'COORDINATOR_LOAD_IN_PROGRESS'
   }
 
   listInSteps(): Steps<ErrorName | readonly ListedGroup[]> {

@@ -11,7 +11,7 @@ import { coordinatorAppendError, coordinatorError } from '../replicas/coordinato
 import type { PartitionAppends } from '../replicas/manager.ts'
 import type { Clock } from '../clock.ts'
 import { inOneGo, type Steps, type VerificationGuard } from '../../storage/index.ts'
-import { weightOf } from './record-weight.ts'
+import { weightOf } from './load-slices.ts'
 import { coordinatorPartition } from './coordinator-partition.ts'
 
 export const OFFSETS_TOPIC = '__consumer_offsets'

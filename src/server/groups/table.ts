@@ -24,16 +24,13 @@ import {
 import { OffsetStore, type OffsetTransaction } from '../../cluster/groups/offset-store.ts'
 import { inOneGo, type Steps } from '../../storage/index.ts'
 import { isLongName, MAX_NAME_LENGTH } from '../long-names.ts'
-import { PARTITIONS_A_SLICE, weightOf } from './record-weight.ts'
+import { PARTITIONS_A_SLICE, RECORDS_A_SLICE, weightOf } from './load-slices.ts'
 
 /** A group of either protocol. */
 export type Group = ClassicGroup | ConsumerGroup
 
 /** Of the records of consumer groups. */
 const CONSUMER_VERSION = 0
-
-/** Records that are read at a time: some milliseconds. */
-const RECORDS_A_SLICE = 2000
 
 /** Groups that are forgotten at a time. */
 const GROUPS_A_SLICE = 2000
@@ -248,8 +245,8 @@ export class GroupTable {
     return [...this.#groups.values()].filter((group) => !this.#isLeftover(group))
   }
 
-  /** Whether all partitions are loaded; loads the rest if it is small. */
-  get isLoaded(): boolean {
+  /** Loads a slice of what is left, from several partitions if they are small. @returns whether all are loaded */
+  loadSlice(): boolean {
     const end = this.#replayed + RECORDS_A_SLICE
     const most = this.#partitions.size + PARTITIONS_A_SLICE
     for (let partition = 0; partition < this.log.partitionCount; partition++) {

@@ -361,7 +361,7 @@ export class TransactionCoordinator {
   }
 
   *list(filter: TransactionFilter): Steps<ErrorName | readonly Transaction[]> {
-    const refusal = this.#table.listRefusal()
+    const refusal = yield* this.#table.listRefusal()
     if (refusal !== undefined) return refusal
     const all = yield* mapInSteps(this.#table.loaded(), ([, transaction]) => transaction)
     return yield* listTransactions(all, filter, this.#now, this.#patterns)

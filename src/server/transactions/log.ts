@@ -6,7 +6,7 @@ import { coordinatorPartition } from '../groups/coordinator-partition.ts'
 import type { MetadataImage } from '../../cluster/metadata/image.ts'
 import { coordinatorAppendError, coordinatorError } from '../replicas/coordinator-append.ts'
 import type { PartitionAppends } from '../replicas/manager.ts'
-import { weightOf } from '../groups/record-weight.ts'
+import { weightOf } from '../groups/load-slices.ts'
 import { readTransaction, type ReadTransaction } from './records.ts'
 
 export const TRANSACTIONS_TOPIC = '__transaction_state'

@@ -1,11 +1,9 @@
 import type { ErrorName } from '../../error-codes.ts'
 import { StorageIoError } from '../../errors.ts'
-import { PARTITIONS_A_SLICE } from '../groups/record-weight.ts'
+import { loadIfSmall, PARTITIONS_A_SLICE, RECORDS_A_SLICE } from '../groups/load-slices.ts'
+import type { Steps } from '../../storage/index.ts'
 import type { TransactionLog } from './log.ts'
 import { sizeOfTransaction, type Transaction } from './transaction.ts'
-
-/** Records that are read at a time: some milliseconds. */
-const RECORDS_A_SLICE = 2000
 
 /** One partition of `__transaction_state`, as far as it has been read. */
 interface LoadedPartition {
@@ -115,17 +113,21 @@ export class TransactionTable {
   }
 
   /** Why not every id can be listed; what is left to read is read if it is little. */
-  listRefusal(): ErrorName | undefined {
+  *listRefusal(): Steps<ErrorName | undefined> {
+    const isLoaded = yield* loadIfSmall(() => this.#isClosed || this.#loadSlice())
     if (this.#isClosed) return 'COORDINATOR_NOT_AVAILABLE'
+    return isLoaded ? undefined : 'COORDINATOR_LOAD_IN_PROGRESS'
+  }
+
+  /** @returns whether all partitions are loaded */
+  #loadSlice(): boolean {
     const end = this.#read + RECORDS_A_SLICE
     const most = this.#partitions.size + PARTITIONS_A_SLICE
     for (const partition of this.#served()) {
       const { status } = this.#load(partition, end - this.#read)
-      if (status === 'loading' || this.#partitions.size >= most) {
-        return 'COORDINATOR_LOAD_IN_PROGRESS'
-      }
+      if (status === 'loading' || this.#partitions.size >= most) return false
     }
-    return undefined
+    return true
   }
 
   /** Reads the next slice of what has not been read, first what clients have asked for. @returns false when there is nothing left */

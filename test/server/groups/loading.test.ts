@@ -20,12 +20,12 @@ function harness(counts: readonly number[]): GroupHarness {
 }
 
 it('a large batch is read in slices', () => {
-  const groups = harness([5000])
+  const groups = harness([1200])
   groups.restart()
   const fetch = (): unknown => groups.coordinator.fetchOffsets('g', undefined, false)
   expect(fetch()).toBe('COORDINATOR_LOAD_IN_PROGRESS')
   expect(fetch()).toBe('COORDINATOR_LOAD_IN_PROGRESS')
-  expect(fetch()).toHaveLength(5000)
+  expect(fetch()).toHaveLength(1200)
 })
 
 it('each record is read once, also with slices that have no room', () => {

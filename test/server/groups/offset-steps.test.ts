@@ -39,6 +39,7 @@ function interrupted<Result>(steps: Steps<Result>, meanwhile: () => unknown): Re
 function expectOffsets(groups: GroupHarness, count: number): void {
   expect(groups.coordinator.fetchOffsets('g', undefined, false)).toHaveLength(count)
   groups.restart()
+  expect(inOneGo(groups.coordinator.listIds())).toBeInstanceOf(Array)
   expect(groups.coordinator.fetchOffsets('g', undefined, false)).toHaveLength(count)
 }
 

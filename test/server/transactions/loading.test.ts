@@ -1,4 +1,4 @@
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { writeRecordBatchHeader } from '../../../src/records/batch-builder.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../../src/records/layout.ts'
 import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
@@ -28,6 +28,17 @@ it('a listing reads only some of many empty partitions', () => {
   expect(list()).toEqual([[], []])
 })
 
+it('a listing reads the 50 partitions of a new topic, some in each step', () => {
+  const { groups, coordinator, replicas } = harness(50)
+  const asked = vi.spyOn(replicas, 'partition')
+  for (const steps of [groups.listIds(), coordinator.list(ALL)]) {
+    asked.mockClear()
+    expect(steps.next().done).toBe(false)
+    expect(new Set(asked.mock.calls.map(([, partition]) => partition)).size).toBe(8)
+    expect(inOneGo<unknown>(steps)).toEqual([])
+  }
+})
+
 it('markers in the log of transactions count for a slice, also those of several partitions', () => {
   const { coordinator } = harness(2)
   const marker = {
@@ -36,7 +47,7 @@ it('markers in the log of transactions count for a slice, also those of several 
     coordinatorEpoch: 0,
     outcome: 'ABORT',
   } as const
-  for (let i = 0; i < 3000; i++) void coordinator.writeMarker(TRANSACTIONS_TOPIC, i % 2, marker)
+  for (let i = 0; i < 6000; i++) void coordinator.writeMarker(TRANSACTIONS_TOPIC, i % 2, marker)
   expect(inOneGo(coordinator.list(ALL))).toBe(LOADING)
   expect(inOneGo(coordinator.list(ALL))).toEqual([])
 })
@@ -48,7 +59,7 @@ it('batches that compaction has emptied count for a slice, also those of several
     [0, 1].map((i) => replicas.partition(topic, i)),
   )) {
     if (typeof partition === 'string') expect.fail(partition)
-    for (let baseOffset = 0n; baseOffset < 1500n; baseOffset++) {
+    for (let baseOffset = 0n; baseOffset < 3000n; baseOffset++) {
       const header = Buffer.alloc(RECORD_BATCH_OVERHEAD)
       writeRecordBatchHeader(header, {
         ...{ baseOffset, lastOffsetDelta: 0, partitionLeaderEpoch: 0, attributes: 0 },
@@ -57,7 +68,7 @@ it('batches that compaction has emptied count for a slice, also those of several
       })
       partition.log.appendAsFollower(header)
     }
-    partition.log.updateHighWatermark(1500n)
+    partition.log.updateHighWatermark(3000n)
   }
   const list = (): unknown[] => [inOneGo(groups.listIds()), inOneGo(coordinator.list(ALL))]
   expect(list()).toEqual([LOADING, LOADING])
