@@ -269,7 +269,7 @@ export class OffsetStore {
   }
 
   /** Does the work that transactions which have ended by now have left for a group. Anything may happen in its pauses. */
-  *settleInSteps(group: string): Generator<void, void, void> {
+  *settleInSteps(group: string): Generator<undefined, void, void> {
     let count = 0
     for (const offsets of [...this.#ended.keys()]) {
       for (const key of offsets.keysOf(group)) {

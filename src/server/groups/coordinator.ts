@@ -416,7 +416,7 @@ export class GroupCoordinator {
   }
 
   /** Changes no answer, but leaves {@link fetchOffsets} less to do after a large transaction. */
-  settleOffsets(groupId: string): Steps<void> {
+  settleOffsets(groupId: string): Generator<undefined, void, void> {
     return this.#table.offsets.settleInSteps(groupId)
   }
 

@@ -106,8 +106,9 @@ function* logSamples(
   }
 }
 
-function* groupMetrics(
-  services: BrokerServices,
+/** Those of the listed groups. */
+export function* groupMetrics(
+  services: Pick<BrokerServices, 'groups' | 'logs'>,
   listed: readonly string[],
 ): Generator<Metric, void, void> {
   yield {
@@ -134,18 +135,19 @@ function* groupMetrics(
 
 /** @param valueOf gets the high watermark, if the partition is here, and returns undefined for no sample */
 function* offsetSamples(
-  { groups, logs }: BrokerServices,
+  { groups, logs }: Pick<BrokerServices, 'groups' | 'logs'>,
   listed: readonly string[],
   valueOf: (offset: bigint, end: bigint | undefined) => bigint | undefined,
 ): Generator<Sample | undefined, void, void> {
   for (const groupId of listed) {
+    yield* groups.settleOffsets(groupId)
     yield
     const found = groups.fetchOffsets(groupId, undefined, false)
     if (typeof found === 'string') continue
     for (const { topic, partition, offset } of found) {
       const value = valueOf(offset, logs.logs.get(`${topic}-${partition}`)?.log.highWatermark)
-      if (value === undefined) continue
-      yield { labels: { consumergroup: groupId, topic, partition }, value }
+      const labels = { consumergroup: groupId, topic, partition }
+      yield value === undefined ? undefined : { labels, value }
     }
   }
 }

@@ -6,6 +6,7 @@ import type { CommitRequest } from '../../../src/server/groups/offsets.ts'
 import { commitKnown } from '../../../src/server/handlers/committed-topics.ts'
 import { emptyImage } from '../../../src/server/metadata/apply-change.ts'
 import { MemoryMetadataStore } from '../../../src/server/metadata/memory-metadata-store.ts'
+import { groupMetrics } from '../../../src/server/metrics/broker.ts'
 import { ALL_RIGHTS } from '../../../src/server/security/authorizer.ts'
 import { inOneGo, type Steps } from '../../../src/storage/index.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
@@ -203,6 +204,15 @@ it('a large transaction that is aborted frees its room although nobody looks at 
   coordinator.transactionEnded(coordinator.partitionFor('g'), 1n, 'ABORT')
   clock.advance(0)
   expect(inOneGo(coordinator.commitOffsets({ ...request(1), groupId: 'h' }))).toEqual(['NONE'])
+})
+
+it('the metrics take a large transaction over in steps', () => {
+  const { coordinator: groups, logs } = harness()
+  inOneGo(groups.commitTransactionalOffsets({ ...request(2000), producerId: 1n, producerEpoch: 0 }))
+  groups.transactionEnded(groups.partitionFor('g'), 1n, 'COMMIT')
+  const [, offsets] = groupMetrics({ groups, logs }, ['g'])
+  const counts = Array.from(offsets?.samples ?? [], () => groups.offsetCount('g'))
+  expect(counts.slice(0, 3)).toEqual([200, 400, 600])
 })
 
 it('a group is deleted with what was committed meanwhile', () => {

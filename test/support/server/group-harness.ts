@@ -37,7 +37,7 @@ export class GroupHarness {
     readonly maxMetadataChars: number | undefined
   }
   #metadata: MetadataStore
-  #logs: LogManager
+  readonly logs: LogManager
 
   constructor(
     options: {
@@ -51,12 +51,12 @@ export class GroupHarness {
     this.clock = options.clock ?? new ManualClock()
     const { maxProtocolBytes, maxMetadataChars } = options
     this.#limits = { maxProtocolBytes, maxMetadataChars }
-    this.#logs = LogManager.open(this.dir, { configOf: () => ({}) })
+    this.logs = LogManager.open(this.dir, { configOf: () => ({}) })
     this.#metadata = new MemoryMetadataStore(emptyImage(randomUuid(), 1))
-    this.replicas = new ReplicaManager(this.#logs, () => this.#metadata.image)
+    this.replicas = new ReplicaManager(this.logs, () => this.#metadata.image)
     const topics = new TopicManager({
       metadata: this.#metadata,
-      logs: this.#logs,
+      logs: this.logs,
       replicas: this.replicas,
       config: this.#config,
     })
@@ -141,7 +141,7 @@ export class GroupHarness {
 
   close(): void {
     this.coordinator.close()
-    this.#logs.close()
+    this.logs.close()
   }
 
   /** Batches of `__consumer_offsets`, over all partitions. */
