@@ -2,7 +2,8 @@ import { strict as assert } from 'node:assert'
 import { readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { crc32c } from '../../src/bytes/checksum.ts'
+import { gzipSync } from 'node:zlib'
+import { crc32, crc32c } from '../../src/bytes/checksum.ts'
 import { ERROR_CODES } from '../../src/error-codes.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../src/records/batch-builder.ts'
 import { ABORTED_TXN_BYTES, writeAbortedTxn } from '../../src/storage/segments/txn-index.ts'
@@ -133,6 +134,34 @@ function writeAborts(root: string, count: number): void {
   write(0, { log, index, timeindex, txnindex })
   write(offset, { log: '', index: '', timeindex: '', snapshot })
   writeFileSync(join(root, 'recovery-point-offset-checkpoint'), `0\n1\nt 0 ${offset}\n`)
+}
+
+/** Gives `t` three compressed messages of magic 1, which only old brokers took. Each holds `count` values of `bytes`. */
+function oldMessages(count: number, bytes: number): (port: number, root: string) => Promise<void> {
+  const timestamp = BigInt(Date.now())
+  const message = (offset: number, attributes: number, value: Buffer): Buffer => {
+    const all = Buffer.concat([Buffer.alloc(34), value])
+    all.writeUInt32BE(offset, 4)
+    all.writeInt32BE(all.length - 12, 8)
+    all.set([1, attributes], 16)
+    all.writeBigInt64BE(timestamp, 18)
+    all.writeInt32BE(-1, 26)
+    all.writeInt32BE(value.length, 30)
+    all.writeUInt32BE(crc32(all.subarray(16)), 12)
+    return all
+  }
+  return async (port, root) => {
+    await withTopic(port)
+    const inner = gzipSync(
+      Buffer.concat(range(count).map((i) => message(i, 0, Buffer.alloc(bytes)))),
+    )
+    const wrappers = [1, 2, 3].map((i) => message(i * count - 1, 1, inner))
+    writeFileSync(join(root, 't-0', `${'0'.repeat(20)}.log`), Buffer.concat(wrappers))
+  }
+}
+
+async function fetchAndSearch(port: number, root: string): Promise<string> {
+  return `${await firstFetch(1)(port, root)}, ${await searchLargest(port)}`
 }
 
 async function searchLargest(port: number): Promise<string> {
@@ -307,5 +336,16 @@ export const ATTACKS_ON_A_MOUNT: readonly Attack[] = [
       writeFileSync(join(root, 't-0', 'leader-epoch-checkpoint'), `${lines.join('\n')}\n`)
     },
     run: firstFetch(0),
+  },
+  {
+    name: 'old compressed messages of 200,000 small ones, fetched and searched',
+    beforeKill: oldMessages(200_000, 10),
+    run: fetchAndSearch,
+  },
+  {
+    name: 'old compressed messages that unpack to 100 MB, fetched and searched, read-only',
+    readOnly: true,
+    beforeKill: oldMessages(100, 1_000_000),
+    run: fetchAndSearch,
   },
 ]

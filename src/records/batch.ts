@@ -13,7 +13,7 @@ export const NO_PARTITION_LEADER_EPOCH = -1
 export interface ReadRecordsOptions {
   /** Refuse a payload that decompresses to more; 128 MiB by default. */
   readonly maxDecompressedBytes?: number | undefined
-  /** The payload of a batch of magic 2, if it is decompressed already. */
+  /** The payload of a batch, if it is decompressed already. */
   readonly payload?: Buffer | undefined
   /** A record of magic 2 beyond them is an InvalidRecordError. */
   readonly bounds?: RecordBounds | undefined

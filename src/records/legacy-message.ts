@@ -114,10 +114,12 @@ export class LegacyBatch extends BatchView implements Batch {
       yield record(this.lastOffset, outer.timestamp, outer)
       return
     }
-    const inner = this.#innerMessages(outer, options)
-    const base = this.magic === 0 ? 0n : this.#absoluteBase(inner)
+    const bytes = options.payload ?? this.payload(options)
+    const last = this.#lastPosition(bytes)
+    const base =
+      this.magic === 0 ? 0n : this.#absoluteBase(bytes.readBigInt64BE(last + OFFSET_POSITION))
     const appendTime = this.timestampType === 'LogAppendTime' ? outer.timestamp : undefined
-    for (const message of inner) {
+    for (const message of this.#messagesIn(bytes, last)) {
       if (message.isCompressed)
         throw this.#invalid('a message inside a compressed one is compressed')
       const fields = message.fields()
@@ -130,7 +132,7 @@ export class LegacyBatch extends BatchView implements Batch {
   /** Checks the messages inside a wrapper as an append does: checksum (CorruptBatchError) and magic (InvalidRecordError). */
   ensureInnerValid(options: ReadRecordsOptions = {}): void {
     if (!this.isCompressed) return
-    this.#innerMessages(this.fields(), options).forEach((message, index) => {
+    this.innerMessages(options).forEach((message, index) => {
       if (message.magic !== this.magic) {
         throw this.#invalid(
           `message ${index} inside a compressed one has magic ${message.magic} instead of ${this.magic}`,
@@ -142,23 +144,32 @@ export class LegacyBatch extends BatchView implements Batch {
 
   /** The messages that a compressed one holds; throws InvalidRecordError for one that holds none. */
   innerMessages(options: ReadRecordsOptions = {}): readonly LegacyBatch[] {
-    return this.#innerMessages(this.fields(), options)
+    const bytes = this.payload(options)
+    return [...this.#messagesIn(bytes, this.#lastPosition(bytes))]
   }
 
-  #innerMessages(outer: LegacyFields, options: ReadRecordsOptions): LegacyBatch[] {
-    const type = this.compressionType
-    if (type === 'zstd') throw this.#invalid('a message of magic 0 or 1 cannot be zstd')
-    if (outer.value === null) throw this.#invalid('a compressed message has no value')
-    const { maxDecompressedBytes } = options
-    const bytes = decompress(type, outer.value, {
+  /** The value of a compressed message. */
+  compressedPayload(): Buffer {
+    const { value } = this.fields()
+    if (this.compressionType === 'zstd')
+      throw this.#invalid('a message of magic 0 or 1 cannot be zstd')
+    if (value === null) throw this.#invalid('a compressed message has no value')
+    return value
+  }
+
+  /** That value, decompressed. */
+  payload({ maxDecompressedBytes }: ReadRecordsOptions = {}): Buffer {
+    return decompress(this.compressionType, this.compressedPayload(), {
       magic: this.magic,
       place: this.place,
       ...(maxDecompressedBytes === undefined ? {} : { maxBytes: maxDecompressedBytes }),
     })
-    const { file, position } = this.place
-    const messages: LegacyBatch[] = []
-    let at = 0
-    while (bytes.length - at >= LOG_OVERHEAD_BYTES) {
+  }
+
+  /** Where the last whole message of a payload begins. Makes no object: there may be millions. */
+  #lastPosition(bytes: Buffer): number {
+    let last: number | undefined
+    for (let at = 0; bytes.length - at >= LOG_OVERHEAD_BYTES;) {
       const size = bytes.readInt32BE(at + SIZE_POSITION)
       if (size < MIN_SIZE_FIELD) {
         throw this.#invalid(
@@ -166,19 +177,26 @@ export class LegacyBatch extends BatchView implements Batch {
         )
       }
       if (size > bytes.length - at - LOG_OVERHEAD_BYTES) break // an incomplete last one is left out, as Kafka does
-      const end = at + LOG_OVERHEAD_BYTES + size
-      messages.push(new LegacyBatch(bytes.subarray(at, end), file, position))
+      last = at
+      at += LOG_OVERHEAD_BYTES + size
+    }
+    if (last === undefined) throw this.#invalid('a compressed message holds no messages')
+    return last
+  }
+
+  *#messagesIn(bytes: Buffer, lastPosition: number): Generator<LegacyBatch, void, void> {
+    const { file, position } = this.place
+    for (let at = 0; at <= lastPosition;) {
+      const end = at + LOG_OVERHEAD_BYTES + bytes.readInt32BE(at + SIZE_POSITION)
+      yield new LegacyBatch(bytes.subarray(at, end), file, position)
       at = end
     }
-    if (messages.length === 0) throw this.#invalid('a compressed message holds no messages')
-    return messages
   }
 
   /** What to add to the relative offsets of magic 1. */
-  #absoluteBase(inner: readonly LegacyBatch[]): bigint {
+  #absoluteBase(lastInner: bigint): bigint {
     const wrapperOffset = this.lastOffset
     if (wrapperOffset === 0n) return 0n // some librdkafka versions leave it so
-    const lastInner = inner.at(-1)?.lastOffset ?? 0n
     if (wrapperOffset < lastInner) {
       throw this.#invalid(
         `a compressed message has offset ${wrapperOffset}, below the offset ${lastInner} of its last message`,

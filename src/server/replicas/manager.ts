@@ -485,7 +485,8 @@ export class ReplicaManager {
         }
       }
       const { maxBytes, minOneMessage } = request
-      return result({ data: log.read(fetchOffset, { maxBytes, minOneMessage, isolation }) })
+      const options = { maxBytes, minOneMessage, isolation, unpacks: false }
+      return result({ data: log.read(fetchOffset, options) })
     } catch (error) {
       if (error instanceof StorageIoError) this.onReadFailure(partition, error)
       return failedRead(errorNameOf(error))

@@ -1,9 +1,9 @@
 import { setImmediate } from 'node:timers'
 import { Worker } from 'node:worker_threads'
-import { CompressionFailedError, KafkatsError, type Place } from '../../errors.ts'
+import { CompressionFailedError, KafkatsError } from '../../errors.ts'
 import { workerEntry } from '../../worker-entry.ts'
 import type { CompressionType } from '../../records/compression.ts'
-import type { BatchCodecs } from '../segments/unpacking.ts'
+import type { BatchCodecs, BatchOrigin } from '../segments/unpacking.ts'
 import type { PreparationAnswer, PreparationOrder, SentAppend } from './preparation-worker.ts'
 import type { PreparationParams, PreparedAppend } from './prepared.ts'
 
@@ -81,12 +81,12 @@ export class PreparationThread implements BatchCodecs {
   async decompress(
     type: CompressionType,
     bytes: Buffer,
-    place: Place,
+    origin: BatchOrigin,
     signal?: AbortSignal,
   ): Promise<Buffer> {
     const own = new Uint8Array(bytes)
     return asBuffer(
-      await this.#do<Uint8Array>({ work: 'decompress', bytes: own, type, place }, signal),
+      await this.#do<Uint8Array>({ work: 'decompress', bytes: own, type, origin }, signal),
     )
   }
 
@@ -95,7 +95,7 @@ export class PreparationThread implements BatchCodecs {
     return {
       prepare: (bytes, params) => this.prepare(bytes, params, signal),
       compress: (type, bytes) => this.compress(type, bytes),
-      decompress: (type, bytes, place) => this.decompress(type, bytes, place, signal),
+      decompress: (type, bytes, origin) => this.decompress(type, bytes, origin, signal),
     }
   }
 

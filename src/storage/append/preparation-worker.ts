@@ -1,15 +1,16 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { parentPort } from 'node:worker_threads'
-import { KafkatsError, type ErrorCode, type KafkatsErrorOptions, type Place } from '../../errors.ts'
+import { KafkatsError, type ErrorCode, type KafkatsErrorOptions } from '../../errors.ts'
 import { compress, decompress, type CompressionType } from '../../records/compression.ts'
+import type { BatchOrigin } from '../segments/unpacking.ts'
 import { prepareAppend, type PreparationParams, type PreparedAppend } from './prepared.ts'
 
 /** What to do with `bytes`. */
 export type PreparationOrder = { readonly bytes: Uint8Array } & (
   | { readonly work: 'prepare'; readonly params: PreparationParams }
   | { readonly work: 'compress'; readonly type: CompressionType }
-  | { readonly work: 'decompress'; readonly type: CompressionType; readonly place: Place }
+  | { readonly work: 'decompress'; readonly type: CompressionType; readonly origin: BatchOrigin }
 )
 
 /** {@link PreparedAppend} as it goes from one thread to another. */
@@ -68,7 +69,7 @@ function answerTo(order: PreparationOrder): PreparationAnswer {
       case 'compress':
         return { result: new Uint8Array(compress(order.type, bytes)) }
       case 'decompress': {
-        const result = decompress(order.type, bytes, { place: order.place })
+        const result = decompress(order.type, bytes, order.origin)
         // These two can make 100 MB of a few KB, and leave it in memory of its own.
         const isOwn = ['gzip', 'zstd'].includes(order.type) && result.length > Buffer.poolSize
         return { result: isOwn ? result : new Uint8Array(result) }

@@ -427,6 +427,7 @@ export class Log {
       upperBound: state.upperBound(isolation),
       logEndOffset: state.local.logEnd,
       includeAbortedTxns: isolation === 'read_committed',
+      unpacks: options.unpacks ?? true,
     })
   }
 

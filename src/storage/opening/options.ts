@@ -92,6 +92,11 @@ export interface ReadOptions {
   readonly minOneMessage?: boolean
   /** Where reading stops: the log end (default), the high watermark, or the last stable offset. */
   readonly isolation?: Isolation
+  /**
+   * Whether a compressed message of magic 0 or 1 is decompressed to find where it begins, as Kafka does; true by default.
+   * Otherwise `fetchOffset` has the offset that was asked for.
+   */
+  readonly unpacks?: boolean
 }
 
 export interface IterateOptions {

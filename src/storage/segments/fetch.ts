@@ -42,6 +42,8 @@ export interface FetchParams {
   readonly upperBound: OffsetMetadata
   readonly logEndOffset: OffsetMetadata
   readonly includeAbortedTxns: boolean
+  /** See {@link LogSegment.translateOffset}. */
+  readonly unpacks: boolean
 }
 
 /**
@@ -96,7 +98,7 @@ function readSegment(
   params: FetchParams,
   end: number | undefined,
 ): FetchData | undefined {
-  const start = segment.translateOffset(params.startOffset)
+  const start = segment.translateOffset(params.startOffset, params)
   if (start === undefined) return undefined
   const { position, sizeInBytes } = start
   const fetchOffset = {
@@ -135,7 +137,7 @@ export function locateOffset(
     segment !== undefined;
     segment = segments.higher(segment.baseOffset)
   ) {
-    const found = segment.translateOffset(offset)
+    const found = segment.translateOffset(offset, { unpacks: true })
     if (found !== undefined) {
       const { position } = found
       return { offset: found.baseOffset, segmentBaseOffset: segment.baseOffset, position }

@@ -8,7 +8,8 @@ import {
 } from '../../errors.ts'
 import { NO_TIMESTAMP, type Batch } from '../../records/batch.ts'
 import { offsetAfter } from '../../records/batches.ts'
-import { MAGIC_VALUE_V2, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
+import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
+import { LegacyBatch } from '../../records/legacy-message.ts'
 import { isZero } from '../files/zeros.ts'
 import type { BatchScanner } from './batch-scanner.ts'
 import {
@@ -307,15 +308,20 @@ export class LogSegment {
     return this.#log.scanner({ name: this.logPath, ...options })
   }
 
-  /** The first batch whose last offset is at or above `offset`, undefined if the segment has none. */
-  translateOffset(offset: bigint): BatchPosition | undefined {
+  /**
+   * The first batch whose last offset is at or above `offset`, undefined if the segment has none.
+   * @param options.unpacks an old compressed message, for its base offset; otherwise `offset` stands for that
+   */
+  translateOffset(offset: bigint, { unpacks } = { unpacks: false }): BatchPosition | undefined {
     let found: BatchPosition | undefined
     const { waypoints } = this
     const pass = waypoints?.passing(offset)
     const start = Math.max(this.#positionFor(offset), waypoints?.positionFor(offset) ?? 0)
     this.#scan(start, (batch, position, scanner) => {
       if (batch.lastOffset < offset) return void pass?.(batch, position)
-      const { baseOffset } = batch.magic < MAGIC_VALUE_V2 ? scanner.whole(batch) : batch
+      const isWrapper = batch instanceof LegacyBatch && batch.isCompressed
+      const known = isWrapper && unpacks ? scanner.whole(batch) : batch
+      const baseOffset = isWrapper && !unpacks ? offset : known.baseOffset
       found = { position, sizeInBytes: batch.sizeInBytes, baseOffset }
       return 'stop'
     })

@@ -2,15 +2,22 @@ import { MessageChannel } from 'node:worker_threads'
 import { DecompressedTooLargeError, type Place } from '../../errors.ts'
 import type { Batch, ReadRecordsOptions } from '../../records/batch.ts'
 import type { CompressionType } from '../../records/compression.ts'
+import { LegacyBatch } from '../../records/legacy-message.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
 import type { Steps } from './in-one-go.ts'
 import type { LogRecord } from '../../records/record.ts'
+
+/** The batch that a payload is of. */
+export interface BatchOrigin {
+  readonly place: Place
+  readonly magic: number
+}
 
 /** Compresses and decompresses in another thread. Both reject with what `compress` and `decompress` throw. */
 export interface BatchCodecs {
   compress(type: CompressionType, bytes: Buffer): Promise<Buffer>
   /** The result shares its memory with nothing. */
-  decompress(type: CompressionType, bytes: Buffer, place: Place): Promise<Buffer>
+  decompress(type: CompressionType, bytes: Buffer, origin: BatchOrigin): Promise<Buffer>
 }
 
 /** What is decompressed in one step: some milliseconds. */
@@ -38,15 +45,14 @@ export function* withUnpacked<Result>(
   codecs: BatchCodecs | undefined,
   use: (options: ReadRecordsOptions) => Steps<Result>,
 ): Steps<Result> {
-  if (!(batch instanceof RecordBatch) || batch.compressionType === 'none' || batch.count === 0) {
-    return yield* use({})
-  }
+  const hasPayload = batch instanceof RecordBatch || batch instanceof LegacyBatch
+  if (!hasPayload || batch.compressionType === 'none' || batch.count === 0) return yield* use({})
   if (codecs === undefined) return yield* use({ payload: batch.payload() })
   const small = smallPayload(batch)
   if (small !== undefined) return yield* use({ payload: small })
-  const { compressionType, place } = batch
+  const { compressionType, place, magic } = batch
   const payload = yield* resultOf(
-    codecs.decompress(compressionType, batch.compressedPayload(), place),
+    codecs.decompress(compressionType, batch.compressedPayload(), { place, magic }),
   )
   try {
     return yield* use({ payload })
@@ -55,7 +61,7 @@ export function* withUnpacked<Result>(
   }
 }
 
-function smallPayload(batch: RecordBatch): Buffer | undefined {
+function smallPayload(batch: RecordBatch | LegacyBatch): Buffer | undefined {
   try {
     return batch.payload({ maxDecompressedBytes: BYTES_A_STEP })
   } catch (error) {

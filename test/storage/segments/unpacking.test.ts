@@ -1,9 +1,12 @@
-import { readdirSync, readFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { gzipSync } from 'node:zlib'
 import { afterAll, describe, expect, test, vi } from 'vitest'
+import { crc32 } from '../../../src/bytes/checksum.ts'
 import { KafkatsError, StorageIoError } from '../../../src/errors.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
-import type { CompressionType } from '../../../src/records/compression.ts'
+import { compress, type CompressionType } from '../../../src/records/compression.ts'
+import { LegacyBatch } from '../../../src/records/legacy-message.ts'
 import { PreparationThread } from '../../../src/storage/append/preparation-thread.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import type { FileSystem, OpenFile, OpenMode } from '../../../src/storage/files/file-system.ts'
@@ -91,6 +94,53 @@ describe.each(['gzip', 'snappy', 'lz4', 'zstd'] as const)('a large batch of %s',
   })
 })
 
+describe('a large compressed message of magic 1', () => {
+  function message(offset: bigint, attributes: number, value: Buffer): Buffer {
+    const all = Buffer.concat([Buffer.alloc(34), value])
+    all.writeBigInt64BE(offset)
+    all.writeInt32BE(all.length - 12, 8)
+    all.set([1, attributes], 16)
+    all.writeBigInt64BE(NOW + offset, 18)
+    all.writeInt32BE(-1, 26)
+    all.writeInt32BE(value.length, 30)
+    all.writeUInt32BE(crc32(all.subarray(16)), 12)
+    return all
+  }
+  const inner = [0n, 1n, 2n].map((offset) => message(offset, 0, LARGE))
+  const wrapper = message(2n, 1, gzipSync(Buffer.concat(inner)))
+
+  function openOld(): Log {
+    const dir = join(temporaryFolder(), 'orders-0')
+    mkdirSync(dir)
+    writeFileSync(join(dir, '00000000000000000000.log'), wrapper)
+    return Log.open(dir, { now: () => NOW, cleanShutdown: false })
+  }
+
+  test('is read without being unpacked, if it does not matter where it begins', () => {
+    const log = openOld()
+    const payload = vi.spyOn(LegacyBatch.prototype, 'payload')
+    const { slice } = log.read(1n, { unpacks: false })
+    expect(slice).toMatchObject({ position: 0, length: wrapper.length })
+    expect(payload).not.toHaveBeenCalled()
+    payload.mockRestore()
+    expect(log.read(1n).fetchOffset.offset).toBe(0n)
+    log.close()
+  })
+
+  test('is searched for a time beside the event loop', async () => {
+    const log = openOld()
+    const found = await finish(log.offsetForTimestampInSteps(NOW + 1n, thread))
+    expect(found).toMatchObject({ result: { offset: 1n }, waits: 1 })
+    log.close()
+  })
+})
+
+test('the other thread reads the frames of LZ4 that magic 0 has', async () => {
+  const frame = compress('lz4', LARGE, { magic: 0 })
+  const bytes = await thread.decompress('lz4', frame, { place: {}, magic: 0 })
+  expect(bytes.equals(LARGE)).toBe(true)
+})
+
 test('a compaction fails if another thread could not bring it to the disk', async () => {
   class FailingDisk extends ForwardingFileSystem {
     override open(path: string, mode: OpenMode): OpenFile {
@@ -166,7 +216,7 @@ test('many small batches are searched for a time in steps, also if their file is
 
 test('what is wrong with a large batch is said with its place', async () => {
   const place = { file: 'a.log', position: 7, offset: 3n }
-  const failure = thread.decompress('gzip', Buffer.from('no gzip'), place)
+  const failure = thread.decompress('gzip', Buffer.from('no gzip'), { place, magic: 2 })
   await expect(failure).rejects.toBeInstanceOf(KafkatsError)
   await expect(failure).rejects.toMatchObject(place)
 })
