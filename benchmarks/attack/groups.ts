@@ -273,6 +273,27 @@ export const ATTACKS_ON_GROUPS: readonly Attack[] = [
     },
   },
   {
+    name: 'a downgrade of a consumer group of 2900 classic members',
+    run: async (port) => {
+      await createWide(port, 3000)
+      const client = await classicGroup(port, 2900, () => ({}))
+      const upgraded = await heartbeat(client, { subscribedTopicNames: ['wide'] })
+      await sleep(1000)
+      return errorCodes([upgraded, await heartbeat(client, { memberEpoch: -1 })])
+    },
+  },
+  {
+    name: 'a downgrade of a consumer group of 200 classic members with 900 KB each',
+    run: async (port) => {
+      const client = await connectToCoordinators(port)
+      await heartbeat(client, {})
+      const metadata = new ProtocolWriter().int16(0).int32(0).data(Buffer.alloc(900_000)).view()
+      const protocols = [{ name: 'range', metadata }]
+      for (const i of range(200)) await client.call(JOIN_GROUP, 9, { ...staticJoin(i), protocols })
+      return errorCodes([await heartbeat(client, { memberEpoch: -1 })])
+    },
+  },
+  {
     name: 'a classic group of 9000 members with ids of 3 KB, and its upgrade',
     run: async (port) => {
       const client = await classicGroup(port, 9000, (i) => ({

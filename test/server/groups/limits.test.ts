@@ -161,6 +161,22 @@ it('a classic group that names too many topics for one batch is not upgraded', (
   expect(() => groups.heartbeat('g', 'm', 0, JOINING)).toThrow('do not fit into one batch')
 })
 
+it.each([
+  [2, 400_000, 'classic'],
+  [3, 900_000, 'consumer'],
+  [1001, 0, 'consumer'],
+])('%i classic members with %i bytes are left in a %s group', (count, bytes, type) => {
+  const groups = harness()
+  const protocols = [{ name: 'range', metadata: subscription([], 'x'.repeat(bytes)) }]
+  // A join of a consumer group looks at all members, so most come before the upgrade.
+  const early = bytes === 0 ? count : 0
+  for (let i = 0; i < early; i++) joinError(groups, { protocols })
+  groups.heartbeat('g', 'm', 0, JOINING)
+  for (let i = early; i < count; i++) expect(joinError(groups, { protocols })).toBe('NONE')
+  groups.heartbeat('g', 'm', -1)
+  expect(inOneGo(groups.coordinator.listInSteps())).toMatchObject([{ type }])
+})
+
 it('assigned partitions count with the subscriptions', () => {
   const groups = harness({ maxProtocolBytes: 50_000 })
   groups.createTopic('t', randomUuid(), 1000)

@@ -6,7 +6,7 @@ import type { MetadataImage } from '../../../cluster/metadata/image.ts'
 import type { Steps } from '../../../storage/index.ts'
 import { mapInSteps } from '../../steps.ts'
 import { CONSUMER_PROTOCOL_TYPE, ClassicGroup } from '../classic-group.ts'
-import { GroupMember } from '../member.ts'
+import { GroupMember, sizeOfProtocols } from '../member.ts'
 import { MAX_TOPICS, topicCountOf } from '../subscribed-topics.ts'
 import { readAssignment, readSubscription, writeAssignment } from './embedded-protocol.ts'
 import { ConsumerGroup } from './group.ts'
@@ -24,6 +24,8 @@ import { membershipWith, metadataHashInSteps } from './subscriptions.ts'
 /** An upgrade is one batch, which is taken over in one step. With the default `max.message.bytes` that holds less. */
 const MAX_UPGRADED_BYTES = 2 * 1024 * 1024
 const MAX_UPGRADED_MEMBERS = 3000
+/** A downgrade is also planned in that step. */
+const MAX_DOWNGRADED_MEMBERS = 1000
 
 /** Reads nothing but the beginning of each subscription. */
 export function isTooLargeToUpgrade({
@@ -38,6 +40,14 @@ export function isTooLargeToUpgrade({
     if (chosen !== undefined) topics += topicCountOf(chosen.metadata)
   }
   return protocolBytes > MAX_UPGRADED_BYTES || topics > MAX_TOPICS
+}
+
+/** Such a group stays a consumer group, as one above `group.max.size` does in Kafka. */
+export function isTooLargeToDowngrade(members: readonly ConsumerMember[]): boolean {
+  if (members.length > MAX_DOWNGRADED_MEMBERS) return true
+  let bytes = 0
+  for (const { classic } of members) bytes += sizeOfProtocols(classic?.supportedProtocols ?? [])
+  return bytes > MAX_UPGRADED_BYTES
 }
 
 /**

@@ -13,7 +13,7 @@ import { undisturbed } from '../../steps.ts'
 import type { GroupBatch } from '../log.ts'
 import { admit, staticMemberOf, unknownMember } from './admission.ts'
 import { advance } from './advance.ts'
-import { isTooLargeToUpgrade, downgraded, upgraded } from './conversion.ts'
+import { isTooLargeToDowngrade, isTooLargeToUpgrade, downgraded, upgraded } from './conversion.ts'
 import { ConsumerGroup } from './group.ts'
 import { HeartbeatQueue } from './heartbeat-queue.ts'
 import {
@@ -369,7 +369,8 @@ export class ConsumerMembership {
       left.length > 0 &&
       left.every(({ classic }) => classic !== null) &&
       settings.allows('downgrade') &&
-      left.length <= settings.maxClassicSize()
+      left.length <= settings.maxClassicSize() &&
+      !isTooLargeToDowngrade(left)
     )
   }
 
@@ -400,7 +401,8 @@ export class ConsumerMembership {
     return (
       others.every(({ classic }) => classic !== null) &&
       settings.allows('downgrade') &&
-      group.members.size <= settings.maxClassicSize()
+      group.members.size <= settings.maxClassicSize() &&
+      !isTooLargeToDowngrade([...others, replaced])
     )
   }
 
