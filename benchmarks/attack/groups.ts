@@ -294,6 +294,22 @@ export const ATTACKS_ON_GROUPS: readonly Attack[] = [
     },
   },
   {
+    name: 'a join beside 500 classic members of a consumer group with 99 protocols each',
+    run: async (port) => {
+      const client = await connectToCoordinators(port)
+      await heartbeat(client, {})
+      const metadata = new ProtocolWriter().int16(0).int32(0).int32(-1).view()
+      const join = (i: number, own: number[]): Promise<{ errorCode: number } | undefined> => {
+        const protocols = own.map((name) => ({ name: `${name}`.padStart(1000, 'x'), metadata }))
+        return client.call(JOIN_GROUP, 9, { ...staticJoin(i), protocols })
+      }
+      for (const i of range(500)) await join(i, range(99))
+      // The only one that lacks what the next one names.
+      await join(500, [0])
+      return errorCodes([await join(501, range(99).fill(98))])
+    },
+  },
+  {
     name: 'a classic group of 9000 members with ids of 3 KB, and its upgrade',
     run: async (port) => {
       const client = await classicGroup(port, 9000, (i) => ({

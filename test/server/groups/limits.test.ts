@@ -177,6 +177,25 @@ it.each([
   expect(inOneGo(groups.coordinator.listInSteps())).toMatchObject([{ type }])
 })
 
+it('the protocols of many classic members of a consumer group are compared in steps', () => {
+  const groups = harness()
+  groups.heartbeat('g', 'm', 0, JOINING)
+  const saying = (own: readonly string[]): Pick<JoinRequest, 'protocols'> => ({
+    protocols: own.map((name) => ({ name, metadata: subscription([]) })),
+  })
+  for (let i = 0; i < 45; i++) joinError(groups, saying(names(99)))
+  expect(joinError(groups, saying(['other', 't1', 't2']))).toBe('NONE')
+  const request = {
+    ...{ groupId: 'g', memberId: '', groupInstanceId: null, clientId: 'c', clientHost: '' },
+    ...{ sessionTimeoutMs: 10_000, rebalanceTimeoutMs: 10_000, apiVersion: 3 },
+    ...{ protocolType: 'consumer', ...saying(['other', 't98']) },
+  }
+  const errors: string[] = []
+  expect([...groups.coordinator.join(request, ({ error }) => errors.push(error))]).toHaveLength(2)
+  expect(errors).toEqual(['INCONSISTENT_GROUP_PROTOCOL'])
+  expect(joinError(groups, saying(['t98', 't2']))).toBe('NONE')
+})
+
 it('assigned partitions count with the subscriptions', () => {
   const groups = harness({ maxProtocolBytes: 50_000 })
   groups.createTopic('t', randomUuid(), 1000)

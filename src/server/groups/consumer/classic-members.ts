@@ -24,6 +24,9 @@ import type { ConsumerMembership } from './membership.ts'
 import { memberRecord } from './records.ts'
 import { GroupRefusal } from './refusal.ts'
 
+/** Protocols of members that are looked at in one step. */
+const PROTOCOLS_AT_ONCE = 2000
+
 /** Who a request of the classic protocol is from. */
 interface Identity {
   readonly memberId: string
@@ -55,7 +58,7 @@ export class ClassicMembers {
     const memberId = isUnknown ? randomUuid() : request.memberId
     this.#membership.checkSize(group, memberId)
     const [first] = protocols
-    if (first === undefined || !supports(group, request)) {
+    if (first === undefined || !(yield* supports(group, request))) {
       throw new GroupRefusal(
         'INCONSISTENT_GROUP_PROTOCOL',
         `Member ${memberId}'s protocols are not supported.`,
@@ -188,12 +191,20 @@ export class ClassicMembers {
 }
 
 /** All classic members have one of its protocols. */
-function supports(group: ConsumerGroup, { protocolType, protocols }: JoinRequest): boolean {
+function* supports(group: ConsumerGroup, { protocolType, protocols }: JoinRequest): Steps<boolean> {
   if (protocolType !== CONSUMER_PROTOCOL_TYPE) return false
-  const others = group.members.values().flatMap(({ classic }) => classic ?? [])
-  return protocols.some(({ name }) =>
-    others.every(({ supportedProtocols }) => supportedProtocols.some((each) => each.name === name)),
-  )
+  let common = new Set(protocols.map(({ name }) => name))
+  let looked = 0
+  for (const { classic } of group.members.values()) {
+    if (classic === null) continue
+    const names = classic.supportedProtocols.map(({ name }) => name)
+    common = new Set(names.filter((name) => common.has(name)))
+    looked += names.length
+    if (looked < PROTOCOLS_AT_ONCE) continue
+    looked = 0
+    yield
+  }
+  return common.size > 0
 }
 
 /** @throws GroupRefusal */
