@@ -310,6 +310,19 @@ export const ATTACKS_ON_GROUPS: readonly Attack[] = [
     },
   },
   {
+    name: '7000 members of a classic group with 8 protocols of 1 KB that never sync',
+    run: async (port) => {
+      await connectToCoordinators(port)
+      const metadata = Buffer.alloc(0)
+      const protocols = range(8).map((i) => ({ name: `€${`${i}`.padStart(1020, 'x')}`, metadata }))
+      const join = { ...staticJoin(0), protocolType: 'x', protocols, rebalanceTimeoutMs: 12_000 }
+      const frame = frameOf(JOIN_GROUP.request, 3, { ...join, groupInstanceId: null })
+      const outcome = await answeredOf(port, 7000, frame)
+      await sleep(13_000)
+      return outcome
+    },
+  },
+  {
     name: 'a classic group of 9000 members with ids of 3 KB, and its upgrade',
     run: async (port) => {
       const client = await classicGroup(port, 9000, (i) => ({

@@ -34,14 +34,22 @@ export interface LoadedGroup {
   readonly stateTimestamp: bigint
 }
 
+/** How many members support a protocol. */
+interface Support {
+  readonly name: string
+  count: number
+}
+
 /** Who is in a group, and what it waits for. */
 class Roster {
   readonly members = new Map<string, GroupMember>()
   readonly staticMembers = new Map<string, string>()
   readonly pendingMembers = new Map<string, RestartableTimer>()
   readonly pendingSync = new Set<string>()
-  /** By name of a protocol: how many members support it. */
-  readonly supporters = new Map<string, number>()
+  /** By name of a protocol. */
+  readonly supporters = new Map<string, Support>()
+  /** By a member's protocols. Thousands may be taken out in one step, and long names are slow to look up. */
+  readonly supported = new WeakMap<readonly GroupProtocol[], readonly Support[]>()
   readonly joinTimer: RestartableTimer
   readonly syncTimer: RestartableTimer
   readonly sessionsTimer: RestartableTimer
@@ -189,11 +197,18 @@ export class ClassicGroup {
   #count({ protocols, assignment }: GroupMember, by: 1 | -1): void {
     this.#revision++
     this.#protocolBytes += by * (sizeOfProtocols(protocols) + assignment.length)
-    const { supporters } = this.#own
-    for (const name of new Set(protocols.map((protocol) => protocol.name))) {
-      const count = (supporters.get(name) ?? 0) + by
-      if (count > 0) supporters.set(name, count)
-      else supporters.delete(name)
+    const { supporters, supported } = this.#own
+    if (by === 1) {
+      const supportOf = (name: string): Support => {
+        const support = supporters.get(name) ?? { name, count: 0 }
+        if (support.count === 0) supporters.set(name, support)
+        return support
+      }
+      supported.set(protocols, [...new Set(protocols.map(({ name }) => supportOf(name)))])
+    }
+    for (const support of supported.get(protocols) ?? []) {
+      support.count += by
+      if (support.count === 0) supporters.delete(support.name)
     }
   }
 
@@ -396,7 +411,7 @@ export class ClassicGroup {
   }
 
   #isCommon(protocolName: string): boolean {
-    return (this.#roster?.supporters.get(protocolName) ?? 0) === this.members.size
+    return (this.#roster?.supporters.get(protocolName)?.count ?? 0) === this.members.size
   }
 
   /** Someone with these protocols may join. */

@@ -196,6 +196,29 @@ it('the protocols of many classic members of a consumer group are compared in st
   expect(joinError(groups, saying(['t98', 't2']))).toBe('NONE')
 })
 
+it('a member leaves a classic group without a lookup of the protocols that others have, too', () => {
+  const clock = new ManualClock()
+  const group = new ClassicGroup('g', clock)
+  const protocolsOf = (own: readonly string[]): JoinRequest['protocols'] =>
+    own.map((name) => ({ name, metadata: Buffer.alloc(0) }))
+  for (const [memberId, own] of Object.entries({ a: ['x', 'y', 'y'], b: ['y', 'y', 'z'] })) {
+    const identity = { memberId, groupInstanceId: null, clientId: '', clientHost: '' }
+    const timeouts = { rebalanceTimeoutMs: 1, sessionTimeoutMs: 1 }
+    const says = { clock, protocolType: 't', protocols: protocolsOf(own), ...timeouts }
+    group.add(new GroupMember(identity, says))
+  }
+  group.transitionTo('PreparingRebalance')
+  const common = (): string[] =>
+    ['x', 'y', 'z'].filter((n) => group.supports('t', protocolsOf([n])))
+  expect(common()).toEqual(['y'])
+  const get = vi.spyOn(Map.prototype, 'get')
+  group.remove('a')
+  const keys = get.mock.calls.flat()
+  get.mockRestore()
+  expect(keys).not.toContain('y')
+  expect(common()).toEqual(['y', 'z'])
+})
+
 it('assigned partitions count with the subscriptions', () => {
   const groups = harness({ maxProtocolBytes: 50_000 })
   groups.createTopic('t', randomUuid(), 1000)
