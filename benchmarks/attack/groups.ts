@@ -273,10 +273,10 @@ export const ATTACKS_ON_GROUPS: readonly Attack[] = [
     },
   },
   {
-    name: 'a downgrade of a consumer group of 2900 classic members',
+    name: 'a downgrade of a consumer group of 500 classic members',
     run: async (port) => {
       await createWide(port, 3000)
-      const client = await classicGroup(port, 2900, () => ({}))
+      const client = await classicGroup(port, 500, () => ({}))
       const upgraded = await heartbeat(client, { subscribedTopicNames: ['wide'] })
       await sleep(1000)
       return errorCodes([upgraded, await heartbeat(client, { memberEpoch: -1 })])

@@ -164,7 +164,8 @@ it('a classic group that names too many topics for one batch is not upgraded', (
 it.each([
   [2, 400_000, 'classic'],
   [3, 900_000, 'consumer'],
-  [1001, 0, 'consumer'],
+  [500, 0, 'classic'],
+  [501, 0, 'consumer'],
 ])('%i classic members with %i bytes are left in a %s group', (count, bytes, type) => {
   const groups = harness()
   const protocols = [{ name: 'range', metadata: subscription([], 'x'.repeat(bytes)) }]
@@ -175,6 +176,16 @@ it.each([
   for (let i = early; i < count; i++) expect(joinError(groups, { protocols })).toBe('NONE')
   groups.heartbeat('g', 'm', -1)
   expect(inOneGo(groups.coordinator.listInSteps())).toMatchObject([{ type }])
+})
+
+it('the partitions of a group count for its downgrade', () => {
+  const groups = harness()
+  groups.createTopic('t', randomUuid(), 20_000)
+  groups.heartbeat('g', 'm', 0, { ...JOINING, subscribedTopicNames: [] })
+  const protocols = [{ name: 'range', metadata: subscription(['t'], 'x'.repeat(300_000)) }]
+  for (let i = 0; i < 6; i++) expect(joinError(groups, { protocols })).toBe('NONE')
+  groups.heartbeat('g', 'm', -1)
+  expect(inOneGo(groups.coordinator.listInSteps())).toMatchObject([{ type: 'consumer' }])
 })
 
 it('the protocols of many classic members of a consumer group are compared in steps', () => {

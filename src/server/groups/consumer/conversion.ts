@@ -23,9 +23,11 @@ import { membershipWith, metadataHashInSteps } from './subscriptions.ts'
 
 /** An upgrade is one batch, which is taken over in one step. With the default `max.message.bytes` that holds less. */
 const MAX_UPGRADED_BYTES = 2 * 1024 * 1024
-const MAX_UPGRADED_MEMBERS = 3000
+const MAX_UPGRADED_MEMBERS = 2000
 /** A downgrade is also planned in that step. */
-const MAX_DOWNGRADED_MEMBERS = 1000
+const MAX_DOWNGRADED_MEMBERS = 500
+/** A partition of a target takes as long as so many bytes of protocols. */
+const BYTES_A_PARTITION = 16
 
 /** Reads nothing but the beginning of each subscription. */
 export function isTooLargeToUpgrade({
@@ -43,11 +45,20 @@ export function isTooLargeToUpgrade({
 }
 
 /** Such a group stays a consumer group, as one above `group.max.size` does in Kafka. */
-export function isTooLargeToDowngrade(members: readonly ConsumerMember[]): boolean {
+export function isTooLargeToDowngrade(
+  group: ConsumerGroup,
+  members: readonly ConsumerMember[],
+): boolean {
   if (members.length > MAX_DOWNGRADED_MEMBERS) return true
   let bytes = 0
-  for (const { classic } of members) bytes += sizeOfProtocols(classic?.supportedProtocols ?? [])
-  return bytes > MAX_UPGRADED_BYTES
+  for (const { memberId, classic } of members) {
+    bytes += sizeOfProtocols(classic?.supportedProtocols ?? [])
+    for (const { length } of group.target(memberId)?.values() ?? []) {
+      bytes += BYTES_A_PARTITION * length
+    }
+    if (bytes > MAX_UPGRADED_BYTES) return true
+  }
+  return false
 }
 
 /**

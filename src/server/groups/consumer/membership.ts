@@ -344,7 +344,7 @@ export class ConsumerMembership {
     const { groupId } = group
     const gone = new Set(members.map(({ memberId }) => memberId))
     const membership = membershipWith(group, { gone })
-    if (this.#canDowngrade(membership.members)) {
+    if (this.#canDowngrade(group, membership.members)) {
       this.downgrade(group, { gone })
       return
     }
@@ -363,14 +363,14 @@ export class ConsumerMembership {
     ])
   }
 
-  #canDowngrade(left: readonly ConsumerMember[]): boolean {
+  #canDowngrade(group: ConsumerGroup, left: readonly ConsumerMember[]): boolean {
     const { settings } = this.options
     return (
       left.length > 0 &&
       left.every(({ classic }) => classic !== null) &&
       settings.allows('downgrade') &&
       left.length <= settings.maxClassicSize() &&
-      !isTooLargeToDowngrade(left)
+      !isTooLargeToDowngrade(group, left)
     )
   }
 
@@ -402,7 +402,7 @@ export class ConsumerMembership {
       others.every(({ classic }) => classic !== null) &&
       settings.allows('downgrade') &&
       group.members.size <= settings.maxClassicSize() &&
-      !isTooLargeToDowngrade([...others, replaced])
+      !isTooLargeToDowngrade(group, [...others, replaced])
     )
   }
 
