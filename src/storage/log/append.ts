@@ -192,8 +192,9 @@ export function prepareAppend(
   if (backlog === undefined || !state.isOpen) return undefined
   const isNewEpoch = (): boolean => leaderEpoch > (leaderEpochs.latestEpoch ?? -1)
   // A flushed segment that is made ready for a roll takes no more records, and this append may fit.
+  const isFlushed = (): boolean => local.recoveryPoint >= state.logEndOffset
   const mayRoll = (): boolean =>
-    local.recoveryPoint < state.logEndOffset &&
+    (!isFlushed() || state.producerState.needsPreparation) &&
     shouldRoll(local, {
       appendBytes: bytes,
       maxTimestamp: timestamp ?? state.context.now(),
@@ -204,7 +205,7 @@ export function prepareAppend(
     if (!isWanted()) return
     state.ensureWritable()
     if (isNewEpoch()) await backlog.beginEpoch(leaderEpoch)
-    if (mayRoll()) await prepareRoll(state, backlog)
+    if (mayRoll()) await (isFlushed() ? prepareSnapshot(state) : prepareRoll(state, backlog))
   }
   // The append meets the same failure, and reports it.
   return state.waitingAppends.join(prepare).catch(() => undefined)
@@ -212,9 +213,13 @@ export function prepareAppend(
 
 /** Does what takes long of a roll. For who has its turn in `waitingAppends`. */
 export async function prepareRoll(state: LogState, backlog: Backlog): Promise<void> {
-  const snapshot = state.producerState.prepareSnapshot()
-  while (snapshot.next().done !== true) await nextTurn()
+  await prepareSnapshot(state)
   await backlog.prepareRoll()
+}
+
+async function prepareSnapshot({ producerState }: LogState): Promise<void> {
+  const steps = producerState.prepareSnapshot()
+  while (steps.next().done !== true) await nextTurn()
 }
 
 /**

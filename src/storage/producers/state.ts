@@ -334,9 +334,14 @@ export class ProducerState {
     return path
   }
 
+  /** Whether {@link prepareSnapshot} has work to do. */
+  get needsPreparation(): boolean {
+    return this.#producers.size >= PRODUCERS_A_STEP && this.#prepared === undefined
+  }
+
   /** Encodes in steps what {@link takeSnapshot} writes. It is in vain if a producer changes before that. */
   *prepareSnapshot(): Generator<void, void, void> {
-    if (this.#producers.size < PRODUCERS_A_STEP || this.#prepared !== undefined) return
+    if (!this.needsPreparation) return
     const prepared: { bytes?: Buffer } = {}
     this.#prepared = prepared
     const steps = encodeSnapshotInSteps(this.#allEntries())

@@ -225,6 +225,21 @@ it.each([
   expect(prepared).toEqual(plain)
 })
 
+it('the snapshot of a flushed log is encoded before an append that may roll', async () => {
+  const { log, syncs } = heldLog({ 'segment.index.bytes': '10000', 'segment.bytes': '1048576' })
+  for (let producerId = 0n; producerId < 5000n; producerId++) {
+    const builder = new BatchBuilder({ producerId, producerEpoch: 0, baseSequence: 0 })
+    builder.append(1000n, { key: null, value: null })
+    log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
+  }
+  await syncs.release()
+  log.flush()
+  const expected = { bytes: 1_000_000, timestamp: 1000n, isWanted: () => true }
+  await log.prepareAppend(expected)
+  expect([...log.producerState.prepareSnapshot()]).toEqual([])
+  expect(log.prepareAppend(expected)).toBeUndefined()
+})
+
 it('the snapshot is encoded before retention rolls, and an append meanwhile causes no other roll', async () => {
   const { log, syncs } = await withRecords(1, { 'retention.ms': '1' })
   const prepares = vi.spyOn(log.producerState, 'prepareSnapshot')
