@@ -1,8 +1,18 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { writeRequest } from '../../src/protocol/frame.ts'
+import { ALTER_PARTITION_REASSIGNMENTS_REQUEST } from '../../src/protocol/messages/alter-partition-reassignments-request.ts'
 import { DESCRIBE_TOPIC_PARTITIONS_REQUEST } from '../../src/protocol/messages/describe-topic-partitions-request.ts'
+import { ELECT_LEADERS_REQUEST } from '../../src/protocol/messages/elect-leaders-request.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
-import { type Attack, connectAll, createTopics, createWide, fetchOf, range } from './attacks.ts'
+import {
+  answeredOf,
+  type Attack,
+  connectAll,
+  createTopics,
+  createWide,
+  fetchOf,
+  range,
+} from './attacks.ts'
 import { frameOf } from './client.ts'
 import { connectToCoordinators } from './coordinators.ts'
 import {
@@ -147,6 +157,23 @@ export const ATTACKS_BY_REQUESTS: readonly Attack[] = [
         if ((await client.receive()) !== undefined) answered++
       }
       return `${answered} of ${frames.length} answered`
+    },
+  },
+  {
+    name: '60 clients that elect leaders of 24,000 unknown partitions, and reassign them',
+    run: async (port) => {
+      const topic = 't'.repeat(249)
+      await createTopics(port, [topic])
+      const electing = frameOf(ELECT_LEADERS_REQUEST, 2, {
+        ...{ electionType: 0, timeoutMs: 1 },
+        topicPartitions: [{ topic, partitions: range(24_000) }],
+      })
+      const partitions = range(24_000).map((partitionIndex) => ({ partitionIndex, replicas: null }))
+      const reassigning = frameOf(ALTER_PARTITION_REASSIGNMENTS_REQUEST, 0, {
+        ...{ timeoutMs: 1, allowReplicationFactorChange: true },
+        topics: [{ name: topic, partitions }],
+      })
+      return `${await answeredOf(port, 60, electing)}, ${await answeredOf(port, 60, reassigning)}`
     },
   },
 ]

@@ -1,14 +1,20 @@
 import { APIS } from '../../protocol/api-keys.ts'
 import { ERROR_CODES } from '../../error-codes.ts'
 import { ELECT_LEADERS_REQUEST } from '../../protocol/messages/elect-leaders-request.ts'
-import { ELECT_LEADERS_RESPONSE } from '../../protocol/messages/elect-leaders-response.ts'
+import {
+  ELECT_LEADERS_RESPONSE,
+  type ElectLeadersResponse,
+} from '../../protocol/messages/elect-leaders-response.ts'
 import { apiError, DEFAULT_MESSAGES, type ApiError } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { mapPartitionsInSlices } from '../network/slices.ts'
 import { shortenedName } from '../topics/names.ts'
 import type { BrokerServices } from './broker-services.ts'
 
 const ELECTION_TYPE_VERSION = 1
 const UNCLEAN = 1
+
+type Results = ElectLeadersResponse['replicaElectionResults']
 
 /**
  * The only broker already leads every partition.
@@ -31,26 +37,33 @@ export function electLeadersHandler({ metadata }: BrokerServices): ApiHandler {
     response: ELECT_LEADERS_RESPONSE,
     namesPartitions: true,
     writes: true,
-    handle: ({ topicPartitions, electionType }, { apiVersion }) => {
+    handle: ({ topicPartitions, electionType }, { apiVersion, connection }) => {
       const hasType = apiVersion >= ELECTION_TYPE_VERSION
       const isUnknown = hasType && (electionType < 0 || electionType > UNCLEAN)
       const refusal = apiError('INVALID_REQUEST', `Unknown election type ${electionType}`)
-      // If all partitions are asked for, the response holds only those whose leader changed.
-      const replicaElectionResults =
-        topicPartitions === null
-          ? Array.from(metadata.image.topics.keys(), (topic) => ({ topic, partitionResult: [] }))
-          : topicPartitions.map(({ topic, partitions }) => ({
-              topic,
-              partitionResult: partitions.map((partitionId) => ({
-                partitionId,
-                ...(isUnknown ? refusal : elect(topic, partitionId)),
-              })),
-            }))
-      return {
+      const answer = (replicaElectionResults: Results): ElectLeadersResponse => ({
         throttleTimeMs: 0,
         errorCode: isUnknown ? refusal.errorCode : ERROR_CODES.NONE,
         replicaElectionResults,
+      })
+      // If all partitions are asked for, the response holds only those whose leader changed.
+      if (topicPartitions === null) {
+        return answer(
+          Array.from(metadata.image.topics.keys(), (topic) => ({ topic, partitionResult: [] })),
+        )
       }
+      return mapPartitionsInSlices(
+        connection,
+        topicPartitions,
+        (partitionId, { topic }) => {
+          const { errorCode, errorMessage } = isUnknown ? refusal : elect(topic, partitionId)
+          return { partitionId, errorCode, errorMessage }
+        },
+        (results) =>
+          answer(
+            topicPartitions.map(({ topic }, i) => ({ topic, partitionResult: results[i] ?? [] })),
+          ),
+      )
     },
   })
 }

@@ -9,6 +9,7 @@ import { LIST_PARTITION_REASSIGNMENTS_REQUEST } from '../../protocol/messages/li
 import { LIST_PARTITION_REASSIGNMENTS_RESPONSE } from '../../protocol/messages/list-partition-reassignments-response.ts'
 import { apiError, NO_ERROR, type ApiError } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { mapPartitionsInSlices } from '../network/slices.ts'
 import type { BrokerServices } from './broker-services.ts'
 import { assignmentFault } from '../topics/replica-assignment.ts'
 import { shortenedName } from '../topics/names.ts'
@@ -57,18 +58,21 @@ export function alterPartitionReassignmentsHandler({ metadata }: BrokerServices)
     response: ALTER_PARTITION_REASSIGNMENTS_RESPONSE,
     namesPartitions: true,
     writes: true,
-    handle: ({ topics, allowReplicationFactorChange }, { apiVersion }) => ({
-      throttleTimeMs: 0,
-      ...(apiVersion >= 1 && { allowReplicationFactorChange }),
-      errorCode: ERROR_CODES.NONE,
-      errorMessage: null,
-      responses: topics.map(({ name, partitions }) => ({
-        name,
-        partitions: partitions.map((partition) => ({
-          partitionIndex: partition.partitionIndex,
-          ...answer(name, partition),
-        })),
-      })),
-    }),
+    handle: ({ topics, allowReplicationFactorChange }, { apiVersion, connection }) =>
+      mapPartitionsInSlices(
+        connection,
+        topics,
+        (partition, { name }) => {
+          const { errorCode, errorMessage } = answer(name, partition)
+          return { partitionIndex: partition.partitionIndex, errorCode, errorMessage }
+        },
+        (results) => ({
+          throttleTimeMs: 0,
+          ...(apiVersion >= 1 && { allowReplicationFactorChange }),
+          errorCode: ERROR_CODES.NONE,
+          errorMessage: null,
+          responses: topics.map(({ name }, i) => ({ name, partitions: results[i] ?? [] })),
+        }),
+      ),
   })
 }

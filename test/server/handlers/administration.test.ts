@@ -412,3 +412,46 @@ it('a very long name is not repeated for each partition', async () => {
     `No such topic as ${'x'.repeat(300)}...`,
   )
 })
+
+it.each(['ElectLeaders', 'AlterPartitionReassignments'])(
+  '%s of many partitions lets others in',
+  async (api) => {
+    const broker = await served()
+    const client = await connected(broker)
+    let time = performance.now()
+    const clock = vi.spyOn(performance, 'now').mockImplementation(() => (time += 0.01))
+    let [asked, inFirstTurn] = [0, 0]
+    vi.spyOn(broker.services.metadata.image.topics, 'get').mockImplementation((name) => {
+      if (name === 'none' && asked++ === 0) setImmediate(() => (inFirstTurn = asked))
+      return undefined
+    })
+    const indexes = Array.from({ length: 5000 }, (_, i) => i)
+    try {
+      if (api === 'ElectLeaders') {
+        await client.call({ request: ELECT_LEADERS_REQUEST, response: ELECT_LEADERS_RESPONSE }, 2, {
+          ...{ electionType: 0, timeoutMs: 1000 },
+          topicPartitions: [{ topic: 'none', partitions: indexes }],
+        })
+      } else {
+        const partitions = indexes.map((partitionIndex) => ({ partitionIndex, replicas: null }))
+        await client.call(
+          {
+            request: ALTER_PARTITION_REASSIGNMENTS_REQUEST,
+            response: ALTER_PARTITION_REASSIGNMENTS_RESPONSE,
+          },
+          0,
+          {
+            timeoutMs: 1000,
+            allowReplicationFactorChange: true,
+            topics: [{ name: 'none', partitions }],
+          },
+        )
+      }
+    } finally {
+      clock.mockRestore()
+    }
+    expect(asked).toBe(5000)
+    expect(inFirstTurn).toBeGreaterThan(0)
+    expect(inFirstTurn).toBeLessThan(1000)
+  },
+)
