@@ -1,5 +1,5 @@
 import { strict as assert } from 'node:assert'
-import { readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { readdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { gzipSync } from 'node:zlib'
@@ -232,6 +232,20 @@ export const ATTACKS_ON_A_MOUNT: readonly Attack[] = [
       }
       await alter(client, { resourceType: 2, resourceName: 't' }, 'segment.ms', '1')
       await client.call(PRODUCE, 9, produceTo([{ name: 't', records: batch(10) }]))
+    },
+    run: firstFetch(0),
+  },
+  {
+    name: 'a first fetch behind a snapshot that ends in 400 MB of zeros, read-only after a kill',
+    readOnly: true,
+    beforeKill: async (port, root) => {
+      const client = await withTopic(port)
+      await alter(client, { resourceType: 2, resourceName: 't' }, 'segment.ms', '1')
+      for (let i = 0; i < 2; i++) {
+        await client.call(PRODUCE, 9, produceTo([{ name: 't', records: batch(10) }]))
+        await sleep(300)
+      }
+      truncateSync(join(root, 't-0', '00000000000000000001.snapshot'), 400e6)
     },
     run: firstFetch(0),
   },

@@ -41,6 +41,7 @@ const ENTRIES_POSITION = 6
 const HEADER_BYTES = 10
 
 export const PRODUCERS_A_STEP = 2000
+const BYTES_A_STEP = 1 << 20
 
 /** More than twenty million producers. */
 const MAX_SNAPSHOT_BYTES = 1 << 30
@@ -54,8 +55,15 @@ export function readProducerSnapshot(bytes: Buffer, file?: string): ProducerSnap
   return [...entriesIn(bytes, file)]
 }
 
-/** Checks the whole before it gives the first. */
-function* entriesIn(bytes: Buffer, file?: string): Generator<ProducerSnapshotEntry, void, void> {
+/**
+ * Checks the whole before it gives the first.
+ * @param crc of the file, if it is known
+ */
+function* entriesIn(
+  bytes: Buffer,
+  file?: string,
+  crc?: number,
+): Generator<ProducerSnapshotEntry, void, void> {
   const reader = new Reader(
     bytes,
     { file, position: 0 },
@@ -68,7 +76,7 @@ function* entriesIn(bytes: Buffer, file?: string): Generator<ProducerSnapshotEnt
   if (count < 0 || count * SNAPSHOT_ENTRY_BYTES > reader.remaining) {
     throw reader.error(`${count} entries do not fit into ${reader.remaining} bytes`, -4)
   }
-  const computed = crc32c(bytes.subarray(ENTRIES_POSITION))
+  const computed = crc ?? crc32c(bytes.subarray(ENTRIES_POSITION))
   if (stored !== computed) {
     throw new CorruptSnapshotError(
       `crc differs: stored 0x${stored.toString(16)}, computed 0x${computed.toString(16)}`,
@@ -142,6 +150,38 @@ export function eachOfSnapshotFile(
   path: string,
 ): Iterable<ProducerSnapshotEntry> {
   return entriesIn(fileSystem.readFile(path, MAX_SNAPSHOT_BYTES), path)
+}
+
+/** {@link eachOfSnapshotFile}, which reads a large file in steps, and keeps nothing of what follows the entries. */
+export function* readSnapshotInSteps(
+  fileSystem: FileSystem,
+  path: string,
+): Generator<void, Iterable<ProducerSnapshotEntry>, void> {
+  const size = fileSystem.stat(path)?.size ?? 0
+  if (size <= BYTES_A_STEP || size > MAX_SNAPSHOT_BYTES) return eachOfSnapshotFile(fileSystem, path)
+  const piece = Buffer.alloc(BYTES_A_STEP)
+  // No file stays open in a pause: the steps may be given up.
+  const readAt = (position: number): Buffer => {
+    const file = fileSystem.open(path, 'read')
+    try {
+      return piece.subarray(0, file.read(piece, 0, piece.length, position))
+    } finally {
+      file.close()
+    }
+  }
+  let read = readAt(0)
+  const count = Math.max(0, piece.readInt32BE(ENTRIES_POSITION))
+  const wanted = HEADER_BYTES + count * SNAPSHOT_ENTRY_BYTES
+  const bytes = Buffer.alloc(wanted <= size ? wanted : HEADER_BYTES)
+  let crc = 0
+  let at = 0
+  for (; read.length > 0; read = readAt(at)) {
+    crc = crc32c(read.subarray(at === 0 ? ENTRIES_POSITION : 0), crc)
+    if (at < bytes.length) read.copy(bytes, at)
+    at += read.length
+    yield
+  }
+  return entriesIn(bytes.subarray(0, at), path, crc)
 }
 
 /**

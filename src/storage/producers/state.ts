@@ -11,7 +11,7 @@ import type { FileSystem } from '../files/file-system.ts'
 import { JavaLongHashMap } from './java-long-hash-map.ts'
 import { ProducerAppendInfo, type AppendOrigin, type CompletedTxn } from './append-info.ts'
 import {
-  eachOfSnapshotFile,
+  readSnapshotInSteps,
   encodeSnapshotInSteps,
   PRODUCERS_A_STEP,
   SNAPSHOT_ENTRY_BYTES,
@@ -433,7 +433,7 @@ export class ProducerState {
       try {
         const now = this.#options.now()
         let count = 0
-        for (const read of eachOfSnapshotFile(this.#options.fs, path)) {
+        for (const read of yield* readSnapshotInSteps(this.#options.fs, path)) {
           if (++count % PRODUCERS_A_STEP === 0) yield
           const entry = new ProducerStateEntry(read.producerId, {
             producerEpoch: read.producerEpoch,
