@@ -1,5 +1,5 @@
 import { strict as assert } from 'node:assert'
-import { readdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { gzipSync } from 'node:zlib'
@@ -248,6 +248,20 @@ export const ATTACKS_ON_A_MOUNT: readonly Attack[] = [
       truncateSync(join(root, 't-0', '00000000000000000001.snapshot'), 400e6)
     },
     run: firstFetch(0),
+  },
+  {
+    name: 'a search in a batch whose damaged size claims 200 MB, read-only',
+    readOnly: true,
+    beforeKill: async (port, root) => {
+      const client = await withTopic(port)
+      await client.call(PRODUCE, 9, produceTo([{ name: 't', records: batch(10) }]))
+      const path = join(root, 't-0', `${'0'.repeat(20)}.log`)
+      const bytes = readFileSync(path)
+      bytes.writeInt32BE(200e6 - 12, 8)
+      writeFileSync(path, bytes)
+      truncateSync(path, 200e6)
+    },
+    run: searchLargest,
   },
   {
     name: 'a first fetch at the end of 300,000 batches without indexes, read-only after a kill',

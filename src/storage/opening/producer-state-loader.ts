@@ -106,7 +106,7 @@ function* replaySegment(
         info = producerState.prepareUpdate(producerId, 'replication')
         infos.put(producerId, info)
       }
-      const txn = info.append(batch.isControl ? scanner.whole(batch) : batch)
+      const txn = info.append(batch.isControl ? yield* scanner.wholeInSteps(batch) : batch)
       if (txn === undefined) continue
       // A segment may have millions, and nothing is kept of those below the high watermark.
       if (txn.lastOffset >= highWatermark || !info.forget(txn)) completed.push(txn)

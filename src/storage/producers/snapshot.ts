@@ -145,10 +145,7 @@ export function checkSnapshotFile(fileSystem: FileSystem, path: string): void {
 }
 
 /** {@link readSnapshotFile}, which decodes each entry when it is asked for. */
-export function eachOfSnapshotFile(
-  fileSystem: FileSystem,
-  path: string,
-): Iterable<ProducerSnapshotEntry> {
+function eachOfSnapshotFile(fileSystem: FileSystem, path: string): Iterable<ProducerSnapshotEntry> {
   return entriesIn(fileSystem.readFile(path, MAX_SNAPSHOT_BYTES), path)
 }
 

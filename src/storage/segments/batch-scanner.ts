@@ -20,6 +20,7 @@ import {
   PAGE_BYTES,
   releaseIoBuffer,
 } from '../files/io-buffer.ts'
+import { inOneGo, type Steps } from './in-one-go.ts'
 
 /** A batch this large is skipped by reading only its header, unless more is asked for: copying 8 KiB costs as much as a call. */
 const HOP_FROM_BYTES = 8 * 1024
@@ -27,6 +28,7 @@ const HOP_WINDOW_BYTES = 256
 /** The first read is as small as looking up one batch needs; each further one is larger, for readers that continue. */
 const FIRST_READ_BYTES = 16 * 1024
 const READ_GROWTH = 4
+const LARGE_BYTES_A_STEP = 2 * 1024 * 1024
 const PREFETCH_BYTES = 4 * 1024 * 1024
 const LARGEST_IN_WINDOW = IO_BUFFER_BYTES - PAGE_BYTES
 const WHOLE_BYTES = { whole: Infinity, buffered: LARGEST_IN_WINDOW, headers: 0 } as const
@@ -135,7 +137,7 @@ export class BatchScanner {
     this.#lastSize = size
     const isWhole = size <= this.#wholeBytes
     if (isWhole && size > LARGEST_IN_WINDOW) {
-      return batchAt(this.#readLarge(position, size), this.#name, position)
+      return batchAt(inOneGo(this.#readLarge(position, size)), this.#name, position)
     }
     at = this.#ensure(position, isWhole ? Math.max(size, headerBytes) : headerBytes, hop)
     window = this.#bytes()
@@ -153,9 +155,17 @@ export class BatchScanner {
     const size = batch.sizeInBytes
     const position = this.#position - size
     if (size > LARGEST_IN_WINDOW)
-      return batchAt(this.#readLarge(position, size), this.#name, position)
+      return batchAt(inOneGo(this.#readLarge(position, size)), this.#name, position)
     const at = this.#ensure(position, size, false)
     return batchAt(this.#bytes().subarray(at, at + size), this.#name, position)
+  }
+
+  /** {@link whole}, which reads a large batch in steps: a damaged size may claim the rest of the file. */
+  *wholeInSteps(batch: Batch): Steps<Batch> {
+    const size = batch.sizeInBytes
+    if (batch.isComplete || size <= LARGE_BYTES_A_STEP) return this.whole(batch)
+    const position = this.#position - size
+    return batchAt(yield* this.#readLarge(position, size), this.#name, position)
   }
 
   /**
@@ -221,16 +231,21 @@ export class BatchScanner {
     return Math.max(bytes, needed)
   }
 
-  #readLarge(position: number, size: number): Buffer {
+  *#readLarge(position: number, size: number): Steps<Buffer> {
     if (this.#large === undefined || this.#large.length < size)
       this.#large = Buffer.allocUnsafeSlow(size)
-    const read = this.#file.read(this.#large, 0, size, position)
-    if (read < size) {
-      throw new CorruptBatchError(`the file became shorter while it was read`, {
-        file: this.#name,
-        position: position + read,
-      })
+    const large = this.#large
+    for (let at = 0; at < size; at += LARGE_BYTES_A_STEP) {
+      if (at > 0) yield
+      const length = Math.min(LARGE_BYTES_A_STEP, size - at)
+      const read = this.#file.read(large, at, length, position + at)
+      if (read < length) {
+        throw new CorruptBatchError(`the file became shorter while it was read`, {
+          file: this.#name,
+          position: position + at + read,
+        })
+      }
     }
-    return this.#large.length === size ? this.#large : this.#large.subarray(0, size)
+    return large.length === size ? large : large.subarray(0, size)
   }
 }

@@ -119,7 +119,7 @@ function* findOffsetInSteps(
       }
       const leaderEpoch = knownEpoch(batch.partitionLeaderEpoch)
       const found = yield* findRecord(
-        scanner.whole(batch),
+        yield* scanner.wholeInSteps(batch),
         codecs,
         (record) => record.timestamp >= timestamp && record.offset >= startOffset,
       )
@@ -167,7 +167,7 @@ function* findMaxTimestamp(
       if (batch.magic === 0) return undefined
       const leaderEpoch = knownEpoch(batch.partitionLeaderEpoch)
       const found = yield* findRecord(
-        scanner.whole(batch),
+        yield* scanner.wholeInSteps(batch),
         codecs,
         (record) => record.timestamp === timestamp,
       )

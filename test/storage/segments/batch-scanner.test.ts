@@ -87,3 +87,12 @@ test('batches larger than the window are read whole, hopped over, and summed in 
   }
   expect(headers.next()).toBeUndefined()
 })
+
+test('a large batch is read in steps', () => {
+  const large = batchOf(1n, 5 << 20)
+  const scanner = new BatchScanner(fileOf(first, large), { start: first.length, read: 'headers' })
+  const steps = scanner.wholeInSteps(scanner.next() ?? expect.fail('no batch'))
+  expect([steps.next().done, steps.next().done]).toEqual([false, false])
+  const last = steps.next()
+  expect(last.done === true && last.value.buffer.equals(large)).toBe(true)
+})
