@@ -5,12 +5,15 @@ import { CONSUMER_GROUP_DESCRIBE_REQUEST } from '../../protocol/messages/consume
 import {
   CONSUMER_GROUP_DESCRIBE_RESPONSE,
   type Assignment as DescribedAssignment,
+  type ConsumerGroupDescribeResponse,
   type DescribedGroup,
 } from '../../protocol/messages/consumer-group-describe-response.ts'
+import type { Steps } from '../../storage/index.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { withoutRepetitions } from '../network/repetitions.ts'
-import { mapInSlices } from '../network/slices.ts'
+import { inSlices } from '../network/slices.ts'
 import { authorizedOperations, type Rights } from '../security/authorizer.ts'
+import { eachInSteps, filterInSteps } from '../steps.ts'
 import type { BrokerServices } from './broker-services.ts'
 
 const MEMBER_TYPE_VERSION = 1
@@ -18,7 +21,8 @@ const MEMBER_TYPES = { classic: 0, consumer: 1 } as const
 
 /** Kafka: core/server/KafkaApis.scala, handleConsumerGroupDescribe */
 export function consumerGroupDescribeHandler({ groups, metadata }: BrokerServices): ApiHandler {
-  const describe = (groupId: string, apiVersion: number, rights: Rights): DescribedGroup => {
+  /** As the group is in the first step. Each of thousands of members may have thousands of topics. */
+  function* describe(groupId: string, apiVersion: number, rights: Rights): Steps<DescribedGroup> {
     if (!rights.may('describe', 'group', groupId)) {
       return refused(groupId, 'GROUP_AUTHORIZATION_FAILED')
     }
@@ -28,23 +32,11 @@ export function consumerGroupDescribeHandler({ groups, metadata }: BrokerService
       return refused(groupId, 'GROUP_ID_NOT_FOUND', 'is not a consumer group')
     }
     if (typeof group === 'string') return refused(groupId, group)
-    const topicIds = group.members.flatMap(({ assigned, target }) => [
-      ...assigned.keys(),
-      ...target.keys(),
-    ])
-    const isHidden = [...new Set(topicIds)].some((id) => {
-      const name = metadata.image.topicsById.get(id)?.name
-      return name !== undefined && !rights.may('describe', 'topic', name)
-    })
-    if (isHidden) return { ...refused(groupId, 'TOPIC_AUTHORIZATION_FAILED'), ...HIDDEN_TOPICS }
-    return {
-      errorCode: ERROR_CODES.NONE,
-      groupId,
-      groupState: group.state,
-      groupEpoch: group.epoch,
-      assignmentEpoch: group.assignmentEpoch,
-      assignorName: group.assignorName,
-      members: group.members.map((member) => ({
+    const topics = new Set<string>()
+    const members: DescribedGroup['members'][number][] = []
+    for (const member of group.members) {
+      yield
+      members.push({
         memberId: member.memberId,
         instanceId: member.instanceId,
         rackId: member.rackId,
@@ -53,37 +45,57 @@ export function consumerGroupDescribeHandler({ groups, metadata }: BrokerService
         clientHost: member.clientHost,
         subscribedTopicNames: member.topicNames,
         subscribedTopicRegex: member.topicPattern,
-        assignment: named(member.assigned),
-        targetAssignment: named(member.target),
+        assignment: yield* named(member.assigned, topics),
+        targetAssignment: yield* named(member.target, topics),
         ...(apiVersion >= MEMBER_TYPE_VERSION && {
           memberType: MEMBER_TYPES[member.classic === null ? 'consumer' : 'classic'],
         }),
-      })),
+      })
+    }
+    const hidden = yield* filterInSteps(topics, (name) => !rights.may('describe', 'topic', name))
+    if (hidden.length > 0)
+      return { ...refused(groupId, 'TOPIC_AUTHORIZATION_FAILED'), ...HIDDEN_TOPICS }
+    return {
+      errorCode: ERROR_CODES.NONE,
+      groupId,
+      groupState: group.state,
+      groupEpoch: group.epoch,
+      assignmentEpoch: group.assignmentEpoch,
+      assignorName: group.assignorName,
+      members,
     }
   }
-  /** Without the topics that are gone. */
-  const named = (assignment: Assignment): DescribedAssignment => ({
-    topicPartitions: [...assignment].flatMap(([topicId, partitions]) => {
+  /** Without the topics that are gone. @param topics gets the names of the others */
+  function* named(assignment: Assignment, topics: Set<string>): Steps<DescribedAssignment> {
+    const topicPartitions: DescribedAssignment['topicPartitions'][number][] = []
+    yield* eachInSteps(assignment, ([topicId, partitions]) => {
       const topicName = metadata.image.topicsById.get(topicId)?.name
-      return topicName === undefined ? [] : [{ topicId, topicName, partitions }]
-    }),
-  })
+      if (topicName === undefined) return
+      topics.add(topicName)
+      topicPartitions.push({ topicId, topicName, partitions })
+    })
+    return { topicPartitions }
+  }
   return serveApi({
     api: APIS.ConsumerGroupDescribe,
     request: CONSUMER_GROUP_DESCRIBE_REQUEST,
     response: CONSUMER_GROUP_DESCRIBE_RESPONSE,
     listsAll: true,
     handle: ({ groupIds, includeAuthorizedOperations }, { apiVersion, connection, rights }) => {
-      const one = (groupId: string): DescribedGroup => {
-        const group = describe(groupId, apiVersion, rights)
-        return includeAuthorizedOperations && group.errorCode === ERROR_CODES.NONE
-          ? { ...group, authorizedOperations: authorizedOperations(rights, 'group', groupId) }
-          : group
+      function* all(): Steps<ConsumerGroupDescribeResponse> {
+        const described: DescribedGroup[] = []
+        for (const groupId of groupIds.filter(withoutRepetitions())) {
+          const group = yield* describe(groupId, apiVersion, rights)
+          described.push(
+            includeAuthorizedOperations && group.errorCode === ERROR_CODES.NONE
+              ? { ...group, authorizedOperations: authorizedOperations(rights, 'group', groupId) }
+              : group,
+          )
+          yield
+        }
+        return { throttleTimeMs: 0, groups: described }
       }
-      return mapInSlices(connection, groupIds.filter(withoutRepetitions()), one, (groups) => ({
-        throttleTimeMs: 0,
-        groups,
-      }))
+      return inSlices(connection, all())
     },
   })
 }

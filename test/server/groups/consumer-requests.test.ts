@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { REQUEST_DEFAULTS } from '../../support/conversation.ts'
 import { callJson, type JsonObject } from '../../support/protocol/json-requests.ts'
 import type { RawClient } from '../../support/server/raw-client.ts'
@@ -94,4 +94,30 @@ it('without the feature, or the protocol in the settings, members are refused', 
     const client = await connected(await served({ topics: { orders: {} }, ...options }))
     expect(await join(client, 'g')).toMatchObject({ errorCode: 35, errorMessage: null })
   }
+})
+
+it('the members of a group are described in turns', async () => {
+  const broker = await served({ topics: { orders: {} } })
+  const client = await connected(broker)
+  await join(client, 'g')
+  const { groups, metadata } = broker.services
+  const group = groups.describeConsumerGroup('g')
+  if (typeof group !== 'object') expect.fail(group)
+  const members = Array.from({ length: 500 }, () => group.members).flat()
+  vi.spyOn(groups, 'describeConsumerGroup').mockReturnValue({ ...group, members })
+  let [time, asked, inFirstTurn] = [performance.now(), 0, 0]
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => (time += 0.1))
+  const topic = metadata.image.topics.get('orders')
+  vi.spyOn(metadata.image.topicsById, 'get').mockImplementation(() => {
+    if (asked++ === 0) setImmediate(() => (inFirstTurn = asked))
+    return topic
+  })
+  const request = { groupIds: ['g'], includeAuthorizedOperations: false }
+  const answer = await callJson(client, 'ConsumerGroupDescribe', 1, request).finally(() =>
+    clock.mockRestore(),
+  )
+  const assignment = { topicPartitions: [{ topicName: 'orders', partitions: [0] }] }
+  expect(answer).toMatchObject({ groups: [{ members: members.map(() => ({ assignment })) }] })
+  expect(inFirstTurn).toBeGreaterThan(0)
+  expect(inFirstTurn).toBeLessThan(asked / 4)
 })
