@@ -11,7 +11,7 @@ import { ATTACKS_BY_HOLDING } from './holding.ts'
 import { ATTACKS_AT_LIMITS } from './limits.ts'
 import { ATTACKS_BY_NUMBER } from './many.ts'
 import { ATTACKS_ON_A_MOUNT } from './read-only.ts'
-import { ATTACKS_BY_REQUESTS } from './requests.ts'
+import { ATTACKS_BY_PIECES, ATTACKS_BY_REQUESTS } from './requests.ts'
 import { ATTACKS_BY_SETTINGS } from './settings.ts'
 import { ATTACKS_BY_TEXTS } from './texts.ts'
 import { ATTACKS_BY_TLS } from './tls.ts'
@@ -36,4 +36,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_HOLDING,
   ...ATTACKS_ON_A_FULL_DISK,
   ...ATTACKS_ON_A_MOUNT,
+  ...ATTACKS_BY_PIECES,
 ]

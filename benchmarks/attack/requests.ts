@@ -1,19 +1,32 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { gzipSync } from 'node:zlib'
+import { crc32c } from '../../src/bytes/checksum.ts'
 import { writeRequest } from '../../src/protocol/frame.ts'
 import { ALTER_PARTITION_REASSIGNMENTS_REQUEST } from '../../src/protocol/messages/alter-partition-reassignments-request.ts'
 import { DESCRIBE_TOPIC_PARTITIONS_REQUEST } from '../../src/protocol/messages/describe-topic-partitions-request.ts'
 import { ELECT_LEADERS_REQUEST } from '../../src/protocol/messages/elect-leaders-request.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
+import { BatchBuilder } from '../../src/records/batch-builder.ts'
+import {
+  ATTRIBUTES_POSITION,
+  CRC_POSITION,
+  LOG_OVERHEAD_BYTES,
+  RECORD_BATCH_OVERHEAD,
+  SIZE_POSITION,
+} from '../../src/records/layout.ts'
 import {
   answeredOf,
   type Attack,
+  batch,
+  COMPACTED_AT_ONCE,
   connectAll,
   createTopics,
   createWide,
   fetchOf,
+  produceTo,
   range,
 } from './attacks.ts'
-import { frameOf } from './client.ts'
+import { AttackClient, frameOf } from './client.ts'
 import { connectToCoordinators } from './coordinators.ts'
 import {
   ALTER_CLIENT_QUOTAS,
@@ -21,8 +34,10 @@ import {
   FETCH,
   INCREMENTAL_ALTER_CONFIGS,
   LIST_GROUPS,
+  LIST_OFFSETS,
   METADATA,
   OFFSET_FETCH,
+  PRODUCE,
 } from './exchanges.ts'
 
 /** Each client sends one request. */
@@ -174,6 +189,97 @@ export const ATTACKS_BY_REQUESTS: readonly Attack[] = [
         topics: [{ name: topic, partitions }],
       })
       return `${await answeredOf(port, 60, electing)}, ${await answeredOf(port, 60, reassigning)}`
+    },
+  },
+]
+
+const KEY = Buffer.from('k')
+const hex = (text: string): Buffer => Buffer.from(text, 'hex')
+/** Four, each with Huffman tables of its own. */
+const DEFLATE_BLOCKS =
+  '04c081000000000090ff6b100007020000000040feaf41001c080000000000f9bf060170200000000000e4ff1a'
+/** What holds nothing, and where it goes in a stream: a negative place counts from the end. */
+const EMPTY = {
+  'zstd frames': ['zstd', hex('28b52ffd2000010000'), 0],
+  'lz4 blocks': ['lz4', hex('0100000000'), -4],
+  'snappy chunks': ['snappy', hex('0000000100'), 16],
+  'gzip members': ['gzip', gzipSync(''), 0],
+  'deflate blocks': ['gzip', hex(DEFLATE_BLOCKS), 10],
+  'skipped zstd frames': ['zstd', hex('502a4d1800000000'), 0],
+} as const
+type Piece = keyof typeof EMPTY
+
+/** A batch of one record, filled up with pieces that hold nothing. */
+function padded(kind: Piece, bytes: number): Buffer {
+  const [compressionType, piece, place] = EMPTY[kind]
+  const builder = new BatchBuilder({ compressionType })
+  builder.append(BigInt(Date.now()), { key: KEY, value: KEY })
+  const one = builder.build() ?? Buffer.alloc(RECORD_BATCH_OVERHEAD)
+  const at = place + (place < 0 ? one.length : RECORD_BATCH_OVERHEAD)
+  const padding = Buffer.alloc(bytes - (bytes % piece.length), piece)
+  const records = Buffer.concat([one.subarray(0, at), padding, one.subarray(at)])
+  records.writeInt32BE(records.length - LOG_OVERHEAD_BYTES, SIZE_POSITION)
+  records.writeUInt32BE(crc32c(records.subarray(ATTRIBUTES_POSITION)), CRC_POSITION)
+  return records
+}
+
+function sending(kind: Piece, bytes: number, options: { readonly isRead: boolean }): Attack['run'] {
+  return async (port) => {
+    const configs = options.isRead ? COMPACTED_AT_ONCE : {}
+    await createTopics(port, ['t'], 1, { ...configs, 'max.message.bytes': '20000000' })
+    const client = await AttackClient.connect(port)
+    const produce = async (records: Buffer): Promise<number | undefined> => {
+      const answer = await client.call(PRODUCE, 9, produceTo([{ name: 't', records }]))
+      return answer?.responses[0]?.partitionResponses[0]?.errorCode
+    }
+    const outcome = `error code ${await produce(padded(kind, bytes))}`
+    if (!options.isRead) return outcome
+    const partitions = [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp: 0n }]
+    const found = await client.call(LIST_OFFSETS, 7, {
+      ...{ replicaId: -1, isolationLevel: 0, timeoutMs: 30_000 },
+      topics: [{ name: 't', partitions }],
+    })
+    await sleep(10)
+    await produce(batch(1, 'none', Buffer.from('other')))
+    await sleep(2000)
+    return `${outcome}, offset ${found?.topics[0]?.partitions[0]?.offset}`
+  }
+}
+
+const CALLS = ['zstd frames', 'lz4 blocks', 'snappy chunks'] as const
+
+/** Attacks with batches that hold little, in very many pieces. */
+export const ATTACKS_BY_PIECES: readonly Attack[] = [
+  ...[...CALLS, 'deflate blocks' as const].map((kind) => ({
+    name: `a padded batch of 64 KB of empty ${kind}`,
+    run: sending(kind, 65_000, { isRead: false }),
+  })),
+  ...[...CALLS, 'gzip members' as const, 'deflate blocks' as const].map((kind) => ({
+    name: `a padded batch of 1 MB of empty ${kind}, searched and compacted`,
+    run: sending(kind, 1_000_000, { isRead: true }),
+  })),
+  ...(['deflate blocks', 'skipped zstd frames'] as const).map((kind) => ({
+    name: `a padded batch of 19 MB of empty ${kind}, searched and compacted`,
+    run: sending(kind, 19_000_000, { isRead: true }),
+  })),
+  {
+    name: 'batches of 4 MB with a million headers, one of them refused at its last record',
+    run: async (port) => {
+      await createTopics(port, ['t'], 1, { 'max.message.bytes': '20000000' })
+      const client = await AttackClient.connect(port)
+      const headers = range(10_000).map(() => ({ key: Buffer.from('ab'), value: null }))
+      const now = BigInt(Date.now())
+      const codes = []
+      for (const last of [2n ** 62n, now]) {
+        const builder = new BatchBuilder()
+        for (const i of range(103)) {
+          builder.append(i < 102 ? now : last, { key: null, value: null, headers })
+        }
+        const records = builder.build() ?? null
+        const answer = await client.call(PRODUCE, 9, produceTo([{ name: 't', records }]))
+        codes.push(answer?.responses[0]?.partitionResponses[0]?.errorCode)
+      }
+      return `error codes ${codes.join(', ')}`
     },
   },
 ]

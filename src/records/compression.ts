@@ -24,6 +24,10 @@ export type CompressionType = (typeof COMPRESSION_TYPES)[number]
 /** The default limit of what one stream may decompress to. */
 export const DEFAULT_MAX_DECOMPRESSED_BYTES = 128 * 1024 * 1024
 
+/** Below that limit, each block, chunk or frame beyond the first few needs so much room. Writers fill 32 KiB or more. */
+const PIECE_BYTES = 2048
+const FEW_PIECES = 100
+
 const NEWEST_MAGIC = 2
 
 interface Levels {
@@ -128,7 +132,10 @@ export function decompress(
   const place = options.place ?? {}
   if (type === 'none') return bytes
   checkMagic(type, magic, place)
-  const output = new DecompressedOutput(options.maxBytes ?? DEFAULT_MAX_DECOMPRESSED_BYTES, place)
+  const { maxBytes = DEFAULT_MAX_DECOMPRESSED_BYTES } = options
+  const isLowered = maxBytes < DEFAULT_MAX_DECOMPRESSED_BYTES
+  const maxPieces = isLowered ? Math.max(FEW_PIECES, maxBytes / PIECE_BYTES) : Infinity
+  const output = new DecompressedOutput(maxBytes, place, maxPieces)
   try {
     CODECS[type].read(bytes, magic, output)
   } catch (cause) {

@@ -13,8 +13,11 @@ export class DecompressedOutput {
   /** All pieces so far, if the stream says how long it is. */
   #whole: Buffer | undefined
   #length = 0
+  #piecesLeft: number
 
-  constructor(maxBytes: number, place: Place) {
+  /** @param maxPieces more count as too large: even an empty one takes a call of the codec, and its time */
+  constructor(maxBytes: number, place: Place, maxPieces = Infinity) {
+    this.#piecesLeft = maxPieces
     this.#maxBytes = maxBytes
     this.#place = place
   }
@@ -39,6 +42,7 @@ export class DecompressedOutput {
 
   add(piece: Uint8Array): void {
     this.claim(piece.length)
+    if (--this.#piecesLeft < 0) throw this.tooLarge()
     const at = this.#length
     this.#length += piece.length
     if (piece.length === 0) return

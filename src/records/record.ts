@@ -1,5 +1,5 @@
 import { encodeVarint, encodeVarlong, sizeOfVarint, sizeOfVarlong } from '../bytes/varint.ts'
-import { InvalidRecordError, type Place } from '../errors.ts'
+import { DecompressedTooLargeError, InvalidRecordError, type Place } from '../errors.ts'
 
 /**
  * One record inside a v2 batch.
@@ -56,6 +56,8 @@ export interface RecordBounds {
   readonly headers: number
   /** 8192 or more. */
   readonly keyBytes: number
+  /** Of all records of the batch. More are a DecompressedTooLargeError; no bound by default. */
+  readonly batchHeaders?: number | undefined
 }
 
 /**
@@ -88,6 +90,7 @@ export class RecordCursor {
   headersCount = 0
   /** {@link next} refuses a record beyond them. */
   bounds: RecordBounds | undefined
+  #headersSoFar = 0
 
   /**
    * @param payload the encoded records, decompressed
@@ -173,7 +176,11 @@ export class RecordCursor {
     return start
   }
 
-  #checkBounds({ headers, keyBytes }: RecordBounds): void {
+  #checkBounds({ headers, keyBytes, batchHeaders }: RecordBounds): void {
+    if (batchHeaders !== undefined && (this.#headersSoFar += this.headersCount) > batchHeaders) {
+      const message = `the batch has more than ${batchHeaders} headers`
+      throw new DecompressedTooLargeError(message, this.#batchPlace)
+    }
     if (this.headersCount <= headers && this.keyLength <= keyBytes) return
     const message = `a record may have ${headers} headers and a key of ${keyBytes} bytes`
     throw new InvalidRecordError(message, {

@@ -366,3 +366,15 @@ it('empty gzip members count against the limit, because each takes time', () => 
   )
   expect(decompress('gzip', members)).toHaveLength(0)
 })
+
+it.each([
+  ['zstd', '', '28b52ffd 20 00 010000', ''],
+  ['lz4', '04224d18 60 40 82', '01000000 00', '00000000'],
+  ['snappy', '82534e4150505900 00000001 00000001', '00000001 00', ''],
+] as const)('empty pieces of %s count against a lowered limit', (type, head, piece, end) => {
+  const pieces = (count: number): Buffer => hex(`${head}${piece.repeat(count)}${end}`)
+  const lowered = { maxBytes: 1_048_576 }
+  expect(decompress(type, pieces(512), lowered)).toHaveLength(0)
+  expect(() => decompress(type, pieces(513), lowered)).toThrow(DecompressedTooLargeError)
+  expect(decompress(type, pieces(70_000))).toHaveLength(0)
+})

@@ -17,6 +17,8 @@ const QUICK_COPIED_BYTES = 4 * 1024 * 1024
 const QUICK_DECOMPRESSED_BYTES = 1024 * 1024
 /** A batch of more records, too: to check one takes up to 0.7 µs, and to write it anew 2 µs. */
 const QUICK_RECORDS = 4000
+/** And one of more headers: each takes 30 ns, and a batch that is refused is walked three times. */
+const QUICK_HEADERS = 200_000
 
 const HEADERS = 10_000
 const KEY_BYTES = 8 * 1024 * 1024
@@ -33,6 +35,7 @@ export function quickLimits(records: Buffer, batchBytes: number): BatchLimits {
       headers: HEADERS,
       keyBytes: KEY_BYTES,
       batchBytes,
+      batchHeaders: QUICK_HEADERS,
       rebuiltItems: 2 * QUICK_RECORDS,
       compressedBytes: COMPRESSED_A_STEP,
     },

@@ -22,6 +22,8 @@ export interface BatchCodecs {
 
 /** What is decompressed in one step: some milliseconds. */
 export const BYTES_A_STEP = 4 * 1024 * 1024
+/** A longer stream is not tried: blocks that hold nothing take gzip 0.2 ms for each KB. */
+const STREAM_BYTES_A_STEP = 128 * 1024
 /** What is compressed in one step: chosen bytes take gzip 0.5 ms for each KB, and zstd's highest level 2 ms. */
 export const COMPRESSED_A_STEP = 16 * 1024
 
@@ -37,7 +39,7 @@ export function pauses(most: number): (record: LogRecord) => boolean {
 }
 
 /**
- * Decompresses a batch, for as many readings of its records as `use` makes. With `codecs` one that becomes large is left to them.
+ * Decompresses a batch, for as many readings of its records as `use` makes. With `codecs` one that is or becomes large is left to them.
  * @param use keeps no record beyond its end
  */
 export function* withUnpacked<Result>(
@@ -62,6 +64,7 @@ export function* withUnpacked<Result>(
 }
 
 function smallPayload(batch: RecordBatch | LegacyBatch): Buffer | undefined {
+  if (batch.sizeInBytes > STREAM_BYTES_A_STEP) return undefined
   try {
     return batch.payload({ maxDecompressedBytes: BYTES_A_STEP })
   } catch (error) {

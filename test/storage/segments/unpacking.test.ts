@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto'
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
@@ -81,6 +82,22 @@ describe.each(['gzip', 'snappy', 'lz4', 'zstd'] as const)('a large batch of %s',
     const payloads = decompress.mock.settledResults.map(({ value }) => value as Buffer)
     decompress.mockRestore()
     expect(payloads.map(({ length }) => length)).toEqual([0])
+    log.close()
+  })
+
+  test.each([
+    [100_000, 0],
+    [200_000, 1],
+  ])('of %i bytes that unpack to no more is left to the thread %i times', async (bytes, times) => {
+    const log = Log.open(join(temporaryFolder(), 'orders-0'), { now: () => NOW })
+    const builder = new BatchBuilder({ compressionType: codec })
+    builder.append(NOW, { key: null, value: randomBytes(bytes) })
+    log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
+    const decompress = vi.spyOn(thread, 'decompress')
+    const { result } = await finish(log.offsetForTimestampInSteps(NOW, thread))
+    const { length } = decompress.mock.calls
+    decompress.mockRestore()
+    expect([result?.offset, length]).toEqual([0n, times])
     log.close()
   })
 
