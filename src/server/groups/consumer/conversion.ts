@@ -21,8 +21,8 @@ import {
 import { GroupRefusal } from './refusal.ts'
 import { membershipWith, metadataHashInSteps } from './subscriptions.ts'
 
-/** An upgrade is one batch, which is taken over in one step. With the default `max.message.bytes` that holds less. */
-const MAX_UPGRADED_BYTES = 2 * 1024 * 1024
+/** An upgrade or downgrade is one batch, which is taken over in one step. With the default `max.message.bytes` that holds less. */
+const MAX_CONVERTED_BYTES = 2 * 1024 * 1024
 const MAX_UPGRADED_MEMBERS = 2000
 /** A downgrade is also planned in that step. */
 const MAX_DOWNGRADED_MEMBERS = 500
@@ -41,7 +41,7 @@ export function isTooLargeToUpgrade({
     const chosen = protocols.find(({ name }) => name === protocolName) ?? protocols[0]
     if (chosen !== undefined) topics += topicCountOf(chosen.metadata)
   }
-  return protocolBytes > MAX_UPGRADED_BYTES || topics > MAX_TOPICS
+  return protocolBytes > MAX_CONVERTED_BYTES || topics > MAX_TOPICS
 }
 
 /** Such a group stays a consumer group, as one above `group.max.size` does in Kafka. */
@@ -56,7 +56,7 @@ export function isTooLargeToDowngrade(
     for (const { length } of group.target(memberId)?.values() ?? []) {
       bytes += BYTES_A_PARTITION * length
     }
-    if (bytes > MAX_UPGRADED_BYTES) return true
+    if (bytes > MAX_CONVERTED_BYTES) return true
   }
   return false
 }

@@ -344,7 +344,7 @@ export class ConsumerMembership {
     const { groupId } = group
     const gone = new Set(members.map(({ memberId }) => memberId))
     const membership = membershipWith(group, { gone })
-    if (this.#canDowngrade(group, membership.members)) {
+    if (membership.members.length > 0 && this.#canDowngrade(group, membership.members)) {
       this.downgrade(group, { gone })
       return
     }
@@ -363,14 +363,20 @@ export class ConsumerMembership {
     ])
   }
 
-  #canDowngrade(group: ConsumerGroup, left: readonly ConsumerMember[]): boolean {
+  /** @param replaced a member whose place a classic one takes */
+  #canDowngrade(
+    group: ConsumerGroup,
+    members: readonly ConsumerMember[],
+    replaced?: ConsumerMember,
+  ): boolean {
     const { settings } = this.options
     return (
-      left.length > 0 &&
-      left.every(({ classic }) => classic !== null) &&
+      members.every(
+        ({ memberId, classic }) => classic !== null || memberId === replaced?.memberId,
+      ) &&
       settings.allows('downgrade') &&
-      left.length <= settings.maxClassicSize() &&
-      !isTooLargeToDowngrade(group, left)
+      members.length <= settings.maxClassicSize() &&
+      !isTooLargeToDowngrade(group, members)
     )
   }
 
@@ -395,15 +401,7 @@ export class ConsumerMembership {
 
   /** Whether the group consists of classic members when this one, a consumer, is replaced by one of them. */
   canDowngradeWithout(group: ConsumerGroup, replaced: ConsumerMember): boolean {
-    if (replaced.classic !== null) return false
-    const others = group.members.values().filter(({ memberId }) => memberId !== replaced.memberId)
-    const { settings } = this.options
-    return (
-      others.every(({ classic }) => classic !== null) &&
-      settings.allows('downgrade') &&
-      group.members.size <= settings.maxClassicSize() &&
-      !isTooLargeToDowngrade(group, [...others, replaced])
-    )
+    return replaced.classic === null && this.#canDowngrade(group, group.members.values(), replaced)
   }
 
   /** New targets are computed with the next heartbeat. @returns false if the group has no members */
