@@ -391,23 +391,21 @@ export class ClassicGroup {
 
   /** Among the protocols that all support, the one that most members name first. */
   selectProtocol(): string {
-    const candidates = this.#candidateProtocols()
-    const votes = new Map(hashMapOrder([...candidates], javaStringHash).map((name) => [name, 0]))
-    for (const member of this.members.values()) {
-      const vote = member.vote(candidates)
+    const votes = new Map<Support, number>()
+    const { supported } = this.#own
+    const isCommon = ({ count }: Support): boolean => count === this.members.size
+    for (const { protocols } of this.members.values()) {
+      const vote = supported.get(protocols)?.find(isCommon)
       if (vote !== undefined) votes.set(vote, (votes.get(vote) ?? 0) + 1)
     }
-    let chosen: string | undefined
-    for (const [name, count] of votes) {
-      if (chosen === undefined || count > (votes.get(chosen) ?? 0)) chosen = name
+    const [first] = this.members.values()
+    const candidates = supported.get(first?.protocols ?? [])?.filter(isCommon) ?? []
+    let chosen: Support | undefined
+    for (const each of hashMapOrder(candidates, ({ name }) => javaStringHash(name))) {
+      if (chosen === undefined || (votes.get(each) ?? 0) > (votes.get(chosen) ?? 0)) chosen = each
     }
     assert(chosen !== undefined, `the members of group ${this.groupId} have no protocol in common`)
-    return chosen
-  }
-
-  #candidateProtocols(): Set<string> {
-    const [first] = this.members.values()
-    return new Set(first?.protocols.map(({ name }) => name).filter((name) => this.#isCommon(name)))
+    return chosen.name
   }
 
   #isCommon(protocolName: string): boolean {

@@ -96,11 +96,6 @@ export class GroupMember {
     )
   }
 
-  /** The candidate that it likes best. */
-  vote(candidates: ReadonlySet<string>): string | undefined {
-    return this.protocols.find(({ name }) => candidates.has(name))?.name
-  }
-
   /** @returns whether a join waited */
   answerJoin(answer: JoinAnswer): boolean {
     const waiting = this.awaitingJoin

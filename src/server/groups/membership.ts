@@ -477,7 +477,16 @@ export class GroupMembership {
   #expireSync(group: ClassicGroup, generation: number): void {
     if (generation !== group.generation || group.pendingSync.size === 0) return
     if (group.state !== 'CompletingRebalance' && group.state !== 'Stable') return
-    for (const memberId of [...group.pendingSync]) group.remove(memberId)
+    this.#removeUnsynced(group)
+  }
+
+  /** Those of a large group go some at a time. A rebalance that begins meanwhile takes care of the rest. */
+  #removeUnsynced(group: ClassicGroup): void {
+    let left = SESSIONS_AT_ONCE
+    for (const memberId of group.pendingSync) {
+      if (left-- === 0) return group.syncTimer.start(0, () => this.#removeUnsynced(group))
+      group.remove(memberId)
+    }
     this.#prepareRebalance(group)
   }
 

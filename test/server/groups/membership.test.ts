@@ -618,3 +618,24 @@ describe('the sessions of a large group', () => {
     expect(clock.pending).toBe(0)
   })
 })
+
+it('members of a large group that never sync go some at a time, and the rest rebalances', () => {
+  begin({ maxGroupSize: 1000 })
+  const patient = { apiVersion: 3, sessionTimeoutMs: 10 * REBALANCE_MS }
+  const first = join(patient)
+  clock.advance(0)
+  const others = Array.from({ length: 700 }, () => join(patient))
+  join({ ...patient, memberId: first.answer?.memberId ?? '' })
+  const staying = others.at(-1)?.answer?.memberId ?? ''
+  const waiting = sync(staying)
+  const sizes: number[] = []
+  const start = group.syncTimer.start.bind(group.syncTimer)
+  vi.spyOn(group.syncTimer, 'start').mockImplementation((ms, run) => {
+    sizes.push(group.members.size)
+    start(ms, run)
+  })
+  clock.advance(REBALANCE_MS)
+  expect(sizes).toEqual([201])
+  expect([group.state, [...group.members.keys()]]).toEqual(['PreparingRebalance', [staying]])
+  expect(waiting.answer?.error).toBe('REBALANCE_IN_PROGRESS')
+})
