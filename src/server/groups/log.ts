@@ -159,6 +159,7 @@ export class GroupLog {
     if (typeof target === 'string') return coordinatorError(target)
     const appended = this.#replicas.append(target, batch.bytes, {
       origin: 'coordinator',
+      trustsRecords: true,
       requireVerified: batch.isTransactional && this.#config.boolean(VERIFICATION) && guard,
     })
     return coordinatorAppendError(appended) ?? { baseOffset: appended.baseOffset }

@@ -68,7 +68,10 @@ export interface ReadResult {
   readonly preferredReadReplica?: number | undefined
 }
 
-type AppendOptions = Pick<LogAppend, 'origin' | 'requireVerified' | 'transactionVersion'>
+type AppendOptions = Pick<
+  LogAppend,
+  'origin' | 'requireVerified' | 'transactionVersion' | 'trustsRecords'
+>
 
 interface ClientAppendOptions extends AppendOptions {
   /** No batch may be larger, whatever its topic allows; no bound by default. */
@@ -496,10 +499,18 @@ export class ReplicaManager {
 
 function logAppendOf(
   { leaderEpoch }: Partition,
-  { origin = 'client', requireVerified, transactionVersion }: AppendOptions,
+  { origin = 'client', requireVerified, transactionVersion, trustsRecords }: AppendOptions,
   { bounds, maxDecompressedBytes }: BatchLimits = {},
 ): Omit<LogAppend, 'bytes'> {
-  return { leaderEpoch, origin, requireVerified, transactionVersion, bounds, maxDecompressedBytes }
+  return {
+    leaderEpoch,
+    origin,
+    requireVerified,
+    transactionVersion,
+    trustsRecords,
+    bounds,
+    maxDecompressedBytes,
+  }
 }
 
 function isTooLarge(error: unknown): boolean {

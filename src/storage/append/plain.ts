@@ -33,9 +33,10 @@ const NOT_PLAIN_BITS = COMPRESSION_MASK | TIMESTAMP_TYPE_MASK | CONTROL_MASK
  * anything else, and for what is to be refused, with nothing changed: then `planLeaderAppend` decides, or reports why.
  */
 export function planPlainAppend(bytes: Buffer, params: LeaderAppendParams): AppendPlan | undefined {
-  const { config, logEndOffset } = params
+  const { config, logEndOffset, origin, trustsRecords = false } = params
   const { length } = bytes
-  if (params.origin !== 'client' || config.messageTimestampType !== 'CreateTime') return undefined
+  if (origin !== 'client' && !trustsRecords) return undefined
+  if (config.messageTimestampType !== 'CreateTime') return undefined
   if (config.compressionType !== 'producer' && config.compressionType !== 'none') return undefined
   if (length < RECORD_BATCH_OVERHEAD || length > config.maxMessageBytes) return undefined
   if (length > (params.bounds?.batchBytes ?? Infinity)) return undefined
@@ -54,18 +55,9 @@ export function planPlainAppend(bytes: Buffer, params: LeaderAppendParams): Appe
   const sum = crc32c(bytes.subarray(ATTRIBUTES_POSITION))
   if (sum !== bytes.readUInt32BE(CRC_POSITION)) return undefined
   const batch = new RecordBatch(bytes, undefined, 0)
-  const records = checkOrdinaryRecords(batch, {
-    compact: config.compact,
-    bounds: params.bounds,
-    checksTime: true,
-    now: params.now,
-    beforeMs: config.messageTimestampBeforeMaxMs,
-    afterMs: config.messageTimestampAfterMaxMs,
-  })
-  if (records === undefined) return undefined
-  const { maxTimestamp } = records
+  const maxTimestamp = int64NumberAt(bytes, MAX_TIMESTAMP_POSITION)
   // A header with another value is corrected, which changes the checksum.
-  if (maxTimestamp !== int64NumberAt(bytes, MAX_TIMESTAMP_POSITION)) return undefined
+  if (!trustsRecords && maxTimestampOf(batch, params) !== maxTimestamp) return undefined
   putInt64(bytes, OFFSET_POSITION, logEndOffset)
   bytes.writeInt32BE(params.leaderEpoch, PARTITION_LEADER_EPOCH_POSITION)
   return {
@@ -77,7 +69,20 @@ export function planPlainAppend(bytes: Buffer, params: LeaderAppendParams): Appe
     logAppendTime: -1n,
     validBytes: length,
     rollOffset: logEndOffset,
-    origin: 'client',
+    origin,
     requireVerified: params.requireVerified,
   }
+}
+
+/** Undefined unless all records are ordinary. */
+function maxTimestampOf(batch: RecordBatch, params: LeaderAppendParams): number | undefined {
+  const { config } = params
+  return checkOrdinaryRecords(batch, {
+    compact: config.compact,
+    bounds: params.bounds,
+    checksTime: true,
+    now: params.now,
+    beforeMs: config.messageTimestampBeforeMaxMs,
+    afterMs: config.messageTimestampAfterMaxMs,
+  })?.maxTimestamp
 }

@@ -37,6 +37,8 @@ export interface LeaderAppendParams {
   readonly now: bigint
   readonly maxDecompressedBytes: number | undefined
   readonly bounds?: AppendBounds | undefined
+  /** See `LogAppend.trustsRecords`. */
+  readonly trustsRecords?: boolean | undefined
   /** `topic-partition`. */
   readonly topicPartition: string
 }

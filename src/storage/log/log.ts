@@ -257,6 +257,7 @@ export class Log {
       now: this.#state.context.now(),
       maxDecompressedBytes: options.maxDecompressedBytes ?? this.#maxDecompressedBytes,
       bounds: options.bounds,
+      trustsRecords: options.trustsRecords,
       topicPartition: this.#name,
     }
   }

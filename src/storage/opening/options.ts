@@ -84,6 +84,11 @@ export interface LogAppend {
   readonly maxDecompressedBytes?: number | undefined
   /** None by default, as in Kafka. */
   readonly bounds?: AppendBounds | undefined
+  /**
+   * The caller has just made the batch with `BatchBuilder`, with keys and the present time: the log need not check each record.
+   * False by default.
+   */
+  readonly trustsRecords?: boolean | undefined
 }
 
 export interface ReadOptions {

@@ -101,3 +101,28 @@ test('a plain append is planned as any other, or left to that', () => {
     { numRuns: runs(600) },
   )
 })
+
+test("a coordinator's trusted records are planned as if they had been checked", () => {
+  fc.assert(
+    fc.property(plainAppends, ({ records, hasProducer, logEndOffset }) => {
+      const producer = { producerId: 7n, producerEpoch: 0, isTransactional: true }
+      const builder = new BatchBuilder({ baseSequence: 0, ...(hasProducer && producer) })
+      for (const [, key, value] of records) builder.append(NOW, { key: key ?? Buffer.of(1), value })
+      const bytes = builder.build() ?? Buffer.alloc(0)
+      const other = Buffer.from(bytes)
+      const params: LeaderAppendParams = {
+        config: parseLogConfig({ 'cleanup.policy': 'compact' }),
+        origin: 'coordinator',
+        leaderEpoch: 4,
+        logEndOffset,
+        now: NOW,
+        maxDecompressedBytes: undefined,
+        topicPartition: 'plain-0',
+      }
+      expect(outcome(() => planPlainAppend(bytes, { ...params, trustsRecords: true }))).toEqual(
+        outcome(() => planLeaderAppend(other, params)),
+      )
+    }),
+    { numRuns: runs(100) },
+  )
+})
