@@ -34,7 +34,8 @@ export function addOffsetsToTxnHandler(services: BrokerServices): ApiHandler {
       }
       if (!rights.may('read', 'group', groupId)) return refused('GROUP_AUTHORIZATION_FAILED')
       const steps = function* (): Steps<AddOffsetsToTxnResponse> {
-        yield* topics.internal(OFFSETS_TOPIC)
+        const failure = yield* topics.internalOrFailure(OFFSETS_TOPIC)
+        if (failure !== undefined) return refused('COORDINATOR_NOT_AVAILABLE')
         const error = transactions.addPartitions(transactionalId, {
           producerId,
           producerEpoch,

@@ -45,13 +45,18 @@ export function findCoordinatorHandler({ metadata, topics, readOnly }: BrokerSer
       const { host, port } = advertised
       return { nodeId: metadata.image.nodeId, host, port }
     },
-    (kind) =>
-      readOnly ? [] : topics.internal(kind === 'group' ? OFFSETS_TOPIC : TRANSACTIONS_TOPIC),
+    function* (kind) {
+      if (readOnly) return undefined
+      const failure = yield* topics.internalOrFailure(
+        kind === 'group' ? OFFSETS_TOPIC : TRANSACTIONS_TOPIC,
+      )
+      return failure && ['COORDINATOR_NOT_AVAILABLE', failure.message]
+    },
   )
 }
 
 /**
- * @param prepare does in steps what has to be done before a coordinator can be named
+ * @param prepare does in steps what has to be done before a coordinator can be named, once for each request
  *
  * Kafka: core/server/KafkaApis.scala, getCoordinator
  */
@@ -61,7 +66,7 @@ export function coordinatorHandler(
     key: string,
     advertised: Endpoint,
   ) => Coordinator | CoordinatorRefusal,
-  prepare: (kind: 'group' | 'transaction') => Iterable<void | Promise<void>> = () => [],
+  prepare?: (kind: 'group' | 'transaction') => Steps<CoordinatorRefusal | undefined>,
 ): ApiHandler {
   const lookUp = (
     keyType: number,
@@ -80,29 +85,23 @@ export function coordinatorHandler(
     }
     return ['INVALID_REQUEST', keyType === SHARE ? '' : DEFAULT_MESSAGES.INVALID_REQUEST]
   }
-  const answerFor = function* (
-    keyType: number,
-    key: string,
-    context: RequestContext,
-  ): Steps<CoordinatorAnswer> {
-    const found = lookUp(keyType, key, context)
-    if (!('host' in found)) {
-      return { ...NO_NODE, errorCode: ERROR_CODES[found[0]], errorMessage: found[1] }
-    }
-    yield* prepare(keyType === GROUP ? 'group' : 'transaction')
-    const { nodeId, host, port } = found
-    return { nodeId, host, port, errorCode: ERROR_CODES.NONE, errorMessage: 'NONE' }
-  }
   const answered = function* (
     { keyType, key: only, coordinatorKeys }: FindCoordinatorRequest,
     context: RequestContext,
   ): Steps<FindCoordinatorResponse> {
-    if (context.apiVersion < BATCH_VERSION) {
-      return { ...(yield* answerFor(keyType, only, context)), coordinators: [] }
+    let prepared: { readonly refusal: CoordinatorRefusal | undefined } | undefined
+    const answerFor = function* (key: string): Steps<CoordinatorAnswer> {
+      const found = lookUp(keyType, key, context)
+      if ('host' in found && prepare !== undefined) {
+        prepared ??= { refusal: yield* prepare(keyType === GROUP ? 'group' : 'transaction') }
+        return answerOf(prepared.refusal ?? found)
+      }
+      return answerOf(found)
     }
+    if (context.apiVersion < BATCH_VERSION) return { ...(yield* answerFor(only)), coordinators: [] }
     const coordinators: FindCoordinatorResponse['coordinators'][number][] = []
     for (const key of coordinatorKeys) {
-      const found = yield* answerFor(keyType, key, context)
+      const found = yield* answerFor(key)
       const errorMessage = found.errorCode === ERROR_CODES.NONE ? '' : found.errorMessage
       coordinators.push({ ...found, key, errorMessage })
     }
@@ -114,6 +113,14 @@ export function coordinatorHandler(
     response: FIND_COORDINATOR_RESPONSE,
     handle: (request, context) => inSlices(context.connection, answered(request, context)),
   })
+}
+
+function answerOf(found: Coordinator | CoordinatorRefusal): CoordinatorAnswer {
+  if (!('host' in found)) {
+    return { ...NO_NODE, errorCode: ERROR_CODES[found[0]], errorMessage: found[1] }
+  }
+  const { nodeId, host, port } = found
+  return { nodeId, host, port, errorCode: ERROR_CODES.NONE, errorMessage: 'NONE' }
 }
 
 /** Newer versions have no message. */

@@ -83,7 +83,8 @@ function* verify(
 ): Steps<Verdict | Promise<Verdict>> {
   const { groupId, producerId } = request
   if (groupId === '') return 'INVALID_GROUP_ID'
-  yield* topics.internal(OFFSETS_TOPIC)
+  if ((yield* topics.internalOrFailure(OFFSETS_TOPIC)) !== undefined)
+    return 'COORDINATOR_NOT_AVAILABLE'
   const partition = replicas.partition(OFFSETS_TOPIC, groups.partitionFor(groupId))
   if (typeof partition === 'string') return coordinatorError(partition)
   // The log keeps each id that it is asked about. No marker could end the transaction of a negative one.

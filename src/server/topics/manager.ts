@@ -1,6 +1,6 @@
 import { internalTopic, type InternalTopic } from './internal-topics.ts'
 import { randomUuid } from '../../bytes/uuid.ts'
-import { InvalidArgumentError, StorageIoError } from '../../errors.ts'
+import { InvalidArgumentError, KafkatsError, StorageIoError } from '../../errors.ts'
 import {
   type ConfigProperties,
   inOneGo,
@@ -186,6 +186,17 @@ export class TopicManager {
     this.#creations.set(name, lock)
     if (lock.isFull || !this.#metadata.image.topics.has(name))
       yield* lock.hold(this.#createInternal(name))
+  }
+
+  /** {@link internal}. @returns why the topic could not be created, as on a full disk */
+  *internalOrFailure(name: InternalTopic): Steps<KafkatsError | undefined> {
+    try {
+      yield* this.internal(name)
+      return undefined
+    } catch (error) {
+      if (!(error instanceof KafkatsError)) throw error
+      return error
+    }
   }
 
   *#createInternal(name: InternalTopic): Steps<void> {

@@ -1,9 +1,17 @@
 import { readdirSync } from 'node:fs'
 import { expect, it, vi } from 'vitest'
+import { ZERO_UUID } from '../../../src/bytes/uuid.ts'
+import { ERROR_CODES } from '../../../src/error-codes.ts'
+import { ADD_OFFSETS_TO_TXN_REQUEST } from '../../../src/protocol/messages/add-offsets-to-txn-request.ts'
+import { ADD_OFFSETS_TO_TXN_RESPONSE } from '../../../src/protocol/messages/add-offsets-to-txn-response.ts'
+import { FIND_COORDINATOR_REQUEST } from '../../../src/protocol/messages/find-coordinator-request.ts'
+import { FIND_COORDINATOR_RESPONSE } from '../../../src/protocol/messages/find-coordinator-response.ts'
+import { TXN_OFFSET_COMMIT_REQUEST } from '../../../src/protocol/messages/txn-offset-commit-request.ts'
+import { TXN_OFFSET_COMMIT_RESPONSE } from '../../../src/protocol/messages/txn-offset-commit-response.ts'
 import { storageIoError } from '../../../src/storage/files/io-errors.ts'
 import { LogManager } from '../../../src/storage/index.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
-import { served } from '../../support/server/served.ts'
+import { connected, served } from '../../support/server/served.ts'
 
 const PARTITIONS = 20
 
@@ -61,4 +69,45 @@ it('a deleted folder that cannot be removed does not keep a topic from being del
   })
   for (const step of steps) await step
   expect(metadata.image.topics.has('orders')).toBe(false)
+})
+
+it('there is no coordinator while its topic cannot be created, and the connection stays', async () => {
+  const broker = await served({ brokerConfig: { 'offsets.topic.num.partitions': '2' } })
+  broker.services.topics.create('orders', 1, new Map())
+  const client = await connected(broker)
+  const create = vi.spyOn(LogManager.prototype, 'create').mockImplementation(() => {
+    throw storageIoError('create', 'folder', Object.assign(new Error('full'), { code: 'ENOSPC' }))
+  })
+  atEndOfTest(() => create.mockRestore())
+  const find = async () => {
+    const messages = { request: FIND_COORDINATOR_REQUEST, response: FIND_COORDINATOR_RESPONSE }
+    const request = { key: '', keyType: 0, coordinatorKeys: ['g', 'h'] }
+    return (await client.call(messages, 6, request)).coordinators
+  }
+  const refusal = { errorCode: ERROR_CODES.COORDINATOR_NOT_AVAILABLE }
+  const told = { ...refusal, errorMessage: expect.stringContaining('ENOSPC') as unknown }
+  expect(await find()).toMatchObject([told, told])
+  expect(create).toHaveBeenCalledOnce()
+
+  const producer = { transactionalId: 't', producerId: 0n, producerEpoch: 0, groupId: 'g' }
+  const add = { request: ADD_OFFSETS_TO_TXN_REQUEST, response: ADD_OFFSETS_TO_TXN_RESPONSE }
+  expect(await client.call(add, 3, producer)).toMatchObject(refusal)
+  const commit = { request: TXN_OFFSET_COMMIT_REQUEST, response: TXN_OFFSET_COMMIT_RESPONSE }
+  const offset = {
+    partitionIndex: 0,
+    committedOffset: 1n,
+    committedLeaderEpoch: -1,
+    committedMetadata: '',
+  }
+  const { topics } = await client.call(commit, 3, {
+    ...producer,
+    generationIdOrMemberEpoch: -1,
+    memberId: '',
+    groupInstanceId: null,
+    topics: [{ name: 'orders', topicId: ZERO_UUID, partitions: [offset] }],
+  })
+  expect(topics[0]?.partitions).toMatchObject([refusal])
+
+  create.mockRestore()
+  expect(await find()).toMatchObject([{ errorCode: 0 }, { errorCode: 0 }])
 })
