@@ -1,3 +1,4 @@
+import { randomInt } from 'node:crypto'
 import type { AccessControlEntryRecord } from '../../protocol/messages/access-control-entry-record.ts'
 
 /** By Kafka's numbers. Kafka: common/acl/AclOperation.java */
@@ -48,16 +49,19 @@ export interface Requester {
 
 /**
  * Access control lists, to look up what they say of an operation. There may be a hundred thousand entries: a change of one
- * touches no other.
+ * touches no other, and a look-up none of another user.
  *
  * Kafka: metadata/authorizer/StandardAuthorizerData.java
  */
 export class AccessControlList {
   readonly #byId = new Map<string, AccessControlEntryRecord>()
-  /** By {@link keyOf}. */
-  readonly #byName = new Map<string, Set<AccessControlEntryRecord>>()
-  /** Of names that stand for all that begin with them, or did. */
-  readonly #prefixLengths = new Set<number>()
+  /** By principal, then by {@link keyOf}. */
+  readonly #byPrincipal = new Map<string, Map<string, Set<AccessControlEntryRecord>>>()
+  /** Of entries, by {@link keyOf}. */
+  readonly #counts = new Map<string, number>()
+  /** Of prefixed entries, by the hash of their names: a name is gone through once, whatever lengths they have. */
+  readonly #prefixCounts = new Map<number, number>()
+  #longestPrefix = 0
 
   constructor(entries: Iterable<AccessControlEntryRecord> = []) {
     for (const entry of entries) this.add(entry)
@@ -76,10 +80,15 @@ export class AccessControlList {
     this.delete(entry.id)
     this.#byId.set(entry.id, entry)
     const key = keyOfEntry(entry)
-    const own = this.#byName.get(key)
-    if (own === undefined) this.#byName.set(key, new Set([entry]))
-    else own.add(entry)
-    if (isPrefix(entry)) this.#prefixLengths.add(entry.resourceName.length)
+    const own = this.#byPrincipal.get(entry.principal) ?? new Map<string, Set<typeof entry>>()
+    this.#byPrincipal.set(
+      entry.principal,
+      own.set(key, (own.get(key) ?? new Set<typeof entry>()).add(entry)),
+    )
+    count(this.#counts, key, 1)
+    if (!isPrefix(entry)) return
+    count(this.#prefixCounts, hashOf(entry.resourceName), 1)
+    this.#longestPrefix = Math.max(this.#longestPrefix, entry.resourceName.length)
   }
 
   delete(id: string): void {
@@ -87,9 +96,12 @@ export class AccessControlList {
     if (entry === undefined) return
     this.#byId.delete(id)
     const key = keyOfEntry(entry)
-    const own = this.#byName.get(key)
-    own?.delete(entry)
-    if (own?.size === 0) this.#byName.delete(key)
+    const own = this.#byPrincipal.get(entry.principal)
+    own?.get(key)?.delete(entry)
+    if (own?.get(key)?.size === 0) own.delete(key)
+    if (own?.size === 0) this.#byPrincipal.delete(entry.principal)
+    count(this.#counts, key, -1)
+    if (isPrefix(entry)) count(this.#prefixCounts, hashOf(entry.resourceName), -1)
   }
 
   /** A denial counts before any permission. @returns undefined if the resource is in no list */
@@ -99,29 +111,35 @@ export class AccessControlList {
     resource: Resource,
     name: string,
   ): boolean | undefined {
-    let isListed = false
+    const keys = this.#keysOf(RESOURCES[resource], name)
+    if (keys.length === 0) return undefined
     let isAllowed = false
-    for (const entries of this.#about(RESOURCES[resource], name)) {
-      isListed = true
-      for (const entry of entries) {
-        if (!isFor(entry, requester) || !covers(entry, operation)) continue
-        if (entry.permissionType === DENY) return false
-        isAllowed = true
+    for (const own of this.#listsOf(requester)) {
+      for (const key of keys) {
+        for (const entry of own.get(key) ?? []) {
+          if (!isFrom(entry, requester) || !covers(entry, operation)) continue
+          if (entry.permissionType === DENY) return false
+          isAllowed = true
+        }
       }
     }
-    return isListed ? isAllowed : undefined
+    return isAllowed
   }
 
-  *#about(type: number, name: string): Generator<ReadonlySet<AccessControlEntryRecord>, void> {
+  #listsOf({ principal }: Requester): ReadonlyMap<string, ReadonlySet<AccessControlEntryRecord>>[] {
+    return [principal, EVERY_PRINCIPAL].flatMap((each) => this.#byPrincipal.get(each) ?? [])
+  }
+
+  /** Of the entries that are about a resource. */
+  #keysOf(type: number, name: string): string[] {
     const keys = [keyOf('literal', type, name)]
     if (name !== WILDCARD) keys.push(keyOf('literal', type, WILDCARD))
-    for (const length of this.#prefixLengths) {
-      if (length <= name.length) keys.push(keyOf('prefixed', type, name.slice(0, length)))
+    const longest = Math.min(name.length, this.#longestPrefix)
+    for (let length = 0, hash = SEED; length <= longest; length++) {
+      if (this.#prefixCounts.has(hash)) keys.push(keyOf('prefixed', type, name.slice(0, length)))
+      hash = nextHash(hash, name.charCodeAt(length))
     }
-    for (const key of keys) {
-      const entries = this.#byName.get(key)
-      if (entries !== undefined) yield entries
-    }
+    return keys.filter((key) => this.#counts.has(key))
   }
 
   /**
@@ -130,12 +148,14 @@ export class AccessControlList {
    * Kafka: server/authorizer/Authorizer.java, authorizeByResourceType
    */
   allowsAny(requester: Requester, operation: Operation, resource: Resource): boolean {
-    const relevant = [...this.#byId.values()].filter(
-      (entry) =>
-        entry.resourceType === RESOURCES[resource] &&
-        isFor(entry, requester) &&
-        (entry.operation === OPERATIONS[operation] || entry.operation === OPERATIONS.all),
-    )
+    const relevant = this.#listsOf(requester)
+      .flatMap((own) => [...own.values()].flatMap((entries) => [...entries]))
+      .filter(
+        (entry) =>
+          entry.resourceType === RESOURCES[resource] &&
+          isFrom(entry, requester) &&
+          (entry.operation === OPERATIONS[operation] || entry.operation === OPERATIONS.all),
+      )
     const names = new Set<string>()
     const prefixes = new Set<string>()
     for (const entry of relevant) {
@@ -166,11 +186,28 @@ function isPrefix({ patternType }: AccessControlEntryRecord): boolean {
   return patternType === PATTERNS.prefixed
 }
 
-function isFor(entry: AccessControlEntryRecord, { principal, host }: Requester): boolean {
-  return (
-    (entry.principal === principal || entry.principal === EVERY_PRINCIPAL) &&
-    (entry.host === host || entry.host === WILDCARD)
-  )
+function isFrom(entry: AccessControlEntryRecord, { host }: Requester): boolean {
+  return entry.host === host || entry.host === WILDCARD
+}
+
+function count<Key>(counts: Map<Key, number>, key: Key, by: 1 | -1): void {
+  const sum = (counts.get(key) ?? 0) + by
+  if (sum === 0) counts.delete(key)
+  else counts.set(key, sum)
+}
+
+/** So that no client can choose names whose beginnings all have known hashes. No answer depends on it. */
+const SEED = randomInt(2 ** 30)
+
+/** FNV-1a, cut to the integers that V8 keeps without an object. */
+function nextHash(hash: number, character: number): number {
+  return Math.imul(hash ^ character, 0x0100_0193) & 0x3fff_ffff
+}
+
+function hashOf(name: string): number {
+  let hash = SEED
+  for (let i = 0; i < name.length; i++) hash = nextHash(hash, name.charCodeAt(i))
+  return hash
 }
 
 function covers(

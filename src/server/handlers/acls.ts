@@ -11,12 +11,16 @@ import {
   type AclDescription,
   DESCRIBE_ACLS_RESPONSE,
   type DescribeAclsResource,
+  type DescribeAclsResponse,
 } from '../../protocol/messages/describe-acls-response.ts'
 import { ERROR_CODES } from '../../error-codes.ts'
 import type { AccessControlEntryRecord } from '../../protocol/messages/access-control-entry-record.ts'
 import { apiError, CLUSTER_REFUSED } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { PATTERNS, WILDCARD } from '../../cluster/metadata/access-control-list.ts'
+import type { Steps } from '../../storage/index.ts'
+import { inSlices } from '../network/slices.ts'
+import { eachInSteps } from '../steps.ts'
 import type { BrokerServices } from './broker-services.ts'
 
 /** In a filter: whatever the type, the operation or the permission is. */
@@ -31,19 +35,14 @@ export function describeAclsHandler({ authorizer }: BrokerServices): ApiHandler 
     api: APIS.DescribeAcls,
     request: DESCRIBE_ACLS_REQUEST,
     response: DESCRIBE_ACLS_RESPONSE,
-    handle: (filter, { rights }) => {
+    handle: (filter, { connection, rights }) => {
       if (!rights.may('describe', 'cluster')) {
         return { throttleTimeMs: 0, ...CLUSTER_REFUSED, resources: [] }
       }
       if (authorizer === undefined) {
         return { throttleTimeMs: 0, ...DESCRIBE_REFUSED, resources: [] }
       }
-      return {
-        throttleTimeMs: 0,
-        errorCode: ERROR_CODES.NONE,
-        errorMessage: '', // not null, as in Kafka
-        resources: byResource([...authorizer.entries].filter((entry) => matches(entry, filter))),
-      }
+      return inSlices(connection, described([...authorizer.entries], filter))
     },
   })
 }
@@ -75,15 +74,25 @@ function matches(entry: AccessControlEntryRecord, filter: DescribeAclsRequest): 
   )
 }
 
-function byResource(entries: readonly AccessControlEntryRecord[]): DescribeAclsResource[] {
+function* described(
+  entries: readonly AccessControlEntryRecord[],
+  filter: DescribeAclsRequest,
+): Steps<DescribeAclsResponse> {
   const resources = new Map<string, DescribeAclsResource & { readonly acls: AclDescription[] }>()
-  for (const { resourceType, resourceName, patternType, ...acl } of entries) {
+  yield* eachInSteps(entries, (entry) => {
+    if (!matches(entry, filter)) return
+    const { resourceType, resourceName, patternType } = entry
     const key = `${resourceType} ${patternType} ${resourceName}`
     const resource = resources.get(key) ?? { resourceType, resourceName, patternType, acls: [] }
     resources.set(key, resource)
-    resource.acls.push(acl)
+    resource.acls.push(entry)
+  })
+  return {
+    throttleTimeMs: 0,
+    errorCode: ERROR_CODES.NONE,
+    errorMessage: '', // not null, as in Kafka
+    resources: [...resources.values()],
   }
-  return [...resources.values()]
 }
 
 export function createAclsHandler(): ApiHandler {

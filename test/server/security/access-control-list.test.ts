@@ -154,3 +154,19 @@ test('operations are a set of bits', () => {
     bits('read', 'delete', 'describe', 'describeConfigs', 'alterConfigs'),
   )
 })
+
+it('a look-up reads no entry of another user', () => {
+  let reads = 0
+  const others = Array.from({ length: 100 }, (_, i) => ({
+    ...entry({ resourceName: '*', principal: `User:u${i}` }),
+    get host() {
+      reads++
+      return '*'
+    },
+  }))
+  const list = new AccessControlList(others)
+  const requester = { principal: 'User:u7', host: '10.0.0.7' }
+  expect(list.allows(requester, 'read', 'topic', 'orders')).toBe(true)
+  expect(list.allowsAny(requester, 'read', 'topic')).toBe(true)
+  expect(reads).toBeLessThanOrEqual(4)
+})
