@@ -11,6 +11,8 @@ import { topicPartitionsOf } from '../groups/consumer/records.ts'
 import { GroupRefusal } from '../groups/consumer/refusal.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { inSlices } from '../network/slices.ts'
+import type { Steps } from '../../storage/index.ts'
+import { eachInSteps } from '../steps.ts'
 import type { BrokerServices } from './broker-services.ts'
 
 /** Kafka: core/server/KafkaApis.scala, handleConsumerGroupHeartbeat */
@@ -25,17 +27,19 @@ export function consumerGroupHeartbeatHandler({ groups }: BrokerServices): ApiHa
       if (!rights.may('read', 'group', request.groupId)) {
         return refusalOf(new GroupRefusal('GROUP_AUTHORIZATION_FAILED', ''))
       }
-      if (!(request.subscribedTopicNames ?? []).every(maySee)) {
-        return refusalOf(new GroupRefusal('TOPIC_AUTHORIZATION_FAILED', ''))
-      }
       const client = {
         clientId: clientId ?? '',
         clientHost: clientHost(connection.socket.remoteAddress),
         maySee,
       }
+      const steps = function* (): Steps<HeartbeatAnswer> {
+        yield* eachInSteps(request.subscribedTopicNames ?? [], (topic) => {
+          if (!maySee(topic)) throw new GroupRefusal('TOPIC_AUTHORIZATION_FAILED', '')
+        })
+        return yield* groups.consumerHeartbeat({ ...request, ...client }, apiVersion)
+      }
       try {
-        const steps = groups.consumerHeartbeat({ ...request, ...client }, apiVersion)
-        const answer = inSlices(connection, steps)
+        const answer = inSlices(connection, steps())
         return answer instanceof Promise
           ? answer.then(responseOf).catch(refusalOf)
           : responseOf(answer)

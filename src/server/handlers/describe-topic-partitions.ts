@@ -60,7 +60,7 @@ export function describeTopicPartitionsHandler(services: BrokerServices): ApiHan
       rights,
     })
     // Whether these topics exist is not disclosed.
-    const hidden = isAll ? [] : wanted.filter((name) => !isAllowed(name))
+    const hidden = isAll ? [] : yield* filterInSteps(wanted, (name) => !isAllowed(name))
     const refusals = hidden.map((name) => refused('TOPIC_AUTHORIZATION_FAILED', name))
     return { ...found, topics: [...found.topics, ...refusals] }
   }

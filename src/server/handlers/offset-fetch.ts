@@ -57,18 +57,19 @@ export function offsetFetchHandler({ groups, metadata }: BrokerServices): ApiHan
     const wanted = topics?.flatMap(({ name, topicId = ZERO_UUID, partitionIndexes }) =>
       partitionIndexes.map((partition) => ({ topic: name, topicId, partition })),
     )
+    const visible = wanted && (yield* filterInSteps(wanted, isVisible))
     if (wanted === undefined || wanted.length > MANY_ELEMENTS) yield* groups.settleOffsets(groupId)
     yield
     // The offsets of a group are those of one moment.
     const fetched = rights.may('describe', 'group', groupId)
-      ? groups.fetchOffsets(groupId, wanted?.filter(isVisible), requireStable, options.member)
+      ? groups.fetchOffsets(groupId, visible, requireStable, options.member)
       : 'GROUP_AUTHORIZATION_FAILED'
     yield
     if (typeof fetched !== 'string') {
       const error = 'TOPIC_AUTHORIZATION_FAILED'
-      const hidden = (wanted ?? [])
-        .filter((each) => !isVisible(each))
-        .map((each) => ({ ...each, ...NO_OFFSET, error }) as const)
+      const hidden = (yield* filterInSteps(wanted ?? [], (each) => !isVisible(each))).map(
+        (each) => ({ ...each, ...NO_OFFSET, error }) as const,
+      )
       const found = (yield* filterInSteps(fetched, isVisible)).concat(hidden)
       return { topics: yield* byTopic(found, apiVersion), error: 'NONE' }
     }
