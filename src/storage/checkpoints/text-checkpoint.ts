@@ -1,4 +1,4 @@
-import { CorruptCheckpointError } from '../../errors.ts'
+import { CorruptCheckpointError, StorageIoError } from '../../errors.ts'
 import { type FileSystem, replaceFile } from '../files/file-system.ts'
 
 /**
@@ -18,6 +18,11 @@ const VERSION = 0
 /** A root with a million partitions stays below it. */
 const MAX_CHECKPOINT_BYTES = 256 * 1024 * 1024
 
+/** Each takes hundreds of bytes in memory, and may have four in the file. */
+const MAX_ENTRIES = 2_000_000
+/** Further fields of a line are not counted. */
+const MAX_FIELDS = 1000
+
 /** Characters of a damaged line that an error quotes. */
 const MAX_QUOTED = 80
 
@@ -36,7 +41,7 @@ export interface CheckpointLine {
 /**
  * The entries of a checkpoint file, each split into `fieldCount` fields.
  * @throws CorruptCheckpointError for another version, count of fields or count of lines, or what is not UTF-8
- * @throws StorageIoError when there is no such file
+ * @throws StorageIoError when there is no such file, or it has over 256 MiB or two million entries
  */
 export function readCheckpoint(
   fileSystem: FileSystem,
@@ -66,7 +71,7 @@ export function* checkpointLines(
   fieldCount: number,
 ): Generator<CheckpointLine, void, void> {
   const fail = damagedSideFile(path)
-  const lines = linesOf(decodeUtf8(bytes, fail))
+  const lines = linesOf(decodeUtf8(bytes, fail), MAX_ENTRIES + 4)
   const [versionLine, countLine] = lines
   if (versionLine === undefined) return
   const version = parseInt32(versionLine)
@@ -85,10 +90,15 @@ export function* checkpointLines(
   }
   const entries = lines.slice(2)
   for (const [index, text] of entries.entries()) {
+    if (index === MAX_ENTRIES) {
+      const message = `cannot read ${path}: it has more than the ${MAX_ENTRIES} entries that such a file may have`
+      throw new StorageIoError(message, { file: path })
+    }
     const fields = fieldsOf(text)
     const error = (message: string): CorruptCheckpointError => fail(`line ${index + 3}: ${message}`)
     if (fields.length !== fieldCount) {
-      throw error(`${quoted(text)} has ${fields.length} fields instead of ${fieldCount}`)
+      const found = fields.length < MAX_FIELDS ? fields.length : `${MAX_FIELDS} or more`
+      throw error(`${quoted(text)} has ${found} fields instead of ${fieldCount}`)
     }
     yield { fields, error }
   }
@@ -143,16 +153,16 @@ export function decodeUtf8(bytes: Uint8Array, fail: (message: string) => Error):
   }
 }
 
-/** Lines without their ends; a last line need not have one. */
-export function linesOf(text: string): string[] {
-  const lines = text.split(/\r\n|\n|\r/)
+/** Lines without their ends; a last line need not have one. @param most further ones are left out */
+export function linesOf(text: string, most?: number): string[] {
+  const lines = text.split(/\r\n|\n|\r/, most)
   if (lines.at(-1) === '') lines.pop()
   return lines
 }
 
 /** Fields as Java's split returns them: white space at the start makes an empty field, at the end it does not. */
 function fieldsOf(line: string): string[] {
-  const fields = line.split(/[ \t\v\f]+/)
+  const fields = line.split(/[ \t\v\f]+/, MAX_FIELDS)
   while (fields.at(-1) === '') fields.pop()
   return fields
 }
