@@ -23,6 +23,7 @@ import {
   JOIN_GROUP,
   LEAVE_GROUP,
   OFFSET_COMMIT,
+  OFFSET_DELETE,
   SYNC_GROUP,
   TXN_OFFSET_COMMIT,
 } from './exchanges.ts'
@@ -30,17 +31,18 @@ import {
 /** What a member says once it has joined. */
 const UNCHANGED = { subscribedTopicNames: null, topicPartitions: null, rebalanceTimeoutMs: -1 }
 
+const FIRST_HEARTBEAT: ConsumerGroupHeartbeatRequest = {
+  ...{ groupId: 'g', memberId: 'm', memberEpoch: 0, instanceId: null, rackId: null },
+  ...{ serverAssignor: null, rebalanceTimeoutMs: 60_000, topicPartitions: [] },
+  ...{ subscribedTopicNames: [], subscribedTopicRegex: null },
+}
+
 /** A first heartbeat of `m` in `g`, unless `request` says otherwise. */
 function heartbeat(
   client: AttackClient,
   request: Partial<ConsumerGroupHeartbeatRequest>,
 ): Promise<ConsumerGroupHeartbeatResponse | undefined> {
-  return client.call(CONSUMER_GROUP_HEARTBEAT, 1, {
-    ...{ groupId: 'g', memberId: 'm', memberEpoch: 0, instanceId: null, rackId: null },
-    ...{ serverAssignor: null, rebalanceTimeoutMs: 60_000, topicPartitions: [] },
-    ...{ subscribedTopicNames: [], subscribedTopicRegex: null },
-    ...request,
-  })
+  return client.call(CONSUMER_GROUP_HEARTBEAT, 1, { ...FIRST_HEARTBEAT, ...request })
 }
 
 async function widen(client: AttackClient, name: string, count: number): Promise<void> {
@@ -428,6 +430,24 @@ export const ATTACKS_ON_GROUPS: readonly Attack[] = [
         })
       }
       return `${count} producers`
+    },
+  },
+  {
+    name: 'OffsetDelete of two topics in turns, beside 3000 members with an expression each',
+    run: async (port) => {
+      await createTopics(port, ['a', 'b'])
+      const client = await connectToCoordinators(port)
+      await sendMany(client, 3000, (i) => {
+        const own = { memberId: `m${i}`, subscribedTopicRegex: `x${i}` }
+        return frameOf(CONSUMER_GROUP_HEARTBEAT.request, 1, { ...FIRST_HEARTBEAT, ...own })
+      })
+      // Topics are searched every ten seconds at most.
+      await sleep(10_500)
+      await heartbeat(client, { subscribedTopicRegex: 'y' })
+      await sleep(3000)
+      const partitions = [{ partitionIndex: 0 }]
+      const topics = range(4000).map((i) => ({ name: i % 2 === 0 ? 'a' : 'b', partitions }))
+      return errorCodes([await client.call(OFFSET_DELETE, 0, { groupId: 'g', topics })])
     },
   },
 ]

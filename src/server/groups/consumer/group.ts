@@ -44,6 +44,8 @@ export class ConsumerGroup {
   readonly #staticMembers = new Map<string, string>()
   readonly #targets = new Map<string, Assignment>()
   readonly #patterns = new TimelineMap<ResolvedPattern>()
+  /** What they match together, once it was asked for: there may be thousands of them, and each offset's topic is asked about. */
+  #matched: ReadonlySet<string> | undefined
   #topicNames = new SubscriberCounts()
   /** By topic, then partition: who has it or is giving it back. */
   readonly #holders = new Map<string, Map<number, string>>()
@@ -166,10 +168,10 @@ export class ConsumerGroup {
   }
 
   isSubscribedTo(topic: string): boolean {
-    return (
-      this.#topicNames.get(topic) > 0 ||
-      this.#patterns.values().some(({ topics }) => setOf(topics).has(topic))
-    )
+    if (this.#topicNames.get(topic) > 0) return true
+    if (this.#patterns.size === 0) return false
+    this.#matched ??= new Set(this.#patterns.values().flatMap(({ topics }) => topics))
+    return this.#matched.has(topic)
   }
 
   stopTimers(): void {
@@ -256,6 +258,7 @@ export class ConsumerGroup {
 
   #replayPattern(pattern: string, value: ResolvedPattern | null): void {
     this.#protocolBytes = undefined
+    this.#matched = undefined
     this.#patterns.delete(pattern)
     if (value === null) return
     const { topics, version, timestamp } = value
@@ -340,15 +343,6 @@ export class ConsumerGroup {
       }
     }
   }
-}
-
-const sets = new WeakMap<readonly string[], ReadonlySet<string>>()
-
-/** An expression may match thousands of topics, and each is asked about when offsets expire. */
-function setOf(topics: readonly string[]): ReadonlySet<string> {
-  const set = sets.get(topics) ?? new Set(topics)
-  sets.set(topics, set)
-  return set
 }
 
 /** The member has followed the targets of this epoch. */
