@@ -31,6 +31,7 @@ import {
 /** What a member says once it has joined. */
 const UNCHANGED = { subscribedTopicNames: null, topicPartitions: null, rebalanceTimeoutMs: -1 }
 
+const LONG_ID = '€'.repeat(1000)
 const FIRST_HEARTBEAT: ConsumerGroupHeartbeatRequest = {
   ...{ groupId: 'g', memberId: 'm', memberEpoch: 0, instanceId: null, rackId: null },
   ...{ serverAssignor: null, rebalanceTimeoutMs: 60_000, topicPartitions: [] },
@@ -448,6 +449,21 @@ export const ATTACKS_ON_GROUPS: readonly Attack[] = [
       const partitions = [{ partitionIndex: 0 }]
       const topics = range(4000).map((i) => ({ name: i % 2 === 0 ? 'a' : 'b', partitions }))
       return errorCodes([await client.call(OFFSET_DELETE, 0, { groupId: 'g', topics })])
+    },
+  },
+  {
+    name: '2000 members of a group with an id of 3 KB whose sessions end together after a kill',
+    beforeKill: async (port) => {
+      const client = await connectToCoordinators(port)
+      for (const i of range(2000)) await heartbeat(client, { groupId: LONG_ID, memberId: `m${i}` })
+    },
+    run: async (port) => {
+      const client = await connectToCoordinators(port)
+      // A session lasts 45 s.
+      await sleep(48_000)
+      const deleted = await client.call(DELETE_GROUPS, 2, { groupsNames: [LONG_ID] })
+      if (deleted?.results[0]?.errorCode !== 0) throw new Error(errorCodes(deleted?.results))
+      return 'the group was empty'
     },
   },
 ]

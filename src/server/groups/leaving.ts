@@ -1,9 +1,14 @@
+import { patternOf } from './consumer/member.ts'
 import type { Group } from './table.ts'
 
 /** Members that are taken out together; more would not fit a batch. */
 const MEMBERS_AT_ONCE = 1000
 /** Fewer are if they name so many topics or protocols together: each name is counted down. */
 const NAMES_AT_ONCE = 10_000
+/** Or if the keys of their tombstones have so many bytes: a batch that is refused would leave them all in the group. */
+const KEY_BYTES_AT_ONCE = 500_000
+/** Of a member of a consumer group. */
+const TOMBSTONES = 3
 
 /** Who leaves a group. An administrator names a static member by its instance id only. */
 export interface Leaving {
@@ -13,10 +18,11 @@ export interface Leaving {
 
 /** How many of those who leave can be taken out in one step, from the first on: at least one, if there is any. */
 export function leavingAtOnce(group: Group, leaving: readonly Leaving[]): number {
-  let names = 0
+  let [names, bytes] = [0, 0]
   const count = leaving.findIndex((each, i) => {
     names += namesOf(group, each)
-    return i === MEMBERS_AT_ONCE || (i > 0 && names > NAMES_AT_ONCE)
+    bytes += keyBytesOf(group, each)
+    return i === MEMBERS_AT_ONCE || (i > 0 && (names > NAMES_AT_ONCE || bytes > KEY_BYTES_AT_ONCE))
   })
   return count < 0 ? leaving.length : count
 }
@@ -28,4 +34,14 @@ function namesOf(group: Group, { memberId, groupInstanceId }: Leaving): number {
   }
   const id = memberId === '' ? group.staticMember(groupInstanceId ?? '') : memberId
   return group.members.get(id ?? '')?.protocols.length ?? 0
+}
+
+function keyBytesOf(group: Group, { memberId, groupInstanceId }: Leaving): number {
+  if (group.type !== 'consumer') return 0
+  const member = group.members.get(memberId) ?? group.staticMember(groupInstanceId)
+  if (member === undefined) return 0
+  const groupBytes = Buffer.byteLength(group.groupId)
+  const pattern = patternOf(member)
+  const patternBytes = pattern === undefined ? 0 : groupBytes + Buffer.byteLength(pattern)
+  return TOMBSTONES * (groupBytes + Buffer.byteLength(member.memberId)) + patternBytes
 }

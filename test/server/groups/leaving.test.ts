@@ -1,4 +1,5 @@
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { PatternResolver } from '../../../src/server/groups/consumer/pattern-resolver.ts'
 import { inOneGo } from '../../../src/storage/index.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 
@@ -32,4 +33,26 @@ it('so do static members of a classic group that name many protocols', () => {
   steps.next()
   expect(groups.coordinator.describe('g')).toHaveProperty('members.length', 50)
   expect(inOneGo(steps).members.map(({ error }) => error)).toEqual(leaving.map(() => 'NONE'))
+})
+
+it.each([
+  { what: 'ids', groupId: '€'.repeat(1000), count: 150, subscribedTopicRegex: () => null },
+  {
+    what: 'expressions',
+    groupId: 'g',
+    count: 80,
+    subscribedTopicRegex: (memberId: string) => memberId.padEnd(16_000, 'x'),
+  },
+])('members with long $what whose sessions end together are all taken out', (group) => {
+  const { groupId, count, subscribedTopicRegex } = group
+  const groups = harness()
+  const check = vi.spyOn(PatternResolver.prototype, 'isNew').mockReturnValue(false)
+  const resolve = vi.spyOn(PatternResolver.prototype, 'resolve').mockReturnValue()
+  onTestFinished(() => [check, resolve].forEach((spy) => spy.mockRestore()))
+  const join = { rebalanceTimeoutMs: 1000, topicPartitions: [], subscribedTopicNames: [] }
+  for (const id of range(count)) {
+    groups.heartbeat(groupId, id, 0, { ...join, subscribedTopicRegex: subscribedTopicRegex(id) })
+  }
+  groups.clock.advance(60_000)
+  expect(groups.coordinator.describeConsumerGroup(groupId)).toHaveProperty('state', 'Empty')
 })
