@@ -466,4 +466,27 @@ export const ATTACKS_ON_GROUPS: readonly Attack[] = [
       return 'the group was empty'
     },
   },
+  {
+    name: 'static members that take the ids of members with expressions of 16 KB, for 20 s',
+    run: async (port) => {
+      await connectToCoordinators(port)
+      const end = performance.now() + 20_000
+      const instanceId = 's'
+      let count = 0
+      const all = (await connectAll(port, 10)).map(async (client) => {
+        while (performance.now() < end) {
+          const groupId = `g${count++}`
+          const subscribedTopicRegex = `[${'a'.repeat(15_900)}]`
+          await heartbeat(client, { groupId, memberId: 'a', instanceId })
+          await heartbeat(client, { groupId, subscribedTopicRegex })
+          await sleep(30)
+          await heartbeat(client, { groupId, memberId: 'a', instanceId, memberEpoch: -2 })
+          await heartbeat(client, { groupId, instanceId })
+          await heartbeat(client, { groupId, instanceId, memberEpoch: -1 })
+        }
+      })
+      await Promise.all(all)
+      return `${count} groups`
+    },
+  },
 ]

@@ -2,10 +2,16 @@ import type { Assignment } from '../../../assignors/assignment.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
 import type { ConsumerGroup } from './group.ts'
 import { checkMemberEpoch } from './heartbeat-check.ts'
-import { LEAVING_STATIC, newMember, type ConsumerMember } from './member.ts'
+import { LEAVING_STATIC, newMember, patternOf, type ConsumerMember } from './member.ts'
 import type { Goal } from './reconciliation.ts'
 import { GroupRefusal } from './refusal.ts'
-import { memberRecord, memberTombstones, progressRecord, targetRecord } from './records.ts'
+import {
+  memberRecord,
+  memberTombstones,
+  patternTombstone,
+  progressRecord,
+  targetRecord,
+} from './records.ts'
 
 /** Who asks for something. */
 export interface Claim {
@@ -71,6 +77,11 @@ function admitStatic(
     targetRecord(groupId, memberId, target),
     progressRecord(groupId, member),
   )
+  // Another member may have the new id. It is overwritten, and nobody else would take its expression away.
+  const lost = memberId === holder.memberId ? undefined : patternOf(group.members.get(memberId))
+  if (lost !== undefined && group.subscribersOf(lost) === 1 + Number(patternOf(holder) === lost)) {
+    records.push(patternTombstone(groupId, lost))
+  }
   return { member, replaced: holder.memberId }
 }
 
