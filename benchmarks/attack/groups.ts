@@ -489,4 +489,19 @@ export const ATTACKS_ON_GROUPS: readonly Attack[] = [
       return `${count} groups`
     },
   },
+  {
+    name: 'LeaveGroup of 7000 members whose ids have one hash in Java',
+    run: async (port) => {
+      const client = await connectToCoordinators(port)
+      const idOf = (i: number): string =>
+        range(14).reduce((id, bit) => id + ((i >> bit) & 1 ? 'Aa' : 'BB'), 'x'.repeat(120))
+      await sendMany(client, 7000, (i) =>
+        frameOf(CONSUMER_GROUP_HEARTBEAT.request, 1, { ...FIRST_HEARTBEAT, memberId: idOf(i) }),
+      )
+      const leaving = { groupInstanceId: null, reason: null }
+      const members = range(7000).map((i) => ({ ...leaving, memberId: idOf(6999 - i) }))
+      const left = await client.call(LEAVE_GROUP, 5, { groupId: 'g', memberId: '', members })
+      return errorCodes(left?.members)
+    },
+  },
 ]

@@ -96,6 +96,11 @@ export function hashSetOrder<Key>(keys: readonly Key[], hashOf: (key: Key) => nu
 
 const FIBONACCI = -7046029254386353131n
 
+interface TimelineEntry<Value> {
+  readonly key: string
+  value: Value
+}
+
 /**
  * A map that lists its keys as Kafka's `TimelineHashMap` does: by slot, within one the newest first. The order depends on
  * how the table grew.
@@ -103,56 +108,69 @@ const FIBONACCI = -7046029254386353131n
  * Kafka: server-common, timeline/BaseHashTable.java
  */
 export class TimelineMap<Value> {
-  readonly #values = new Map<string, Value>()
-  #slots: string[][] = [[], []]
+  readonly #entries = new Map<string, TimelineEntry<Value>>()
+  /** A client can put thousands of keys into one. Entries are found by identity, not by comparing long keys. */
+  #slots: TimelineEntry<Value>[][] = [[], []]
 
   get size(): number {
-    return this.#values.size
+    return this.#entries.size
   }
 
   get(key: string): Value | undefined {
-    return this.#values.get(key)
+    return this.#entries.get(key)?.value
   }
 
   has(key: string): boolean {
-    return this.#values.has(key)
+    return this.#entries.has(key)
   }
 
   set(key: string, value: Value): void {
-    if ((this.#values.size + 1) * LOAD > this.#slots.length) this.#grow()
-    if (!this.#values.has(key)) this.#slotOf(key).push(key)
-    this.#values.set(key, value)
+    if ((this.#entries.size + 1) * LOAD > this.#slots.length) this.#grow()
+    const known = this.#entries.get(key)
+    if (known !== undefined) {
+      known.value = value
+      return
+    }
+    const entry = { key, value }
+    this.#slotOf(key).push(entry)
+    this.#entries.set(key, entry)
   }
 
   delete(key: string): void {
-    if (!this.#values.delete(key)) return
+    const entry = this.#entries.get(key)
+    if (entry === undefined) return
+    this.#entries.delete(key)
     const slot = this.#slotOf(key)
-    slot.splice(slot.indexOf(key), 1)
+    slot.splice(slot.indexOf(entry), 1)
   }
 
   keys(): string[] {
-    const keys: string[] = []
-    for (const slot of this.#slots) {
-      for (let i = slot.length - 1; i >= 0; i--) keys.push(slot[i] ?? '')
-    }
-    return keys
+    return this.#listed().map(({ key }) => key)
   }
 
   values(): Value[] {
-    return this.keys().map((key) => this.#values.get(key) as Value)
+    return this.#listed().map(({ value }) => value)
   }
 
   entries(): [string, Value][] {
-    return this.keys().map((key) => [key, this.#values.get(key) as Value])
+    return this.#listed().map(({ key, value }) => [key, value])
+  }
+
+  #listed(): TimelineEntry<Value>[] {
+    const all: TimelineEntry<Value>[] = []
+    for (const slot of this.#slots) {
+      for (let i = slot.length - 1; i >= 0; i--) all.push(slot[i] as TimelineEntry<Value>)
+    }
+    return all
   }
 
   #grow(): void {
     const before = this.#slots
     this.#slots = Array.from({ length: before.length * 2 }, () => [])
-    for (const slot of before) for (const key of slot) this.#slotOf(key).push(key)
+    for (const slot of before) for (const entry of slot) this.#slotOf(entry.key).push(entry)
   }
 
-  #slotOf(key: string): string[] {
+  #slotOf(key: string): TimelineEntry<Value>[] {
     const bits = 32 - Math.clz32(this.#slots.length)
     const product = BigInt.asUintN(64, BigInt(javaStringHash(key)) * FIBONACCI)
     const slot = this.#slots[Number(product >> BigInt(65 - bits))]

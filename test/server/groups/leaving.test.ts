@@ -1,4 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
+import { TimelineMap } from '../../../src/bytes/java-order.ts'
 import { PatternResolver } from '../../../src/server/groups/consumer/pattern-resolver.ts'
 import { inOneGo } from '../../../src/storage/index.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
@@ -55,4 +56,18 @@ it.each([
   }
   groups.clock.advance(60_000)
   expect(groups.coordinator.describeConsumerGroup(groupId)).toHaveProperty('state', 'Empty')
+})
+
+it('a member is not searched by its id among those with the same hash', () => {
+  const members = new TimelineMap<number>()
+  for (const [i, id] of ['AaAa', 'AaBB', 'BBAa'].entries()) members.set(id, i)
+  const search = vi.spyOn(Array.prototype, 'indexOf')
+  members.delete('AaBB')
+  const searched = search.mock.calls.map(([wanted]) => typeof wanted)
+  search.mockRestore()
+  expect(searched).not.toContain('string')
+  expect(members.entries()).toEqual([
+    ['BBAa', 2],
+    ['AaAa', 0],
+  ])
 })
