@@ -98,6 +98,8 @@ const FIBONACCI = -7046029254386353131n
 
 interface TimelineEntry<Value> {
   readonly key: string
+  /** 32 bits, of which the first are its slot. */
+  readonly spread: number
   value: Value
 }
 
@@ -109,8 +111,10 @@ interface TimelineEntry<Value> {
  */
 export class TimelineMap<Value> {
   readonly #entries = new Map<string, TimelineEntry<Value>>()
-  /** A client can put thousands of keys into one. Entries are found by identity, not by comparing long keys. */
-  #slots: TimelineEntry<Value>[][] = [[], []]
+  /** In the order of the list. No slot is kept: those of a group that was large would stay. */
+  readonly #listed: TimelineEntry<Value>[] = []
+  /** There are 2 to the power of this many slots. */
+  #slotBits = 1
 
   get size(): number {
     return this.#entries.size
@@ -125,14 +129,15 @@ export class TimelineMap<Value> {
   }
 
   set(key: string, value: Value): void {
-    if ((this.#entries.size + 1) * LOAD > this.#slots.length) this.#grow()
+    if ((this.#entries.size + 1) * LOAD > 2 ** this.#slotBits) this.#grow()
     const known = this.#entries.get(key)
     if (known !== undefined) {
       known.value = value
       return
     }
-    const entry = { key, value }
-    this.#slotOf(key).push(entry)
+    const product = BigInt.asUintN(64, BigInt(javaStringHash(key)) * FIBONACCI)
+    const entry = { key, spread: Number(product >> 32n), value }
+    this.#listed.splice(this.#startOfSlot(entry), 0, entry)
     this.#entries.set(key, entry)
   }
 
@@ -140,41 +145,40 @@ export class TimelineMap<Value> {
     const entry = this.#entries.get(key)
     if (entry === undefined) return
     this.#entries.delete(key)
-    const slot = this.#slotOf(key)
-    slot.splice(slot.indexOf(entry), 1)
+    // A client can put thousands of keys into one slot: an entry is found by identity, not by comparing long keys.
+    this.#listed.splice(this.#listed.indexOf(entry, this.#startOfSlot(entry)), 1)
   }
 
   keys(): string[] {
-    return this.#listed().map(({ key }) => key)
+    return this.#listed.map(({ key }) => key)
   }
 
   values(): Value[] {
-    return this.#listed().map(({ value }) => value)
+    return this.#listed.map(({ value }) => value)
   }
 
   entries(): [string, Value][] {
-    return this.#listed().map(({ key, value }) => [key, value])
+    return this.#listed.map(({ key, value }) => [key, value])
   }
 
-  #listed(): TimelineEntry<Value>[] {
-    const all: TimelineEntry<Value>[] = []
-    for (const slot of this.#slots) {
-      for (let i = slot.length - 1; i >= 0; i--) all.push(slot[i] as TimelineEntry<Value>)
-    }
-    return all
-  }
-
+  /** Each slot becomes two, whose keys keep their order. */
   #grow(): void {
-    const before = this.#slots
-    this.#slots = Array.from({ length: before.length * 2 }, () => [])
-    for (const slot of before) for (const entry of slot) this.#slotOf(entry.key).push(entry)
+    this.#slotBits++
+    this.#listed.sort((a, b) => this.#slotOf(a) - this.#slotOf(b))
   }
 
-  #slotOf(key: string): TimelineEntry<Value>[] {
-    const bits = 32 - Math.clz32(this.#slots.length)
-    const product = BigInt.asUintN(64, BigInt(javaStringHash(key)) * FIBONACCI)
-    const slot = this.#slots[Number(product >> BigInt(65 - bits))]
-    if (slot === undefined) throw new RangeError(`no slot for ${key}`)
-    return slot
+  #slotOf({ spread }: TimelineEntry<Value>): number {
+    return spread >>> (32 - this.#slotBits)
+  }
+
+  #startOfSlot(entry: TimelineEntry<Value>): number {
+    const slot = this.#slotOf(entry)
+    let [low, high] = [0, this.#listed.length]
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if (this.#slotOf(this.#listed[middle] ?? entry) < slot) low = middle + 1
+      else high = middle
+    }
+    return low
   }
 }

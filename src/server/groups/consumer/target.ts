@@ -12,7 +12,7 @@ import { hashMapOrder, javaStringHash } from '../../../bytes/java-order.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
 import type { MetadataImage } from '../../../cluster/metadata/image.ts'
 import type { Steps } from '../../../storage/index.ts'
-import { eachInSteps } from '../../steps.ts'
+import { eachInSteps, mapInSteps } from '../../steps.ts'
 import type { ConsumerGroup } from './group.ts'
 import { patternOf, type ConsumerMember } from './member.ts'
 import { targetEpochRecord, targetRecord } from './records.ts'
@@ -75,7 +75,8 @@ export function* computeTargets(
   if (!group.members.has(updated.memberId)) keys.push(updated.memberId)
   const subscribed: SubscribedMember[] = []
   let looked = 0
-  for (const memberId of hashMapOrder(keys, javaStringHash)) {
+  const hashed = yield* mapInSteps(keys, (id) => [id, javaStringHash(id)] as const)
+  for (const [memberId] of hashMapOrder(hashed, ([, hash]) => hash)) {
     const isUpdated = memberId === updated.memberId
     const member = isUpdated ? updated : group.members.get(memberId)
     if (member === undefined || (memberId === replaced && !isUpdated)) continue
