@@ -330,7 +330,8 @@ export class GroupCoordinator {
     const members: LeaveAnswer['members'][number][] = []
     for (;;) {
       const group = this.#groupFor(groupId)
-      const count = typeof group === 'string' ? rest.length : leavingAtOnce(group, rest)
+      const count =
+        typeof group === 'string' ? rest.length : leavingAtOnce(group, rest, this.#table.log)
       const answer = this.leave(groupId, rest.splice(0, count))
       if (answer.error !== 'NONE') return answer
       for (const member of answer.members) members.push(member)

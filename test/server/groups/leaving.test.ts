@@ -1,6 +1,8 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { TimelineMap } from '../../../src/bytes/java-order.ts'
 import { PatternResolver } from '../../../src/server/groups/consumer/pattern-resolver.ts'
+import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
+import { parseLogConfig } from '../../../src/storage/config/log-config.ts'
 import { inOneGo } from '../../../src/storage/index.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 
@@ -70,4 +72,15 @@ it('a member is not searched by its id among those with the same hash', () => {
     ['BBAa', 2],
     ['AaAa', 0],
   ])
+})
+
+it('members whose sessions end together are all taken out if batches may only be small', () => {
+  const groups = harness()
+  const join = { rebalanceTimeoutMs: 1000, topicPartitions: [], subscribedTopicNames: [] }
+  for (const id of range(100)) groups.heartbeat('g', id, 0, join)
+  const partition = groups.replicas.partition(OFFSETS_TOPIC, groups.coordinator.partitionFor('g'))
+  if (typeof partition === 'string') expect.fail(partition)
+  partition.log.updateConfig(parseLogConfig({ 'max.message.bytes': '1000' }))
+  groups.clock.advance(60_000)
+  expect(groups.coordinator.describeConsumerGroup('g')).toHaveProperty('state', 'Empty')
 })

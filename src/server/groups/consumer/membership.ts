@@ -457,7 +457,7 @@ export class ConsumerMembership {
     if (group?.type !== 'consumer') return
     const all = late.flatMap((memberId) => group.members.get(memberId) ?? [])
     const leaving = all.map(({ memberId }) => ({ memberId, groupInstanceId: null }))
-    const members = all.splice(0, leavingAtOnce(group, leaving))
+    const members = all.splice(0, leavingAtOnce(group, leaving, table.log))
     for (const { memberId } of all) this.expire(groupId, memberId)
     try {
       this.fence(group, members)
