@@ -19,6 +19,7 @@ export function listConfigResourcesHandler({ metadata }: BrokerServices): ApiHan
     api: APIS.ListConfigResources,
     request: LIST_CONFIG_RESOURCES_REQUEST,
     response: LIST_CONFIG_RESOURCES_RESPONSE,
+    listsAll: true,
     handle: ({ resourceTypes }, { apiVersion, rights }) => {
       if (!rights.may('describeConfigs', 'cluster')) {
         const errorCode = ERROR_CODES.CLUSTER_AUTHORIZATION_FAILED

@@ -91,7 +91,8 @@ export class ClientQuotaManager {
   mostAtOnce(client: Requester): number {
     const { count, ms } = this.#windows
     const bound = this.#limitOf(client)?.bound ?? Infinity
-    return Math.min(MAX_INT32, Math.floor((bound * (count - 1) * ms) / 1000))
+    // A quota may be NaN, which Java turns into 0.
+    return Math.min(MAX_INT32, Math.floor((bound * (count - 1) * ms) / 1000)) || 0
   }
 
   /** The answer is sent at once, with the time in it. Kafka: KIP-219 */
@@ -103,7 +104,6 @@ export class ClientQuotaManager {
 
   #limitOf({ session, clientId }: Requester): Limit | undefined {
     const quotas = this.#quotas()
-    if (quotas.size === 0) return undefined
     if (quotas.size === 0) return undefined
     const last = this.#last.get(session)
     if (

@@ -130,3 +130,9 @@ test('any number of clients is counted in bounded memory', () => {
   expect(manager.charge(client('a'), 1)).toBe(0)
   expect(muted).toEqual(['a'])
 })
+
+test('a consumer whose quota is not a number gets its records', async () => {
+  const { client } = await limited('consumer_byte_rate', NaN)
+  await produced(client, 1000)
+  expect(await fetched(client, 0n)).toEqual({ throttleTimeMs: 0, offsets: [0n] })
+})
