@@ -24,6 +24,27 @@ function tiny(options: BatchBuilderOptions = {}, laterMs = 0): Buffer {
   return builder.build() ?? assert.fail('no batch')
 }
 
+/** Appends one zstd batch of a tombstone and `values`, which compaction rebuilds for its delete horizon. */
+async function rebuilt(
+  port: number,
+  values: readonly Buffer[],
+  compressionLevel = 3,
+): Promise<string> {
+  await createTopics(port, ['t'], 1, COMPACTED_AT_ONCE)
+  const client = await AttackClient.connect(port)
+  const builder = new BatchBuilder({ compressionType: 'zstd', compressionLevel })
+  for (const [i, value] of [null, ...values].entries())
+    builder.append(BigInt(Date.now()), { key: Buffer.from(`${i}`), value })
+  const records = builder.build() ?? assert.fail('no batch')
+  await client.call(PRODUCE, 9, produceTo([{ name: 't', records }]))
+  // The second pass reads what the first has written.
+  for (const laterMs of [1000, 2000]) {
+    await produce(client, laterMs)
+    await sleep(4000)
+  }
+  return `a batch of ${records.length} bytes`
+}
+
 async function produce(client: AttackClient, laterMs = 0): Promise<void> {
   const request = produceTo([{ name: 't', records: tiny({}, laterMs) }])
   const answer = await client.call(PRODUCE, 9, request)
@@ -135,5 +156,9 @@ export const ATTACKS_IN_THE_BACKGROUND: readonly Attack[] = [
       await sleep(11_000)
       return `${count} partitions`
     },
+  },
+  {
+    name: 'compaction that rebuilds a zstd batch with a value of 120 MB',
+    run: (port) => rebuilt(port, [Buffer.alloc(120e6), Buffer.alloc(1e6)]),
   },
 ]

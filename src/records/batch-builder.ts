@@ -54,6 +54,8 @@ export interface BatchBuilderOptions {
    * producers; then they must come back from an export. The largest timestamp of the batch is never below -1, as in Kafka's log.
    */
   readonly allowsBefore1970?: boolean | undefined
+  /** What the batch is built in, from its start and for as long as it fits. It is the builder's from then on. */
+  readonly memory?: Buffer | undefined
 }
 
 /** Everything in a batch's header but what follows from its bytes. */
@@ -133,7 +135,7 @@ export class BatchBuilder {
     this.#options = options
     this.#baseOffset = options.baseOffset ?? 0n
     if (options.deleteHorizonMs !== undefined) this.#setBaseTimestamp(options.deleteHorizonMs)
-    this.#buffer = Buffer.allocUnsafeSlow(nextCapacity)
+    this.#buffer = options.memory ?? Buffer.allocUnsafeSlow(nextCapacity)
   }
 
   #setBaseTimestamp(timestamp: bigint): void {

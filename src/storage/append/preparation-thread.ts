@@ -73,9 +73,7 @@ export class PreparationThread implements BatchCodecs {
   }
 
   async compress(type: CompressionType, bytes: Buffer): Promise<Buffer> {
-    return asBuffer(
-      await this.#do<Uint8Array>({ work: 'compress', bytes: new Uint8Array(bytes), type }),
-    )
+    return asBuffer(await this.#do<Uint8Array>({ work: 'compress', bytes, type }))
   }
 
   async decompress(

@@ -3,9 +3,10 @@ import { NO_TIMESTAMP, type Batch, type ReadRecordsOptions } from '../../records
 import { BatchBuilder, writeRecordBatchHeader } from '../../records/batch-builder.ts'
 import { encodeAttributes } from '../../records/record-batch.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
-import type { LogRecord } from '../../records/record.ts'
+import { sizeOfRecordBody, type LogRecord } from '../../records/record.ts'
 import type { Steps } from '../segments/in-one-go.ts'
 import {
+  BYTES_A_STEP,
   COMPRESSED_A_STEP,
   resultOf,
   pauses,
@@ -30,6 +31,8 @@ export interface BatchFilter {
 
 /** After so many records the caller gets a turn: about a millisecond. */
 export const RECORDS_A_STEP = 500
+/** What a rebuilt record may grow by: its time counts from another base, and its length may need a further byte. */
+const GROWTH_BYTES = 10
 
 /**
  * What is left of `batch`: its own bytes if nothing changed, a rebuilt batch, an empty one of 61 bytes, or undefined.
@@ -103,6 +106,12 @@ function* rebuild(
   },
 ): Steps<Buffer | undefined> {
   const isV2 = batch.magic >= 2
+  const unpackedBytes = options.payload?.length ?? batch.sizeInBytes
+  // To grow, a builder copies all that it has. What is never written takes no memory.
+  const memory =
+    unpackedBytes > BYTES_A_STEP
+      ? Buffer.allocUnsafeSlow(RECORD_BATCH_OVERHEAD + unpackedBytes + GROWTH_BYTES * stays.length)
+      : undefined
   let builder: BatchBuilder | undefined
   const isPauseDue = pauses(RECORDS_A_STEP)
   let index = 0
@@ -120,7 +129,12 @@ function* rebuild(
       isControl: batch.isControl,
       partitionLeaderEpoch: batch.partitionLeaderEpoch,
       deleteHorizonMs,
+      memory,
     })
+    const bytes = memory === undefined ? 0 : sizeOfRecordBody(0, 0, record)
+    if (memory !== undefined && bytes > BYTES_A_STEP) {
+      yield* touch(memory.subarray(builder.uncompressedSize).subarray(0, bytes))
+    }
     builder.appendWithOffset(record.offset, record.timestamp, record)
   }
   if (builder === undefined) return undefined
@@ -131,6 +145,14 @@ function* rebuild(
       ? yield* resultOf(codecs.compress(compressionType, builder.payload))
       : undefined
   return builder.build(isV2 ? batch.lastOffset : undefined, compressed)
+}
+
+/** A record is copied in one step. Most of that time would go to the system, which gives memory when it is first written to. */
+function* touch(memory: Buffer): Steps<void> {
+  for (let at = 0; at < memory.length; at += BYTES_A_STEP) {
+    memory.subarray(at, at + BYTES_A_STEP).fill(0)
+    yield
+  }
 }
 
 /** The header alone, so that the producer's last sequence is not forgotten. */

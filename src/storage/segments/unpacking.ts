@@ -15,6 +15,7 @@ export interface BatchOrigin {
 
 /** Compresses and decompresses in another thread. Both reject with what `compress` and `decompress` throw. */
 export interface BatchCodecs {
+  /** It may take all the memory that `bytes` lies in away: nothing else is to be there. */
   compress(type: CompressionType, bytes: Buffer): Promise<Buffer>
   /** The result shares its memory with nothing. */
   decompress(type: CompressionType, bytes: Buffer, origin: BatchOrigin): Promise<Buffer>
