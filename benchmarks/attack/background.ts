@@ -1,4 +1,5 @@
 import { strict as assert } from 'node:assert'
+import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { BatchBuilder, type BatchBuilderOptions } from '../../src/records/batch-builder.ts'
 import {
@@ -160,5 +161,17 @@ export const ATTACKS_IN_THE_BACKGROUND: readonly Attack[] = [
   {
     name: 'compaction that rebuilds a zstd batch with a value of 120 MB',
     run: (port) => rebuilt(port, [Buffer.alloc(120e6), Buffer.alloc(1e6)]),
+  },
+  {
+    name: 'compaction that rebuilds a zstd batch of 1 MB as one of 55 MB',
+    run: (port) => {
+      // Level 10 sees that it repeats, and the default level does not.
+      const value = Buffer.concat([randomBytes(950_000), Buffer.alloc(1_300_000)])
+      return rebuilt(
+        port,
+        range(58).map(() => value),
+        10,
+      )
+    },
   },
 ]

@@ -237,8 +237,9 @@ export class BatchBuilder {
    * The encoded batch in its own buffer; undefined if nothing was appended.
    * @param lastOffset where the batch's offsets end, for a batch that lost its last records; the last record's by default
    * @param given {@link payload} with the batch's codec, if that is done already
+   * @param room for the header and `given`, of exactly their size
    */
-  build(lastOffset?: bigint, given?: Buffer): Buffer | undefined {
+  build(lastOffset?: bigint, given?: Buffer, room?: Buffer): Buffer | undefined {
     if (this.#count === 0) return undefined
     const options = this.#options
     const type = options.compressionType ?? 'none'
@@ -248,7 +249,7 @@ export class BatchBuilder {
     } else {
       const { compressionLevel: level } = options
       const compressed = given ?? compress(type, this.payload, level === undefined ? {} : { level })
-      batch = Buffer.allocUnsafe(RECORD_BATCH_OVERHEAD + compressed.length)
+      batch = room ?? Buffer.allocUnsafe(RECORD_BATCH_OVERHEAD + compressed.length)
       compressed.copy(batch, RECORD_BATCH_OVERHEAD)
     }
     writeRecordBatchHeader(batch, {

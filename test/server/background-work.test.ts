@@ -1,9 +1,12 @@
+import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, vi } from 'vitest'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { stepsInTurns } from '../../src/server/start/turns.ts'
+import { LogFile } from '../../src/storage/segments/log-file.ts'
+import { BYTES_A_STEP } from '../../src/storage/segments/unpacking.ts'
 import { served } from '../support/server/served.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 
@@ -45,4 +48,24 @@ it('a pass merges few segments at a time, and another thread compresses what it 
   await stepsInTurns(services.logs.cleanDirty(codecs), () => false)
   expect(log.segments.map(({ baseOffset }) => baseOffset)).toEqual([0n, 40n, 80n, 90n])
   expect(compress).toHaveBeenCalledTimes(1)
+})
+
+it('a pass writes a large batch in steps', async () => {
+  const config = { 'cleanup.policy': 'compact', 'max.message.bytes': '20000000' }
+  const { services } = await served({ topics: { keyed: { config } } })
+  const log = services.logs.logs.get('keyed-0')?.log ?? expect.fail('no log')
+  const value = randomBytes(3 * BYTES_A_STEP)
+  const builder = new BatchBuilder({ compressionType: 'lz4' })
+  for (const each of [null, value]) builder.append(1n, { key: Buffer.of(1), value: each })
+  log.appendAsLeader(builder.build() ?? Buffer.alloc(0))
+  log.roll()
+  const append = vi.spyOn(LogFile.prototype, 'append')
+  await stepsInTurns(services.logs.cleanDirty(services.replicas.codecs), () => false)
+  const sizes = append.mock.calls.map(([{ length }]) => length)
+  append.mockRestore()
+  expect(Math.max(...sizes)).toBe(BYTES_A_STEP)
+  for (const batch of log.batches({ isolation: 'log_end' })) {
+    batch.ensureValid()
+    expect(Array.from(batch.records(), (record) => record.value?.equals(value))).toEqual([true])
+  }
 })

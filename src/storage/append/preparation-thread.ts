@@ -3,7 +3,7 @@ import { Worker } from 'node:worker_threads'
 import { CompressionFailedError, KafkatsError } from '../../errors.ts'
 import { workerEntry } from '../../worker-entry.ts'
 import type { CompressionType } from '../../records/compression.ts'
-import type { BatchCodecs, BatchOrigin } from '../segments/unpacking.ts'
+import { type BatchCodecs, type BatchOrigin, BYTES_A_STEP } from '../segments/unpacking.ts'
 import type { PreparationAnswer, PreparationOrder, SentAppend } from './preparation-worker.ts'
 import type { PreparationParams, PreparedAppend } from './prepared.ts'
 
@@ -82,7 +82,11 @@ export class PreparationThread implements BatchCodecs {
     origin: BatchOrigin,
     signal?: AbortSignal,
   ): Promise<Buffer> {
-    const own = new Uint8Array(bytes)
+    const own = new Uint8Array(bytes.length)
+    for (let at = 0; at < bytes.length; at += BYTES_A_STEP) {
+      if (at > 0) await new Promise((goOn) => setImmediate(goOn))
+      own.set(bytes.subarray(at, at + BYTES_A_STEP), at)
+    }
     return asBuffer(
       await this.#do<Uint8Array>({ work: 'decompress', bytes: own, type, origin }, signal),
     )

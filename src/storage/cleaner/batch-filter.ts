@@ -144,10 +144,16 @@ function* rebuild(
     isLarge && codecs !== undefined
       ? yield* resultOf(codecs.compress(compressionType, builder.payload))
       : undefined
-  return builder.build(isV2 ? batch.lastOffset : undefined, compressed)
+  // The producer may have packed it a hundred times better.
+  const room =
+    compressed !== undefined && compressed.length > BYTES_A_STEP
+      ? Buffer.allocUnsafeSlow(RECORD_BATCH_OVERHEAD + compressed.length)
+      : undefined
+  if (room !== undefined) yield* touch(room)
+  return builder.build(isV2 ? batch.lastOffset : undefined, compressed, room)
 }
 
-/** A record is copied in one step. Most of that time would go to the system, which gives memory when it is first written to. */
+/** Before much is copied there in one step. Most of that time would go to the system, which gives memory when it is first written to. */
 function* touch(memory: Buffer): Steps<void> {
   for (let at = 0; at < memory.length; at += BYTES_A_STEP) {
     memory.subarray(at, at + BYTES_A_STEP).fill(0)

@@ -161,7 +161,7 @@ export class Cleaner {
     const { firstDirtyOffset } = this.#params
     const limit = Math.floor(map.slotCount * LOAD_FACTOR)
     const start = segment.indexedPosition(firstDirtyOffset)
-    const scanner = segment.scanner({ start, read: 'whole' })
+    const scanner = segment.scanner({ start, read: 'buffered' })
     try {
       for (let batch; (batch = yield* this.#next(scanner)) !== undefined;) {
         do yield
@@ -193,7 +193,8 @@ export class Cleaner {
   *#next(scanner: BatchScanner): Steps<Batch | undefined> {
     const prefetched = this.#params.codecs && scanner.prefetch()
     if (prefetched !== undefined) yield prefetched
-    return scanner.next()
+    const batch = scanner.next()
+    return batch && (yield* scanner.wholeInSteps(batch))
   }
 
   /** Neighbours that together make one segment, by their sizes before. */
@@ -307,15 +308,14 @@ export class Cleaner {
       deleteRetentionMs: this.#local.context.config.deleteRetentionMs,
     })
     let syncedBytes = target.size
-    const scanner = source.scanner({ read: 'whole' })
+    const scanner = source.scanner({ read: 'buffered' })
     try {
       for (let batch; (batch = yield* this.#next(scanner)) !== undefined;) {
         do yield
         while (transactions.catchUp(batch.lastOffset))
         const bytes = yield* filterBatch(batch, filter, this.#params.codecs)
         if (bytes === undefined) continue
-        const kept = batchAt(bytes)
-        target.append(kept.lastOffset, bytes, [kept])
+        yield* target.appendInSteps(batchAt(bytes))
         if (target.size - syncedBytes < BYTES_A_SYNC) continue
         yield* this.#sync(target.file)
         syncedBytes = target.size

@@ -109,7 +109,7 @@ export class LogFile {
   scanner(options: {
     readonly start?: number
     readonly end?: number
-    readonly read: 'whole' | 'headers'
+    readonly read: 'whole' | 'buffered' | 'headers'
     /** The path for errors. */
     readonly name: string
   }): BatchScanner {

@@ -11,6 +11,7 @@ import { offsetAfter } from '../../records/batches.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import { LegacyBatch } from '../../records/legacy-message.ts'
 import { isZero } from '../files/zeros.ts'
+import { BYTES_A_STEP } from './unpacking.ts'
 import type { BatchScanner } from './batch-scanner.ts'
 import {
   logFileName,
@@ -227,7 +228,18 @@ export class LogSegment {
     this.#batchesAppended(batches, position)
   }
 
-  /** The same for several, with one write: all or nothing. */
+  /** For a segment that nobody reads yet, and that is given up if this does not come to its end. */
+  *appendInSteps(batch: Batch): Steps<void> {
+    const position = this.size
+    this.#ensureOffsetInRange(batch.lastOffset, position)
+    for (let at = 0; at < batch.sizeInBytes; at += BYTES_A_STEP) {
+      if (at > 0) yield
+      this.#log.append(batch.buffer.subarray(at, at + BYTES_A_STEP))
+    }
+    this.#batchAppended(batch, position)
+  }
+
+  /** {@link append} for several, with one write: all or nothing. */
   appendAll(appends: readonly SegmentAppend[]): void {
     let position = this.size
     for (const { lastOffset } of appends) this.#ensureOffsetInRange(lastOffset, position)
@@ -303,7 +315,7 @@ export class LogSegment {
   scanner(options: {
     readonly start?: number
     readonly end?: number
-    readonly read: 'whole' | 'headers'
+    readonly read: 'whole' | 'buffered' | 'headers'
   }): BatchScanner {
     return this.#log.scanner({ name: this.logPath, ...options })
   }
