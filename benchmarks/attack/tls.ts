@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
   answerOf,
+  crowdedHello,
   FFDHE8192,
   HandMadeTls,
   helloOf,
@@ -93,6 +94,20 @@ export const ATTACKS_BY_TLS: readonly Attack[] = [
       return together(port, (client) =>
         Buffer.concat(Array.from(start, (byte) => client.data(Buffer.of(byte)))),
       )
+    },
+  },
+  {
+    name: '50 hellos of TLS with 16,000 groups and 6500 shares of keys',
+    tls: true,
+    run: async (port) => {
+      const hello = crowdedHello(65_000)
+      const sockets = await Promise.all(range(50).map(() => plainSocket(port)))
+      // Every other one is behind an empty record.
+      for (const [i, socket] of sockets.entries())
+        if (i % 2 === 1) socket.write(Buffer.of(20, 3, 3, 0, 0))
+      await sleep(300)
+      const answers = await Promise.all(sockets.map((socket) => answerOf(socket, hello)))
+      return `${answers.filter(({ length }) => length > 0).length} answered`
     },
   },
 ]

@@ -22,10 +22,11 @@ const GROUPS = /^3\.[0-4]\./.test(process.versions.openssl) ? 'X25519:P-256:P-38
 /** The type of a TLS record, its version, and the length of what follows. */
 const RECORD_HEADER_BYTES = 5
 const HANDSHAKE_RECORD = 22
+const RECORD_TYPES: readonly (number | undefined)[] = [20, 21, HANDSHAKE_RECORD, 23]
 /** The type of a message, and its length. */
 const MESSAGE_HEADER_BYTES = 4
 
-type Hello = 'complete' | 'incomplete' | 'too long'
+type Hello = 'complete' | 'incomplete' | 'refused'
 
 /**
  * Begins the TLS handshakes of a server, one in each turn of the event loop: to sign with the key of a certificate takes
@@ -84,10 +85,8 @@ export class Handshakes {
       if (chunk === null) return
       received = Buffer.concat([received, chunk])
       hello = helloIn(received)
-      if (hello !== 'complete') {
-        if (hello === 'too long' || received.length > MAX_HELLO_BYTES) socket.destroy()
-        return
-      }
+      if (hello === 'refused') socket.destroy()
+      if (hello !== 'complete') return
       stopTimer()
       socket.off('readable', onReadable)
       socket.unshift(received)
@@ -106,12 +105,15 @@ export class Handshakes {
   }
 }
 
-/** Whether a client's first message, which may come in several records, is there. What is no handshake is refused at once. */
+/** Whether a client's first message, which may come in several records, is there. What is not TLS is left to OpenSSL, which says why. */
 function helloIn(bytes: Buffer): Hello {
+  if (!RECORD_TYPES.includes(bytes[0])) return 'complete'
+  // OpenSSL looks for each share of a key among all groups.
+  if (bytes.length > MAX_HELLO_BYTES) return 'refused'
   const parts: Buffer[] = []
-  for (let at = 0; at < bytes.length;) {
-    if (bytes[at] !== HANDSHAKE_RECORD) return 'complete'
-    if (parts.length === MAX_HELLO_RECORDS) return 'too long'
+  let at = 0
+  while (bytes[at] === HANDSHAKE_RECORD) {
+    if (parts.length === MAX_HELLO_RECORDS) return 'refused'
     const start = at + RECORD_HEADER_BYTES
     if (start > bytes.length) return 'incomplete'
     at = start + bytes.readUInt16BE(start - 2)
@@ -121,5 +123,7 @@ function helloIn(bytes: Buffer): Hello {
   const isComplete =
     message.length >= MESSAGE_HEADER_BYTES &&
     message.length >= MESSAGE_HEADER_BYTES + message.readUIntBE(1, 3)
-  return isComplete ? 'complete' : 'incomplete'
+  if (isComplete) return 'complete'
+  // OpenSSL passes over some records of other types, and would read on.
+  return at < bytes.length ? 'refused' : 'incomplete'
 }

@@ -12,6 +12,7 @@ import { ZERO_UUID } from '../../../src/protocol/reader.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { startBroker, type Broker } from '../../../src/server/index.ts'
 import { messageOf } from '../../../src/system-errors.ts'
+import { answerOf, crowdedHello, plainSocket } from '../../support/server/hand-made-tls.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
@@ -245,4 +246,13 @@ it('a first message of many empty records ends the connection without a time lim
   socket.resume().write(Buffer.alloc(65 * 5, Buffer.of(22, 3, 1, 0, 0)))
   await once(socket, 'close')
   expect(socket.bytesRead).toBe(0)
+})
+
+it.each([
+  ['comes at once', Buffer.alloc(0), 30_000],
+  ['is behind a record of another type', Buffer.of(20, 3, 3, 0, 0), 1000],
+])('the limit of a first message is not passed by one that %s', async (_, before, bytes) => {
+  const { port } = (await start()).address
+  const socket = await plainSocket(port)
+  expect(await answerOf(socket, Buffer.concat([before, crowdedHello(bytes)]))).toHaveLength(0)
 })

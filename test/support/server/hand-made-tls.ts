@@ -31,6 +31,25 @@ export function helloOf(share?: Buffer, group = X25519): Buffer {
   return Buffer.concat([Buffer.of(HANDSHAKE, 3, 3), sized(Buffer.of(1, 0), body)])
 }
 
+/** A hello of about `bytes`, below 64 KiB, whose many shares of keys are all for the last of its many groups. */
+export function crowdedHello(bytes: number): Buffer {
+  const groups = Buffer.alloc(2 * Math.floor(bytes / 4), uint16(0x7001))
+  const shares = Buffer.alloc(5 * Math.floor(bytes / 10), Buffer.of(0x70, 2, 0, 1, 0))
+  const extensions = sized(
+    ...[uint16(43), sized(Buffer.of(2, 3, 4))],
+    ...[uint16(10), sized(sized(groups, uint16(X25519, 0x7002)))],
+    ...[uint16(13), sized(sized(uint16(0x804, 0x403)))],
+    ...[uint16(51), sized(sized(shares))],
+  )
+  const start = [uint16(0x303), Buffer.alloc(32, 1), Buffer.of(0)]
+  const body = sized(...start, sized(uint16(0x1302)), Buffer.of(1, 0), extensions)
+  const message = Buffer.concat([Buffer.of(1, 0), body])
+  const records: Buffer[] = []
+  for (let at = 0; at < message.length; at += 16_384)
+    records.push(Buffer.of(HANDSHAKE, 3, 3), sized(message.subarray(at, at + 16_384)))
+  return Buffer.concat(records)
+}
+
 export async function plainSocket(port: number): Promise<Socket> {
   const socket = connect({ port, host: '127.0.0.1' }).on('error', () => undefined)
   await once(socket, 'connect')
