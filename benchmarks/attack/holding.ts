@@ -2,8 +2,10 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { JoinGroupRequest } from '../../src/protocol/messages/join-group-request.ts'
+import { SASL_AUTHENTICATE_REQUEST } from '../../src/protocol/messages/sasl-authenticate-request.ts'
+import { SASL_HANDSHAKE_REQUEST } from '../../src/protocol/messages/sasl-handshake-request.ts'
 import { ProtocolWriter } from '../../src/protocol/writer.ts'
-import { holdTls } from '../../test/support/server/hand-made-tls.ts'
+import { answerOf, holdTls, plainSocket } from '../../test/support/server/hand-made-tls.ts'
 import {
   type Attack,
   batch,
@@ -175,6 +177,27 @@ export const ATTACKS_BY_HOLDING: readonly Attack[] = [
       }
       await sleep(1500)
       return answerTo('the consumer', client.call(OFFSET_FETCH, 7, { ...all, groupId: 'other' }))
+    },
+  },
+  {
+    name: '9000 logins by SCRAM that stop after a first message of 16 KB',
+    sasl: true,
+    run: async (port) => {
+      const authBytes = Buffer.from(`n,,n=\u4e00,r=${'x'.repeat(16_300)}`)
+      const frames = [
+        frameOf(SASL_HANDSHAKE_REQUEST, 1, { mechanism: 'SCRAM-SHA-256' }),
+        frameOf(SASL_AUTHENTICATE_REQUEST, 2, { authBytes }),
+      ]
+      let [begun, open] = [0, 0]
+      const logIn = async (): Promise<void> => {
+        while (begun++ < 9000) {
+          const socket = await plainSocket(port)
+          for (const frame of frames) await answerOf(socket, frame)
+          if (!socket.destroyed) open++
+        }
+      }
+      await Promise.all(range(50).map(logIn))
+      return `${open} wait`
     },
   },
 ]

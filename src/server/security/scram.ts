@@ -30,6 +30,8 @@ export const SALT_BYTES = 16
 const NONCE_BYTES = 18
 const derive = promisify(pbkdf2)
 
+type Hmac = ReturnType<typeof createHmac>
+
 /** Computes the verifier of a password. Kafka: common/security/scram/internals/ScramFormatter.java */
 export async function scramVerifier(
   mechanism: ScramMechanism,
@@ -100,14 +102,14 @@ const CLIENT_FIRST =
 const CLIENT_FINAL =
   /^(?<withoutProof>c=(?<binding>[A-Za-z0-9+/=]+),r=(?<nonce>[^,]+)(?:,[A-Za-z]+=[^,]+)*),p=(?<proof>[A-Za-z0-9+/=]+)$/
 
-/** The state after the client's first message. */
+/** The state after the client's first message. It keeps no part of that, which may be long, for a client that is not known yet. */
 interface Asked {
   readonly name: string
   readonly verifier: ScramVerifier
-  readonly gs2: string
-  readonly nonce: string
-  /** Both first messages, as the proof covers them. */
-  readonly messages: string
+  readonly binding: string
+  readonly nonceHash: string
+  /** By the stored key and by the server's, of both first messages so far. */
+  readonly signatures: readonly [client: Hmac, server: Hmac]
 }
 
 /**
@@ -121,6 +123,7 @@ export class ScramExchange implements SaslExchange {
   readonly #verifierOf: (name: string) => Promise<ScramVerifier | undefined>
   readonly #serverNonce: string
   #asked: Asked | undefined
+  #isOver = false
 
   /** @param verifierOf returns a verifier that no password matches for an unknown name, so that names cannot be probed; undefined refuses the attempt */
   constructor(
@@ -134,6 +137,7 @@ export class ScramExchange implements SaslExchange {
   }
 
   step(token: Buffer): Promise<SaslStep> | SaslStep {
+    if (this.#isOver) return failed(this.#asked?.name)
     const text = token.toString('utf8')
     return this.#asked === undefined ? this.#first(text) : this.#final(text, this.#asked)
   }
@@ -155,34 +159,48 @@ export class ScramExchange implements SaslExchange {
     if (verifier === undefined) return failed(name)
     const nonce = clientNonce + this.#serverNonce
     const answer = `r=${nonce},s=${verifier.salt.toString('base64')},i=${verifier.iterations}`
-    this.#asked = { name, verifier, gs2, nonce, messages: `${bare},${answer}` }
+    const begun = (key: Buffer): Hmac =>
+      createHmac(SCRAM_MECHANISMS[this.#mechanism].hash, key).update(`${bare},${answer},`)
+    this.#asked = {
+      // A part of a string keeps the whole.
+      name: Buffer.from(name).toString(),
+      verifier,
+      binding: Buffer.from(gs2).toString('base64'),
+      nonceHash: hashOf(nonce),
+      signatures: [begun(verifier.storedKey), begun(verifier.serverKey)],
+    }
     return { kind: 'challenge', token: Buffer.from(answer) }
   }
 
   #final(text: string, asked: Asked): SaslStep {
     const { hash, keyBytes } = SCRAM_MECHANISMS[this.#mechanism]
-    const { name, verifier, gs2, nonce, messages } = asked
+    const { name, verifier, signatures } = asked
+    // Signatures can be finished once.
+    this.#isOver = true
     const {
       withoutProof = '',
       binding,
-      nonce: answered,
+      nonce = '',
       proof = '',
     } = CLIENT_FINAL.exec(text)?.groups ?? {}
-    if (binding !== Buffer.from(gs2).toString('base64') || answered !== nonce) return failed(name)
-    const covered = `${messages},${withoutProof}`
-    const signature = hmac(hash, verifier.storedKey, covered)
+    if (binding !== asked.binding || hashOf(nonce) !== asked.nonceHash) return failed(name)
+    const signature = signatures[0].update(withoutProof).digest()
     const clientProof = Buffer.from(proof, 'base64')
     if (clientProof.length !== keyBytes) return failed(name)
     const clientKey = Buffer.from(clientProof.map((byte, i) => byte ^ (signature[i] ?? 0)))
     const storedKey = createHash(hash).update(clientKey).digest()
     if (!timingSafeEqual(storedKey, verifier.storedKey)) return failed(name)
-    const serverSignature = hmac(hash, verifier.serverKey, covered).toString('base64')
+    const serverSignature = signatures[1].update(withoutProof).digest('base64')
     return { kind: 'done', token: Buffer.from(`v=${serverSignature}`), user: name }
   }
 }
 
 function failed(user: string | undefined): SaslStep {
   return { kind: 'failed', user }
+}
+
+function hashOf(text: string): string {
+  return createHash('sha256').update(text).digest('base64')
 }
 
 function hmac(hash: string, key: Buffer, text: string): Buffer {
