@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
+import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
   answerOf,
@@ -10,6 +11,7 @@ import {
   type HeldTls,
   holdTls,
   plainSocket,
+  START_OF_LONG_HELLO,
 } from '../../test/support/server/hand-made-tls.ts'
 import { type Attack, range } from './attacks.ts'
 
@@ -108,6 +110,24 @@ export const ATTACKS_BY_TLS: readonly Attack[] = [
       await sleep(300)
       const answers = await Promise.all(sockets.map((socket) => answerOf(socket, hello)))
       return `${answers.filter(({ length }) => length > 0).length} answered`
+    },
+  },
+  {
+    name: '6000 second hellos of TLS that claim 128 KB',
+    tls: true,
+    run: async (port) => {
+      const sockets: Socket[] = []
+      const send = async (): Promise<void> => {
+        while (sockets.length < 6000) {
+          const socket = await plainSocket(port)
+          sockets.push(socket)
+          await answerOf(socket, helloOf())
+          socket.write(START_OF_LONG_HELLO)
+        }
+      }
+      await Promise.all(range(50).map(send))
+      await sleep(1000)
+      return `${sockets.filter(({ destroyed }) => !destroyed).length} open`
     },
   },
 ]

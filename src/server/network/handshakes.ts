@@ -1,14 +1,18 @@
 import { constants } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { createServer, DEFAULT_CIPHERS, type TLSSocket, type TlsOptions } from 'node:tls'
-import { EncryptedStream } from './encrypted-stream.ts'
+import {
+  EncryptedStream,
+  HANDSHAKE_RECORD,
+  MAX_HELLO_BYTES,
+  MESSAGE_HEADER_BYTES,
+  RECORD_HEADER_BYTES,
+} from './encrypted-stream.ts'
 import { TURN_MS, TURNS } from './turns.ts'
 
 /** How long a client may take for its first message, and then for the rest of the handshake. */
 const HANDSHAKE_MS = 10_000
-/** Clients send about 2 KB. */
-const MAX_HELLO_BYTES = 16_384
-/** They send one record, or a few. All are looked at again with each read. */
+/** Clients send one record, or a few. All are looked at again with each read. */
 const MAX_HELLO_RECORDS = 64
 
 /** Without those by which a client has the key used once more, outside of its turn. They have no forward secrecy either. */
@@ -19,12 +23,7 @@ const CIPHERS = `${DEFAULT_CIPHERS}:!kRSA`
  */
 const GROUPS = /^3\.[0-4]\./.test(process.versions.openssl) ? 'X25519:P-256:P-384:P-521' : 'auto'
 
-/** The type of a TLS record, its version, and the length of what follows. */
-const RECORD_HEADER_BYTES = 5
-const HANDSHAKE_RECORD = 22
 const RECORD_TYPES: readonly (number | undefined)[] = [20, 21, HANDSHAKE_RECORD, 23]
-/** The type of a message, and its length. */
-const MESSAGE_HEADER_BYTES = 4
 
 type Hello = 'complete' | 'incomplete' | 'refused'
 

@@ -12,7 +12,13 @@ import { ZERO_UUID } from '../../../src/protocol/reader.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { startBroker, type Broker } from '../../../src/server/index.ts'
 import { messageOf } from '../../../src/system-errors.ts'
-import { answerOf, crowdedHello, plainSocket } from '../../support/server/hand-made-tls.ts'
+import {
+  answerOf,
+  crowdedHello,
+  helloOf,
+  plainSocket,
+  START_OF_LONG_HELLO,
+} from '../../support/server/hand-made-tls.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
@@ -256,3 +262,18 @@ it.each([
   const socket = await plainSocket(port)
   expect(await answerOf(socket, Buffer.concat([before, crowdedHello(bytes)]))).toHaveLength(0)
 })
+
+it('a second hello has the limit of the first', async () => {
+  const { port } = (await start()).address
+  vi.useFakeTimers({ toFake: ['setTimeout'] })
+  opened.push(() => void vi.useRealTimers())
+  const isAnswered = async (second: Buffer): Promise<boolean> => {
+    const socket = await plainSocket(port)
+    opened.push(() => void socket.destroy())
+    await answerOf(socket, helloOf())
+    const changeOfCipher = Buffer.of(20, 3, 3, 0, 1, 1)
+    return (await answerOf(socket, Buffer.concat([changeOfCipher, second]))).length > 0
+  }
+  expect(await isAnswered(helloOf(Buffer.alloc(32, 9)))).toBe(true)
+  expect(await isAnswered(START_OF_LONG_HELLO)).toBe(false)
+}, 5000)

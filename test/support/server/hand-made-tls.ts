@@ -11,6 +11,8 @@ const KEY_UPDATE = Buffer.of(24, 0, 0, 1, 0)
 const TAG_BYTES = 16
 const X25519 = 29
 export const FFDHE8192 = 260
+/** A record with the head of a hello that claims 128 KB. */
+export const START_OF_LONG_HELLO = Buffer.of(HANDSHAKE, 3, 3, 0, 4, 1, 2, 0, 0)
 
 const uint16 = (...values: number[]): Buffer =>
   Buffer.from(values.flatMap((value) => [value >> 8, value & 0xff]))
