@@ -276,4 +276,4 @@ it('a second hello has the limit of the first', async () => {
   }
   expect(await isAnswered(helloOf(Buffer.alloc(32, 9)))).toBe(true)
   expect(await isAnswered(START_OF_LONG_HELLO)).toBe(false)
-}, 5000)
+})
