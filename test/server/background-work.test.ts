@@ -6,7 +6,7 @@ import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { stepsInTurns } from '../../src/server/start/turns.ts'
 import { LogFile } from '../../src/storage/segments/log-file.ts'
-import { BYTES_A_STEP } from '../../src/storage/segments/unpacking.ts'
+import { BYTES_A_STEP } from '../../src/storage/segments/in-one-go.ts'
 import { served } from '../support/server/served.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 

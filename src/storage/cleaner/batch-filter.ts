@@ -4,9 +4,8 @@ import { BatchBuilder, writeRecordBatchHeader } from '../../records/batch-builde
 import { encodeAttributes } from '../../records/record-batch.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import { sizeOfRecordBody, type LogRecord } from '../../records/record.ts'
-import type { Steps } from '../segments/in-one-go.ts'
+import { BYTES_A_STEP, type Steps } from '../segments/in-one-go.ts'
 import {
-  BYTES_A_STEP,
   COMPRESSED_A_STEP,
   resultOf,
   pauses,

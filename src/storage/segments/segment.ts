@@ -11,7 +11,6 @@ import { offsetAfter } from '../../records/batches.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import { LegacyBatch } from '../../records/legacy-message.ts'
 import { isZero } from '../files/zeros.ts'
-import { BYTES_A_STEP } from './unpacking.ts'
 import type { BatchScanner } from './batch-scanner.ts'
 import {
   logFileName,
@@ -36,7 +35,7 @@ import {
   type VisitHeader,
 } from './header-walks.ts'
 import { SegmentIndexes } from './indexes.ts'
-import { inOneGo, type Steps } from './in-one-go.ts'
+import { BYTES_A_STEP, inOneGo, type Steps } from './in-one-go.ts'
 import { recoverSegment } from './recovery.ts'
 import type { TimeIndex, TimestampOffset } from './time-index.ts'
 import type { TransactionIndex } from './txn-index.ts'

@@ -4,7 +4,7 @@ import type { Batch, ReadRecordsOptions } from '../../records/batch.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import { LegacyBatch } from '../../records/legacy-message.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
-import type { Steps } from './in-one-go.ts'
+import { BYTES_A_STEP, type Steps } from './in-one-go.ts'
 import type { LogRecord } from '../../records/record.ts'
 
 /** The batch that a payload is of. */
@@ -21,8 +21,6 @@ export interface BatchCodecs {
   decompress(type: CompressionType, bytes: Buffer, origin: BatchOrigin): Promise<Buffer>
 }
 
-/** What is decompressed in one step: some milliseconds. */
-export const BYTES_A_STEP = 4 * 1024 * 1024
 /** A longer stream is not tried: blocks that hold nothing take gzip 0.2 ms for each KB. */
 const STREAM_BYTES_A_STEP = 128 * 1024
 /** What is compressed in one step: chosen bytes take gzip 0.5 ms for each KB, and zstd's highest level 2 ms. */

@@ -3,7 +3,8 @@ import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { batchAt } from '../../../src/records/batches.ts'
 import { compress, decompress } from '../../../src/records/compression.ts'
 import { type BatchFilter, filterBatch } from '../../../src/storage/cleaner/batch-filter.ts'
-import { type BatchCodecs, BYTES_A_STEP } from '../../../src/storage/segments/unpacking.ts'
+import { BYTES_A_STEP } from '../../../src/storage/segments/in-one-go.ts'
+import type { BatchCodecs } from '../../../src/storage/segments/unpacking.ts'
 
 const KEEPS_ALL: BatchFilter = {
   checkBatch: () => ({ retention: 'delete-empty', containsMarkerForEmptyTxn: false }),
