@@ -35,6 +35,16 @@ export function* filterInSteps<Item>(
   return wanted
 }
 
+/** Judges each item once, so each is on one side even if the judgement changes in a pause. */
+export function* splitInSteps<Item>(
+  items: Iterable<Item>,
+  isWanted: (item: Item) => boolean,
+): Steps<[wanted: Item[], others: Item[]]> {
+  const sides: [Item[], Item[]] = [[], []]
+  yield* eachInSteps(items, (item) => sides[isWanted(item) ? 0 : 1].push(item))
+  return sides
+}
+
 /** In the order of `Array.sort`. Names that differ only at their ends take long to compare. */
 export function* sortInSteps(names: readonly string[]): Steps<string[]> {
   if (names.length <= ITEMS_A_STEP) return names.toSorted()

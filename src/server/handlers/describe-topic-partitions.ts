@@ -18,7 +18,7 @@ import { isInternalTopic } from '../replicas/partition.ts'
 import type { Steps } from '../../storage/index.ts'
 import { inSlices } from '../network/slices.ts'
 import type { RequestContext } from '../network/request-context.ts'
-import { filterInSteps, sortInSteps } from '../steps.ts'
+import { filterInSteps, sortInSteps, splitInSteps } from '../steps.ts'
 
 /**
  * Describes topics in the order of their names, a page at a time; the cursor is the start of the next page.
@@ -54,14 +54,14 @@ export function describeTopicPartitionsHandler(services: BrokerServices): ApiHan
     )
     const wanted = yield* sortInSteps(yield* filterInSteps(names, (name) => name >= from))
     const isAllowed = (name: string): boolean => rights.may('describe', 'topic', name)
-    const found = yield* page(services, yield* filterInSteps(wanted, isAllowed), {
+    const [visible, hidden] = yield* splitInSteps(wanted, isAllowed)
+    const found = yield* page(services, visible, {
       limit: Math.max(1, limit),
       fromPartition: (name) => (name === from ? (cursor?.partitionIndex ?? 0) : 0),
       rights,
     })
     // Whether these topics exist is not disclosed.
-    const hidden = isAll ? [] : yield* filterInSteps(wanted, (name) => !isAllowed(name))
-    const refusals = hidden.map((name) => refused('TOPIC_AUTHORIZATION_FAILED', name))
+    const refusals = isAll ? [] : hidden.map((name) => refused('TOPIC_AUTHORIZATION_FAILED', name))
     return { ...found, topics: [...found.topics, ...refusals] }
   }
 }

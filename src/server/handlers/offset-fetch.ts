@@ -20,7 +20,7 @@ import type { Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from './broker-services.ts'
 import type { FetchedOffset } from '../groups/offsets.ts'
 import type { Steps } from '../../storage/index.ts'
-import { eachInSteps, filterInSteps } from '../steps.ts'
+import { eachInSteps, filterInSteps, splitInSteps } from '../steps.ts'
 import type { RequestContext } from '../network/request-context.ts'
 
 /** First version with an error for the whole group. */
@@ -57,21 +57,19 @@ export function offsetFetchHandler({ groups, metadata }: BrokerServices): ApiHan
     const wanted = topics?.flatMap(({ name, topicId = ZERO_UUID, partitionIndexes }) =>
       partitionIndexes.map((partition) => ({ topic: name, topicId, partition })),
     )
-    const visible = wanted && (yield* filterInSteps(wanted, isVisible))
+    const [visible, hidden] = yield* splitInSteps(wanted ?? [], isVisible)
     if (wanted === undefined || wanted.length > MANY_ELEMENTS) yield* groups.settleOffsets(groupId)
     yield
     // The offsets of a group are those of one moment.
     const fetched = rights.may('describe', 'group', groupId)
-      ? groups.fetchOffsets(groupId, visible, requireStable, options.member)
+      ? groups.fetchOffsets(groupId, wanted && visible, requireStable, options.member)
       : 'GROUP_AUTHORIZATION_FAILED'
     yield
     if (typeof fetched !== 'string') {
       const error = 'TOPIC_AUTHORIZATION_FAILED'
-      const hidden = (yield* filterInSteps(wanted ?? [], (each) => !isVisible(each))).map(
-        (each) => ({ ...each, ...NO_OFFSET, error }) as const,
-      )
-      const found = (yield* filterInSteps(fetched, isVisible)).concat(hidden)
-      return { topics: yield* byTopic(found, apiVersion), error: 'NONE' }
+      const found = wanted === undefined ? yield* filterInSteps(fetched, isVisible) : fetched
+      const refusals = hidden.map((each) => ({ ...each, ...NO_OFFSET, error }) as const)
+      return { topics: yield* byTopic(found.concat(refusals), apiVersion), error: 'NONE' }
     }
     if (apiVersion >= GROUP_ERROR_VERSION) return { topics: [], error: fetched }
     const refused = (wanted ?? []).map((each) => ({ ...each, ...NO_OFFSET, error: fetched }))
