@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import type { TLSSocket } from 'node:tls'
+import { acceptsHello, HelloSizes } from './hellos.ts'
 import { CHUNK_BYTES, readSocket } from './socket-reader.ts'
 import { type Lane, TURNS } from './turns.ts'
 
@@ -14,17 +15,6 @@ const NOTHING = Buffer.alloc(0)
 const HANDSHAKES = TURNS.lane('handshakes')
 const SHORT = TURNS.lane('short decryptions')
 const LONG = TURNS.lane('long decryptions')
-
-/** Of a client's first message. Clients send about 2 KB. */
-export const MAX_HELLO_BYTES = 16_384
-/** The type of a TLS record, its version, and the length of what follows. */
-export const RECORD_HEADER_BYTES = 5
-export const HANDSHAKE_RECORD = 22
-/** The type of a message, and its length. */
-export const MESSAGE_HEADER_BYTES = 4
-const SERVER_HELLO = 2
-/** How the random bytes of a server's hello begin if it asks for a second one, and where they are. RFC 8446, 4.1.3 */
-const RETRY = { bytes: Buffer.from('cf21ad74e59a6111', 'hex'), at: 11 }
 
 type Done = (error?: Error | null) => void
 
@@ -132,41 +122,6 @@ export class EncryptedStream extends Duplex {
     this.#socket.destroy()
     done(error)
   }
-}
-
-/** Follows the messages that a client sends in the clear. OpenSSL sets memory aside for all that one claims, up to 128 KB. */
-class HelloSizes {
-  readonly #record: number[] = []
-  readonly #message: number[] = []
-  #recordLeft = 0
-  #messageLeft = 0
-  #isHandshake = false
-
-  /** Whether no message is too long so far. */
-  allow(bytes: Buffer): boolean {
-    for (const byte of bytes) {
-      if (this.#recordLeft === 0) {
-        if (this.#record.push(byte) < RECORD_HEADER_BYTES) continue
-        const [type, , , high = 0] = this.#record.splice(0)
-        this.#isHandshake = type === HANDSHAKE_RECORD
-        this.#recordLeft = (high << 8) | byte
-        continue
-      }
-      this.#recordLeft--
-      if (!this.#isHandshake) continue
-      if (this.#messageLeft > 0) this.#messageLeft--
-      else if (this.#message.push(byte) === MESSAGE_HEADER_BYTES) {
-        this.#messageLeft = Buffer.from(this.#message.splice(0)).readUIntBE(1, 3)
-        if (this.#messageLeft > MAX_HELLO_BYTES) return false
-      }
-    }
-    return true
-  }
-}
-
-function acceptsHello(written: Buffer): boolean {
-  const isHello = written[0] === HANDSHAKE_RECORD && written[RECORD_HEADER_BYTES] === SERVER_HELLO
-  return isHello && !written.subarray(RETRY.at, RETRY.at + RETRY.bytes.length).equals(RETRY.bytes)
 }
 
 function streamBelow(reader: TLSSocket): EncryptedStream | undefined {

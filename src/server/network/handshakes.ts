@@ -1,19 +1,12 @@
 import { constants } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { createServer, DEFAULT_CIPHERS, type TLSSocket, type TlsOptions } from 'node:tls'
-import {
-  EncryptedStream,
-  HANDSHAKE_RECORD,
-  MAX_HELLO_BYTES,
-  MESSAGE_HEADER_BYTES,
-  RECORD_HEADER_BYTES,
-} from './encrypted-stream.ts'
+import { EncryptedStream } from './encrypted-stream.ts'
+import { type Hello, helloIn } from './hellos.ts'
 import { TURN_MS, TURNS } from './turns.ts'
 
 /** How long a client may take for its first message, and then for the rest of the handshake. */
 const HANDSHAKE_MS = 10_000
-/** Clients send one record, or a few. All are looked at again with each read. */
-const MAX_HELLO_RECORDS = 64
 
 /** Without those by which a client has the key used once more, outside of its turn. They have no forward secrecy either. */
 const CIPHERS = `${DEFAULT_CIPHERS}:!kRSA`
@@ -22,10 +15,6 @@ const CIPHERS = `${DEFAULT_CIPHERS}:!kRSA`
  * versions have no such group, and better ones than these.
  */
 const GROUPS = /^3\.[0-4]\./.test(process.versions.openssl) ? 'X25519:P-256:P-384:P-521' : 'auto'
-
-const RECORD_TYPES: readonly (number | undefined)[] = [20, 21, HANDSHAKE_RECORD, 23]
-
-type Hello = 'complete' | 'incomplete' | 'refused'
 
 /**
  * Begins the TLS handshakes of a server, one in each turn of the event loop: to sign with the key of a certificate takes
@@ -102,27 +91,4 @@ export class Handshakes {
     socket.once('end', onEnd)
     socket.on('readable', onReadable)
   }
-}
-
-/** Whether a client's first message, which may come in several records, is there. What is not TLS is left to OpenSSL, which says why. */
-function helloIn(bytes: Buffer): Hello {
-  if (!RECORD_TYPES.includes(bytes[0])) return 'complete'
-  // OpenSSL looks for each share of a key among all groups.
-  if (bytes.length > MAX_HELLO_BYTES) return 'refused'
-  const parts: Buffer[] = []
-  let at = 0
-  while (bytes[at] === HANDSHAKE_RECORD) {
-    if (parts.length === MAX_HELLO_RECORDS) return 'refused'
-    const start = at + RECORD_HEADER_BYTES
-    if (start > bytes.length) return 'incomplete'
-    at = start + bytes.readUInt16BE(start - 2)
-    parts.push(bytes.subarray(start, at))
-  }
-  const message = Buffer.concat(parts)
-  const isComplete =
-    message.length >= MESSAGE_HEADER_BYTES &&
-    message.length >= MESSAGE_HEADER_BYTES + message.readUIntBE(1, 3)
-  if (isComplete) return 'complete'
-  // OpenSSL passes over some records of other types, and would read on.
-  return at < bytes.length ? 'refused' : 'incomplete'
 }
