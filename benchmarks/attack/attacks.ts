@@ -15,6 +15,7 @@ import {
   LOG_OVERHEAD_BYTES,
   SIZE_POSITION,
 } from '../../src/records/layout.ts'
+import type { MiniController } from '../../test/support/kafka/mini-controller.ts'
 import { AttackClient, frameOf } from './client.ts'
 import {
   ALTER_CLIENT_QUOTAS,
@@ -44,6 +45,8 @@ export interface Attack {
   readonly readOnly?: boolean
   /** The broker has a disk of its own with so many MB, in memory. */
   readonly diskMb?: number
+  /** The broker is node 2 of a cluster, whose metadata this writes before the start. */
+  readonly cluster?: (controller: MiniController) => void
   /** @param root the broker's folder */
   readonly run: (port: number, root: string) => Promise<Outcome>
 }

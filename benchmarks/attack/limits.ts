@@ -1,12 +1,43 @@
+import { strict as assert } from 'node:assert'
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { randomUuid, ZERO_UUID } from '../../src/bytes/uuid.ts'
+import {
+  DENY,
+  OPERATIONS,
+  PATTERNS,
+  RESOURCES,
+} from '../../src/cluster/metadata/access-control-list.ts'
+import type { AccessControlEntryRecord } from '../../src/protocol/messages/access-control-entry-record.ts'
+import { DESCRIBE_ACLS_REQUEST } from '../../src/protocol/messages/describe-acls-request.ts'
+import { DESCRIBE_TRANSACTIONS_REQUEST } from '../../src/protocol/messages/describe-transactions-request.ts'
 import { SASL_AUTHENTICATE_REQUEST } from '../../src/protocol/messages/sasl-authenticate-request.ts'
 import { SASL_HANDSHAKE_REQUEST } from '../../src/protocol/messages/sasl-handshake-request.ts'
-import { type Attack, connectAll, createWide, range } from './attacks.ts'
-import { frameOf } from './client.ts'
-import { connectToCoordinators, offsetsOf, OUTSIDER } from './coordinators.ts'
-import { OFFSET_COMMIT } from './exchanges.ts'
+import type { MiniController } from '../../test/support/kafka/mini-controller.ts'
+import {
+  answeredOf,
+  type Attack,
+  connectAll,
+  createWide,
+  fetchOf,
+  produceTo,
+  range,
+} from './attacks.ts'
+import { type AttackClient, frameOf } from './client.ts'
+import { connectToCoordinators, NEW_PRODUCER, offsetsOf, OUTSIDER } from './coordinators.ts'
+import {
+  ADD_PARTITIONS_TO_TXN,
+  DELETE_GROUPS,
+  FETCH,
+  FIND_COORDINATOR,
+  INIT_PRODUCER_ID,
+  LIST_OFFSETS,
+  METADATA,
+  OFFSET_COMMIT,
+  OFFSET_DELETE,
+  PRODUCE,
+} from './exchanges.ts'
 
 const GET = 'GET /metrics HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n'
 
@@ -62,7 +93,54 @@ async function failLogins(
   return `all refused after ${(performance.now() - startedAt).toFixed(0)} ms`
 }
 
-/** Attacks on logins and metrics. */
+const ALLOW = 3
+/** Topics that another broker has. */
+const FOREIGN = range(12_000).map((i) => `${i}`.padStart(249, 't'))
+
+function grant(controller: MiniController, entry: Partial<AccessControlEntryRecord>): void {
+  const value = {
+    ...{ id: randomUuid(), principal: 'User:ANONYMOUS', host: '*', permissionType: ALLOW },
+    ...{ resourceType: RESOURCES.topic, resourceName: '*', patternType: PATTERNS.literal },
+    ...{ operation: OPERATIONS.all, ...entry },
+  }
+  controller.write({ type: 'AccessControlEntryRecord', value })
+}
+
+/** 50,000 entries for the attacker, and 40 prefixes that each of {@link FOREIGN} has. */
+function withAcls(controller: MiniController): void {
+  controller.addBroker(3, 1)
+  for (const name of FOREIGN) controller.createTopic(name, [3])
+  for (const name of ['light', '__transaction_state']) controller.createTopic(name, [2])
+  grant(controller, { resourceName: 'light' })
+  grant(controller, { resourceType: RESOURCES.cluster, operation: OPERATIONS.describe })
+  for (const resourceType of [RESOURCES.group, RESOURCES.transactionalId])
+    grant(controller, { resourceType })
+  for (const i of range(50_000)) grant(controller, { resourceName: `${i}`.padStart(100, 'd') })
+  for (const i of range(40)) {
+    const prefix = { patternType: PATTERNS.prefixed }
+    grant(controller, { ...prefix, resourceName: 't'.repeat(1 + 6 * i) })
+    grant(controller, { ...prefix, resourceName: 'x'.repeat(1 + 6 * i), permissionType: DENY })
+  }
+}
+
+/** Adds partitions to a new transaction of the id `t`. @returns the error code of the first */
+async function addToTransaction(
+  client: AttackClient,
+  topics: readonly { readonly name: string; readonly partitions: readonly number[] }[],
+): Promise<number | undefined> {
+  const begun = await client.call(INIT_PRODUCER_ID, 4, { ...NEW_PRODUCER, transactionalId: 't' })
+  assert.equal(begun?.errorCode, 0)
+  const answer = await client.call(ADD_PARTITIONS_TO_TXN, 3, {
+    ...{ transactions: [], v3AndBelowTransactionalId: 't', v3AndBelowTopics: topics },
+    ...{
+      v3AndBelowProducerId: begun.producerId ?? -1n,
+      v3AndBelowProducerEpoch: begun.producerEpoch,
+    },
+  })
+  return answer?.resultsByTopicV3AndBelow[0]?.resultsByPartition[0]?.partitionErrorCode
+}
+
+/** Attacks on logins, access control and metrics. */
 export const ATTACKS_AT_LIMITS: readonly Attack[] = [
   {
     name: '1000 logins that fail with names of 16 KB',
@@ -118,5 +196,87 @@ export const ATTACKS_AT_LIMITS: readonly Attack[] = [
     name: 'metrics asked for with an expectation, thousands of times',
     metrics: true,
     run: (port) => flood(port, '', 'GET / HTTP/1.1\r\nhost:a\r\nexpect:a\r\n\r\n'),
+  },
+  {
+    name: '50,000 ACLs, and AddPartitionsToTxn of 24,000 partitions with a name of 16 KB',
+    cluster: withAcls,
+    run: async (port) => {
+      const topics = [{ name: 't'.repeat(16_000), partitions: range(24_000) }]
+      return `error code ${await addToTransaction(await connectToCoordinators(port), topics)}`
+    },
+  },
+  {
+    name: '50,000 ACLs, and a transaction of 12,000 topics, and one of 3800 that is described',
+    cluster: withAcls,
+    run: async (port) => {
+      const topics = FOREIGN.map((name) => ({ name, partitions: [0] }))
+      const client = await connectToCoordinators(port)
+      // Its record is too large.
+      await addToTransaction(client, topics)
+      assert.equal(await addToTransaction(client, topics.slice(0, 3800)), 0)
+      return answeredOf(
+        port,
+        5,
+        frameOf(DESCRIBE_TRANSACTIONS_REQUEST, 0, { transactionalIds: ['t'] }),
+      )
+    },
+  },
+  {
+    name: '50,000 ACLs, and 50 new idempotent producers',
+    cluster: withAcls,
+    run: (port) =>
+      answeredOf(
+        port,
+        50,
+        frameOf(INIT_PRODUCER_ID.request, 4, { ...NEW_PRODUCER, transactionalId: null }),
+      ),
+  },
+  {
+    name: '50,000 ACLs, and wide requests of nine apis',
+    cluster: withAcls,
+    run: async (port) => {
+      const query = {
+        allowAutoTopicCreation: false,
+        ...{ includeClusterAuthorizedOperations: true, includeTopicAuthorizedOperations: true },
+      }
+      const named = FOREIGN.map((name) => ({ name, topicId: ZERO_UUID }))
+      const partitions = [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp: -1n }]
+      const topics = FOREIGN.map((name) => ({ name, partitions }))
+      const offsets = offsetsOf([0]).flatMap((topic) =>
+        named.map((each) => ({ ...topic, ...each })),
+      )
+      const ids = FOREIGN.slice(0, 9000)
+      const frames = [
+        frameOf(METADATA.request, 10, { ...query, topics: null }),
+        frameOf(METADATA.request, 10, { ...query, topics: named }),
+        frameOf(DESCRIBE_ACLS_REQUEST, 3, {
+          ...{ resourceTypeFilter: 1, resourceNameFilter: null, patternTypeFilter: 1 },
+          ...{ principalFilter: null, hostFilter: null, operation: 1, permissionType: 1 },
+        }),
+        frameOf(PRODUCE.request, 9, produceTo(FOREIGN.map((name) => ({ name, records: null })))),
+        frameOf(FETCH.request, 12, {
+          ...fetchOf('', []),
+          topics: FOREIGN.flatMap((name) => fetchOf(name, [0]).topics),
+        }),
+        frameOf(LIST_OFFSETS.request, 7, {
+          replicaId: -1,
+          isolationLevel: 0,
+          topics,
+          timeoutMs: 30_000,
+        }),
+        frameOf(OFFSET_COMMIT.request, 8, {
+          ...OUTSIDER,
+          groupId: 'g',
+          retentionTimeMs: -1n,
+          topics: offsets,
+        }),
+        frameOf(OFFSET_DELETE.request, 0, { groupId: 'g', topics }),
+        frameOf(FIND_COORDINATOR.request, 4, { key: '', keyType: 0, coordinatorKeys: ids }),
+        frameOf(DELETE_GROUPS.request, 2, { groupsNames: ids }),
+      ]
+      await connectToCoordinators(port)
+      for (const frame of frames) await answeredOf(port, 1, frame)
+      return 'all answered'
+    },
   },
 ]

@@ -5,6 +5,7 @@ import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { MiniController } from '../../test/support/kafka/mini-controller.ts'
 import { makeCertificate } from '../../test/support/server/certificate.ts'
 import { type Installation, RunningBroker } from '../serve/brokers.ts'
 import type { Attack } from './attacks.ts'
@@ -37,7 +38,7 @@ export type Start = (attack: Attack, work: string) => Promise<Target>
 
 /** `kafkats serve` as a user starts it. @param build a folder after `npm run build` */
 export function kafkats(build: string, options: { readonly profile: boolean }): Start {
-  return async ({ sasl, tls, metrics, diskMb, readOnly }, work) => {
+  return async ({ sasl, tls, metrics, diskMb, readOnly, cluster }, work) => {
     const port = metrics === true ? await freePort() : 0
     const flags = ['--listen', `127.0.0.1:${port}`, '--broker-config', 'log.cleaner.backoff.ms=500']
     if (readOnly === true) flags.push('--read-only', '--to-end')
@@ -50,6 +51,12 @@ export function kafkats(build: string, options: { readonly profile: boolean }): 
       // With an RSA key, whose signatures take longest.
       const { certFile, keyFile } = makeCertificate(work, 'rsa')
       flags.push('--tls-cert', certFile, '--tls-key', keyFile)
+    }
+    let closeController = (): void => undefined
+    if (cluster !== undefined) {
+      const controller = await MiniController.start((close) => (closeController = close))
+      cluster(controller)
+      flags.push('--bootstrap-controller', `127.0.0.1:${controller.address.port}`, '--node-id', '2')
     }
     const command = [join(build, 'bin/run.js'), 'serve', join(work, 'root'), ...flags]
     const env = { ...process.env, KAFKATS_ATTACK_PROFILE: options.profile ? '1' : '0' }
@@ -79,6 +86,7 @@ export function kafkats(build: string, options: { readonly profile: boolean }): 
       kill: async () => {
         child.kill('SIGKILL')
         await ended
+        closeController()
       },
     }
   }

@@ -1,4 +1,5 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
+import { AccessControlList } from '../../src/cluster/metadata/access-control-list.ts'
 import { errorName } from '../../src/error-codes.ts'
 import { type MemberOptions, startMember } from '../../src/member/member.ts'
 import type { AccessControlEntryRecord } from '../../src/protocol/messages/access-control-entry-record.ts'
@@ -134,6 +135,75 @@ test('describes the lists that a filter selects', async () => {
   expect(await named(matching)).toEqual(['orders', '*'])
   expect(await named({ operation: DESCRIBE })).toEqual(['kafka-cluster'])
   expect(await named({ principalFilter: 'User:ada' })).toEqual([])
+})
+
+/** The most checks of rights in one turn of the event loop. Each check moves the broker's time on by a millisecond. */
+async function mostChecksInATurn(ask: () => Promise<unknown>): Promise<number> {
+  let [all, inTurn, most] = [0, 0, 0]
+  const now = performance.now.bind(performance)
+  const time = vi.spyOn(performance, 'now').mockImplementation(() => now() + all)
+  atEndOfTest(() => time.mockRestore())
+  using checks = vi.spyOn(AccessControlList.prototype, 'allows').mockImplementation(() => {
+    all++
+    if (inTurn++ === 0) setImmediate(() => (inTurn = 0))
+    most = Math.max(most, inTurn)
+    return true
+  })
+  await ask()
+  expect(checks).toHaveBeenCalled()
+  return most
+}
+
+test.each([
+  'Metadata',
+  'FindCoordinator',
+  'OffsetDelete',
+  'AddPartitionsToTxn',
+  'DescribeTransactions',
+] as const)('%s checks the rights for many names in steps', async (api) => {
+  const names = Array.from({ length: 900 }, (_, i) => `t${i}`)
+  const controller = await MiniController.start()
+  controller.addBroker(3, 1)
+  for (const name of names) controller.createTopic(name, [3])
+  controller.createTopic('__transaction_state', [NODE])
+  controller.hasAuthorizer = true
+  const settings = { 'allow.everyone.if.no.acl.found': 'true' }
+  const client = await clientOf(await startIn(controller, settings))
+  const producer = { transactionalId: 'id', transactionTimeoutMs: 60_000 }
+  const begin = (): Promise<JsonObject> => callJson(client, 'InitProducerId', 2, producer)
+  await expect.poll(async () => errorsIn(await begin())).toEqual(['NONE'])
+  const { producerId = null, producerEpoch = null } = await begin()
+  const requests = {
+    Metadata: [
+      9,
+      {
+        ...{ topics: null, allowAutoTopicCreation: false },
+        ...{ includeClusterAuthorizedOperations: false, includeTopicAuthorizedOperations: true },
+      },
+    ],
+    OffsetDelete: [
+      0,
+      {
+        groupId: 'g',
+        topics: names.map((name) => ({ name, partitions: [{ partitionIndex: 0 }] })),
+      },
+    ],
+    AddPartitionsToTxn: [
+      3,
+      {
+        ...{ v3AndBelowTransactionalId: 'id', v3AndBelowProducerId: producerId },
+        v3AndBelowProducerEpoch: producerEpoch,
+        v3AndBelowTopics: names.map((name) => ({ name, partitions: [0] })),
+      },
+    ],
+    FindCoordinator: [4, { keyType: 1, coordinatorKeys: names }],
+    DescribeTransactions: [0, { transactionalIds: ['id'] }],
+  } as const
+  const ask = (name: typeof api): Promise<JsonObject> =>
+    callJson(client, name, requests[name][0], requests[name][1])
+  if (api === 'DescribeTransactions')
+    expect(errorsIn(await ask('AddPartitionsToTxn'))).toEqual(['NONE'])
+  expect(await mostChecksInATurn(() => ask(api))).toBeLessThan(500)
 })
 
 test('super users may do everything', async () => {

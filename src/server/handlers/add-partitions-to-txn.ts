@@ -7,12 +7,15 @@ import {
 } from '../../protocol/messages/add-partitions-to-txn-request.ts'
 import {
   ADD_PARTITIONS_TO_TXN_RESPONSE,
+  type AddPartitionsToTxnResponse,
   type AddPartitionsToTxnTopicResult,
 } from '../../protocol/messages/add-partitions-to-txn-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { mapInSlices } from '../network/slices.ts'
-import type { RequestContext } from '../network/request-context.ts'
+import { inSlices, mapInSlices } from '../network/slices.ts'
 import { isInternalTopic } from '../replicas/partition.ts'
+import type { Steps } from '../../storage/index.ts'
+import type { Rights } from '../security/authorizer.ts'
+import { filterInSteps } from '../steps.ts'
 import type { BrokerServices } from './broker-services.ts'
 import { fencedError } from './transaction-errors.ts'
 
@@ -28,23 +31,18 @@ const BATCH_VERSION = 4
 export function addPartitionsToTxnHandler({ metadata, transactions }: BrokerServices): ApiHandler {
   const add = (
     transaction: AddPartitionsToTxnTransaction,
-    { apiVersion, rights }: RequestContext,
+    apiVersion: number,
+    denied?: ReadonlySet<AddPartitionsToTxnTopic>,
   ): AddPartitionsToTxnTopicResult[] => {
     const { transactionalId, topics } = transaction
-    const isClients = apiVersion < BATCH_VERSION
-    if (isClients && !rights.may('write', 'transactionalId', transactionalId)) {
-      return results(topics, () => 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED')
-    }
-    const refusal = (topic: string, partition: number): ErrorName | undefined => {
-      const isAllowed =
-        !isClients || (!isInternalTopic(topic) && rights.may('write', 'topic', topic))
-      if (!isAllowed) return 'TOPIC_AUTHORIZATION_FAILED'
+    const refusal = (topic: AddPartitionsToTxnTopic, partition: number): ErrorName | undefined => {
+      if (denied?.has(topic) === true) return 'TOPIC_AUTHORIZATION_FAILED'
       const { topics: known } = metadata.image
-      const isKnown = known.get(topic)?.partitions[partition] !== undefined
+      const isKnown = known.get(topic.name)?.partitions[partition] !== undefined
       return isKnown ? undefined : 'UNKNOWN_TOPIC_OR_PARTITION'
     }
-    const isRefused = topics.some(({ name, partitions }) =>
-      partitions.some((partition) => refusal(name, partition) !== undefined),
+    const isRefused = topics.some((topic) =>
+      topic.partitions.some((partition) => refusal(topic, partition) !== undefined),
     )
     if (isRefused) {
       return results(
@@ -56,7 +54,7 @@ export function addPartitionsToTxnHandler({ metadata, transactions }: BrokerServ
       const answer = transactions.verifyPartitions(transactionalId, transaction)
       if (typeof answer !== 'function') return results(topics, () => answer.error)
       return results(topics, (topic, partition) =>
-        answer(topic, partition) ? 'NONE' : 'TRANSACTION_ABORTABLE',
+        answer(topic.name, partition) ? 'NONE' : 'TRANSACTION_ABORTABLE',
       )
     }
     const error = transactions.addPartitions(transactionalId, {
@@ -66,6 +64,20 @@ export function addPartitionsToTxnHandler({ metadata, transactions }: BrokerServ
       clientVersion: apiVersion >= BATCH_VERSION ? 2 : 0,
     })
     return results(topics, () => fencedError(error, apiVersion))
+  }
+
+  function* addForClient(
+    transaction: AddPartitionsToTxnTransaction,
+    apiVersion: number,
+    rights: Rights,
+  ): Steps<AddPartitionsToTxnResponse> {
+    const { transactionalId, topics } = transaction
+    const isDenied = ({ name }: AddPartitionsToTxnTopic): boolean =>
+      isInternalTopic(name) || !rights.may('write', 'topic', name)
+    const resultsByTopicV3AndBelow = rights.may('write', 'transactionalId', transactionalId)
+      ? add(transaction, apiVersion, new Set(yield* filterInSteps(topics, isDenied)))
+      : results(topics, () => 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED')
+    return { throttleTimeMs: 0, resultsByTransaction: [], resultsByTopicV3AndBelow }
   }
 
   return serveApi({
@@ -88,7 +100,7 @@ export function addPartitionsToTxnHandler({ metadata, transactions }: BrokerServ
           request.transactions,
           (transaction) => ({
             transactionalId: transaction.transactionalId,
-            topicResults: add(transaction, context),
+            topicResults: add(transaction, context.apiVersion),
           }),
           (resultsByTransaction) => ({
             ...{ throttleTimeMs: 0, errorCode: ERROR_CODES.NONE },
@@ -103,24 +115,23 @@ export function addPartitionsToTxnHandler({ metadata, transactions }: BrokerServ
         verifyOnly: false,
         topics: request.v3AndBelowTopics,
       }
-      return {
-        throttleTimeMs: 0,
-        resultsByTransaction: [],
-        resultsByTopicV3AndBelow: add(transaction, context),
-      }
+      return inSlices(
+        context.connection,
+        addForClient(transaction, context.apiVersion, context.rights),
+      )
     },
   })
 }
 
 function results(
   topics: readonly AddPartitionsToTxnTopic[],
-  errorOf: (topic: string, partition: number) => ErrorName,
+  errorOf: (topic: AddPartitionsToTxnTopic, partition: number) => ErrorName,
 ): AddPartitionsToTxnTopicResult[] {
-  return topics.map(({ name, partitions }) => ({
-    name,
-    resultsByPartition: partitions.map((partitionIndex) => ({
+  return topics.map((topic) => ({
+    name: topic.name,
+    resultsByPartition: topic.partitions.map((partitionIndex) => ({
       partitionIndex,
-      partitionErrorCode: ERROR_CODES[errorOf(name, partitionIndex)],
+      partitionErrorCode: ERROR_CODES[errorOf(topic, partitionIndex)],
     })),
   }))
 }

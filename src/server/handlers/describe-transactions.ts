@@ -3,12 +3,15 @@ import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
 import { DESCRIBE_TRANSACTIONS_REQUEST } from '../../protocol/messages/describe-transactions-request.ts'
 import {
   DESCRIBE_TRANSACTIONS_RESPONSE,
+  type DescribeTransactionsResponse,
   type TransactionState,
 } from '../../protocol/messages/describe-transactions-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { withoutRepetitions } from '../network/repetitions.ts'
 import type { Rights } from '../security/authorizer.ts'
-import { mapInSlices } from '../network/slices.ts'
+import { inSlices } from '../network/slices.ts'
+import type { Steps } from '../../storage/index.ts'
+import { filterInSteps } from '../steps.ts'
 import type { BrokerServices } from './broker-services.ts'
 
 /** Recorded conversations with Kafka name one twice. The answer is long only for a transaction of many partitions. */
@@ -16,12 +19,15 @@ const MOST_REPETITIONS = 2
 
 /** Transactions by their ids. Kafka: coordinator/transaction/TransactionCoordinator.scala, handleDescribeTransactions */
 export function describeTransactionsHandler({ transactions }: BrokerServices): ApiHandler {
-  const describe = (transactionalId: string, rights: Rights): TransactionState => {
+  function* describe(transactionalId: string, rights: Rights): Steps<TransactionState> {
     if (!rights.may('describe', 'transactionalId', transactionalId)) {
       return refused(transactionalId, 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED')
     }
     const found = transactions.describe(transactionalId) ?? 'TRANSACTIONAL_ID_NOT_FOUND'
     if (typeof found === 'string') return refused(transactionalId, found)
+    const visible = yield* filterInSteps(found.partitions, ([topic]) =>
+      rights.may('describe', 'topic', topic),
+    )
     return {
       errorCode: ERROR_CODES.NONE,
       transactionalId,
@@ -30,11 +36,19 @@ export function describeTransactionsHandler({ transactions }: BrokerServices): A
       transactionStartTimeMs: found.startMs,
       producerId: found.producerId,
       producerEpoch: found.producerEpoch,
-      topics: Array.from(found.partitions, ([topic, partitions]) => ({
-        topic,
-        partitions: [...partitions],
-      })).filter(({ topic }) => rights.may('describe', 'topic', topic)),
+      topics: visible.map(([topic, partitions]) => ({ topic, partitions: [...partitions] })),
     }
+  }
+  function* describeAll(
+    ids: readonly string[],
+    rights: Rights,
+  ): Steps<DescribeTransactionsResponse> {
+    const transactionStates: TransactionState[] = []
+    for (const id of ids.filter(withoutRepetitions(MOST_REPETITIONS))) {
+      if (transactionStates.length > 0) yield
+      transactionStates.push(yield* describe(id, rights))
+    }
+    return { throttleTimeMs: 0, transactionStates }
   }
   return serveApi({
     api: APIS.DescribeTransactions,
@@ -42,12 +56,7 @@ export function describeTransactionsHandler({ transactions }: BrokerServices): A
     response: DESCRIBE_TRANSACTIONS_RESPONSE,
     listsAll: true,
     handle: ({ transactionalIds }, { connection, rights }) =>
-      mapInSlices(
-        connection,
-        transactionalIds.filter(withoutRepetitions(MOST_REPETITIONS)),
-        (id) => describe(id, rights),
-        (transactionStates) => ({ throttleTimeMs: 0, transactionStates }),
-      ),
+      inSlices(connection, describeAll(transactionalIds, rights)),
   })
 }
 

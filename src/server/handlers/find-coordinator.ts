@@ -101,6 +101,7 @@ export function coordinatorHandler(
     if (context.apiVersion < BATCH_VERSION) return { ...(yield* answerFor(only)), coordinators: [] }
     const coordinators: FindCoordinatorResponse['coordinators'][number][] = []
     for (const key of coordinatorKeys) {
+      if (coordinators.length > 0) yield
       const found = yield* answerFor(key)
       const errorMessage = found.errorCode === ERROR_CODES.NONE ? '' : found.errorMessage
       coordinators.push({ ...found, key, errorMessage })

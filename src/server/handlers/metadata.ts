@@ -65,16 +65,20 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
         apiVersion >= OPERATIONS_VERSION && request.includeTopicAuthorizedOperations
       const asksClusterOperations =
         apiVersion >= OPERATIONS_VERSION && request.includeClusterAuthorizedOperations
-      const finish = (answers: readonly MetadataResponseTopic[]): MetadataResponse => {
+      const finish = function* (
+        answers: MetadataResponseTopic[],
+      ): Generator<void, MetadataResponse, void> {
+        for (const [i, topic] of asksTopicOperations ? answers.entries() : []) {
+          answers[i] = withOperations(topic, rights)
+          yield
+        }
         const { nodeId, clusterId } = metadata.image
         return {
           brokers: services.nodes.all(advertised).filter(({ isFenced }) => !isFenced),
           clusterId,
           // Clients send it what controllers decide, and it passes that on.
           controllerId: nodeId,
-          topics: asksTopicOperations
-            ? answers.map((topic) => withOperations(topic, rights))
-            : answers,
+          topics: answers,
           throttleTimeMs: 0,
           ...(asksClusterOperations && { clusterAuthorizedOperations: clusterOperations(rights) }),
         }
@@ -104,7 +108,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
           yield
         }
         if (mayCreate) controllers?.create(missingOf(answers), context)
-        return finish(answers)
+        return yield* finish(answers)
       }
       return inSlices(connection, answered())
     },
@@ -113,7 +117,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
   function* all(
     rights: Rights,
     apiVersion: number,
-    finish: (answers: readonly MetadataResponseTopic[]) => MetadataResponse,
+    finish: (answers: MetadataResponseTopic[]) => Generator<void, MetadataResponse, void>,
   ): Generator<void, MetadataResponse, void> {
     const answers: MetadataResponseTopic[] = []
     for (const topic of [...metadata.image.topics.values()]) {
@@ -121,7 +125,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
         answers.push(yield* known(services, topic, apiVersion))
       yield
     }
-    return finish(answers)
+    return yield* finish(answers)
   }
 
   /** A topic that is named more than once is answered once. Beside an id a name does not count. */

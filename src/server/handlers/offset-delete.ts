@@ -12,6 +12,7 @@ import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { inSlices } from '../network/slices.ts'
 import type { Steps } from '../../storage/index.ts'
 import type { Rights } from '../security/authorizer.ts'
+import { filterInSteps } from '../steps.ts'
 import type { BrokerServices } from './broker-services.ts'
 
 /** Kafka: core/server/KafkaApis.scala, handleOffsetDeleteRequest */
@@ -32,25 +33,29 @@ export function offsetDeleteHandler({ groups, metadata }: BrokerServices): ApiHa
     if (!rights.may('delete', 'group', groupId)) {
       return { errorCode: ERROR_CODES.GROUP_AUTHORIZATION_FAILED, topics: [] }
     }
-    const refusal = (topic: string, partition: number): ErrorName | undefined => {
-      if (!rights.may('read', 'topic', topic)) return 'TOPIC_AUTHORIZATION_FAILED'
-      const isKnown = image.topics.get(topic)?.partitions[partition] !== undefined
+    const denied = new Set(
+      yield* filterInSteps(topics, ({ name }) => !rights.may('read', 'topic', name)),
+    )
+    const refusal = (topic: (typeof topics)[number], partition: number): ErrorName | undefined => {
+      if (denied.has(topic)) return 'TOPIC_AUTHORIZATION_FAILED'
+      const isKnown = image.topics.get(topic.name)?.partitions[partition] !== undefined
       return isKnown ? undefined : 'UNKNOWN_TOPIC_OR_PARTITION'
     }
-    const asked = topics.flatMap(({ name, partitions }) =>
-      partitions.map(({ partitionIndex }) => ({ topic: name, partition: partitionIndex })),
+    const known = topics.flatMap((topic) =>
+      topic.partitions
+        .filter(({ partitionIndex }) => refusal(topic, partitionIndex) === undefined)
+        .map(({ partitionIndex }) => ({ topic: topic.name, partition: partitionIndex })),
     )
-    const known = asked.filter(({ topic, partition }) => refusal(topic, partition) === undefined)
     const outcome = yield* groups.deleteOffsets(groupId, known)
     if (typeof outcome === 'string') return { errorCode: ERROR_CODES[outcome], topics: [] }
     yield
     let next = 0
     return {
       errorCode: ERROR_CODES.NONE,
-      topics: topics.map(({ name, partitions }) => ({
-        name,
-        partitions: partitions.map(({ partitionIndex }) => {
-          const error = refusal(name, partitionIndex) ?? outcome[next++] ?? 'UNKNOWN_SERVER_ERROR'
+      topics: topics.map((topic) => ({
+        name: topic.name,
+        partitions: topic.partitions.map(({ partitionIndex }) => {
+          const error = refusal(topic, partitionIndex) ?? outcome[next++] ?? 'UNKNOWN_SERVER_ERROR'
           return { partitionIndex, errorCode: ERROR_CODES[error] }
         }),
       })),

@@ -42,12 +42,11 @@ export interface ControllerScript {
 
 const SNAPSHOT_PART = 1000
 
-/** Answers what an observer asks a controller, as a test has it. Ends with the test. @returns its port */
-export async function fakeController({
-  fetch,
-  snapshot,
-  others = {},
-}: ControllerScript): Promise<number> {
+/** Answers what an observer asks a controller, as a test has it. Ends with the test, or by `atEnd`. @returns its port */
+export async function fakeController(
+  { fetch, snapshot, others = {} }: ControllerScript,
+  atEnd: (close: () => void) => void = onTestFinished,
+): Promise<number> {
   const answer = (frame: Buffer): Buffer => {
     const { api, header, reader } = readRequestStart(frame)
     const { requestApiVersion: apiVersion, correlationId } = header
@@ -120,7 +119,7 @@ export async function fakeController({
     })
   }).listen(0, '127.0.0.1')
   await once(server, 'listening')
-  onTestFinished(() => void server.close())
+  atEnd(() => void server.close())
   const address = server.address()
   if (address === null || typeof address === 'string') throw new Error('no port')
   return address.port

@@ -63,24 +63,28 @@ export class MiniController {
   /** Brokers that may not leave yet. */
   readonly held = new Set<number>()
 
-  static async start(): Promise<MiniController> {
+  /** @param atEnd gets what ends it, outside of a test */
+  static async start(atEnd?: (close: () => void) => void): Promise<MiniController> {
     const controller = new MiniController()
     controller.write({
       type: 'FeatureLevelRecord',
       value: { name: 'metadata.version', featureLevel: LEVEL },
     })
-    controller.#port = await fakeController({
-      fetch: ({ fetchOffset }, replicaId) => {
-        controller.observers.add(replicaId)
-        return {
-          currentLeader: LEADER,
-          nodeEndpoints: [{ nodeId: CONTROLLER, host: '127.0.0.1', port: controller.#port }],
-          records: Buffer.concat(controller.#log.slice(Number(fetchOffset))),
-          highWatermark: BigInt(controller.#log.length),
-        }
+    controller.#port = await fakeController(
+      {
+        fetch: ({ fetchOffset }, replicaId) => {
+          controller.observers.add(replicaId)
+          return {
+            currentLeader: LEADER,
+            nodeEndpoints: [{ nodeId: CONTROLLER, host: '127.0.0.1', port: controller.#port }],
+            records: Buffer.concat(controller.#log.slice(Number(fetchOffset))),
+            highWatermark: BigInt(controller.#log.length),
+          }
+        },
+        others: controller.#answers,
       },
-      others: controller.#answers,
-    })
+      atEnd,
+    )
     return controller
   }
 
