@@ -140,6 +140,31 @@ async function addToTransaction(
   return answer?.resultsByTopicV3AndBelow[0]?.resultsByPartition[0]?.partitionErrorCode
 }
 
+const WIDE_TOPICS = range(30).map((i) => `wide-${i}`)
+
+/** Another broker has 300,000 partitions. */
+function withWideTopics(controller: MiniController): void {
+  controller.addBroker(3, 1)
+  for (const name of WIDE_TOPICS) controller.createTopic(name, [3], undefined, 10_000)
+  for (const name of ['light', '__consumer_offsets']) controller.createTopic(name, [2])
+}
+
+/** A client that has committed an offset of the group `g` for each of them. */
+async function commitWideTopics(port: number): Promise<AttackClient> {
+  const client = await connectToCoordinators(port)
+  for (const name of WIDE_TOPICS) {
+    const topics = offsetsOf(range(10_000)).map((topic) => ({ ...topic, name }))
+    const answer = await client.call(OFFSET_COMMIT, 8, {
+      ...OUTSIDER,
+      groupId: 'g',
+      retentionTimeMs: -1n,
+      topics,
+    })
+    assert.equal(answer?.topics[0]?.partitions[0]?.errorCode, 0)
+  }
+  return client
+}
+
 /** Attacks on logins, access control and metrics. */
 export const ATTACKS_AT_LIMITS: readonly Attack[] = [
   {
@@ -277,6 +302,15 @@ export const ATTACKS_AT_LIMITS: readonly Attack[] = [
       await connectToCoordinators(port)
       for (const frame of frames) await answeredOf(port, 1, frame)
       return 'all answered'
+    },
+  },
+  {
+    name: 'DeleteGroups of one group with 300,000 offsets',
+    cluster: withWideTopics,
+    run: async (port) => {
+      const client = await commitWideTopics(port)
+      const answer = await client.call(DELETE_GROUPS, 2, { groupsNames: ['g'] })
+      return `error code ${answer?.results[0]?.errorCode}`
     },
   },
 ]

@@ -377,6 +377,23 @@ export class OffsetStore {
     return [...this.eachOf(group)]
   }
 
+  /** {@link keysOf} with pauses, in which transactions may end. The keys of those may be there twice. */
+  *keysInSteps(group: string): Generator<undefined, OffsetKey[], void> {
+    const pending: OffsetKey[] = []
+    const committed: OffsetKey[] = []
+    let count = 0
+    // In this order, because pending offsets may be committed meanwhile.
+    for (const key of this.#transactions.keysOf(group)) {
+      if (this.get(key) === undefined && this.isPending(key)) pending.push(key)
+      if (++count % SETTLED_AT_ONCE === 0) yield
+    }
+    for (const key of this.#committed.keysOf(group)) {
+      committed.push(key)
+      if (++count % SETTLED_AT_ONCE === 0) yield
+    }
+    return committed.concat(pending)
+  }
+
   /** {@link keysOf}, one after the other. Offsets may be removed meanwhile. */
   *eachOf(group: string): Generator<OffsetKey, void, void> {
     this.#settle(group)

@@ -328,7 +328,7 @@ export class GroupTable {
   /** Takes a group and its offsets away, in the last step. Neither may change before that. */
   *delete(groupId: string): Steps<ErrorName> {
     yield* this.offsets.settleInSteps(groupId)
-    const keys = this.offsets.keysOf(groupId)
+    const keys = yield* this.offsets.keysInSteps(groupId)
     const partition = this.log.partitionFor(groupId)
     const batch = yield* this.log.build(
       partition,

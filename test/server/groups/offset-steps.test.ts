@@ -1,5 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { randomUuid, ZERO_UUID } from '../../../src/bytes/uuid.ts'
+import { OffsetStore } from '../../../src/cluster/groups/offset-store.ts'
 import { ERROR_CODES } from '../../../src/error-codes.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import type { CommitRequest } from '../../../src/server/groups/offsets.ts'
@@ -213,6 +214,31 @@ it('the metrics take a large transaction over in steps', () => {
   const [, offsets] = groupMetrics({ groups, logs }, ['g'])
   const counts = Array.from(offsets?.samples ?? [], () => groups.offsetCount('g'))
   expect(counts.slice(0, 3)).toEqual([200, 400, 600])
+})
+
+it('the offsets of a group that is deleted are looked up in steps', () => {
+  const { coordinator } = harness()
+  inOneGo(
+    coordinator.commitTransactionalOffsets({ ...request(2000), producerId: 1n, producerEpoch: 0 }),
+  )
+  using lookUps = vi.spyOn(OffsetStore.prototype, 'get')
+  const steps = coordinator.delete('g')
+  steps.next()
+  expect(lookUps.mock.calls.length).toBeLessThanOrEqual(200)
+  expect(inOneGo(steps)).toBe('NONE')
+})
+
+it('the keys of a group include those that a transaction commits meanwhile', () => {
+  const { offsets: asked } = request(1000)
+  const store = new OffsetStore()
+  const transaction = { producerId: 1n, coordinatorPartition: 0 }
+  const times = { commitTimestamp: 0n, expireTimestamp: -1n, recordOffset: 0n }
+  for (const each of asked)
+    store.commitInTransaction(transaction, { ...each, group: 'g' }, { ...each, ...times })
+  const keys = interrupted(store.keysInSteps('g'), () =>
+    store.endTransaction(transaction, 'COMMIT'),
+  )
+  expect(new Set(keys.map(({ partition }) => partition)).size).toBe(1000)
 })
 
 it('a group is deleted with what was committed meanwhile', () => {

@@ -103,11 +103,12 @@ export class MiniController {
     return first
   }
 
-  /** Creates a topic of one partition, led by the first of its replicas. @returns its id */
+  /** Creates a topic, whose partitions are led by the first of its replicas. @returns its id */
   createTopic(
     name: string,
     replicas: readonly number[],
     directories = replicas.map(() => 'AAAAAAAAAAAAAAAAAAAAAA'),
+    partitionCount = 1,
   ): string {
     const topicId = randomUuid()
     this.#topicNames.add(name)
@@ -126,10 +127,10 @@ export class MiniController {
       eligibleLeaderReplicas: null,
       lastKnownElr: null,
     }
-    this.write(
-      { type: 'TopicRecord', value: { name, topicId } },
-      { type: 'PartitionRecord', value: partition },
-    )
+    this.write({ type: 'TopicRecord', value: { name, topicId } })
+    for (let partitionId = 0; partitionId < partitionCount; partitionId++) {
+      this.write({ type: 'PartitionRecord', value: { ...partition, partitionId } })
+    }
     return topicId
   }
 
