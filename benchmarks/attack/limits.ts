@@ -313,4 +313,14 @@ export const ATTACKS_AT_LIMITS: readonly Attack[] = [
       return `error code ${answer?.results[0]?.errorCode}`
     },
   },
+  {
+    name: 'metrics of one group with 300,000 offsets, for eight clients',
+    metrics: true,
+    cluster: withWideTopics,
+    run: async (port) => {
+      await commitWideTopics(port)
+      const [first = ''] = await Promise.all(range(8).map(() => scrape(port)))
+      return first
+    },
+  },
 ]

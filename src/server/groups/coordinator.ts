@@ -441,6 +441,11 @@ export class GroupCoordinator {
     return this.#offsets.fetch({ groupId, wanted, requireStable, ...member })
   }
 
+  /** All offsets of a group, for a reader that pauses. */
+  eachOffset(groupId: string): Iterable<FetchedOffset> {
+    return this.#offsets.each(groupId)
+  }
+
   *deleteOffsets(
     groupId: string,
     unwanted: readonly { readonly topic: string; readonly partition: number }[],

@@ -320,6 +320,19 @@ export class GroupOffsets {
     return all
   }
 
+  /** All offsets of a group, each as it is when its turn has come. None is there twice. */
+  *each(groupId: string): Generator<FetchedOffset, void, void> {
+    if (this.#table.refusal(groupId) !== undefined) return
+    if (this.#table.find(groupId) === undefined) return
+    const topics = this.#table.offsets.ofGroup(groupId)
+    for (const topic of [...topics.keys()]) {
+      for (const partition of [...(topics.get(topic)?.keys() ?? [])]) {
+        const committed = this.#deleted.has(topic) ? undefined : topics.get(topic)?.get(partition)
+        if (committed !== undefined) yield fetched(topic, partition, committed)
+      }
+    }
+  }
+
   /**
    * Writes in its last step; the group and its offsets must not change before that.
    * @returns one error for the request, or one for each partition of it

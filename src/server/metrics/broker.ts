@@ -142,9 +142,7 @@ function* offsetSamples(
   for (const groupId of listed) {
     yield* groups.settleOffsets(groupId)
     yield
-    const found = groups.fetchOffsets(groupId, undefined, false)
-    if (typeof found === 'string') continue
-    for (const { topic, partition, offset } of found) {
+    for (const { topic, partition, offset } of groups.eachOffset(groupId)) {
       const value = valueOf(offset, logs.logs.get(`${topic}-${partition}`)?.log.highWatermark)
       const labels = { consumergroup: groupId, topic, partition }
       yield value === undefined ? undefined : { labels, value }

@@ -207,6 +207,20 @@ it('a large transaction that is aborted frees its room although nobody looks at 
   expect(inOneGo(coordinator.commitOffsets({ ...request(1), groupId: 'h' }))).toEqual(['NONE'])
 })
 
+it('the metrics read each offset of a group when its turn has come', () => {
+  const { coordinator: groups, logs } = harness()
+  inOneGo(groups.commitOffsets(request(500)))
+  const [, offsets] = groupMetrics({ groups, logs }, ['g'])
+  const partitions: unknown[] = []
+  for (const sample of offsets?.samples ?? []) {
+    if (sample === undefined || partitions.push(sample.labels?.['partition']) > 1) continue
+    // The first comes back, and is not there twice.
+    inOneGo(groups.deleteOffsets('g', request(499).offsets))
+    inOneGo(groups.commitOffsets(request(1)))
+  }
+  expect(partitions).toEqual([0, 499])
+})
+
 it('the metrics take a large transaction over in steps', () => {
   const { coordinator: groups, logs } = harness()
   inOneGo(groups.commitTransactionalOffsets({ ...request(2000), producerId: 1n, producerEpoch: 0 }))
