@@ -19,6 +19,7 @@ import {
   answeredOf,
   type Attack,
   connectAll,
+  createTopics,
   createWide,
   fetchOf,
   produceTo,
@@ -302,6 +303,17 @@ export const ATTACKS_AT_LIMITS: readonly Attack[] = [
       await connectToCoordinators(port)
       for (const frame of frames) await answeredOf(port, 1, frame)
       return 'all answered'
+    },
+  },
+  {
+    name: '20 new topics, one after the other, in a cluster of 300,000 partitions',
+    cluster: withWideTopics,
+    run: async (port) => {
+      for (const i of range(20)) {
+        await createTopics(port, [`new-${i}`])
+        await sleep(200)
+      }
+      return 'done'
     },
   },
   {

@@ -3,7 +3,7 @@ import type { Credentials } from '../client/credentials.ts'
 import { MetadataObserver } from '../client/metadata-observer.ts'
 import type { Address } from '../client/node-connection.ts'
 import type { AccessControlList } from '../cluster/metadata/access-control-list.ts'
-import type { MetadataImage, MetadataStore } from '../cluster/metadata/image.ts'
+import type { MetadataImage, MetadataStore, TopicImage } from '../cluster/metadata/image.ts'
 import type { PartitionState } from '../cluster/metadata/partition-state.ts'
 import type { MetadataState } from '../cluster/metadata/state.ts'
 import { InvalidArgumentError } from '../errors.ts'
@@ -48,6 +48,8 @@ export class ObservedMetadata implements MetadataStore {
   readonly #observer: MetadataObserver
   readonly #nodeId: number
   readonly #onFailure: (error: unknown) => void
+  /** The partitions of a topic are listed once for each of its images. */
+  readonly #listed = new WeakMap<TopicImage, readonly PartitionState[]>()
   #published: ClusterImage
   #state: MetadataState
   #changes: number
@@ -171,15 +173,15 @@ export class ObservedMetadata implements MetadataStore {
 
   #imageNow(): ClusterImage {
     const { state } = this.#observer.log
-    const partitions = new Map<string, readonly PartitionState[]>()
-    for (const { topicId, partitions: states } of state.topics.values()) {
-      const ids = [...states.keys()].sort((a, b) => a - b)
-      partitions.set(
-        topicId,
-        ids.flatMap((id) => states.get(id) ?? []),
-      )
-    }
     const image = state.image(this.#observer.clusterId, this.#nodeId)
+    const partitions = new Map<string, readonly PartitionState[]>()
+    for (const [topicId, topic] of image.topicsById) {
+      const states = state.topics.get(topicId)?.partitions
+      const listed =
+        this.#listed.get(topic) ?? topic.partitions.flatMap((_, id) => states?.get(id) ?? [])
+      this.#listed.set(topic, listed)
+      partitions.set(topicId, listed)
+    }
     const { accessControl } = state
     return { image, brokers: new Map(state.brokers), partitions, accessControl }
   }

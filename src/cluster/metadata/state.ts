@@ -55,6 +55,8 @@ export class MetadataState {
   readonly accessControl = new AccessControlList()
   /** By id. */
   readonly delegationTokens = new Map<string, DelegationTokenRecord>()
+  /** Of topics whose partitions have not changed since: a cluster may have 300,000, and a change mostly concerns a few. */
+  readonly #images = new WeakMap<TopicState, TopicImage>()
   nextProducerId = 0n
   /** How many records have said something; idle controllers write others that say nothing. */
   changes = 0
@@ -189,7 +191,8 @@ export class MetadataState {
       ({ name }) => topicName === '' || name === topicName,
     )
     if (topics.length === 0 && topicName !== '') throw new Error(`there is no topic ${topicName}`)
-    for (const { partitions } of topics) {
+    for (const topic of topics) {
+      const partitions = this.#changing(topic)
       for (const [id, partition] of partitions) partitions.set(id, withoutElr(partition))
     }
   }
@@ -225,13 +228,20 @@ export class MetadataState {
     return topic
   }
 
+  #changing(topic: TopicState): TopicState['partitions'] {
+    this.#images.delete(topic)
+    return topic.partitions
+  }
+
   #addPartition(record: PartitionRecord): void {
-    const { partitions } = this.#topic(record.topicId)
+    const partitions = this.#changing(this.#topic(record.topicId))
     partitions.set(record.partitionId, partitionOf(record))
   }
 
   #changePartition(record: PartitionChangeRecord): void {
-    const { name, partitions } = this.#topic(record.topicId)
+    const topic = this.#topic(record.topicId)
+    const { name } = topic
+    const partitions = this.#changing(topic)
     const before = partitions.get(record.partitionId)
     if (before === undefined) throw new Error(`there is no partition ${name}-${record.partitionId}`)
     partitions.set(record.partitionId, mergePartition(before, record))
@@ -246,12 +256,18 @@ export class MetadataState {
     return found
   }
 
-  /** Throws an Error if a topic lacks one of its partitions. */
+  /** A topic whose partitions have not changed has the same image as before. Throws an Error if a topic lacks one of them. */
   image(clusterId: string, nodeId: number): MetadataImage {
     const topics = new Map<string, TopicImage>()
     const topicsById = new Map<string, TopicImage>()
-    for (const { name, topicId, partitions } of this.topics.values()) {
-      const topic = { name, topicId, partitions: partitionImages(name, partitions) }
+    for (const state of this.topics.values()) {
+      const { name, topicId, partitions } = state
+      const topic = this.#images.get(state) ?? {
+        name,
+        topicId,
+        partitions: partitionImages(name, partitions),
+      }
+      this.#images.set(state, topic)
       topics.set(name, topic)
       topicsById.set(topicId, topic)
     }

@@ -176,3 +176,28 @@ it('what a record adds, the record that removes it takes away', () => {
     expect([...snapshotRecords(stateAfter(added, removed))]).toEqual([])
   }
 })
+
+it('the image of a topic is made again only if its partitions have changed', () => {
+  const state = stateAfter(topic, partition)
+  const imageAfter = (record: MetadataRecord): unknown => {
+    state.replay(record)
+    return state.image('cluster', 1).topics.get('orders')
+  }
+  let before = imageAfter(broker)
+  const other = { name: 'other', topicId: NEAR }
+  expect(imageAfter({ type: 'TopicRecord', value: other })).toBe(before)
+  const change: PartitionChangeRecord = {
+    ...{ partitionId: 0, topicId: TOPIC, leader: 2, isr: null, replicas: null, directories: null },
+    ...{ removingReplicas: null, addingReplicas: null, leaderRecoveryState: -1 },
+    ...{ eligibleLeaderReplicas: null, lastKnownElr: null },
+  }
+  for (const record of [
+    partition,
+    { type: 'PartitionChangeRecord', value: change },
+    { type: 'ClearElrRecord', value: { topicName: '' } },
+  ] as const) {
+    const after = imageAfter(record)
+    expect(after).not.toBe(before)
+    before = after
+  }
+})
