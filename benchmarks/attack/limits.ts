@@ -248,8 +248,11 @@ export const ATTACKS_AT_LIMITS: readonly Attack[] = [
     },
   },
   {
-    name: '50,000 ACLs, and 50 new idempotent producers',
-    cluster: withAcls,
+    name: '150,000 ACLs, and 50 new idempotent producers',
+    cluster: (controller) => {
+      withAcls(controller)
+      for (const i of range(100_000)) grant(controller, { resourceName: `${i}` })
+    },
     run: (port) =>
       answeredOf(
         port,

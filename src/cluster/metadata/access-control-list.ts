@@ -148,30 +148,35 @@ export class AccessControlList {
    * Kafka: server/authorizer/Authorizer.java, authorizeByResourceType
    */
   allowsAny(requester: Requester, operation: Operation, resource: Resource): boolean {
-    const relevant = this.#listsOf(requester)
-      .flatMap((own) => [...own.values()].flatMap((entries) => [...entries]))
-      .filter(
-        (entry) =>
-          entry.resourceType === RESOURCES[resource] &&
-          isFrom(entry, requester) &&
-          (entry.operation === OPERATIONS[operation] || entry.operation === OPERATIONS.all),
-      )
+    const lists = this.#listsOf(requester)
+    const isRelevant = (entry: AccessControlEntryRecord): boolean =>
+      entry.resourceType === RESOURCES[resource] &&
+      (entry.operation === OPERATIONS[operation] || entry.operation === OPERATIONS.all) &&
+      isFrom(entry, requester)
     const names = new Set<string>()
     const prefixes = new Set<string>()
-    for (const entry of relevant) {
-      if (entry.permissionType === DENY)
+    for (const entry of entriesIn(lists)) {
+      if (entry.permissionType === DENY && isRelevant(entry))
         (isPrefix(entry) ? prefixes : names).add(entry.resourceName)
     }
     if (names.has(WILDCARD)) return false
     const lengths = [...new Set(Array.from(prefixes, ({ length }) => length))]
-    return relevant.some((allowed) => {
+    for (const allowed of entriesIn(lists)) {
       const { permissionType, resourceName: name } = allowed
-      if (permissionType === DENY) return false
+      if (permissionType === DENY || !isRelevant(allowed)) continue
       if (!isPrefix(allowed) && name === WILDCARD) return true
-      if (!isPrefix(allowed) && names.has(name)) return false
-      return !lengths.some((length) => prefixes.has(name.slice(0, length)))
-    })
+      if (!isPrefix(allowed) && names.has(name)) continue
+      if (!lengths.some((length) => prefixes.has(name.slice(0, length)))) return true
+    }
+    return false
   }
+}
+
+function* entriesIn(
+  lists: readonly ReadonlyMap<string, ReadonlySet<AccessControlEntryRecord>>[],
+): Generator<AccessControlEntryRecord, void, void> {
+  for (const own of lists)
+    for (const entries of own.values()) for (const entry of entries) yield entry
 }
 
 function keyOf(pattern: 'literal' | 'prefixed', resourceType: number, name: string): string {

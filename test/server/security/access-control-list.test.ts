@@ -170,3 +170,17 @@ it('a look-up reads no entry of another user', () => {
   expect(list.allowsAny(requester, 'read', 'topic')).toBe(true)
   expect(reads).toBeLessThanOrEqual(4)
 })
+
+it('the search for any right ends at the first that is not denied', () => {
+  let reads = 0
+  const entries = Array.from({ length: 100 }, (_, i) => ({
+    ...entry({ resourceName: `t${i}` }),
+    get host() {
+      reads++
+      return '*'
+    },
+  }))
+  const requester = { principal: 'User:ada', host: '10.0.0.7' }
+  expect(new AccessControlList(entries).allowsAny(requester, 'read', 'topic')).toBe(true)
+  expect(reads).toBeLessThanOrEqual(2)
+})
