@@ -250,6 +250,16 @@ export const ATTACKS_ON_A_MOUNT: readonly Attack[] = [
     run: firstFetch(0),
   },
   {
+    name: 'a first fetch behind 300,000 batches and a damaged snapshot, read-only after a kill',
+    readOnly: true,
+    beforeKill: async (port, root) => {
+      await sameBatches(port)
+      await rollAndRemove(port, root, /snapshot$/)
+      writeFileSync(join(root, 't-0', '00000000000000300001.snapshot'), 'damaged')
+    },
+    run: firstFetch(0),
+  },
+  {
     name: 'a search in a batch whose damaged size claims 200 MB, read-only',
     readOnly: true,
     beforeKill: async (port, root) => {

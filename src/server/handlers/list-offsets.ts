@@ -67,7 +67,11 @@ export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
         if (typeof partition === 'string') return refused(wanted, partition)
         if (connection.isClosed || performance.now() > endMs)
           return refused(wanted, 'REQUEST_TIMED_OUT')
-        return yield* lookup(request, wanted, partition, { apiVersion, codecs })
+        try {
+          return yield* lookup(request, wanted, partition, { apiVersion, codecs })
+        } catch (error) {
+          return refused(wanted, errorNameOf(error))
+        }
       }
       const answerAll = function* (): Steps<ListOffsetsResponse> {
         for (const { name, partitions } of request.topics) {
@@ -154,15 +158,10 @@ function* lookup(
     return refused(wanted, apiVersion < 5 ? 'LEADER_NOT_AVAILABLE' : 'OFFSET_NOT_AVAILABLE')
   }
   if (timestamp === LATEST_TIMESTAMP) return found(bound, -1n, leaderEpoch)
-  try {
-    const place = yield* log.offsetForTimestampInSteps(timestamp, codecs)
-    // A record that the reader's isolation hides is not found; special targets are returned as they are.
-    if (place === undefined || (timestamp >= 0n && place.offset >= bound))
-      return found(-1n, -1n, -1)
-    return found(place.offset, place.timestamp, place.leaderEpoch ?? -1)
-  } catch (error) {
-    return refused(wanted, errorNameOf(error))
-  }
+  const place = yield* log.offsetForTimestampInSteps(timestamp, codecs)
+  // A record that the reader's isolation hides is not found; special targets are returned as they are.
+  if (place === undefined || (timestamp >= 0n && place.offset >= bound)) return found(-1n, -1n, -1)
+  return found(place.offset, place.timestamp, place.leaderEpoch ?? -1)
 }
 
 function refused(

@@ -1,3 +1,4 @@
+import { KafkatsError } from '../../errors.ts'
 import type { ErrorName } from '../../error-codes.ts'
 import type { Isolation } from '../../storage/index.ts'
 import { type InLane, inOwnTurn, mapInSlices } from '../network/slices.ts'
@@ -81,7 +82,13 @@ function endOf(
   if (!('log' in partition) || !replicas.walks.hasProducers(partition.log)) return undefined
   const { log } = partition
   if (isolation === 'log_end') return log.logEndOffset
-  return isolation === 'read_committed' ? log.lastStableOffset : log.highWatermark
+  try {
+    return isolation === 'read_committed' ? log.lastStableOffset : log.highWatermark
+  } catch (error) {
+    // The read meets the same damage.
+    if (error instanceof KafkatsError) return undefined
+    throw error
+  }
 }
 
 /**

@@ -5,6 +5,8 @@ import { stepsInTurns } from '../start/turns.ts'
 
 /** So many take about 10 ms. */
 const OFFSETS_AT_ONCE = 10_000n
+/** Of a replay of so many. It takes more if the snapshot that it counts on turns out to be damaged. */
+const REPLAY_STEPS = 50
 /** Of transaction indexes; to open one counts like ten. */
 const ENTRIES_A_STEP = 5000
 const ENTRIES_A_SEGMENT = 10
@@ -24,7 +26,8 @@ export class LongWalks {
     if (unreplayedOffsets === 0n) return true
     // Without a snapshot the replay begins at the log start, which may lie deep in a segment.
     if (!this.#reaches(log, log.logStartOffset)) return false
-    if (unreplayedOffsets <= OFFSETS_AT_ONCE) return true
+    if (unreplayedOffsets <= OFFSETS_AT_ONCE && isShort(log.loadProducerState(), REPLAY_STEPS))
+      return true
     this.#begin(log, log.loadProducerState())
     return false
   }
@@ -88,10 +91,11 @@ function* walkPast(segment: Log['segments'][number], offset: bigint, end: bigint
   yield* segment.approach(end)
 }
 
-/** Whether a walk ends, or fails, within two steps. Otherwise it is given up. */
-function isShort(walk: Steps<void>): boolean {
+/** Whether a walk ends, or fails, within so many steps. Otherwise it is given up. */
+function isShort(walk: Steps<void>, steps = 2): boolean {
   try {
-    return walk.next().done === true || walk.next().done === true
+    for (let step = 0; step < steps; step++) if (walk.next().done === true) return true
+    return false
   } catch (error) {
     if (error instanceof KafkatsError) return true
     throw error

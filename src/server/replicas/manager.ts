@@ -458,43 +458,49 @@ export class ReplicaManager {
     const { log } = partition
     const epochError = checkLeaderEpoch(request.currentLeaderEpoch, partition.leaderEpoch)
     if (epochError !== undefined) return failedRead(epochError)
-    if (!this.walks.canRead(log, fetchOffset, isolation))
-      return failedRead('NOT_LEADER_OR_FOLLOWER')
-    const { highWatermark, lastStableOffset, logStartOffset } = log
-    const result = (
-      found: Pick<ReadResult, 'data' | 'divergingEpoch' | 'preferredReadReplica'>,
-    ): ReadResult => ({
-      errorCode: 0,
-      highWatermark,
-      lastStableOffset,
-      logStartOffset,
-      data: found.data,
-      divergingEpoch: found.divergingEpoch,
-      preferredReadReplica: found.preferredReadReplica,
-    })
-    const preferredReadReplica =
-      request.rackId === undefined
-        ? undefined
-        : partition.followers?.nearestTo(request.rackId, fetchOffset)
-    if (preferredReadReplica !== undefined) return result({ preferredReadReplica })
     try {
-      if (request.lastFetchedEpoch >= 0) {
-        const end = endOffsetForEpoch(partition, request.lastFetchedEpoch)
-        if (end === undefined || fetchOffset < logStartOffset) {
-          return failedRead('OFFSET_OUT_OF_RANGE')
-        }
-        if (end.epoch < request.lastFetchedEpoch || end.endOffset < fetchOffset) {
-          return result({ divergingEpoch: end })
-        }
-      }
-      const { maxBytes, minOneMessage } = request
-      const options = { maxBytes, minOneMessage, isolation, unpacks: false }
-      return result({ data: log.read(fetchOffset, options) })
+      return this.walks.canRead(log, fetchOffset, isolation)
+        ? readLog(request)
+        : failedRead('NOT_LEADER_OR_FOLLOWER')
     } catch (error) {
       if (error instanceof StorageIoError) this.onReadFailure(partition, error)
       return failedRead(errorNameOf(error))
     }
   }
+}
+
+function readLog(request: ReadRequest): ReadResult {
+  const { partition, fetchOffset, isolation } = request
+  const { log } = partition
+  const { highWatermark, lastStableOffset, logStartOffset } = log
+  const result = (
+    found: Pick<ReadResult, 'data' | 'divergingEpoch' | 'preferredReadReplica'>,
+  ): ReadResult => ({
+    errorCode: 0,
+    highWatermark,
+    lastStableOffset,
+    logStartOffset,
+    data: found.data,
+    divergingEpoch: found.divergingEpoch,
+    preferredReadReplica: found.preferredReadReplica,
+  })
+  const preferredReadReplica =
+    request.rackId === undefined
+      ? undefined
+      : partition.followers?.nearestTo(request.rackId, fetchOffset)
+  if (preferredReadReplica !== undefined) return result({ preferredReadReplica })
+  if (request.lastFetchedEpoch >= 0) {
+    const end = endOffsetForEpoch(partition, request.lastFetchedEpoch)
+    if (end === undefined || fetchOffset < logStartOffset) {
+      return failedRead('OFFSET_OUT_OF_RANGE')
+    }
+    if (end.epoch < request.lastFetchedEpoch || end.endOffset < fetchOffset) {
+      return result({ divergingEpoch: end })
+    }
+  }
+  const { maxBytes, minOneMessage } = request
+  const options = { maxBytes, minOneMessage, isolation, unpacks: false }
+  return result({ data: log.read(fetchOffset, options) })
 }
 
 function logAppendOf(

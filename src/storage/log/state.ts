@@ -103,13 +103,15 @@ export class LogState {
     return this.#producerState
   }
 
-  /** How many offsets {@link producerState} has to replay after the newest snapshot, and one for each producer in that; 0 once it is loaded. */
+  /** How many offsets {@link producerState} has to replay after the newest snapshot, and one for each producer in that; 0 only once it is loaded. */
   get unreplayedOffsets(): bigint {
     if (this.#producerStateIsLoaded) return 0n
     const { latestSnapshotOffset = this.#logStartOffset, latestSnapshotCount } = this.#producerState
     const isUsable = this.#replay === undefined && latestSnapshotOffset <= this.logEndOffset
     const from = isUsable ? latestSnapshotOffset : this.#logStartOffset
-    return this.logEndOffset - from + BigInt(latestSnapshotCount)
+    const count = this.logEndOffset - from + BigInt(latestSnapshotCount)
+    // Even an empty snapshot may turn out to be damaged.
+    return count > 0n ? count : 1n
   }
 
   /** Several may do these steps at the same time. They throw once, and the state then has what came before the damage. */

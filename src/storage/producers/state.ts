@@ -465,9 +465,11 @@ export class ProducerState {
         this.#mapEndOffset = offset
         return
       } catch (error) {
-        if (!(error instanceof CorruptSnapshotError || error instanceof UnsupportedVersionError)) {
-          throw error
-        }
+        const isDamage =
+          error instanceof CorruptSnapshotError || error instanceof UnsupportedVersionError
+        // A writer would remove a file that may be sound.
+        const isPassedOver = this.#options.readOnly === true && error instanceof StorageIoError
+        if (!isDamage && !isPassedOver) throw error
         this.#clear()
         this.#removeSnapshot(offset) // an older one, or the log itself, holds the same
       }
