@@ -7,6 +7,7 @@ import type { GroupCoordinator } from '../groups/coordinator.ts'
 import type { MetadataImage } from '../../cluster/metadata/image.ts'
 import type { ProducerIdManager } from '../replicas/producer-id-manager.ts'
 import { TransactionCompletion, type MarkerHold } from './completion.ts'
+import { coordinatorError } from '../replicas/coordinator-append.ts'
 import {
   addPartitions,
   complete,
@@ -430,6 +431,8 @@ export class TransactionCoordinator {
     const before = this.#table.get(partition, next.transactionalId)
     const addedBytes = sizeOfTransaction(next) - sizeOfTransaction(before)
     if (addedBytes > 0 && this.#table.bytes + addedBytes > this.#maxBytes) return 'POLICY_VIOLATION'
+    if (addedBytes > 0 && this.#table.log.isTooLarge(partition, next))
+      return coordinatorError('MESSAGE_TOO_LARGE')
     const error = this.#table.log.append(partition, transactionRecord(next, this.level))
     if (error === undefined) this.#table.set(partition, next)
     return error

@@ -8,6 +8,7 @@ import { coordinatorAppendError, coordinatorError } from '../replicas/coordinato
 import type { PartitionAppends } from '../replicas/manager.ts'
 import { weightOf } from '../groups/load-slices.ts'
 import { readTransaction, type ReadTransaction } from './records.ts'
+import type { Transaction } from './transaction.ts'
 
 export const TRANSACTIONS_TOPIC = '__transaction_state'
 
@@ -57,6 +58,14 @@ export class TransactionLog {
   coordinatorEpoch(partition: number): number {
     const target = this.#replicas.partition(TRANSACTIONS_TOPIC, partition)
     return typeof target === 'string' ? -1 : target.leaderEpoch
+  }
+
+  /** Whether the names of the topics alone are more than a batch may have. A record of megabytes takes long to write. */
+  isTooLarge(partition: number, { partitions }: Transaction): boolean {
+    const target = this.#replicas.partition(TRANSACTIONS_TOPIC, partition)
+    let bytes = 0
+    for (const topic of partitions.keys()) bytes += topic.length
+    return typeof target !== 'string' && bytes > target.log.config.maxMessageBytes
   }
 
   /** Appends one record as one batch. @returns the error for the client, undefined if the record is in the log */

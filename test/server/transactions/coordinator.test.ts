@@ -1,4 +1,5 @@
-import { afterEach, describe, expect, it, vi } from 'vitest'
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { TransactionLog } from '../../../src/server/transactions/log.ts'
 import { ProducerLimit } from '../../../src/server/replicas/producer-limit.ts'
 import { writeTransactionRecord } from '../../../src/protocol/coordinator-record.ts'
 import { ZERO_UUID } from '../../../src/protocol/reader.ts'
@@ -494,4 +495,27 @@ it('at the limit of producers a marker is written only for one that the partitio
   expect([log.logEndOffset, log.producerState.size]).toEqual([1n, 1])
   end(made, 't', producer)
   expect(made.values('orders', 0, 'read_committed')).toEqual(['x'])
+})
+
+it('a transaction whose names do not fit a batch is refused before its record is made', () => {
+  const made = harness()
+  begin(made, 't')
+  const append = vi.spyOn(TransactionLog.prototype, 'append')
+  onTestFinished(() => append.mockRestore())
+  const add = (length: number): string => {
+    const names = Array.from({ length }, (_, i) => `${i}`.padStart(249, 't'))
+    const partitions = new Map(names.map((name) => [name, new Set([0])]))
+    return made.coordinator.addPartitions('t', {
+      ...stateOf(made, 't'),
+      partitions,
+      clientVersion: 2,
+    })
+  }
+  // The second is too large only with its partitions.
+  expect([add(4300), add(4200), add(4000)]).toEqual([
+    'UNKNOWN_SERVER_ERROR',
+    'UNKNOWN_SERVER_ERROR',
+    'NONE',
+  ])
+  expect(append).toHaveBeenCalledTimes(2)
 })
