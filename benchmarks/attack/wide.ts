@@ -1,14 +1,107 @@
+import { strict as assert } from 'node:assert'
+import { type AddressInfo, createServer } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { APIS } from '../../src/protocol/api-keys.ts'
+import { readRequestStart, writeResponse } from '../../src/protocol/frame.ts'
+import type { Message } from '../../src/protocol/message.ts'
+import { API_VERSIONS_RESPONSE } from '../../src/protocol/messages/api-versions-response.ts'
 import { FETCH_REQUEST } from '../../src/protocol/messages/fetch-request.ts'
 import { METADATA_REQUEST } from '../../src/protocol/messages/metadata-request.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
-import { type Attack, connectAll, createWide, fetchOf, fill, range } from './attacks.ts'
+import type { MiniController } from '../../test/support/kafka/mini-controller.ts'
+import {
+  type Attack,
+  batch,
+  connectAll,
+  createTopics,
+  createWide,
+  fetchOf,
+  fill,
+  range,
+} from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
 import { FETCH } from './exchanges.ts'
 
 const PARTITIONS = 10_000
 
-/** Attacks on one topic with as many partitions as a request may create. */
+/** The controllers change something when the attacker has created the topic `go`. */
+function onGo(controller: MiniController, change: () => void): void {
+  const timer = setInterval(() => {
+    if (!controller.creations.some(({ name }) => name === 'go')) return
+    clearInterval(timer)
+    change()
+  }, 50).unref()
+}
+
+/** Broker 3 has so many small batches in each partition, from the topic `go` on. */
+function addLeader(controller: MiniController, batchCount: number): void {
+  const batches = range(batchCount).map((offset) => {
+    const bytes = batch(10)
+    bytes.writeBigInt64BE(BigInt(offset))
+    bytes.writeInt32BE(0, 12)
+    return bytes
+  })
+  const all = Buffer.concat(batches)
+  let end = 0n
+  onGo(controller, () => (end = BigInt(batchCount)))
+  const answer = async (frame: Buffer): Promise<Buffer> => {
+    const { api, header, reader } = readRequestStart(frame)
+    const { requestApiVersion: apiVersion, correlationId } = header
+    const respond = <T>(message: Message<T>, value: T): Buffer =>
+      Buffer.concat(writeResponse(message, { apiVersion, correlationId }, value).chunks as Buffer[])
+    if (api !== APIS.Fetch) {
+      const apiKeys = [{ apiKey: APIS.Fetch.key, minVersion: 4, maxVersion: 17 }]
+      return respond(API_VERSIONS_RESPONSE, { errorCode: 0, apiKeys })
+    }
+    await sleep(500)
+    const responses = FETCH.request.read(reader, apiVersion).topics.map((topic) => ({
+      topicId: topic.topicId,
+      partitions: topic.partitions.map(({ partition: partitionIndex, fetchOffset }) => {
+        const records = fetchOffset < end ? all : null
+        return { partitionIndex, errorCode: 0, highWatermark: end, records }
+      }),
+    }))
+    return respond(FETCH.response, { errorCode: 0, responses })
+  }
+  const server = createServer((socket) => {
+    let received = Buffer.alloc(0)
+    socket.on('error', () => undefined)
+    socket.on('data', (chunk) => {
+      received = Buffer.concat([received, chunk])
+      if (received.length < 4 || received.length < 4 + received.readInt32BE(0)) return
+      void answer(received.subarray(4)).then((bytes) => socket.write(bytes))
+      received = Buffer.alloc(0)
+    })
+  })
+  server.unref().listen(0, '127.0.0.1', () => {
+    controller.addBroker(3, (server.address() as AddressInfo).port)
+  })
+}
+
+/** The broker follows broker 3 in each partition of `wide`. */
+function following(partitions: number, batchCount: number): Omit<Attack, 'name'> {
+  return {
+    cluster: (controller) => {
+      addLeader(controller, batchCount)
+      controller.createTopic('wide', [3, 2], undefined, partitions)
+    },
+    run: async (port) => {
+      await createTopics(port, ['go'])
+      const startedAt = performance.now()
+      const client = await AttackClient.connect(port)
+      const last = fetchOf('wide', [partitions - 1])
+      for (;;) {
+        const copied = (await client.call(FETCH, 12, last))?.responses[0]?.partitions[0]
+        assert(copied !== undefined)
+        if (copied.highWatermark === BigInt(batchCount)) break
+        await sleep(200)
+      }
+      return `copied after ${(performance.now() - startedAt).toFixed(0)} ms`
+    },
+  }
+}
+
+/** Attacks on one topic with as many partitions as a request may create, and on a broker of a cluster. */
 export const ATTACKS_ON_A_WIDE_TOPIC: readonly Attack[] = [
   {
     name: 'a fetch of 10,000 partitions with records, from the beginning, ten times',
@@ -78,5 +171,10 @@ export const ATTACKS_ON_A_WIDE_TOPIC: readonly Attack[] = [
       const ms = (await Promise.all(waits)).toSorted((a, b) => a - b)
       return `answered after ${ms[0]?.toFixed(0)} to ${ms.at(-1)?.toFixed(0)} ms`
     },
+  },
+  { name: 'a leader with a record for each of 4000 followed partitions', ...following(4000, 1) },
+  {
+    name: 'a leader with 25,000 small batches in four followed partitions',
+    ...following(4, 25_000),
   },
 ]

@@ -12,6 +12,7 @@ import { messageOf } from '../system-errors.ts'
 import { CorruptBatchError, KafkatsError, StorageIoError } from '../errors.ts'
 import type { PartitionData } from '../protocol/messages/fetch-response.ts'
 import type { BrokerConfig } from '../server/config/broker-config.ts'
+import { TURNS } from '../server/network/turns.ts'
 import type { ReplicaManager } from '../server/replicas/manager.ts'
 import { partitionKey } from '../server/replicas/partition.ts'
 import { minInsyncReplicas } from '../server/replicas/min-insync-replicas.ts'
@@ -22,6 +23,8 @@ import type { IsrChanges } from './isr-changes.ts'
 import { type IsrChange, LedPartition } from './led-partition.ts'
 import type { LeaderLinks } from './leader-links.ts'
 import type { ClusterImage } from './metadata.ts'
+
+const COPYING = TURNS.lane('copying')
 
 export interface RolesOptions {
   readonly nodeId: number
@@ -134,6 +137,7 @@ export class Roles {
       bytesPerSecond: undefined,
       onBytes: () => undefined,
       onStale: () => undefined,
+      pause: () => (COPYING.mayGoOn() ? undefined : new Promise((goOn) => COPYING.wait(goOn))),
     })
     const maxLagMs = options.config.number('replica.lag.time.max.ms')
     this.#lagTimer = setInterval(() => {

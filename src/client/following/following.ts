@@ -9,12 +9,15 @@ import {
   type KafkatsError,
 } from '../../errors.ts'
 import type { PartitionData } from '../../protocol/messages/fetch-response.ts'
+import { batchesIn } from '../../records/batches.ts'
 import { Bell } from './bell.ts'
 import { divergingEpochOf, type PartitionCopy } from './partition-copy.ts'
 import { type CopyEnd, fetchFollowing, type ReplicaIdentity } from './replica-fetch.ts'
 
 const MAX_BYTES = 8 * 1024 * 1024
 const PARTITION_MAX_BYTES = 2 * 1024 * 1024
+/** A partition's answer may have 30,000. */
+const BATCHES_AT_ONCE = 200
 const WAIT_MS = 500
 const FIRST_RETRY_MS = 250
 const LAST_RETRY_MS = 5000
@@ -64,6 +67,8 @@ export interface FollowingOptions {
   readonly onBytes: (bytes: number) => void
   /** A partition fails, so that the leaders may have changed. */
   readonly onStale: () => void
+  /** Asked before each piece of an answer. Returns what to wait for if other work is to have a turn. */
+  readonly pause?: (() => Promise<void> | undefined) | undefined
 }
 
 /** Follows the leaders of partitions: one connection and one request at a time for each broker, with all that it leads. */
@@ -205,8 +210,23 @@ export class Following {
     for (const [index, followed] of due.entries()) {
       const answer = answers[index]
       const end = ends[index]
-      if (answer === undefined || end === undefined || !this.#isAt(followed, end)) continue
-      bytes += await this.#take(followed, answer)
+      if (answer === undefined || end === undefined) continue
+      bytes += await this.#takeInPieces(followed, answer, end)
+    }
+    return bytes
+  }
+
+  async #takeInPieces(followed: Followed, answer: PartitionData, asked: CopyEnd): Promise<number> {
+    let end = asked
+    let bytes = 0
+    for (const piece of piecesOf(answer)) {
+      const paused = this.#options.pause?.()
+      if (paused !== undefined) await paused
+      if (this.#isStopped || !this.#isAt(followed, end)) break
+      const taken = await this.#take(followed, piece)
+      if (taken === 0) break
+      bytes += taken
+      end = { ...end, fetchOffset: followed.copy.log.logEndOffset }
     }
     return bytes
   }
@@ -305,6 +325,30 @@ export class Following {
       await this.#bell.wait(this.#freeAt - performance.now())
     }
   }
+}
+
+/** The answers that a leader would have given to fetches of few batches each. */
+function* piecesOf(answer: PartitionData): Generator<PartitionData, void, void> {
+  const { records } = answer
+  if (!Buffer.isBuffer(records)) {
+    yield answer
+    return
+  }
+  let [from, to, count] = [0, 0, 0]
+  try {
+    for (const { sizeInBytes } of batchesIn(records)) {
+      if (count > 0 && count % BATCHES_AT_ONCE === 0) {
+        yield { ...answer, records: records.subarray(from, to) }
+        from = to
+      }
+      to += sizeInBytes
+      count++
+    }
+  } catch (error) {
+    // The copy refuses the last piece.
+    if (!(error instanceof CorruptBatchError)) throw error
+  }
+  yield from === 0 ? answer : { ...answer, records: records.subarray(from) }
 }
 
 /** A problem of the cluster or the way to it: it may pass, and what is in the mirror is right. */

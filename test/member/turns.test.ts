@@ -1,0 +1,67 @@
+import { expect, test, vi } from 'vitest'
+import { PartitionCopy } from '../../src/client/following/partition-copy.ts'
+import { LeaderLinks } from '../../src/member/leader-links.ts'
+import type { FetchRequest } from '../../src/protocol/messages/fetch-request.ts'
+import { batchesIn } from '../../src/records/batches.ts'
+import type { Broker } from '../../src/server/broker.ts'
+import { atEndOfTest } from '../support/cleanup.ts'
+import { NODE, recordAt, started } from '../support/kafka/mini-cluster.ts'
+import { MiniController } from '../support/kafka/mini-controller.ts'
+
+const range = (count: number): number[] => Array.from({ length: count }, (_, i) => i)
+
+/** Counts pieces of work, each of which moves the broker's time on by a millisecond. */
+function meter(): { readonly count: (pieces?: number) => void; readonly mostInATurn: number } {
+  let [all, inTurn] = [0, 0]
+  const now = performance.now.bind(performance)
+  const time = vi.spyOn(performance, 'now').mockImplementation(() => now() + all)
+  atEndOfTest(() => time.mockRestore())
+  const counted = {
+    mostInATurn: 0,
+    count: (pieces = 1): void => {
+      if (inTurn === 0) setImmediate(() => (inTurn = 0))
+      all += pieces
+      inTurn += pieces
+      counted.mostInATurn = Math.max(counted.mostInATurn, inTurn)
+    },
+  }
+  return counted
+}
+
+/** Beside broker 3, which stays in sync without fetching. */
+async function member(): Promise<{ controller: MiniController; broker: Broker }> {
+  const controller = await MiniController.start()
+  controller.addBroker(3, 1)
+  const brokerConfig = { 'broker.heartbeat.interval.ms': '50', 'replica.lag.time.max.ms': '600000' }
+  return { controller, broker: await started(controller, { brokerConfig }) }
+}
+
+test.each([
+  { partitions: 50, batches: 1, most: 10 },
+  { partitions: 1, batches: 1500, most: 600 },
+])('copies $batches batches of $partitions partitions in turns', async (sizes) => {
+  const { controller, broker } = await member()
+  const records = Buffer.concat(range(sizes.batches).map((offset) => recordAt(BigInt(offset))))
+  const highWatermark = BigInt(sizes.batches)
+  using ask = vi.spyOn(LeaderLinks.prototype, 'ask')
+  ask.mockImplementationOnce((_leader, _exchange, request) => {
+    const responses = (request as FetchRequest).topics.map(({ topicId, partitions }) => ({
+      topicId,
+      partitions: partitions.map(({ partition: partitionIndex }) => {
+        return { partitionIndex, errorCode: 0, highWatermark, records }
+      }),
+    }))
+    return Promise.resolve({ responses })
+  })
+  const work = meter()
+  using prepare = vi.spyOn(PartitionCopy.prototype, 'prepare').mockImplementation((data) => {
+    work.count([...batchesIn(data.records as Buffer)].length)
+    return undefined
+  })
+  controller.createTopic('orders', [3, NODE], undefined, sizes.partitions)
+  const copied = (): unknown =>
+    Array.from(broker.logs.logs.values(), ({ log }) => log.highWatermark)
+  await expect.poll(copied).toEqual(range(sizes.partitions).map(() => highWatermark))
+  expect(prepare).toHaveBeenCalled()
+  expect(work.mostInATurn).toBeLessThanOrEqual(sizes.most)
+})
