@@ -33,6 +33,12 @@ function onGo(controller: MiniController, change: () => void): void {
   }, 50).unref()
 }
 
+async function go(port: number): Promise<string> {
+  await createTopics(port, ['go'])
+  await sleep(8000)
+  return 'done'
+}
+
 /** Broker 3 has so many small batches in each partition, from the topic `go` on. */
 function addLeader(controller: MiniController, batchCount: number): void {
   const batches = range(batchCount).map((offset) => {
@@ -176,5 +182,15 @@ export const ATTACKS_ON_A_WIDE_TOPIC: readonly Attack[] = [
   {
     name: 'a leader with 25,000 small batches in four followed partitions',
     ...following(4, 25_000),
+  },
+  {
+    name: 'five topics of 10,000 partitions that other brokers get at once',
+    cluster: (controller) => {
+      controller.addBroker(3, 1)
+      onGo(controller, () => {
+        for (const i of range(5)) controller.createTopic(`wide-${i}`, [3], undefined, PARTITIONS)
+      })
+    },
+    run: go,
   },
 ]

@@ -9,6 +9,7 @@ import { DESCRIBE_CLUSTER_RESPONSE } from '../protocol/messages/describe-cluster
 import type { FetchResponse, PartitionData } from '../protocol/messages/fetch-response.ts'
 import { FETCH_SNAPSHOT_REQUEST } from '../protocol/messages/fetch-snapshot-request.ts'
 import { FETCH_SNAPSHOT_RESPONSE } from '../protocol/messages/fetch-snapshot-response.ts'
+import { inOneGo, type Steps } from '../storage/index.ts'
 import type { Credentials } from './credentials.ts'
 import { FETCH_BY_ID } from './exchanges.ts'
 import { type Address, NodeConnection } from './node-connection.ts'
@@ -19,6 +20,8 @@ export interface ObserverOptions extends Credentials {
   readonly controllers: readonly Address[]
   /** How long {@link MetadataObserver.open} waits for a controller that leads; 5 seconds by default. */
   readonly giveUpMs?: number | undefined
+  /** Does the steps that replay an answer or a snapshot; without a pause by default. */
+  readonly replay?: ((steps: Steps<void>) => void | Promise<void>) | undefined
 }
 
 const DESCRIBE_CLUSTER = {
@@ -218,11 +221,16 @@ export class MetadataObserver {
         `the controllers lost committed metadata: ${node.address} ends at offset ${end.offset} in epoch ${end.epoch}, ${this.#log.committed.offset} was committed`,
       )
     }
-    this.#append(data)
+    await this.#append(data)
   }
 
-  #append({ records, highWatermark }: PartitionData): void {
-    this.#log.append(Buffer.isBuffer(records) ? records : Buffer.alloc(0), highWatermark)
+  #replay(steps: Steps<void>): void | Promise<void> {
+    return (this.#options.replay ?? inOneGo)(steps)
+  }
+
+  async #append({ records, highWatermark }: PartitionData): Promise<void> {
+    const bytes = Buffer.isBuffer(records) ? records : Buffer.alloc(0)
+    await this.#replay(this.#log.appendInSteps(bytes, highWatermark))
     const { offset } = this.#log.committed
     this.#isCurrent ||= highWatermark > 0n && offset >= highWatermark
     this.#failure = undefined
@@ -297,7 +305,7 @@ export class MetadataObserver {
       position += read
       if (position >= size || read === 0n) break
     }
-    this.#log.restart(Buffer.concat(parts), end)
+    await this.#replay(this.#log.restartInSteps(Buffer.concat(parts), end))
   }
 }
 

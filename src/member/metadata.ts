@@ -53,6 +53,7 @@ export class ObservedMetadata implements MetadataStore {
   #published: ClusterImage
   #state: MetadataState
   #changes: number
+  #lastOffset: bigint
   #onPublish: (now: ClusterImage) => Steps<void> | undefined = () => undefined
   #following: Promise<void> | undefined
   #isClosed = false
@@ -69,6 +70,7 @@ export class ObservedMetadata implements MetadataStore {
     this.#onFailure = onFailure
     this.#state = observer.log.state
     this.#changes = this.#state.changes
+    this.#lastOffset = observer.log.committed.offset - 1n
     this.#published = this.#imageNow()
   }
 
@@ -80,7 +82,10 @@ export class ObservedMetadata implements MetadataStore {
       readonly onFailure: (error: unknown) => void
     },
   ): Promise<ObservedMetadata> {
-    const observer = await MetadataObserver.open(options)
+    const observer = await MetadataObserver.open({
+      ...options,
+      replay: (steps) => stepsInTurns(steps, () => false),
+    })
     return new ObservedMetadata(observer, options.nodeId, options.onFailure)
   }
 
@@ -96,7 +101,8 @@ export class ObservedMetadata implements MetadataStore {
    */
   publishTo(onPublish: (now: ClusterImage) => Steps<void> | undefined): void {
     this.#onPublish = onPublish
-    const steps = this.#publish()
+    // The observer may be in the middle of a change.
+    const steps = onPublish(this.#published)
     if (steps !== undefined) inOneGo(steps)
   }
 
@@ -113,7 +119,7 @@ export class ObservedMetadata implements MetadataStore {
   }
 
   get lastOffset(): bigint {
-    return this.#observer.log.committed.offset - 1n
+    return this.#lastOffset
   }
 
   /** Of the controllers that have registered; those before Kafka 3.7 do not. */
@@ -148,8 +154,9 @@ export class ObservedMetadata implements MetadataStore {
     while (!this.#isClosed) {
       try {
         await this.#observer.advance()
-        const { state } = this.#observer.log
+        const { state, committed } = this.#observer.log
         const { changes } = state
+        this.#lastOffset = committed.offset - 1n
         // An answer that comes while the broker stops is nobody's any more.
         if (this.#isClosed || (state === this.#state && changes === this.#changes)) continue
         const steps = this.#publish()

@@ -1,5 +1,6 @@
 import { expect, test, vi } from 'vitest'
 import { PartitionCopy } from '../../src/client/following/partition-copy.ts'
+import { MetadataState } from '../../src/cluster/metadata/state.ts'
 import { LeaderLinks } from '../../src/member/leader-links.ts'
 import type { FetchRequest } from '../../src/protocol/messages/fetch-request.ts'
 import { batchesIn } from '../../src/records/batches.ts'
@@ -64,4 +65,26 @@ test.each([
   await expect.poll(copied).toEqual(range(sizes.partitions).map(() => highWatermark))
   expect(prepare).toHaveBeenCalled()
   expect(work.mostInATurn).toBeLessThanOrEqual(sizes.most)
+})
+
+test('replays a large change of the metadata in turns, and shows it as a whole', async () => {
+  const { controller, broker } = await member()
+  const { metadata } = broker.services
+  const work = meter()
+  let isShownEarly = false
+  const replay = vi.spyOn(MetadataState.prototype, 'replay')
+  atEndOfTest(() => replay.mockRestore())
+  const firstOffset = controller.write()
+  replay.mockImplementation(function (this: MetadataState, record) {
+    work.count()
+    isShownEarly ||=
+      metadata.image.topics.has('orders') || (metadata.lastOffset ?? 0n) >= firstOffset
+    const counting = replay.getMockImplementation() ?? expect.fail('no mock')
+    replay.mockReset().call(this, record)
+    replay.mockImplementation(counting)
+  })
+  controller.createTopic('orders', [3], undefined, 300)
+  await expect.poll(() => metadata.image.topics.get('orders')?.partitions.length).toBe(300)
+  expect(work.mostInATurn).toBeLessThan(10)
+  expect(isShownEarly).toBe(false)
 })

@@ -1,6 +1,7 @@
 import { CorruptSnapshotError } from '../../errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { batchesIn } from '../../records/batches.ts'
+import { inOneGo, type Steps } from '../../storage/index.ts'
 import { checkedBatch } from './file.ts'
 import { isSnapshotFooter } from './kraft-control.ts'
 import type { NewerRecords } from './newer-records.ts'
@@ -50,13 +51,19 @@ export class ObservedLog {
    * @throws CorruptBatchError
    */
   append(records: Buffer, highWatermark: bigint): void {
+    inOneGo(this.appendInSteps(records, highWatermark))
+  }
+
+  /** {@link append}. Between its steps the state may have a part of a change. */
+  *appendInSteps(records: Buffer, highWatermark: bigint): Steps<void> {
     for (const batch of batchesIn(Buffer.from(records))) {
       this.#uncommitted.push(checkedBatch(batch, this.end.offset))
+      yield
     }
     const isCommitted = ({ lastOffset }: Batch): boolean => lastOffset < highWatermark
     const count = this.#uncommitted.findLastIndex(isCommitted) + 1
     for (const batch of this.#uncommitted.splice(0, count)) {
-      this.#replay.add(batch)
+      yield* this.#replay.addInSteps(batch)
       this.#committed = endOf(batch)
     }
   }
@@ -81,11 +88,16 @@ export class ObservedLog {
    * @throws CorruptBatchError, CorruptSnapshotError; then nothing has changed
    */
   restart(snapshot: Buffer, end: LogEnd): void {
+    inOneGo(this.restartInSteps(snapshot, end))
+  }
+
+  /** {@link restart}. Nothing changes before its last step. */
+  *restartInSteps(snapshot: Buffer, end: LogEnd): Steps<void> {
     const replay = new MetadataReplay()
     let expected = 0n
     let isWhole = false
     for (const batch of batchesIn(snapshot)) {
-      replay.add(checkedBatch(batch, expected))
+      yield* replay.addInSteps(checkedBatch(batch, expected))
       expected = batch.lastOffset + 1n
       isWhole = isSnapshotFooter(batch)
     }
