@@ -1,6 +1,7 @@
 import { strict as assert } from 'node:assert'
 import { type AddressInfo, createServer } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { ERROR_CODES } from '../../src/error-codes.ts'
 import { APIS } from '../../src/protocol/api-keys.ts'
 import { readRequestStart, writeResponse } from '../../src/protocol/frame.ts'
 import type { Message } from '../../src/protocol/message.ts'
@@ -20,7 +21,8 @@ import {
   range,
 } from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
-import { FETCH } from './exchanges.ts'
+import { connectToCoordinators, NEW_PRODUCER } from './coordinators.ts'
+import { ADD_PARTITIONS_TO_TXN, END_TXN, FETCH, INIT_PRODUCER_ID } from './exchanges.ts'
 
 const PARTITIONS = 10_000
 
@@ -107,6 +109,30 @@ function following(partitions: number, batchCount: number): Omit<Attack, 'name'>
   }
 }
 
+/** Commits a transaction over all partitions of `wide`, and waits until its producer may begin again. */
+async function commitWide(port: number, partitions: number): Promise<string> {
+  const client = await connectToCoordinators(port)
+  const producer = { ...NEW_PRODUCER, transactionalId: 't' }
+  const { producerId = -1n, producerEpoch = -1 } =
+    (await client.call(INIT_PRODUCER_ID, 4, producer)) ?? {}
+  await client.call(ADD_PARTITIONS_TO_TXN, 3, {
+    ...{ transactions: [], v3AndBelowTransactionalId: 't' },
+    ...{ v3AndBelowProducerId: producerId, v3AndBelowProducerEpoch: producerEpoch },
+    v3AndBelowTopics: [{ name: 'wide', partitions: range(partitions) }],
+  })
+  const end = { transactionalId: 't', producerId, producerEpoch, committed: true }
+  assert.equal((await client.call(END_TXN, 3, end))?.errorCode, 0)
+  const startedAt = performance.now()
+  const { CONCURRENT_TRANSACTIONS } = ERROR_CODES
+  while (
+    (await client.call(INIT_PRODUCER_ID, 4, producer))?.errorCode === CONCURRENT_TRANSACTIONS
+  ) {
+    assert(performance.now() - startedAt < 20_000, 'not complete after 20 s')
+    await sleep(100)
+  }
+  return `complete after ${(performance.now() - startedAt).toFixed(0)} ms`
+}
+
 /** Attacks on one topic with as many partitions as a request may create, and on a broker of a cluster. */
 export const ATTACKS_ON_A_WIDE_TOPIC: readonly Attack[] = [
   {
@@ -182,6 +208,15 @@ export const ATTACKS_ON_A_WIDE_TOPIC: readonly Attack[] = [
   {
     name: 'a leader with 25,000 small batches in four followed partitions',
     ...following(4, 25_000),
+  },
+  {
+    name: 'a transaction of 13,000 partitions in a cluster',
+    diskMb: 500,
+    cluster: (controller) => {
+      controller.createTopic('__transaction_state', [2])
+      controller.createTopic('wide', [2], undefined, 13_000)
+    },
+    run: (port) => commitWide(port, 13_000),
   },
   {
     name: 'five topics of 10,000 partitions that other brokers get at once',

@@ -3,14 +3,21 @@ import { errorName, type ErrorName } from '../error-codes.ts'
 import type { WritableTxnMarker } from '../protocol/messages/write-txn-markers-request.ts'
 import type { WritableTxnMarkerResult } from '../protocol/messages/write-txn-markers-response.ts'
 import { coordinatorPartition } from '../server/groups/coordinator-partition.ts'
+import { inSlices } from '../server/network/slices.ts'
+import { TURNS } from '../server/network/turns.ts'
 import type { ReplicaManager } from '../server/replicas/manager.ts'
 import { partitionKey } from '../server/replicas/partition.ts'
+import { eachInSteps, mapInSteps } from '../server/steps.ts'
 import { TRANSACTIONS_TOPIC } from '../server/transactions/log.ts'
 import type { WriteMarkers } from '../server/transactions/markers.ts'
 import { areReplicated } from './coordinator-answers.ts'
 import { WRITE_MARKERS } from './exchanges.ts'
 import type { LeaderLinks } from './leader-links.ts'
 import { type ClusterImage, partitionsOf } from './metadata.ts'
+
+/** Of one request. A broker closes the connection above `kafkats.max.request.partitions`, which counts markers and topics, too. */
+const PARTITIONS_AT_ONCE = 2000
+const MARKING = { lane: TURNS.lane('markers') }
 
 type Places = Parameters<WriteMarkers>[1]
 /** By partition. */
@@ -29,22 +36,29 @@ export function markersToLeaders(options: {
 }): WriteMarkers {
   const { now, links, replicas } = options
   const outboxes = new Map<number, Outbox>()
-  const ask = async (leader: number, places: Places, marker: Marker): Promise<Errors> => {
+  const ask = async (
+    leader: number,
+    places: Places,
+    marker: Marker,
+    errors: Map<string, ErrorName>,
+  ): Promise<void> => {
     let outbox = outboxes.get(leader)
     if (outbox === undefined) outboxes.set(leader, (outbox = new Outbox(links, leader)))
-    const topics = places.map(({ topic, partition }) => {
-      return { name: topic, partitionIndexes: [partition] }
-    })
-    const errors = await outbox.send({ ...marker, topics })
-    return new Map(
-      places.map(({ topic, partition }) => {
+    // One piece after the other: an answer names a producer once.
+    for (let from = 0; from < places.length; from += PARTITIONS_AT_ONCE) {
+      const piece = places.slice(from, from + PARTITIONS_AT_ONCE)
+      const topics = piece.map(({ topic, partition }) => {
+        return { name: topic, partitionIndexes: [partition] }
+      })
+      const answered = await outbox.send({ ...marker, topics })
+      for (const { topic, partition } of piece) {
         const key = partitionKey(topic, partition)
-        const error = errors.get(key) ?? 'LEADER_NOT_AVAILABLE'
+        const error = answered.get(key) ?? 'LEADER_NOT_AVAILABLE'
         // Not a deleted topic: the replica has moved, or its disk has failed.
         const isMoved = error === 'UNKNOWN_TOPIC_OR_PARTITION'
-        return [key, isMoved ? 'NOT_LEADER_OR_FOLLOWER' : error]
-      }),
-    )
+        errors.set(key, isMoved ? 'NOT_LEADER_OR_FOLLOWER' : error)
+      }
+    }
   }
 
   return async ({ transactionalId, clientVersion }, places, marker) => {
@@ -54,24 +68,27 @@ export function markersToLeaders(options: {
     if (typeof partition === 'string' || !(await areReplicated(replicas, [partition]))) {
       return places.map(() => 'COORDINATOR_NOT_AVAILABLE')
     }
-    const byLeader = new Map<number, Places>()
-    for (const place of places) {
+    const byLeader = new Map<number, Places[number][]>()
+    const sort = (place: Places[number]): void => {
       const leader = partitionsOf(now(), place.topic)[place.partition]?.leader
-      if (leader !== undefined) byLeader.set(leader, [...(byLeader.get(leader) ?? []), place])
+      if (leader === undefined) return
+      const led = byLeader.get(leader) ?? []
+      byLeader.set(leader, led)
+      led.push(place)
     }
+    await inSlices(MARKING, eachInSteps(places, sort))
     const { outcome, ...known } = marker
     const sent = { ...known, transactionResult: outcome === 'COMMIT' }
-    const answers = await Promise.all(
+    const errors = new Map<string, ErrorName>()
+    await Promise.all(
       Array.from(byLeader, ([leader, led]) =>
-        ask(leader, led, { ...sent, transactionVersion: clientVersion }),
+        ask(leader, led, { ...sent, transactionVersion: clientVersion }, errors),
       ),
     )
-    const errors = new Map(answers.flatMap((each) => [...each]))
     // A topic that is not in the metadata has been deleted.
-    return places.map(
-      ({ topic, partition: of }) =>
-        errors.get(partitionKey(topic, of)) ?? 'UNKNOWN_TOPIC_OR_PARTITION',
-    )
+    const errorOf = ({ topic, partition: of }: Places[number]): ErrorName =>
+      errors.get(partitionKey(topic, of)) ?? 'UNKNOWN_TOPIC_OR_PARTITION'
+    return inSlices(MARKING, mapInSteps(places, errorOf))
   }
 }
 
@@ -106,7 +123,11 @@ class Outbox {
   async #askForAll(): Promise<void> {
     this.#isAsking = true
     while (this.#waiting.length > 0) {
-      const sent = this.#waiting.splice(0)
+      let count = 0
+      const firstLeft = this.#waiting.findIndex(
+        ({ marker }) => (count += marker.topics.length) > PARTITIONS_AT_ONCE,
+      )
+      const sent = this.#waiting.splice(0, firstLeft === -1 ? Infinity : firstLeft)
       const markers = sent.map(({ marker }) => marker)
       try {
         const answer = await this.#links.ask(this.#brokerId, WRITE_MARKERS, { markers })

@@ -2,9 +2,13 @@ import { expect, test, vi } from 'vitest'
 import { PartitionCopy } from '../../src/client/following/partition-copy.ts'
 import { MetadataState } from '../../src/cluster/metadata/state.ts'
 import { LeaderLinks } from '../../src/member/leader-links.ts'
+import { markersToLeaders } from '../../src/member/markers.ts'
+import type { ObservedMetadata } from '../../src/member/metadata.ts'
 import type { FetchRequest } from '../../src/protocol/messages/fetch-request.ts'
+import type { WriteTxnMarkersRequest } from '../../src/protocol/messages/write-txn-markers-request.ts'
 import { batchesIn } from '../../src/records/batches.ts'
 import type { Broker } from '../../src/server/broker.ts'
+import type { Transaction } from '../../src/server/transactions/transaction.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
 import { NODE, recordAt, started } from '../support/kafka/mini-cluster.ts'
 import { MiniController } from '../support/kafka/mini-controller.ts'
@@ -87,4 +91,36 @@ test('replays a large change of the metadata in turns, and shows it as a whole',
   await expect.poll(() => metadata.image.topics.get('orders')?.partitions.length).toBe(300)
   expect(work.mostInATurn).toBeLessThan(10)
   expect(isShownEarly).toBe(false)
+})
+
+test('asks a leader for the markers of large transactions in pieces', async () => {
+  const { controller, broker } = await member()
+  const { replicas } = broker.services
+  const metadata = broker.services.metadata as ObservedMetadata
+  controller.createTopic('orders', [3], undefined, 4500)
+  controller.createTopic('__transaction_state', [NODE])
+  await expect.poll(() => replicas.partition('__transaction_state', 0)).toHaveProperty('log')
+  const links = new LeaderLinks(() => metadata.now, 'PLAINTEXT', {})
+  const sizes: number[] = []
+  vi.spyOn(links, 'ask').mockImplementation((_leader, _exchange, request) => {
+    const markers = (request as WriteTxnMarkersRequest).markers.map(({ producerId, topics }) => ({
+      producerId,
+      topics: topics.map(({ name, partitionIndexes }) => ({
+        name,
+        partitions: partitionIndexes.map((partitionIndex) => ({ partitionIndex, errorCode: 0 })),
+      })),
+    }))
+    sizes.push(markers.flatMap(({ topics }) => topics.flatMap((each) => each.partitions)).length)
+    return Promise.resolve({ markers })
+  })
+  const write = markersToLeaders({ now: () => metadata.now, links, replicas })
+  const places = range(4500).map((partition) => ({ topic: 'orders', partition }))
+  const prepared = { transactionalId: 't', clientVersion: 0 } as Transaction
+  const marker = { producerEpoch: 0, coordinatorEpoch: 0, outcome: 'COMMIT' } as const
+  const errors = await Promise.all(
+    [1n, 2n, 3n].map(async (producerId) => write(prepared, places, { ...marker, producerId })),
+  )
+  expect(errors).toEqual(range(3).map(() => places.map(() => 'NONE')))
+  expect(Math.max(...sizes)).toBe(2000)
+  expect(sizes.reduce((sum, size) => sum + size)).toBe(3 * 4500)
 })
