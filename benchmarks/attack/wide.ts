@@ -18,11 +18,12 @@ import {
   createWide,
   fetchOf,
   fill,
+  produceTo,
   range,
 } from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
 import { connectToCoordinators, NEW_PRODUCER } from './coordinators.ts'
-import { ADD_PARTITIONS_TO_TXN, END_TXN, FETCH, INIT_PRODUCER_ID } from './exchanges.ts'
+import { ADD_PARTITIONS_TO_TXN, END_TXN, FETCH, INIT_PRODUCER_ID, PRODUCE } from './exchanges.ts'
 
 const PARTITIONS = 10_000
 
@@ -105,6 +106,43 @@ function following(partitions: number, batchCount: number): Omit<Attack, 'name'>
         await sleep(200)
       }
       return `copied after ${(performance.now() - startedAt).toFixed(0)} ms`
+    },
+  }
+}
+
+/** A record with acks=all for each partition of `wide`, and a fetch of broker 3 that has them all. */
+function replicated(partitions: number): Omit<Attack, 'name'> {
+  return {
+    diskMb: 500,
+    cluster: (controller) => {
+      controller.addBroker(3, 1)
+      controller.createTopic('wide', [2, 3], undefined, partitions)
+    },
+    run: async (port) => {
+      const [producer, follower] = [
+        await AttackClient.connect(port),
+        await AttackClient.connect(port),
+      ]
+      const records = batch(10)
+      const partitionData = range(partitions).map((index) => ({ index, records }))
+      const topicData = [{ name: 'wide', topicId: ZERO_UUID, partitionData }]
+      const produced = producer.call(PRODUCE, 9, { ...produceTo([]), topicData })
+      const last = { ...fetchOf('wide', [partitions - 1], { fetchOffset: 1n }), replicaId: 3 }
+      while (
+        (await follower.call(FETCH, 12, last))?.responses[0]?.partitions[0]?.errorCode ===
+        ERROR_CODES.OFFSET_OUT_OF_RANGE
+      )
+        await sleep(200)
+      await sleep(500)
+      const startedAt = performance.now()
+      const fetch = { ...fetchOf('wide', range(partitions), { fetchOffset: 1n }), replicaId: 3 }
+      await follower.call(FETCH, 12, fetch)
+      const answers = (await produced)?.responses[0]?.partitionResponses
+      assert(
+        answers?.every(({ errorCode }) => errorCode === 0),
+        'not acknowledged',
+      )
+      return `acknowledged after ${(performance.now() - startedAt).toFixed(0)} ms`
     },
   }
 }
@@ -228,4 +266,5 @@ export const ATTACKS_ON_A_WIDE_TOPIC: readonly Attack[] = [
     },
     run: go,
   },
+  { name: 'a producer to 20,000 partitions that waits for a follower', ...replicated(20_000) },
 ]

@@ -2,12 +2,15 @@ import { expect, test, vi } from 'vitest'
 import { PartitionCopy } from '../../src/client/following/partition-copy.ts'
 import { MetadataState } from '../../src/cluster/metadata/state.ts'
 import { LeaderLinks } from '../../src/member/leader-links.ts'
+import { LedPartition } from '../../src/member/led-partition.ts'
 import { markersToLeaders } from '../../src/member/markers.ts'
 import type { ObservedMetadata } from '../../src/member/metadata.ts'
 import type { FetchRequest } from '../../src/protocol/messages/fetch-request.ts'
 import type { WriteTxnMarkersRequest } from '../../src/protocol/messages/write-txn-markers-request.ts'
 import { batchesIn } from '../../src/records/batches.ts'
 import type { Broker } from '../../src/server/broker.ts'
+import { whenReplicated } from '../../src/server/replicas/delayed-produce.ts'
+import type { Partition } from '../../src/server/replicas/partition.ts'
 import type { Transaction } from '../../src/server/transactions/transaction.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
 import { NODE, recordAt, started } from '../support/kafka/mini-cluster.ts'
@@ -39,6 +42,14 @@ async function member(): Promise<{ controller: MiniController; broker: Broker }>
   controller.addBroker(3, 1)
   const brokerConfig = { 'broker.heartbeat.interval.ms': '50', 'replica.lag.time.max.ms': '600000' }
   return { controller, broker: await started(controller, { brokerConfig }) }
+}
+
+/** Partition `index` of `orders`, when the broker leads it. */
+function led({ services }: Broker, index: number): Promise<Partition> {
+  return vi.waitUntil(() => {
+    const partition = services.replicas.partition('orders', index)
+    return typeof partition !== 'string' && partition
+  }, 60_000)
 }
 
 test.each([
@@ -123,4 +134,37 @@ test('asks a leader for the markers of large transactions in pieces', async () =
   expect(errors).toEqual(range(3).map(() => places.map(() => 'NONE')))
   expect(Math.max(...sizes)).toBe(2000)
   expect(sizes.reduce((sum, size) => sum + size)).toBe(3 * 4500)
+})
+
+test('a wait for replicas looks only at the partition that has got on', async () => {
+  const { controller, broker } = await member()
+  const { replicas } = broker.services
+  controller.createTopic('orders', [NODE, 3], undefined, 50)
+  const partitions = await Promise.all(range(50).map((index) => led(broker, index)))
+  for (const partition of partitions) replicas.append(partition, recordAt(0n))
+  const appends = [...partitions, ...partitions].map((partition) => ({ partition, endOffset: 1n }))
+  using looks = vi.spyOn(LedPartition.prototype, 'replicationOf')
+  const errors = whenReplicated(replicas, appends, 60_000)
+  for (const { followers } of partitions) {
+    followers?.fetched({ brokerId: 3, brokerEpoch: -1n, fetchOffset: 1n, logStartOffset: 0n })
+    await Promise.resolve()
+  }
+  expect(await errors).toEqual(appends.map(() => 'NONE'))
+  expect(looks).toHaveBeenCalledTimes(2 * appends.length)
+})
+
+test('a wait for the replicas of many partitions begins in turns', async () => {
+  const { controller, broker } = await member()
+  controller.createTopic('orders', [NODE, 3])
+  const partition = await led(broker, 0)
+  const work = meter()
+  using looks = vi.spyOn(LedPartition.prototype, 'replicationOf').mockImplementation((offset) => {
+    work.count()
+    return offset % 7n === 0n ? 'NONE' : 'NOT_ENOUGH_REPLICAS_AFTER_APPEND'
+  })
+  const appends = range(3500).map((offset) => ({ partition, endOffset: BigInt(offset) }))
+  const errors = await whenReplicated(broker.services.replicas, appends, 60_000)
+  expect(errors.map((error) => error === 'NONE')).toEqual(range(3500).map((i) => i % 7 === 0))
+  expect(looks).toHaveBeenCalledTimes(3500)
+  expect(work.mostInATurn).toBeLessThanOrEqual(2000)
 })

@@ -1,7 +1,12 @@
 import type { ErrorName } from '../../error-codes.ts'
+import type { Steps } from '../../storage/index.ts'
+import { inSlices, MANY_ELEMENTS } from '../network/slices.ts'
+import { TURNS } from '../network/turns.ts'
 import type { ReplicaManager } from './manager.ts'
 import { partitionKey, type Partition } from './partition.ts'
 import type { DelayedOperation } from './purgatory.ts'
+
+const BEGINNING = { lane: TURNS.lane('outcomes') }
 
 /** What is waited for at one partition. `now` is the partition at that moment, or why this node does not serve it. */
 export interface AwaitedOutcome<T> {
@@ -18,10 +23,23 @@ export function whenAllHaveOutcomes<T>(
   awaited: readonly AwaitedOutcome<T>[],
   timeoutMs: number,
 ): Promise<readonly T[]> {
-  return new Promise((complete, fail) => {
-    const operation = new DelayedOutcomes(replicas, awaited, complete, fail)
-    replicas.fetches.tryCompleteElseWatch(operation, timeoutMs)
-  })
+  const watch = (few: typeof awaited): Promise<readonly T[]> =>
+    new Promise((complete, fail) => {
+      const operation = new DelayedOutcomes(replicas, few, complete, fail)
+      replicas.fetches.tryCompleteElseWatch(operation, timeoutMs)
+    })
+  if (awaited.length <= MANY_ELEMENTS) return watch(awaited)
+  const watchInSteps = function* (): Steps<Promise<readonly T[]>> {
+    const pieces: Promise<readonly T[]>[] = []
+    for (let from = 0; from < awaited.length; from += MANY_ELEMENTS) {
+      const piece = watch(awaited.slice(from, from + MANY_ELEMENTS))
+      piece.catch(() => undefined) // thrown when it is waited for, some turns later
+      pieces.push(piece)
+      yield
+    }
+    return Promise.all(pieces).then((outcomes) => outcomes.flat())
+  }
+  return Promise.resolve(inSlices(BEGINNING, watchInSteps()))
 }
 
 class DelayedOutcomes<T> implements DelayedOperation {
@@ -31,6 +49,8 @@ class DelayedOutcomes<T> implements DelayedOperation {
   readonly #complete: (outcomes: readonly T[]) => void
   readonly fail: (error: unknown) => void
   readonly #outcomes: (T | undefined)[]
+  /** Where in `#awaited` the partitions without an outcome are, by their keys. */
+  readonly #open = new Map<string, number[]>()
 
   constructor(
     replicas: ReplicaManager,
@@ -43,20 +63,30 @@ class DelayedOutcomes<T> implements DelayedOperation {
     this.#complete = complete
     this.fail = fail
     this.#outcomes = awaited.map(() => undefined)
-    this.keys = [
-      ...new Set(
-        awaited.map(({ partition }) => partitionKey(partition.topic, partition.partition)),
-      ),
-    ]
+    for (const [i, { partition }] of awaited.entries()) {
+      const key = partitionKey(partition.topic, partition.partition)
+      const places = this.#open.get(key)
+      if (places === undefined) this.#open.set(key, [i])
+      else places.push(i)
+    }
+    this.keys = [...this.#open.keys()]
   }
 
-  tryComplete(): boolean {
-    for (const [i, { partition, outcome }] of this.#awaited.entries()) {
-      this.#outcomes[i] ??= outcome(this.#now(partition))
+  tryComplete(key?: string): boolean {
+    for (const each of key === undefined ? this.keys : [key]) {
+      const left = this.#open.get(each)?.filter((i) => !this.#hasOutcome(i)) ?? []
+      if (left.length === 0) this.#open.delete(each)
+      else this.#open.set(each, left)
     }
-    if (this.#outcomes.includes(undefined)) return false
+    if (this.#open.size > 0) return false
     this.expire()
     return true
+  }
+
+  #hasOutcome(i: number): boolean {
+    const awaited = this.#awaited[i]
+    this.#outcomes[i] = awaited?.outcome(this.#now(awaited.partition))
+    return this.#outcomes[i] !== undefined
   }
 
   expire(): void {
