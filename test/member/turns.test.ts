@@ -15,6 +15,8 @@ import type { Transaction } from '../../src/server/transactions/transaction.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
 import { NODE, recordAt, started } from '../support/kafka/mini-cluster.ts'
 import { MiniController } from '../support/kafka/mini-controller.ts'
+import { callJson } from '../support/protocol/json-requests.ts'
+import { connected } from '../support/server/served.ts'
 
 const range = (count: number): number[] => Array.from({ length: count }, (_, i) => i)
 
@@ -167,4 +169,33 @@ test('a wait for the replicas of many partitions begins in turns', async () => {
   expect(errors.map((error) => error === 'NONE')).toEqual(range(3500).map((i) => i % 7 === 0))
   expect(looks).toHaveBeenCalledTimes(3500)
   expect(work.mostInATurn).toBeLessThanOrEqual(2000)
+})
+
+test('tells many partitions in turns how far a follower is', async () => {
+  const { controller, broker } = await member()
+  controller.createTopic('orders', [NODE, 3], undefined, 50)
+  await led(broker, 49)
+  const work = meter()
+  using fetched = vi.spyOn(LedPartition.prototype, 'fetched').mockImplementation(() => {
+    work.count()
+    return undefined
+  })
+  const partitions = range(50).map((partition) => ({
+    partition,
+    fetchOffset: 0,
+    partitionMaxBytes: 1000,
+    currentLeaderEpoch: -1,
+    lastFetchedEpoch: -1,
+    logStartOffset: 0,
+  }))
+  const request = {
+    replicaId: 3,
+    maxWaitMs: 0,
+    forgottenTopicsData: [],
+    rackId: '',
+    topics: [{ topic: 'orders', partitions }],
+  }
+  await callJson(await connected(broker), 'Fetch', 12, request)
+  expect(fetched).toHaveBeenCalledTimes(50)
+  expect(work.mostInATurn).toBeLessThan(10)
 })

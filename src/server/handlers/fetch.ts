@@ -20,10 +20,10 @@ import {
   type FetchLimits,
   type FetchPart,
   type FetchRead,
+  type Follower,
   readFetch,
   recordsBytes,
 } from '../replicas/delayed-fetch.ts'
-import type { FollowerPosition } from '../replicas/followers.ts'
 import type { FetchContext, FetchOutcome, FetchTarget } from '../replicas/fetch-session.ts'
 import { FileRecords } from '../network/file-records.ts'
 import { failedRead, type ReadResult } from '../replicas/manager.ts'
@@ -116,8 +116,6 @@ function handleFetch(
   )
 }
 
-type Follower = Pick<FollowerPosition, 'brokerId' | 'brokerEpoch'>
-
 interface ResolvedFetch {
   readonly request: FetchRequest
   readonly context: RequestContext
@@ -146,7 +144,7 @@ function readOrWait(
     isolation: isolationOf(request, follower),
     rackId: fetch.rackId,
   }
-  return readFetch({ replicas, connection: context.connection }, parts, limits, (read) =>
+  return readFetch({ replicas, connection: context.connection, follower }, parts, limits, (read) =>
     answerOrWait(services, fetch, limits, read),
   )
 }
@@ -175,9 +173,7 @@ function answerOrWait(
     }
     return respond(services, session, found, context)
   }
-  // What the high watermark was before: a follower learns of a new one with its next fetch.
-  const { results, isComplete } =
-    follower === undefined ? read : withFollower(follower, parts, read)
+  const { results, isComplete } = read
   const answerInTurn = (found: readonly ReadResult[]): FetchResponse | Promise<FetchResponse> =>
     inOwnTurn(connection, parts.length, () => answer(found))
   // What waits must not keep the request alive.
@@ -265,25 +261,6 @@ function followerOf(request: FetchRequest, apiVersion: number): Follower | undef
       ? request.replicaState
       : { replicaId: request.replicaId, replicaEpoch: -1n }
   return brokerId < 0 ? undefined : { brokerId, brokerEpoch }
-}
-
-/** Tells the partitions how far a follower is. One that they do not take for a replica gets nothing. */
-function withFollower(follower: Follower, parts: readonly FetchPart[], read: FetchRead): FetchRead {
-  let { isComplete } = read
-  const results = read.results.map((result, i) => {
-    const { partition, target } = parts[i] ?? {}
-    if (partition === undefined || !('log' in partition) || target === undefined) return result
-    if (result.errorCode !== ERROR_CODES.NONE || result.divergingEpoch !== undefined) return result
-    const { fetchOffset, logStartOffset } = target
-    const refused =
-      partition.followers === undefined
-        ? 'NOT_LEADER_OR_FOLLOWER'
-        : partition.followers.fetched({ ...follower, fetchOffset, logStartOffset })
-    if (refused === undefined) return result
-    isComplete = true
-    return failedRead(refused)
-  })
-  return { results, isComplete }
 }
 
 /** Replicas, and clients that ask as one, read to the log end. */

@@ -4,6 +4,7 @@ import type { Isolation } from '../../storage/index.ts'
 import { type InLane, inOwnTurn, mapInSlices } from '../network/slices.ts'
 import type { Lane } from '../network/turns.ts'
 import type { FetchTarget } from './fetch-session.ts'
+import type { FollowerPosition } from './followers.ts'
 import type { Partition } from './partition.ts'
 import type { DelayedOperation } from './purgatory.ts'
 import { failedRead, type ReadResult, type ReplicaManager } from './manager.ts'
@@ -30,6 +31,9 @@ export interface FetchLimits {
   readonly rackId?: string | undefined
 }
 
+/** The broker that asks as a replica. */
+export type Follower = Pick<FollowerPosition, 'brokerId' | 'brokerEpoch'>
+
 /** The results of reading a fetch once, and whether it may be answered. */
 export interface FetchRead {
   readonly results: readonly ReadResult[]
@@ -45,19 +49,30 @@ export function readFetch<Whole>(
   {
     replicas,
     connection,
+    follower,
   }: {
     readonly replicas: ReplicaManager
     readonly connection: InLane
+    /** Its position is reported to each partition. */
+    readonly follower?: Follower | undefined
   },
   parts: readonly FetchPart[],
   limits: FetchLimits,
   finish: (read: FetchRead) => Whole,
 ): Whole | Promise<Awaited<Whole>> {
   const reader = new FetchReader(replicas, limits)
+  let isRefused = false
+  const read = (part: FetchPart): ReadResult => {
+    // With the high watermark of before: a follower learns of a new one with its next fetch.
+    const result = reader.read(part)
+    const refusal = follower && tellOf(follower, part, result)
+    isRefused ||= refusal !== undefined
+    return refusal === undefined ? result : failedRead(refusal)
+  }
   return mapInSlices(
     connection,
     parts,
-    (part) => ({ part, end: endOf(replicas, part, limits), result: reader.read(part) }),
+    (part) => ({ part, end: endOf(replicas, part, limits), result: read(part) }),
     (reads) => {
       // Nothing wakes the fetch for what was appended between two turns. If that is too much for this one, the client asks again.
       let endMs: number | undefined
@@ -66,11 +81,23 @@ export function readFetch<Whole>(
         if (result.data?.slice !== undefined || endOf(replicas, part, limits) === end) return result
         endMs ??= performance.now() + REREAD_MS
         mayWait &&= performance.now() < endMs
-        return mayWait ? reader.read(part) : result
+        return mayWait ? read(part) : result
       })
-      return finish({ results, isComplete: !mayWait || reader.isComplete })
+      return finish({ results, isComplete: !mayWait || isRefused || reader.isComplete })
     },
   )
+}
+
+/** Tells a partition how far a follower is. @returns why it gets nothing, if it is not taken for a replica */
+function tellOf(
+  follower: Follower,
+  { partition, target: { fetchOffset, logStartOffset } }: FetchPart,
+  { errorCode, divergingEpoch }: ReadResult,
+): ErrorName | undefined {
+  if (!('log' in partition) || errorCode !== 0 || divergingEpoch !== undefined) return undefined
+  return partition.followers === undefined
+    ? 'NOT_LEADER_OR_FOLLOWER'
+    : partition.followers.fetched({ ...follower, fetchOffset, logStartOffset })
 }
 
 /** Up to where the fetch may read; undefined if it may not. */
