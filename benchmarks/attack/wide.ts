@@ -267,4 +267,17 @@ export const ATTACKS_ON_A_WIDE_TOPIC: readonly Attack[] = [
     run: go,
   },
   { name: 'a producer to 20,000 partitions that waits for a follower', ...replicated(20_000) },
+  {
+    name: 'a follower of 20,000 partitions that stays away',
+    diskMb: 500,
+    cluster: (controller) => {
+      controller.addBroker(3, 1)
+      controller.createTopic('wide', [2, 3], undefined, 20_000)
+    },
+    run: async () => {
+      // `replica.lag.time.max.ms`, and the next look after it.
+      await sleep(50_000)
+      return 'done'
+    },
+  },
 ]

@@ -17,6 +17,8 @@ export interface PlacedPartition {
   readonly led: LedPartition
 }
 
+/** Partitions of one request, whose answer is taken in one turn. */
+const MOST_AT_ONCE = 1000
 const RETRY_MS = 50
 const ANSWER_MS = 30_000
 /** The controllers decided otherwise, and the metadata will say what; a proposal waits for that. */
@@ -31,7 +33,7 @@ const OVERTAKEN: readonly ErrorName[] = [
 const DECLINED: readonly ErrorName[] = ['INELIGIBLE_REPLICA', 'OPERATION_NOT_ATTEMPTED']
 
 /**
- * Asks the controllers for other in-sync replicas: one request at a time, with all partitions that wait.
+ * Asks the controllers for other in-sync replicas: one request at a time, with the partitions that have waited longest.
  *
  * Kafka: core/server/AlterPartitionManager.scala
  */
@@ -72,8 +74,11 @@ export class IsrChanges {
     // What is submitted in the same turn goes together.
     await Promise.resolve()
     while (this.#waiting.size > 0 && !this.#isStopped) {
-      const sent = new Map(this.#waiting)
-      this.#waiting.clear()
+      const sent = new Map<string, PlacedPartition>()
+      for (const [key, placed] of this.#waiting) {
+        this.#waiting.delete(key)
+        if (sent.set(key, placed).size === MOST_AT_ONCE) break
+      }
       try {
         const topics = topicsOf(sent.values())
         if (topics.length === 0) continue

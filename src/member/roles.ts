@@ -16,6 +16,7 @@ import { TURNS } from '../server/network/turns.ts'
 import type { ReplicaManager } from '../server/replicas/manager.ts'
 import { partitionKey } from '../server/replicas/partition.ts'
 import { minInsyncReplicas } from '../server/replicas/min-insync-replicas.ts'
+import { stepsInTurns } from '../server/start/turns.ts'
 import { topicProperties } from '../server/topics/manager.ts'
 import type { LogDirectories, ManagedLog, Steps, TopicPartition } from '../storage/index.ts'
 import type { DirectoryAssignment } from './directory-assignments.ts'
@@ -141,10 +142,19 @@ export class Roles {
     })
     const maxLagMs = options.config.number('replica.lag.time.max.ms')
     this.#lagTimer = setInterval(() => {
-      for (const led of this.#led.values()) led.checkLag()
+      stepsInTurns(this.#checkLags(), () => this.#lagTimer === undefined).catch((error: unknown) =>
+        options.onFailure('in-sync replicas', error),
+      )
       this.#reportFailing(maxLagMs)
     }, maxLagMs / 2)
     this.#lagTimer.unref()
+  }
+
+  *#checkLags(): Steps<void> {
+    for (const led of this.#led.values()) {
+      led.checkLag()
+      yield
+    }
   }
 
   /** Says once of each replica that it has not got on for so long. */
@@ -348,6 +358,7 @@ export class Roles {
 
   async stop(): Promise<void> {
     clearInterval(this.#lagTimer)
+    this.#lagTimer = undefined
     await this.#following.stop()
   }
 }

@@ -1,10 +1,13 @@
 import { expect, test, vi } from 'vitest'
 import { PartitionCopy } from '../../src/client/following/partition-copy.ts'
 import { MetadataState } from '../../src/cluster/metadata/state.ts'
+import type { ControllerLink } from '../../src/member/controller-link.ts'
+import { IsrChanges } from '../../src/member/isr-changes.ts'
 import { LeaderLinks } from '../../src/member/leader-links.ts'
 import { LedPartition } from '../../src/member/led-partition.ts'
 import { markersToLeaders } from '../../src/member/markers.ts'
 import type { ObservedMetadata } from '../../src/member/metadata.ts'
+import type { AlterPartitionRequest } from '../../src/protocol/messages/alter-partition-request.ts'
 import type { FetchRequest } from '../../src/protocol/messages/fetch-request.ts'
 import type { WriteTxnMarkersRequest } from '../../src/protocol/messages/write-txn-markers-request.ts'
 import { batchesIn } from '../../src/records/batches.ts'
@@ -198,4 +201,29 @@ test('tells many partitions in turns how far a follower is', async () => {
   await callJson(await connected(broker), 'Fetch', 12, request)
   expect(fetched).toHaveBeenCalledTimes(50)
   expect(work.mostInATurn).toBeLessThan(10)
+})
+
+test('looks for followers that lag in turns', async () => {
+  const controller = await MiniController.start()
+  controller.createTopic('orders', [NODE], undefined, 50)
+  await led(await started(controller), 49)
+  const work = meter()
+  using checks = vi.spyOn(LedPartition.prototype, 'checkLag').mockImplementation(() => work.count())
+  await expect.poll(() => new Set(checks.mock.contexts).size).toBe(50)
+  expect(work.mostInATurn).toBeLessThan(10)
+})
+
+test('proposes the in-sync replicas of many partitions in pieces', async () => {
+  const sizes: number[] = []
+  const ask = (_exchange: unknown, { topics }: AlterPartitionRequest): Promise<unknown> => {
+    sizes.push(topics.flatMap(({ partitions }) => partitions).length)
+    return Promise.resolve({ errorCode: 0, topics: [] })
+  }
+  const link = { ask } as unknown as ControllerLink
+  const changes = new IsrChanges({ link, nodeId: NODE, brokerEpoch: () => 1n, onFailure: vi.fn() })
+  const proposing = {
+    proposal: { isr: [], leaderEpoch: 0, partitionEpoch: 0 },
+  } as unknown as LedPartition
+  for (const partition of range(2500)) changes.submit({ topicId: 'id', partition, led: proposing })
+  await expect.poll(() => sizes).toEqual([1000, 1000, 500])
 })
