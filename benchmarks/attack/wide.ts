@@ -23,7 +23,14 @@ import {
 } from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
 import { connectToCoordinators, NEW_PRODUCER } from './coordinators.ts'
-import { ADD_PARTITIONS_TO_TXN, END_TXN, FETCH, INIT_PRODUCER_ID, PRODUCE } from './exchanges.ts'
+import {
+  ADD_PARTITIONS_TO_TXN,
+  CREATE_TOPICS,
+  END_TXN,
+  FETCH,
+  INIT_PRODUCER_ID,
+  PRODUCE,
+} from './exchanges.ts'
 
 const PARTITIONS = 10_000
 
@@ -278,6 +285,19 @@ export const ATTACKS_ON_A_WIDE_TOPIC: readonly Attack[] = [
       // `replica.lag.time.max.ms`, and the next look after it.
       await sleep(50_000)
       return 'done'
+    },
+  },
+  {
+    name: 'three requests of 90 MB for the controllers',
+    cluster: () => undefined,
+    run: async (port) => {
+      const request = { topics: [], timeoutMs: 1000, validateOnly: true }
+      const frame = Buffer.concat([frameOf(CREATE_TOPICS.request, 5, request), Buffer.alloc(90e6)])
+      frame.writeInt32BE(frame.length - 4)
+      const clients = await connectAll(port, 3)
+      for (const { socket } of clients) socket.write(frame)
+      await sleep(8000)
+      return `${clients.filter(({ isClosed }) => isClosed).length} closed`
     },
   },
 ]

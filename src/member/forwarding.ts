@@ -6,6 +6,7 @@ import { writeRequestHeader } from '../protocol/messages/request-header.ts'
 import { ProtocolWriter } from '../protocol/writer.ts'
 import { refusal } from '../client/refusal.ts'
 import { ERROR_CODES, errorName } from '../error-codes.ts'
+import { KafkatsError } from '../errors.ts'
 import type { ApiHandler } from '../server/network/api-handler.ts'
 import type { Answer } from '../server/network/connection.ts'
 import type { RequestContext } from '../server/network/request-context.ts'
@@ -31,6 +32,8 @@ const FORWARDED: readonly Api[] = [
   APIS.DescribeQuorum,
 ]
 const FORWARDING_MS = 60_000
+/** A request is copied several times on its way. */
+const MAX_FORWARDED_BYTES = 8 * 1024 * 1024
 const PRINCIPAL_TYPE = 'User'
 
 /**
@@ -50,6 +53,13 @@ export function forwardingHandlers(link: ControllerLink): ApiHandler[] {
     versions: [api.advertised[0], lastVersion(api)],
     read: () => undefined,
     handle: async (reader, context, correlationId): Promise<Answer> => {
+      if (context.requestBytes > MAX_FORWARDED_BYTES) {
+        throw new KafkatsError(
+          'KAFKATS_INVALID_REQUEST',
+          `${api.name} has ${context.requestBytes} bytes; at most ${MAX_FORWARDED_BYTES} are passed on to the controllers`,
+          { hint: 'send several smaller requests' },
+        )
+      }
       const { errorCode, responseData } = await link.ask(
         ENVELOPE,
         envelopeOf(context, frameOf(context, correlationId, reader.bytes(reader.remaining))),

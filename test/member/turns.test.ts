@@ -227,3 +227,15 @@ test('proposes the in-sync replicas of many partitions in pieces', async () => {
   for (const partition of range(2500)) changes.submit({ topicId: 'id', partition, led: proposing })
   await expect.poll(() => sizes).toEqual([1000, 1000, 500])
 })
+
+test('passes no request of more than 8 MiB on to the controllers', async () => {
+  const { controller, broker } = await member()
+  const create = async (name: string, count: number): Promise<unknown> => {
+    const configs = range(count).map((i) => ({ name: `${i}`, value: 'x'.repeat(2 ** 14) }))
+    const topics = [{ name, numPartitions: 1, replicationFactor: 1, assignments: [], configs }]
+    return callJson(await connected(broker), 'CreateTopics', 5, { topics, timeoutMs: 1000 })
+  }
+  await create('large', 511)
+  await expect(create('too-large', 512)).rejects.toThrow()
+  expect(controller.creations.map(({ name }) => name)).toEqual(['large'])
+})
