@@ -351,8 +351,7 @@ function* piecesOf(answer: PartitionData): Generator<PartitionData, void, void> 
   yield from === 0 ? answer : { ...answer, records: records.subarray(from) }
 }
 
-/** A problem of the cluster or the way to it: it may pass, and what is in the mirror is right. */
-/** Whether a broker refused, or did not answer. */
+/** Whether a broker refused, or did not answer. That may pass, and what is in the copy is right. */
 export function isOfCluster(error: unknown): error is KafkatsError {
   return error instanceof BrokerRefusedError || error instanceof BrokerUnreachableError
 }
