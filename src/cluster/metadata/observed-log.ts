@@ -1,7 +1,7 @@
 import { CorruptSnapshotError } from '../../errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { batchesIn } from '../../records/batches.ts'
-import { inOneGo, type Steps } from '../../storage/index.ts'
+import type { Steps } from '../../storage/index.ts'
 import { checkedBatch } from './file.ts'
 import { isSnapshotFooter } from './kraft-control.ts'
 import type { NewerRecords } from './newer-records.ts'
@@ -46,15 +46,10 @@ export class ObservedLog {
   }
 
   /**
-   * Adds what follows {@link end}, and replays what is below the high watermark.
+   * Adds what follows {@link end}, and replays what is below the high watermark. Between its steps the state may have a part of a change.
    * @param records whole batches; an incomplete last one is left out
    * @throws CorruptBatchError
    */
-  append(records: Buffer, highWatermark: bigint): void {
-    inOneGo(this.appendInSteps(records, highWatermark))
-  }
-
-  /** {@link append}. Between its steps the state may have a part of a change. */
   *appendInSteps(records: Buffer, highWatermark: bigint): Steps<void> {
     for (const batch of batchesIn(Buffer.from(records))) {
       this.#uncommitted.push(checkedBatch(batch, this.end.offset))
@@ -83,15 +78,10 @@ export class ObservedLog {
   }
 
   /**
-   * Begins again with a snapshot.
+   * Begins again with a snapshot. Nothing changes before its last step.
    * @param end of the log that the snapshot stands for
    * @throws CorruptBatchError, CorruptSnapshotError; then nothing has changed
    */
-  restart(snapshot: Buffer, end: LogEnd): void {
-    inOneGo(this.restartInSteps(snapshot, end))
-  }
-
-  /** {@link restart}. Nothing changes before its last step. */
   *restartInSteps(snapshot: Buffer, end: LogEnd): Steps<void> {
     const replay = new MetadataReplay()
     let expected = 0n
