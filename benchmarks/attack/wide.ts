@@ -9,6 +9,7 @@ import { API_VERSIONS_RESPONSE } from '../../src/protocol/messages/api-versions-
 import { FETCH_REQUEST } from '../../src/protocol/messages/fetch-request.ts'
 import { METADATA_REQUEST } from '../../src/protocol/messages/metadata-request.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
+import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import type { MiniController } from '../../test/support/kafka/mini-controller.ts'
 import {
   type Attack,
@@ -298,6 +299,59 @@ export const ATTACKS_ON_A_WIDE_TOPIC: readonly Attack[] = [
       for (const { socket } of clients) socket.write(frame)
       await sleep(8000)
       return `${clients.filter(({ isClosed }) => isClosed).length} closed`
+    },
+  },
+  {
+    name: '9000 transactional producers whose coordinator is silent, and then gone',
+    cluster: (controller) => {
+      const server = createServer((socket) => {
+        socket.on('error', () => undefined)
+        socket.once('data', (frame: Buffer) => {
+          const { requestApiVersion: apiVersion, correlationId } = readRequestStart(
+            frame.subarray(4),
+          ).header
+          const apiKeys = [{ apiKey: APIS.AddPartitionsToTxn.key, minVersion: 0, maxVersion: 5 }]
+          socket.write(
+            Buffer.concat(
+              writeResponse(
+                API_VERSIONS_RESPONSE,
+                { apiVersion, correlationId },
+                { errorCode: 0, apiKeys },
+              ).chunks as Buffer[],
+            ),
+          )
+          setTimeout(() => socket.destroy(), 10_000)
+        })
+      })
+      server.unref().listen(0, '127.0.0.1', () => {
+        controller.addBroker(3, (server.address() as AddressInfo).port)
+      })
+      controller.createTopic('__transaction_state', [3])
+      controller.createTopic('wide', [2])
+    },
+    run: async (port) => {
+      const answers: Promise<number | undefined>[] = []
+      const clients: AttackClient[] = []
+      for (let i = 0; i < 30; i++) clients.push(...(await connectAll(port, 300)))
+      for (const [i, client] of clients.entries()) {
+        const builder = new BatchBuilder({
+          producerId: BigInt(i),
+          producerEpoch: 0,
+          baseSequence: 0,
+          isTransactional: true,
+        })
+        builder.append(BigInt(Date.now()), { key: null, value: null })
+        const request = {
+          ...produceTo([{ name: 'wide', records: builder.build() ?? null }]),
+          transactionalId: `t-${i}`,
+        }
+        answers.push(
+          client
+            .call(PRODUCE, 9, request)
+            .then((answer) => answer?.responses[0]?.partitionResponses[0]?.errorCode),
+        )
+      }
+      return `answered with ${[...new Set(await Promise.all(answers))].join(', ')}`
     },
   },
 ]

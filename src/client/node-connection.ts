@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import type * as Library from '@platformatic/kafka'
 import type { Connection } from '@platformatic/kafka'
 import { ERROR_CODES, errorName } from '../error-codes.ts'
@@ -23,6 +24,8 @@ const API_VERSIONS = {
 } as const
 /** Controllers answer within half a second; a part of a snapshot may take longer. */
 const TIMEOUT_MS = 5000
+/** Of the requests that wait behind one that fails. */
+const FAILURES_A_TURN = 100
 
 /** One connection to one controller. {@link Cluster} is for brokers: it finds them by itself, which controllers do not help with. */
 export class NodeConnection {
@@ -30,6 +33,9 @@ export class NodeConnection {
   readonly #library: typeof Library
   readonly #connection: Connection
   #versions: ServedVersions = new Map()
+  /** The newest request that has no answer yet. */
+  #last: Promise<unknown> | undefined
+  #failures = 0
 
   private constructor(address: string, library: typeof Library, connection: Connection) {
     this.address = address
@@ -85,9 +91,27 @@ export class NodeConnection {
     return this.#versions.get(apiKey)?.max
   }
 
-  /** Errors inside the answer are the caller's. After any other one the connection is of no use. */
+  /**
+   * Errors inside the answer are the caller's. After any other one the connection is of no use, and the requests that wait fail with it.
+   * They wait here: the library fails its queue by recursion, and thousands overflow the stack.
+   */
   async ask<Q, A>(exchange: Exchange<Q, A>, value: Q): Promise<A> {
     const version = commonVersion(this.#versions, exchange, this.address)
+    const send = (): Promise<A> => this.#send(exchange, version, value)
+    const fail = async (error: unknown): Promise<never> => {
+      if (++this.#failures % FAILURES_A_TURN === 0) await nextTurn()
+      throw error
+    }
+    const asked = this.#last?.then(send, fail) ?? send()
+    this.#last = asked
+    try {
+      return await asked
+    } finally {
+      if (this.#last === asked) this.#last = undefined
+    }
+  }
+
+  async #send<Q, A>(exchange: Exchange<Q, A>, version: number, value: Q): Promise<A> {
     try {
       return await askOn(this.#library, this.#connection, exchange, version, value)
     } catch (error) {

@@ -1,11 +1,16 @@
 import { isOfCluster } from '../client/following/following.ts'
 import { ERROR_CODES, errorName } from '../error-codes.ts'
+import { inLaterTurn } from '../server/network/slices.ts'
+import { TURNS } from '../server/network/turns.ts'
 import { partitionKey } from '../server/replicas/partition.ts'
 import { TRANSACTIONS_TOPIC } from '../server/transactions/log.ts'
 import { byTopic, type CoordinatorQuestion } from '../server/transactions/verification.ts'
 import { ADD_PARTITIONS } from './exchanges.ts'
 import type { LeaderLinks } from './leader-links.ts'
 import { type ClusterImage, coordinatorOf } from './metadata.ts'
+
+/** All who wait for a coordinator hear at the same moment that it is gone. */
+const REFUSING = { lane: TURNS.lane('verification') }
 
 /**
  * Asks the broker that coordinates a transactional id.
@@ -48,9 +53,9 @@ export function remoteCoordinator(
         errorName(codes.get(key) ?? ERROR_CODES.UNKNOWN_SERVER_ERROR),
       )
     } catch (error) {
+      if (!isOfCluster(error)) throw error
       // Clients ask again, perhaps when another broker coordinates.
-      if (isOfCluster(error)) return partitions.map(() => 'COORDINATOR_NOT_AVAILABLE')
-      throw error
+      return inLaterTurn(REFUSING, () => partitions.map(() => 'COORDINATOR_NOT_AVAILABLE' as const))
     }
   }
 }

@@ -1,12 +1,14 @@
 import { expect, test, vi } from 'vitest'
 import { PartitionCopy } from '../../src/client/following/partition-copy.ts'
 import { MetadataState } from '../../src/cluster/metadata/state.ts'
+import { BrokerUnreachableError } from '../../src/errors.ts'
 import type { ControllerLink } from '../../src/member/controller-link.ts'
 import { IsrChanges } from '../../src/member/isr-changes.ts'
 import { LeaderLinks } from '../../src/member/leader-links.ts'
 import { LedPartition } from '../../src/member/led-partition.ts'
 import { markersToLeaders } from '../../src/member/markers.ts'
 import type { ObservedMetadata } from '../../src/member/metadata.ts'
+import { remoteCoordinator } from '../../src/member/verification.ts'
 import type { AlterPartitionRequest } from '../../src/protocol/messages/alter-partition-request.ts'
 import type { FetchRequest } from '../../src/protocol/messages/fetch-request.ts'
 import type { WriteTxnMarkersRequest } from '../../src/protocol/messages/write-txn-markers-request.ts'
@@ -238,4 +240,22 @@ test('passes no request of more than 8 MiB on to the controllers', async () => {
   await create('large', 511)
   await expect(create('too-large', 512)).rejects.toThrow()
   expect(controller.creations.map(({ name }) => name)).toEqual(['large'])
+})
+
+test('tells producers in turns that their coordinator is gone', async () => {
+  const { broker } = await member()
+  const metadata = broker.services.metadata as ObservedMetadata
+  const links = new LeaderLinks(() => metadata.now, 'PLAINTEXT', {})
+  vi.spyOn(links, 'ask').mockRejectedValue(new BrokerUnreachableError('gone'))
+  const ask = remoteCoordinator(() => metadata.now, links)
+  const producer = { transactionalId: 't', producerId: 1n, producerEpoch: 0 }
+  const partitions = [{ topic: 'orders', partition: 0 } as Partition]
+  const work = meter()
+  const answers = range(50).map(async () => {
+    const errors = await ask(producer, partitions, false)
+    work.count()
+    return errors
+  })
+  expect(await Promise.all(answers)).toEqual(range(50).map(() => ['COORDINATOR_NOT_AVAILABLE']))
+  expect(work.mostInATurn).toBeLessThan(10)
 })

@@ -60,6 +60,8 @@ export class MiniController {
   readonly creations: (CreatableTopic & { readonly principal: string | undefined })[] = []
   /** Whether it has access control. */
   hasAuthorizer = false
+  /** It does not answer what brokers pass on for their clients. */
+  isSilent = false
   /** Brokers that may not leave yet. */
   readonly held = new Set<number>()
 
@@ -262,6 +264,7 @@ export class MiniController {
           this.#create(CREATE_TOPICS_REQUEST.read(reader, apiVersion)),
         ),
       Envelope: ({ reader, apiVersion, respond }) => {
+        if (this.isSilent) return NO_BYTES
         const { requestData, requestPrincipal } = ENVELOPE_REQUEST.read(reader, apiVersion)
         const { header, reader: inner } = readRequestStart(requestData)
         const { requestApiVersion, correlationId } = header
