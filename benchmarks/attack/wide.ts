@@ -50,6 +50,15 @@ async function go(port: number): Promise<string> {
   return 'done'
 }
 
+/** @throws if a batch of 1 MB for the topic `go` is not taken within 20 s */
+async function producedSoon(port: number): Promise<string> {
+  const startedAt = performance.now()
+  const client = await AttackClient.connect(port)
+  const produced = client.call(PRODUCE, 9, produceTo([{ name: 'go', records: batch(1e6) }]))
+  assert(await Promise.race([produced, sleep(20_000, undefined)]), 'no answer after 20 s')
+  return `produced after ${(performance.now() - startedAt).toFixed(0)} ms`
+}
+
 /** Broker 3 has so many small batches in each partition, from the topic `go` on. */
 function addLeader(controller: MiniController, batchCount: number): void {
   const batches = range(batchCount).map((offset) => {
@@ -299,6 +308,24 @@ export const ATTACKS_ON_A_WIDE_TOPIC: readonly Attack[] = [
       for (const { socket } of clients) socket.write(frame)
       await sleep(8000)
       return `${clients.filter(({ isClosed }) => isClosed).length} closed`
+    },
+  },
+  {
+    name: '300 requests of 1 MB for silent controllers, whose clients leave, and a batch of 1 MB',
+    cluster: (controller) => onGo(controller, () => (controller.isSilent = true)),
+    run: async (port) => {
+      await createTopics(port, ['go'])
+      await sleep(500)
+      const request = { topics: [], timeoutMs: 1000, validateOnly: true }
+      const frame = Buffer.concat([frameOf(CREATE_TOPICS.request, 5, request), Buffer.alloc(1e6)])
+      frame.writeInt32BE(frame.length - 4)
+      for (let round = 0; round < 3; round++) {
+        const clients = await connectAll(port, 100)
+        for (const { socket } of clients) socket.write(frame)
+        await sleep(1500)
+        for (const { socket } of clients) socket.resetAndDestroy()
+      }
+      return producedSoon(port)
     },
   },
   {

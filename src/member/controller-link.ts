@@ -10,6 +10,14 @@ export function isNotController({ errorCode }: { readonly errorCode: number }): 
   return errorCode === ERROR_CODES.NOT_CONTROLLER
 }
 
+interface Asking<A> {
+  /** Whether the answer is that of a controller that does not lead. */
+  readonly isElsewhere: (answer: A) => boolean
+  readonly giveUpMs: number
+  /** Its abort ends the wait for a turn, or for a leader. */
+  readonly signal?: AbortSignal
+}
+
 /** Between two questions while no controller leads. */
 const RETRY_MS = 100
 
@@ -24,7 +32,9 @@ export class ControllerLink {
   readonly #credentials: Credentials
   readonly #timeoutMs: number | undefined
   #connection: { readonly address: Address; readonly node: NodeConnection } | undefined
-  #last: Promise<unknown> = Promise.resolve()
+  /** What lets each request go on that waits for its turn. */
+  readonly #waiting = new Set<() => void>()
+  #isAsking = false
   #isClosed = false
 
   /**
@@ -52,27 +62,40 @@ export class ControllerLink {
     return this.#connection?.node.lastVersionOf(apiKey)
   }
 
-  /**
-   * @param options.isElsewhere whether the answer is that of a controller that does not lead
-   * @throws BrokerUnreachableError when no leader has answered for `giveUpMs`, or the link is closed
-   */
-  ask<Q, A>(
-    exchange: Exchange<Q, A>,
-    value: Q,
-    options: { readonly isElsewhere: (answer: A) => boolean; readonly giveUpMs: number },
-  ): Promise<A> {
-    const asked = this.#last.then(() => this.#ask(exchange, value, options))
-    this.#last = asked.catch(() => undefined)
-    return asked
+  /** @throws BrokerUnreachableError when no leader has answered for `giveUpMs`, or the link is closed; the reason of the signal */
+  async ask<Q, A>(exchange: Exchange<Q, A>, value: Q, options: Asking<A>): Promise<A> {
+    if (this.#isAsking) await this.#turn(options.signal)
+    this.#isAsking = true
+    try {
+      return await this.#ask(exchange, value, options)
+    } finally {
+      const [next] = this.#waiting
+      if (next === undefined) this.#isAsking = false
+      else next()
+    }
+  }
+
+  #turn(signal: AbortSignal | undefined): Promise<void> {
+    return new Promise((resolve, reject) => {
+      signal?.throwIfAborted()
+      const drop = (): void => {
+        this.#waiting.delete(goOn)
+        reject(signal?.reason as Error)
+      }
+      const goOn = (): void => {
+        this.#waiting.delete(goOn)
+        signal?.removeEventListener('abort', drop)
+        resolve()
+      }
+      this.#waiting.add(goOn)
+      signal?.addEventListener('abort', drop, { once: true })
+    })
   }
 
   async #ask<Q, A>(
     exchange: Exchange<Q, A>,
     value: Q,
-    {
-      isElsewhere,
-      giveUpMs,
-    }: { readonly isElsewhere: (answer: A) => boolean; readonly giveUpMs: number },
+    { isElsewhere, giveUpMs, signal }: Asking<A>,
   ): Promise<A> {
     const until = performance.now() + giveUpMs
     let failure = new BrokerUnreachableError('no controller leads')
@@ -91,6 +114,7 @@ export class ControllerLink {
       }
       if (performance.now() >= until) throw failure
       await sleep(RETRY_MS)
+      signal?.throwIfAborted()
     }
     throw new BrokerUnreachableError('the broker is stopping')
   }

@@ -34,6 +34,8 @@ const FORWARDED: readonly Api[] = [
 const FORWARDING_MS = 60_000
 /** A request is copied several times on its way. */
 const MAX_FORWARDED_BYTES = 8 * 1024 * 1024
+/** Of all that wait for the controllers: they take the memory for requests, which producers need, too. */
+const MAX_WAITING_BYTES = 4 * MAX_FORWARDED_BYTES
 const PRINCIPAL_TYPE = 'User'
 
 /**
@@ -45,29 +47,41 @@ export function forwardingHandlers(link: ControllerLink): ApiHandler[] {
   // What the controllers do not know would come back unanswered.
   const lastVersion = (api: Api): number =>
     Math.min(api.advertised[1], link.lastVersionOf(api.key) ?? api.advertised[1])
+  let waitingBytes = 0
   return FORWARDED.map((api) => ({
     api,
     writes: false,
     maxElements: 0,
     namesPartitions: false,
+    keepsNoBytes: true,
     versions: [api.advertised[0], lastVersion(api)],
     read: () => undefined,
     handle: async (reader, context, correlationId): Promise<Answer> => {
-      if (context.requestBytes > MAX_FORWARDED_BYTES) {
+      const { connection, requestBytes } = context
+      if (requestBytes > MAX_FORWARDED_BYTES) {
         throw new KafkatsError(
           'KAFKATS_INVALID_REQUEST',
-          `${api.name} has ${context.requestBytes} bytes; at most ${MAX_FORWARDED_BYTES} are passed on to the controllers`,
+          `${api.name} has ${requestBytes} bytes; at most ${MAX_FORWARDED_BYTES} are passed on to the controllers`,
           { hint: 'send several smaller requests' },
         )
       }
-      const { errorCode, responseData } = await link.ask(
-        ENVELOPE,
-        envelopeOf(context, frameOf(context, correlationId, reader.bytes(reader.remaining))),
-        {
+      if (waitingBytes + requestBytes > MAX_WAITING_BYTES) {
+        throw new KafkatsError(
+          'KAFKATS_INVALID_REQUEST',
+          `no room for ${api.name}: requests of ${waitingBytes} bytes wait for the controllers`,
+        )
+      }
+      const frame = frameOf(context, correlationId, reader.bytes(reader.remaining))
+      // From here on a client that leaves gives its connection and its memory back.
+      connection.releaseFrame(requestBytes)
+      waitingBytes += requestBytes
+      const { errorCode, responseData } = await link
+        .ask(ENVELOPE, envelopeOf(context, frame), {
           isElsewhere: isNotController,
           giveUpMs: FORWARDING_MS,
-        },
-      )
+          signal: connection.signal,
+        })
+        .finally(() => (waitingBytes -= requestBytes))
       // The client asks for the versions anew, as after UNSUPPORTED_VERSION from Kafka.
       if (errorCode === ERROR_CODES.UNSUPPORTED_VERSION) return 'close'
       if (errorCode !== ERROR_CODES.NONE || !Buffer.isBuffer(responseData)) {
