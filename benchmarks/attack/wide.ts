@@ -50,6 +50,14 @@ async function go(port: number): Promise<string> {
   return 'done'
 }
 
+async function tenTopics(port: number): Promise<string> {
+  for (const i of range(10)) {
+    await createTopics(port, [`new-${i}`])
+    await sleep(500)
+  }
+  return 'done'
+}
+
 /** @throws if a batch of 1 MB for the topic `go` is not taken within 20 s */
 async function producedSoon(port: number): Promise<string> {
   const startedAt = performance.now()
@@ -309,6 +317,33 @@ export const ATTACKS_ON_A_WIDE_TOPIC: readonly Attack[] = [
       await sleep(8000)
       return `${clients.filter(({ isClosed }) => isClosed).length} closed`
     },
+  },
+  {
+    name: 'a new leader in each of 30 topics of 10,000 partitions',
+    cluster: (controller) => {
+      for (const id of [3, 4]) controller.addBroker(id, 1)
+      const ids = range(30).map((i) =>
+        controller.createTopic(`wide-${i}`, [3, 4], undefined, PARTITIONS),
+      )
+      onGo(controller, () => {
+        for (const id of ids) controller.moveLeader(id, 4)
+      })
+    },
+    run: go,
+  },
+  {
+    name: 'ten new topics in a cluster of 100,000 topics',
+    cluster: (controller) => {
+      controller.addBroker(3, 1)
+      for (const i of range(100_000)) controller.createTopic(`topic-${i}`, [3])
+    },
+    run: tenTopics,
+  },
+  {
+    name: 'ten new topics at a broker with 40,000 replicas',
+    diskMb: 500,
+    cluster: (controller) => void controller.createTopic('wide', [2], undefined, 40_000),
+    run: tenTopics,
   },
   {
     name: '300 requests of 1 MB for silent controllers, whose clients leave, and a batch of 1 MB',

@@ -9,6 +9,7 @@ import type { MetadataState } from '../cluster/metadata/state.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import { coordinatorPartition } from '../server/groups/coordinator-partition.ts'
 import { stepsInTurns } from '../server/start/turns.ts'
+import { mapInSteps } from '../server/steps.ts'
 import { inOneGo, type Steps } from '../storage/index.ts'
 import type { RegisterBrokerRecord } from '../protocol/messages/register-broker-record.ts'
 
@@ -71,7 +72,7 @@ export class ObservedMetadata implements MetadataStore {
     this.#state = observer.log.state
     this.#changes = this.#state.changes
     this.#lastOffset = observer.log.committed.offset - 1n
-    this.#published = this.#imageNow()
+    this.#published = inOneGo(this.#imageNow())
   }
 
   /** Reads everything that is committed. @throws as {@link MetadataObserver.open} */
@@ -156,11 +157,10 @@ export class ObservedMetadata implements MetadataStore {
         await this.#observer.advance()
         const { state, committed } = this.#observer.log
         const { changes } = state
-        this.#lastOffset = committed.offset - 1n
+        const lastOffset = committed.offset - 1n
+        if (state === this.#state && changes === this.#changes) this.#lastOffset = lastOffset
         // An answer that comes while the broker stops is nobody's any more.
-        if (this.#isClosed || (state === this.#state && changes === this.#changes)) continue
-        const steps = this.#publish()
-        if (steps !== undefined) await stepsInTurns(steps, () => this.#isClosed)
+        else await stepsInTurns(this.#publish(lastOffset), () => this.#isClosed)
         this.#state = state
         this.#changes = changes
       } catch (error) {
@@ -173,21 +173,27 @@ export class ObservedMetadata implements MetadataStore {
     await this.#observer.close()
   }
 
-  #publish(): Steps<void> | undefined {
-    this.#published = this.#imageNow()
-    return this.#onPublish(this.#published)
+  *#publish(lastOffset: bigint): Steps<void> {
+    this.#published = yield* this.#imageNow()
+    this.#lastOffset = lastOffset
+    const steps = this.#onPublish(this.#published)
+    if (steps !== undefined) yield* steps
   }
 
-  #imageNow(): ClusterImage {
+  *#imageNow(): Steps<ClusterImage> {
     const { state } = this.#observer.log
-    const image = state.image(this.#observer.clusterId, this.#nodeId)
+    const image = yield* state.imageInSteps(this.#observer.clusterId, this.#nodeId)
     const partitions = new Map<string, readonly PartitionState[]>()
     for (const [topicId, topic] of image.topicsById) {
-      const states = state.topics.get(topicId)?.partitions
-      const listed =
-        this.#listed.get(topic) ?? topic.partitions.flatMap((_, id) => states?.get(id) ?? [])
-      this.#listed.set(topic, listed)
+      let listed = this.#listed.get(topic)
+      if (listed === undefined) {
+        const states = state.topics.get(topicId)?.partitions
+        const stateOf = (id: number): PartitionState => states?.get(id) as PartitionState
+        listed = yield* mapInSteps(topic.partitions.keys(), stateOf)
+        this.#listed.set(topic, listed)
+      }
       partitions.set(topicId, listed)
+      yield
     }
     const { accessControl } = state
     return { image, brokers: new Map(state.brokers), partitions, accessControl }

@@ -26,6 +26,8 @@ import type { LeaderLinks } from './leader-links.ts'
 import type { ClusterImage } from './metadata.ts'
 
 const COPYING = TURNS.lane('copying')
+/** At partitions or topics for which there is nothing to do. */
+const LOOKS_A_STEP = 200
 
 export interface RolesOptions {
   readonly nodeId: number
@@ -120,6 +122,7 @@ export class Roles {
   #now: ClusterImage
   /** Replicas that were reported. */
   #failing: ReadonlySet<string> = new Set()
+  #looks = 0
   #lagTimer: NodeJS.Timeout | undefined
   /** How often replicas have joined in-sync replicas, and left them. */
   readonly isrChanges: Record<IsrChange, number> = { expand: 0, shrink: 0 }
@@ -182,10 +185,12 @@ export class Roles {
    */
   *apply(now: ClusterImage, isFirst: boolean): Steps<void> {
     this.#now = now
-    const assigned = this.#assigned()
+    this.#looks = 0
+    const assigned = yield* this.#assigned()
     const { logs, offline } = this.#options.logs
     // A topic may have been created again under the same name.
     for (const [key, managed] of [...logs]) {
+      if (this.#isStepOver()) yield
       if (assigned.get(key)?.topicId === managed.topicId) continue
       // Its directory may have failed since the first step.
       if (offline.has(key) && logs.get(key) !== managed) continue
@@ -193,6 +198,7 @@ export class Roles {
       yield
     }
     for (const [key, replica] of assigned) {
+      if (this.#isStepOver()) yield
       const before = this.#applied.get(key)
       const isApplied =
         before?.topicId === replica.topicId &&
@@ -204,11 +210,16 @@ export class Roles {
     this.#following.refresh()
   }
 
-  #assigned(): ReadonlyMap<string, Assigned> {
+  #isStepOver(): boolean {
+    return ++this.#looks % LOOKS_A_STEP === 0
+  }
+
+  *#assigned(): Steps<ReadonlyMap<string, Assigned>> {
     const found = new Map<string, Assigned>()
     const { image, partitions } = this.#now
     for (const { name: topic, topicId } of image.topics.values()) {
       for (const [partition, state] of (partitions.get(topicId) ?? []).entries()) {
+        if (this.#isStepOver()) yield
         if (!state.replicas.includes(this.#options.nodeId)) continue
         found.set(partitionKey(topic, partition), { topic, topicId, partition, state })
       }
@@ -339,6 +350,7 @@ export class Roles {
     const { logs, config } = this.#options
     const isForAll = !isDeepStrictEqual(before?.image.brokerConfigs, image.brokerConfigs)
     for (const topic of image.topics.keys()) {
+      if (this.#isStepOver()) yield
       const own = image.topicConfigs.get(topic)
       if (!isForAll && own === before?.image.topicConfigs.get(topic)) continue
       logs.updateConfig(topic, topicProperties(config, own, topic))

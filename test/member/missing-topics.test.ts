@@ -62,7 +62,8 @@ test('topics that clients ask for are created by the controllers, in the name of
     'no/name': 'INVALID_TOPIC_EXCEPTION',
     constructor: 'UNKNOWN_TOPIC_OR_PARTITION',
   })
-  await expect.poll(() => ask(cluster, ['orders'])).toEqual({ orders: 'NONE' })
+  // Until the broker has heard of the topic, it would ask for it again.
+  await expect.poll(() => ask(cluster, ['orders'], false)).toEqual({ orders: 'NONE' })
   const principal = expect.stringContaining('ANONYMOUS') as string
   const common = { numPartitions: 3, replicationFactor: 2, configs: [], principal }
   expect(controller.creations).toMatchObject([

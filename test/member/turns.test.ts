@@ -242,6 +242,40 @@ test('passes no request of more than 8 MiB on to the controllers', async () => {
   expect(controller.creations.map(({ name }) => name)).toEqual(['large'])
 })
 
+test.each([
+  { topics: 1, partitions: 3000 },
+  { topics: 3000, partitions: 1 },
+])('publishes $topics topics of $partitions partitions in turns', async (sizes) => {
+  const { controller, broker } = await member()
+  const work = meter()
+  const replay = vi.spyOn(MetadataState.prototype, 'replay')
+  atEndOfTest(() => replay.mockRestore())
+  // The image reads the epoch of a partition, and the roles read its replicas.
+  const looks = { partitionEpoch: 0, replicas: 0 }
+  replay.mockImplementation(function (this: MetadataState, record) {
+    const watching = replay.getMockImplementation() ?? expect.fail('no mock')
+    replay.mockReset().call(this, record)
+    replay.mockImplementation(watching)
+    if (record.type !== 'PartitionRecord') return
+    const { topicId, partitionId } = record.value
+    const state = this.topics.get(topicId)?.partitions.get(partitionId) ?? expect.fail('no state')
+    for (const field of ['partitionEpoch', 'replicas'] as const) {
+      const value = state[field]
+      const get = (): unknown => {
+        looks[field]++
+        work.count()
+        return value
+      }
+      Object.defineProperty(state, field, { get })
+    }
+  })
+  for (const i of range(sizes.topics))
+    controller.createTopic(`orders-${i}`, [3], undefined, sizes.partitions)
+  await expect.poll(() => Math.min(looks.partitionEpoch, looks.replicas)).toBe(3000)
+  expect(broker.services.metadata.image.topics.size).toBe(sizes.topics)
+  expect(work.mostInATurn).toBeLessThanOrEqual(400)
+})
+
 test('tells producers in turns that their coordinator is gone', async () => {
   const { broker } = await member()
   const metadata = broker.services.metadata as ObservedMetadata

@@ -7,7 +7,7 @@ import type { PartitionChangeRecord } from '../../protocol/messages/partition-ch
 import type { PartitionRecord } from '../../protocol/messages/partition-record.ts'
 import type { RegisterBrokerRecord } from '../../protocol/messages/register-broker-record.ts'
 import type { RegisterControllerRecord } from '../../protocol/messages/register-controller-record.ts'
-import { isValidTopicName } from '../../storage/index.ts'
+import { inOneGo, isValidTopicName, type Steps } from '../../storage/index.ts'
 import {
   type ClientQuota,
   type ConfigValues,
@@ -19,6 +19,8 @@ import {
 } from './image.ts'
 import { KRAFT_VERSION_FEATURE } from './releases.ts'
 import { mergePartition, partitionOf, type PartitionState, withoutElr } from './partition-state.ts'
+
+const PARTITIONS_A_STEP = 200
 
 export interface TopicState {
   readonly name: string
@@ -258,18 +260,23 @@ export class MetadataState {
 
   /** A topic whose partitions have not changed has the same image as before. Throws an Error if a topic lacks one of them. */
   image(clusterId: string, nodeId: number): MetadataImage {
+    return inOneGo(this.imageInSteps(clusterId, nodeId))
+  }
+
+  /** {@link image}. No record may be replayed between its steps. */
+  *imageInSteps(clusterId: string, nodeId: number): Steps<MetadataImage> {
     const topics = new Map<string, TopicImage>()
     const topicsById = new Map<string, TopicImage>()
     for (const state of this.topics.values()) {
       const { name, topicId, partitions } = state
-      const topic = this.#images.get(state) ?? {
-        name,
-        topicId,
-        partitions: partitionImages(name, partitions),
+      let topic = this.#images.get(state)
+      if (topic === undefined) {
+        topic = { name, topicId, partitions: yield* partitionImages(name, partitions) }
+        this.#images.set(state, topic)
       }
-      this.#images.set(state, topic)
       topics.set(name, topic)
       topicsById.set(topicId, topic)
+      yield
     }
     return {
       clusterId,
@@ -320,15 +327,18 @@ export function setConfig(
   else configs.set(resource, own)
 }
 
-function partitionImages(
+function* partitionImages(
   topic: string,
   partitions: ReadonlyMap<number, PartitionState>,
-): PartitionImage[] {
-  return Array.from({ length: partitions.size }, (_, id) => {
+): Steps<PartitionImage[]> {
+  const images = new Array<PartitionImage>(partitions.size)
+  for (let id = 0; id < partitions.size; id++) {
     const partition = partitions.get(id)
     if (partition === undefined) {
       throw new Error(`${topic} has ${partitions.size} partitions, but no partition ${id}`)
     }
-    return { leaderEpoch: partition.leaderEpoch, partitionEpoch: partition.partitionEpoch }
-  })
+    images[id] = { leaderEpoch: partition.leaderEpoch, partitionEpoch: partition.partitionEpoch }
+    if ((id + 1) % PARTITIONS_A_STEP === 0) yield
+  }
+  return images
 }
