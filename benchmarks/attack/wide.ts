@@ -346,6 +346,15 @@ export const ATTACKS_ON_A_WIDE_TOPIC: readonly Attack[] = [
     run: tenTopics,
   },
   {
+    name: 'a leader of 20,000 followed partitions that stays away',
+    diskMb: 500,
+    cluster: (controller) => {
+      controller.addBroker(3, 1)
+      controller.createTopic('wide', [3, 2], undefined, 20_000)
+    },
+    run: () => sleep(35_000, 'done'),
+  },
+  {
     name: '300 requests of 1 MB for silent controllers, whose clients leave, and a batch of 1 MB',
     cluster: (controller) => onGo(controller, () => (controller.isSilent = true)),
     run: async (port) => {

@@ -121,7 +121,7 @@ export class Roles {
   >()
   #now: ClusterImage
   /** Replicas that were reported. */
-  #failing: ReadonlySet<string> = new Set()
+  #failing: ReadonlyMap<string, unknown> = new Map()
   #looks = 0
   #lagTimer: NodeJS.Timeout | undefined
   /** How often replicas have joined in-sync replicas, and left them. */
@@ -145,28 +145,29 @@ export class Roles {
     })
     const maxLagMs = options.config.number('replica.lag.time.max.ms')
     this.#lagTimer = setInterval(() => {
-      stepsInTurns(this.#checkLags(), () => this.#lagTimer === undefined).catch((error: unknown) =>
-        options.onFailure('in-sync replicas', error),
+      stepsInTurns(this.#checkLags(maxLagMs), () => this.#lagTimer === undefined).catch(
+        (error: unknown) => options.onFailure('in-sync replicas', error),
       )
-      this.#reportFailing(maxLagMs)
     }, maxLagMs / 2)
     this.#lagTimer.unref()
   }
 
-  *#checkLags(): Steps<void> {
+  *#checkLags(maxLagMs: number): Steps<void> {
     for (const led of this.#led.values()) {
       led.checkLag()
       yield
     }
+    yield* this.#reportFailing(maxLagMs)
   }
 
   /** Says once of each replica that it has not got on for so long. */
-  #reportFailing(forMs: number): void {
-    const failing = this.#following.failing(forMs)
+  *#reportFailing(forMs: number): Steps<void> {
+    const [before, failing] = [this.#failing, this.#following.failing(forMs)]
+    this.#failing = failing
     for (const [name, problem] of failing) {
-      if (!this.#failing.has(name)) this.#options.onFailure(name, problem)
+      yield
+      if (!before.has(name)) this.#options.onFailure(name, problem)
     }
-    this.#failing = new Set(failing.keys())
   }
 
   /** The partitions that this node leads, by `topic-partition`. */

@@ -276,6 +276,22 @@ test.each([
   expect(work.mostInATurn).toBeLessThanOrEqual(400)
 })
 
+test('reports in turns the replicas whose leader stays away', async () => {
+  const controller = await MiniController.start()
+  controller.addBroker(3, 1)
+  controller.createTopic('orders', [3, NODE], undefined, 50)
+  const work = meter()
+  const reported: string[] = []
+  const onTaskFailure = (name: string): void => {
+    work.count()
+    reported.push(name)
+  }
+  await started(controller, { onTaskFailure })
+  await expect.poll(() => reported.length).toBe(50)
+  expect(new Set(reported).size).toBe(50)
+  expect(work.mostInATurn).toBeLessThan(10)
+})
+
 test('tells producers in turns that their coordinator is gone', async () => {
   const { broker } = await member()
   const metadata = broker.services.metadata as ObservedMetadata
