@@ -58,6 +58,16 @@ async function tenTopics(port: number): Promise<string> {
   return 'done'
 }
 
+/** 300 clients send a frame, 100 at a time, and are reset. */
+async function sendAndLeave(port: number, frame: Buffer): Promise<void> {
+  for (let round = 0; round < 3; round++) {
+    const clients = await connectAll(port, 100)
+    for (const { socket } of clients) socket.write(frame)
+    await sleep(1500)
+    for (const { socket } of clients) socket.resetAndDestroy()
+  }
+}
+
 /** @throws if a batch of 1 MB for the topic `go` is not taken within 20 s */
 async function producedSoon(port: number): Promise<string> {
   const startedAt = performance.now()
@@ -363,12 +373,21 @@ export const ATTACKS_ON_A_WIDE_TOPIC: readonly Attack[] = [
       const request = { topics: [], timeoutMs: 1000, validateOnly: true }
       const frame = Buffer.concat([frameOf(CREATE_TOPICS.request, 5, request), Buffer.alloc(1e6)])
       frame.writeInt32BE(frame.length - 4)
-      for (let round = 0; round < 3; round++) {
-        const clients = await connectAll(port, 100)
-        for (const { socket } of clients) socket.write(frame)
-        await sleep(1500)
-        for (const { socket } of clients) socket.resetAndDestroy()
-      }
+      await sendAndLeave(port, frame)
+      return producedSoon(port)
+    },
+  },
+  {
+    name: '300 batches of 1 MB that wait for a follower, whose clients leave, and one for another topic',
+    diskMb: 500,
+    cluster: (controller) => {
+      controller.addBroker(3, 1)
+      controller.createTopic('wide', [2, 3])
+    },
+    run: async (port) => {
+      await createTopics(port, ['go'])
+      const request = { ...produceTo([{ name: 'wide', records: batch(1e6) }]), timeoutMs: 2e9 }
+      await sendAndLeave(port, frameOf(PRODUCE.request, 9, request))
       return producedSoon(port)
     },
   },

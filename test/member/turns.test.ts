@@ -11,9 +11,13 @@ import type { ObservedMetadata } from '../../src/member/metadata.ts'
 import { remoteCoordinator } from '../../src/member/verification.ts'
 import type { AlterPartitionRequest } from '../../src/protocol/messages/alter-partition-request.ts'
 import type { FetchRequest } from '../../src/protocol/messages/fetch-request.ts'
+import { PRODUCE_REQUEST } from '../../src/protocol/messages/produce-request.ts'
 import type { WriteTxnMarkersRequest } from '../../src/protocol/messages/write-txn-markers-request.ts'
+import { ZERO_UUID } from '../../src/protocol/reader.ts'
+import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { batchesIn } from '../../src/records/batches.ts'
 import type { Broker } from '../../src/server/broker.ts'
+import { RequestBudget } from '../../src/server/network/request-budget.ts'
 import { whenReplicated } from '../../src/server/replicas/delayed-produce.ts'
 import type { Partition } from '../../src/server/replicas/partition.ts'
 import type { Transaction } from '../../src/server/transactions/transaction.ts'
@@ -308,4 +312,23 @@ test('tells producers in turns that their coordinator is gone', async () => {
   })
   expect(await Promise.all(answers)).toEqual(range(50).map(() => ['COORDINATOR_NOT_AVAILABLE']))
   expect(work.mostInATurn).toBeLessThan(10)
+})
+
+test('a batch that waits for a follower keeps no frame, and its wait ends with its connection', async () => {
+  const { controller, broker } = await member()
+  const { fetches } = broker.services.replicas
+  controller.createTopic('orders', [NODE, 3])
+  const { log } = await led(broker, 0)
+  const builder = new BatchBuilder()
+  builder.append(BigInt(Date.now()), { key: null, value: Buffer.alloc(500_000) })
+  const partitionData = [{ index: 0, records: builder.build() ?? null }]
+  const topicData = [{ name: 'orders', topicId: ZERO_UUID, partitionData }]
+  const client = await connected(broker)
+  using admit = vi.spyOn(RequestBudget.prototype, 'admit')
+  client.send(PRODUCE_REQUEST, 9, { transactionalId: null, acks: -1, timeoutMs: 2e9, topicData })
+  await expect.poll(() => fetches.size).toBe(1)
+  expect((admit.mock.contexts[0] as RequestBudget).bytes).toBeLessThan(10_000)
+  client.socket.resetAndDestroy()
+  await expect.poll(() => fetches.size).toBe(0)
+  expect(log.logEndOffset).toBe(1n)
 })

@@ -28,6 +28,7 @@ import type { AppendResult } from '../replicas/manager.ts'
 import { minInsyncReplicas } from '../replicas/min-insync-replicas.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { inOwnTurn, mapInSlices } from '../network/slices.ts'
+import { CHUNK_BYTES } from '../network/socket-reader.ts'
 import type { VerificationGuard } from '../../storage/index.ts'
 import type { TransactionVerification, Verdict } from '../transactions/verification.ts'
 
@@ -40,6 +41,8 @@ const EPOCH_BUMP_VERSION = 12
 const LEADER_VERSION = 10
 /** How long the batches of one request may take to unpack. */
 const MAX_UNPACKING_MS = 30_000
+/** About the memory that a partition takes while it waits for its replicas. */
+const WAITING_PARTITION_BYTES = 1024
 
 /** A partition of the request, and its answer as soon as that is known. */
 interface Part {
@@ -106,7 +109,8 @@ export function produceHandler(services: BrokerServices): ApiHandler {
         ),
       )
     const settle = (): Reply<ProduceResponse> | Promise<Reply<ProduceResponse>> => {
-      const replicated = request.acks === -1 ? replicate(parts, request.timeoutMs) : undefined
+      const replicated =
+        request.acks === -1 ? replicate(parts, request.timeoutMs, context) : undefined
       return replicated === undefined ? reply() : replicated.then(reply)
     }
     const reply = (): Reply<ProduceResponse> => {
@@ -170,7 +174,11 @@ export function produceHandler(services: BrokerServices): ApiHandler {
   }
 
   /** @returns undefined if there are no other replicas to wait for */
-  function replicate(parts: readonly Part[], timeoutMs: number): Promise<void> | undefined {
+  function replicate(
+    parts: readonly Part[],
+    timeoutMs: number,
+    { connection, requestBytes }: RequestContext,
+  ): Promise<void> | undefined {
     if (replicas.followers === undefined) return undefined
     const followed = parts.flatMap((part) => {
       const { partition, result } = part
@@ -178,7 +186,13 @@ export function produceHandler(services: BrokerServices): ApiHandler {
       return [{ part, result, partition, endOffset: result.endOffset }]
     })
     if (followed.length === 0) return undefined
-    return whenReplicated(replicas, followed, timeoutMs).then((errors) => {
+    // The batches are in the logs. A frame that came in one read may share its memory, and then stays.
+    const freedBytes =
+      requestBytes <= CHUNK_BYTES
+        ? 0
+        : parts.reduce((sum, { data }) => sum + (data.records?.length ?? 0), 0)
+    connection.releaseFrame(requestBytes - freedBytes + parts.length * WAITING_PARTITION_BYTES)
+    return whenReplicated(replicas, followed, timeoutMs, connection.signal).then((errors) => {
       for (const [i, { part, result }] of followed.entries()) {
         part.result = { ...result, errorCode: ERROR_CODES[errors[i] ?? 'UNKNOWN_SERVER_ERROR'] }
       }

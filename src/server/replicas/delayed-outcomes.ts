@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events'
 import type { ErrorName } from '../../error-codes.ts'
 import type { Steps } from '../../storage/index.ts'
 import { inSlices, MANY_ELEMENTS } from '../network/slices.ts'
@@ -22,13 +23,16 @@ export function whenAllHaveOutcomes<T>(
   replicas: ReplicaManager,
   awaited: readonly AwaitedOutcome<T>[],
   timeoutMs: number,
+  hurry?: AbortSignal,
 ): Promise<readonly T[]> {
   const watch = (few: typeof awaited): Promise<readonly T[]> =>
     new Promise((complete, fail) => {
       const operation = new DelayedOutcomes(replicas, few, complete, fail)
-      replicas.fetches.tryCompleteElseWatch(operation, timeoutMs)
+      replicas.fetches.tryCompleteElseWatch(operation, timeoutMs, { hurry })
     })
   if (awaited.length <= MANY_ELEMENTS) return watch(awaited)
+  // Each piece listens.
+  if (hurry !== undefined) setMaxListeners(0, hurry)
   const watchInSteps = function* (): Steps<Promise<readonly T[]>> {
     const pieces: Promise<readonly T[]>[] = []
     for (let from = 0; from < awaited.length; from += MANY_ELEMENTS) {

@@ -13,12 +13,14 @@ export interface ReplicatedAppend {
  * Waits until all in-sync replicas have what was appended. After the time the records stay in the log, and may still be replicated.
  *
  * Kafka: core/server/DelayedProduce.scala
+ * @param hurry its abort ends the time
  * @returns an error for each of `appends`, `NONE` for one that is replicated
  */
 export function whenReplicated(
   replicas: ReplicaManager,
   appends: readonly ReplicatedAppend[],
   timeoutMs: number,
+  hurry?: AbortSignal,
 ): Promise<readonly ErrorName[]> {
   const awaited = appends.map(({ partition, endOffset }) => ({
     partition,
@@ -31,5 +33,5 @@ export function whenReplicated(
     },
     timedOut: (): ErrorName => 'REQUEST_TIMED_OUT',
   }))
-  return whenAllHaveOutcomes(replicas, awaited, timeoutMs)
+  return whenAllHaveOutcomes(replicas, awaited, timeoutMs, hurry)
 }
