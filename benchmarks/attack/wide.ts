@@ -9,6 +9,7 @@ import { API_VERSIONS_RESPONSE } from '../../src/protocol/messages/api-versions-
 import { FETCH_REQUEST } from '../../src/protocol/messages/fetch-request.ts'
 import { METADATA_REQUEST } from '../../src/protocol/messages/metadata-request.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
+import type { ProduceRequest } from '../../src/protocol/messages/produce-request.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import type { MiniController } from '../../test/support/kafka/mini-controller.ts'
 import {
@@ -75,6 +76,44 @@ async function producedSoon(port: number): Promise<string> {
   const produced = client.call(PRODUCE, 9, produceTo([{ name: 'go', records: batch(1e6) }]))
   assert(await Promise.race([produced, sleep(20_000, undefined)]), 'no answer after 20 s')
   return `produced after ${(performance.now() - startedAt).toFixed(0)} ms`
+}
+
+/** Broker 3 coordinates all transactions. It tells its versions, and ends a connection after so long without a word. */
+function addSilentCoordinator(controller: MiniController, silentMs: number): void {
+  const server = createServer((socket) => {
+    socket.on('error', () => undefined)
+    socket.once('data', (frame: Buffer) => {
+      const { requestApiVersion: apiVersion, correlationId } = readRequestStart(
+        frame.subarray(4),
+      ).header
+      const apiKeys = [{ apiKey: APIS.AddPartitionsToTxn.key, minVersion: 0, maxVersion: 5 }]
+      socket.write(
+        Buffer.concat(
+          writeResponse(
+            API_VERSIONS_RESPONSE,
+            { apiVersion, correlationId },
+            { errorCode: 0, apiKeys },
+          ).chunks as Buffer[],
+        ),
+      )
+      setTimeout(() => socket.destroy(), silentMs)
+    })
+  })
+  server.unref().listen(0, '127.0.0.1', () => {
+    controller.addBroker(3, (server.address() as AddressInfo).port)
+  })
+  controller.createTopic('__transaction_state', [3])
+  controller.createTopic('wide', [2])
+}
+
+function transactionalProduce(id: number, value: Buffer | null): ProduceRequest {
+  const producer = { producerId: BigInt(id), producerEpoch: 0, baseSequence: 0 }
+  const builder = new BatchBuilder({ ...producer, isTransactional: true })
+  builder.append(BigInt(Date.now()), { key: null, value })
+  return {
+    ...produceTo([{ name: 'wide', records: builder.build() ?? null }]),
+    transactionalId: `t-${id}`,
+  }
 }
 
 /** Broker 3 has so many small batches in each partition, from the topic `go` on. */
@@ -392,52 +431,28 @@ export const ATTACKS_ON_A_WIDE_TOPIC: readonly Attack[] = [
     },
   },
   {
-    name: '9000 transactional producers whose coordinator is silent, and then gone',
-    cluster: (controller) => {
-      const server = createServer((socket) => {
-        socket.on('error', () => undefined)
-        socket.once('data', (frame: Buffer) => {
-          const { requestApiVersion: apiVersion, correlationId } = readRequestStart(
-            frame.subarray(4),
-          ).header
-          const apiKeys = [{ apiKey: APIS.AddPartitionsToTxn.key, minVersion: 0, maxVersion: 5 }]
-          socket.write(
-            Buffer.concat(
-              writeResponse(
-                API_VERSIONS_RESPONSE,
-                { apiVersion, correlationId },
-                { errorCode: 0, apiKeys },
-              ).chunks as Buffer[],
-            ),
-          )
-          setTimeout(() => socket.destroy(), 10_000)
-        })
-      })
-      server.unref().listen(0, '127.0.0.1', () => {
-        controller.addBroker(3, (server.address() as AddressInfo).port)
-      })
-      controller.createTopic('__transaction_state', [3])
-      controller.createTopic('wide', [2])
+    name: '300 transactional batches of 1 MB whose coordinator is silent, and one for another topic',
+    cluster: (controller) => addSilentCoordinator(controller, 60_000),
+    run: async (port) => {
+      await createTopics(port, ['go'])
+      await sendAndLeave(
+        port,
+        frameOf(PRODUCE.request, 9, transactionalProduce(1, Buffer.alloc(1e6))),
+      )
+      return producedSoon(port)
     },
+  },
+  {
+    name: '9000 transactional producers whose coordinator is silent, and then gone',
+    cluster: (controller) => addSilentCoordinator(controller, 10_000),
     run: async (port) => {
       const answers: Promise<number | undefined>[] = []
       const clients: AttackClient[] = []
       for (let i = 0; i < 30; i++) clients.push(...(await connectAll(port, 300)))
       for (const [i, client] of clients.entries()) {
-        const builder = new BatchBuilder({
-          producerId: BigInt(i),
-          producerEpoch: 0,
-          baseSequence: 0,
-          isTransactional: true,
-        })
-        builder.append(BigInt(Date.now()), { key: null, value: null })
-        const request = {
-          ...produceTo([{ name: 'wide', records: builder.build() ?? null }]),
-          transactionalId: `t-${i}`,
-        }
         answers.push(
           client
-            .call(PRODUCE, 9, request)
+            .call(PRODUCE, 9, transactionalProduce(i, null))
             .then((answer) => answer?.responses[0]?.partitionResponses[0]?.errorCode),
         )
       }

@@ -1,5 +1,5 @@
 import { isOfCluster } from '../client/following/following.ts'
-import { ERROR_CODES, errorName } from '../error-codes.ts'
+import { ERROR_CODES, errorName, type ErrorName } from '../error-codes.ts'
 import { inLaterTurn } from '../server/network/slices.ts'
 import { TURNS } from '../server/network/turns.ts'
 import { partitionKey } from '../server/replicas/partition.ts'
@@ -9,6 +9,8 @@ import { ADD_PARTITIONS } from './exchanges.ts'
 import type { LeaderLinks } from './leader-links.ts'
 import { type ClusterImage, coordinatorOf } from './metadata.ts'
 
+/** Of the requests that wait for one coordinator: they take the memory for requests, which other producers need, too. */
+const MAX_WAITING_BYTES = 32 * 1024 * 1024
 /** All who wait for a coordinator hear at the same moment that it is gone. */
 const REFUSING = { lane: TURNS.lane('verification') }
 
@@ -21,8 +23,16 @@ export function remoteCoordinator(
   now: () => ClusterImage,
   links: LeaderLinks,
 ): CoordinatorQuestion {
-  return async ({ transactionalId, producerId, producerEpoch }, partitions, adds) => {
+  const waitingBytes = new Map<number, number>()
+  return async (
+    { transactionalId, producerId, producerEpoch, requestBytes = 0 },
+    partitions,
+    adds,
+  ) => {
     const coordinator = coordinatorOf(now(), TRANSACTIONS_TOPIC, transactionalId)
+    const before = waitingBytes.get(coordinator) ?? 0
+    if (before > 0 && before + requestBytes > MAX_WAITING_BYTES) return unavailable(partitions)
+    waitingBytes.set(coordinator, before + requestBytes)
     const transaction = {
       transactionalId,
       producerId,
@@ -54,8 +64,14 @@ export function remoteCoordinator(
       )
     } catch (error) {
       if (!isOfCluster(error)) throw error
-      // Clients ask again, perhaps when another broker coordinates.
-      return inLaterTurn(REFUSING, () => partitions.map(() => 'COORDINATOR_NOT_AVAILABLE' as const))
+      return await inLaterTurn(REFUSING, () => unavailable(partitions))
+    } finally {
+      waitingBytes.set(coordinator, (waitingBytes.get(coordinator) ?? 0) - requestBytes)
     }
   }
+}
+
+/** Clients ask again, perhaps when another broker coordinates. */
+function unavailable(partitions: readonly unknown[]): ErrorName[] {
+  return partitions.map(() => 'COORDINATOR_NOT_AVAILABLE')
 }

@@ -1,6 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import { PartitionCopy } from '../../src/client/following/partition-copy.ts'
 import { MetadataState } from '../../src/cluster/metadata/state.ts'
+import { ERROR_CODES } from '../../src/error-codes.ts'
 import { BrokerUnreachableError } from '../../src/errors.ts'
 import type { ControllerLink } from '../../src/member/controller-link.ts'
 import { IsrChanges } from '../../src/member/isr-changes.ts'
@@ -312,6 +313,29 @@ test('tells producers in turns that their coordinator is gone', async () => {
   })
   expect(await Promise.all(answers)).toEqual(range(50).map(() => ['COORDINATOR_NOT_AVAILABLE']))
   expect(work.mostInATurn).toBeLessThan(10)
+})
+
+test('refuses producers while 32 MiB wait for their coordinator, and takes them again afterwards', async () => {
+  const { broker } = await member()
+  const metadata = broker.services.metadata as ObservedMetadata
+  const links = new LeaderLinks(() => metadata.now, 'PLAINTEXT', {})
+  let answer = (): void => undefined
+  const answered = new Promise<void>((resolve) => (answer = resolve))
+  vi.spyOn(links, 'ask').mockReturnValue(
+    answered.then(() => ({ errorCode: ERROR_CODES.NOT_COORDINATOR })),
+  )
+  const coordinator = remoteCoordinator(() => metadata.now, links)
+  const ask = async (mib: number): Promise<string[]> => {
+    const producer = { transactionalId: 't', producerId: 1n, producerEpoch: 0 }
+    const partitions = [{ topic: 'orders', partition: 0 } as Partition]
+    return coordinator({ ...producer, requestBytes: mib << 20 }, partitions, false)
+  }
+  const waiting = [ask(20), ask(12)]
+  expect(await ask(1)).toEqual(['COORDINATOR_NOT_AVAILABLE'])
+  answer()
+  expect(await Promise.all(waiting)).toEqual([['NOT_COORDINATOR'], ['NOT_COORDINATOR']])
+  // A request that is alone may have any size.
+  expect(await ask(90)).toEqual(['NOT_COORDINATOR'])
 })
 
 test('a batch that waits for a follower keeps no frame, and its wait ends with its connection', async () => {

@@ -134,8 +134,7 @@ export function produceHandler(services: BrokerServices): ApiHandler {
       () => {
         const { transactionalId } = request
         if (transactionalId === null) return answer()
-        const { apiVersion } = context
-        const verified = verify(services.verification, transactionalId, apiVersion, parts)
+        const verified = verify(services.verification, transactionalId, context, parts)
         return verified === undefined ? answer() : verified.then(answer)
       },
     )
@@ -258,7 +257,7 @@ async function inTime(
 function verify(
   verification: TransactionVerification,
   transactionalId: string,
-  apiVersion: number,
+  { apiVersion, requestBytes }: RequestContext,
   parts: readonly Part[],
 ): Promise<void> | undefined {
   const asked = parts.flatMap((part) => {
@@ -277,7 +276,7 @@ function verify(
     }
   }
   const verdicts = verification.verifyPatiently(
-    { transactionalId, producerId, producerEpoch },
+    { transactionalId, producerId, producerEpoch, requestBytes },
     asked,
     apiVersion >= EPOCH_BUMP_VERSION,
   )

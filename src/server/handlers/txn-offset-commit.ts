@@ -16,7 +16,7 @@ import { inSlices } from '../network/slices.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { Steps, VerificationGuard } from '../../storage/index.ts'
 import type { BrokerServices } from './broker-services.ts'
-import type { Verdict } from '../transactions/verification.ts'
+import type { TransactionalProducer, Verdict } from '../transactions/verification.ts'
 import { commitKnown } from './committed-topics.ts'
 
 /** First version in which topics have ids instead of names. */
@@ -42,7 +42,7 @@ export function txnOffsetCommitHandler(services: BrokerServices): ApiHandler {
     response: TXN_OFFSET_COMMIT_RESPONSE,
     namesPartitions: true,
     writes: true,
-    handle: (request, { apiVersion, connection, rights }) => {
+    handle: (request, { apiVersion, connection, requestBytes, rights }) => {
       const byId = apiVersion >= TOPIC_ID_VERSION
       const unauthorized = authorizationError(request, rights)
       const loading = errorInVersion('COORDINATOR_LOAD_IN_PROGRESS', apiVersion)
@@ -59,7 +59,10 @@ export function txnOffsetCommitHandler(services: BrokerServices): ApiHandler {
           }),
         )
       if (unauthorized !== undefined) return answer(unauthorized)
-      const verdict = inSlices(connection, verify(services, request, apiVersion))
+      const verdict = inSlices(
+        connection,
+        verify(services, { ...request, requestBytes }, apiVersion),
+      )
       return verdict instanceof Promise ? verdict.then(answer) : answer(verdict)
     },
   })
@@ -78,7 +81,7 @@ function authorizationError(
 /** Whether the partition of the group's offsets is part of the transaction. */
 function* verify(
   { groups, replicas, topics, verification }: BrokerServices,
-  request: TxnOffsetCommitRequest,
+  request: TxnOffsetCommitRequest & TransactionalProducer,
   apiVersion: number,
 ): Steps<Verdict | Promise<Verdict>> {
   const { groupId, producerId } = request
