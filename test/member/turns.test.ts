@@ -11,6 +11,7 @@ import { markersToLeaders } from '../../src/member/markers.ts'
 import type { ObservedMetadata } from '../../src/member/metadata.ts'
 import { remoteCoordinator } from '../../src/member/verification.ts'
 import type { AlterPartitionRequest } from '../../src/protocol/messages/alter-partition-request.ts'
+import { DELETE_RECORDS_REQUEST } from '../../src/protocol/messages/delete-records-request.ts'
 import type { FetchRequest } from '../../src/protocol/messages/fetch-request.ts'
 import { PRODUCE_REQUEST } from '../../src/protocol/messages/produce-request.ts'
 import type { WriteTxnMarkersRequest } from '../../src/protocol/messages/write-txn-markers-request.ts'
@@ -355,4 +356,22 @@ test('a batch that waits for a follower keeps no frame, and its wait ends with i
   client.socket.resetAndDestroy()
   await expect.poll(() => fetches.size).toBe(0)
   expect(log.logEndOffset).toBe(1n)
+})
+
+test('a deletion of records waits for a follower no longer than its client', async () => {
+  const { controller, broker } = await member()
+  const { fetches } = broker.services.replicas
+  controller.createTopic('orders', [NODE, 3])
+  const { log } = await led(broker, 0)
+  const builder = new BatchBuilder()
+  builder.append(BigInt(Date.now()), { key: null, value: null })
+  log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
+  log.updateHighWatermark(1n)
+  const client = await connected(broker)
+  const topics = [{ name: 'orders', partitions: [{ partitionIndex: 0, offset: 1n }] }]
+  client.send(DELETE_RECORDS_REQUEST, 2, { topics, timeoutMs: 2e9 })
+  await expect.poll(() => fetches.size).toBe(1)
+  client.socket.resetAndDestroy()
+  await expect.poll(() => fetches.size).toBe(0)
+  expect(log.logStartOffset).toBe(1n)
 })

@@ -19,6 +19,7 @@ import {
   type DeletionOutcome,
   whenDeleted,
 } from '../replicas/delayed-delete-records.ts'
+import { WAITING_PARTITION_BYTES } from '../replicas/delayed-outcomes.ts'
 import { isInternalTopic } from '../replicas/partition.ts'
 
 const HIGH_WATERMARK = -1n
@@ -91,7 +92,10 @@ export function deleteRecordsHandler({ metadata, replicas }: BrokerServices): Ap
         }
         const deletions = parts.filter((part) => 'offset' in part)
         if (deletions.length === 0) return answer(parts, [])
-        return whenDeleted(replicas, deletions, timeoutMs).then((late) => answer(parts, late))
+        connection.releaseFrame(parts.length * WAITING_PARTITION_BYTES)
+        return whenDeleted(replicas, deletions, timeoutMs, connection.signal).then((late) =>
+          answer(parts, late),
+        )
       }
       return inSlices(connection, steps())
     },

@@ -25,6 +25,7 @@ import { isInternalTopic, type Partition } from '../replicas/partition.ts'
 import { checkProducedRecords, type ProducedBatch } from '../replicas/produce-records.ts'
 import { whenReplicated } from '../replicas/delayed-produce.ts'
 import type { AppendResult } from '../replicas/manager.ts'
+import { WAITING_PARTITION_BYTES } from '../replicas/delayed-outcomes.ts'
 import { minInsyncReplicas } from '../replicas/min-insync-replicas.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { inOwnTurn, mapInSlices } from '../network/slices.ts'
@@ -41,8 +42,6 @@ const EPOCH_BUMP_VERSION = 12
 const LEADER_VERSION = 10
 /** How long the batches of one request may take to unpack. */
 const MAX_UNPACKING_MS = 30_000
-/** About the memory that a partition takes while it waits for its replicas. */
-const WAITING_PARTITION_BYTES = 1024
 
 /** A partition of the request, and its answer as soon as that is known. */
 interface Part {

@@ -19,11 +19,13 @@ export interface DeletionOutcome {
  * Waits until all replicas in service have deleted records, too. After the time they still do so when they ask the leader again.
  *
  * Kafka: server/purgatory/DelayedDeleteRecords.java
+ * @param hurry its abort ends the time
  */
 export function whenDeleted(
   replicas: ReplicaManager,
   deletions: readonly Deletion[],
   timeoutMs: number,
+  hurry: AbortSignal,
 ): Promise<readonly DeletionOutcome[]> {
   const awaited = deletions.map(({ partition, offset }) => {
     const reached = (now: Partition | ErrorName): DeletionOutcome => {
@@ -37,5 +39,5 @@ export function whenDeleted(
     }
     return { partition, outcome, timedOut: reached }
   })
-  return whenAllHaveOutcomes(replicas, awaited, timeoutMs)
+  return whenAllHaveOutcomes(replicas, awaited, timeoutMs, hurry)
 }

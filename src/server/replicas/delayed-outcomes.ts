@@ -7,6 +7,8 @@ import type { ReplicaManager } from './manager.ts'
 import { partitionKey, type Partition } from './partition.ts'
 import type { DelayedOperation } from './purgatory.ts'
 
+/** About the memory that a partition takes while it waits for its replicas. */
+export const WAITING_PARTITION_BYTES = 1024
 const BEGINNING = { lane: TURNS.lane('outcomes') }
 
 /** What is waited for at one partition. `now` is the partition at that moment, or why this node does not serve it. */
