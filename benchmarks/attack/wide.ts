@@ -24,13 +24,15 @@ import {
   range,
 } from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
-import { connectToCoordinators, NEW_PRODUCER } from './coordinators.ts'
+import { connectToCoordinators, NEW_PRODUCER, offsetsOf, OUTSIDER } from './coordinators.ts'
 import {
   ADD_PARTITIONS_TO_TXN,
   CREATE_TOPICS,
   END_TXN,
   FETCH,
   INIT_PRODUCER_ID,
+  OFFSET_COMMIT,
+  OFFSET_FETCH,
   PRODUCE,
 } from './exchanges.ts'
 
@@ -440,6 +442,32 @@ export const ATTACKS_ON_A_WIDE_TOPIC: readonly Attack[] = [
         frameOf(PRODUCE.request, 9, transactionalProduce(1, Buffer.alloc(1e6))),
       )
       return producedSoon(port)
+    },
+  },
+  {
+    name: '300 answers with 8 MB of offsets that wait for a follower, and whose clients leave',
+    cluster: (controller) => {
+      controller.addBroker(3, 1)
+      controller.createTopic('__consumer_offsets', [2, 3])
+      controller.createTopic('wide', [3], undefined, 2000)
+    },
+    run: async (port) => {
+      const committedMetadata = 'm'.repeat(4000)
+      for (const [i, client] of (await connectAll(port, 10)).entries()) {
+        const topics = offsetsOf(range(200).map((each) => 200 * i + each)).map((topic) => ({
+          ...topic,
+          partitions: topic.partitions.map((offset) => ({ ...offset, committedMetadata })),
+        }))
+        const commit = { ...OUTSIDER, groupId: 'g', retentionTimeMs: -1n, topics }
+        client.socket.write(frameOf(OFFSET_COMMIT.request, 8, commit))
+      }
+      await sleep(1000)
+      const query = { groupId: 'g', topics: null, groups: [], requireStable: false }
+      const clients = await connectAll(port, 300)
+      for (const { socket } of clients) socket.write(frameOf(OFFSET_FETCH.request, 7, query))
+      await sleep(5000)
+      for (const { socket } of clients) socket.resetAndDestroy()
+      return 'done'
     },
   },
   {

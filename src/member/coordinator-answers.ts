@@ -67,7 +67,10 @@ export function answeredWhenReplicated(
         const isCoordinator = before.every(({ partition, leaderEpoch }) =>
           after.some((now) => now.partition === partition && now.leaderEpoch === leaderEpoch),
         )
-        return isCoordinator && (await areReplicated(replicas, after)) ? answer : 'close'
+        if (!isCoordinator) return 'close'
+        const { connection } = context
+        connection.withhold(answer)
+        return (await areReplicated(replicas, after, connection.signal)) ? answer : 'close'
       },
     }
   })
@@ -102,16 +105,18 @@ function transactionalIdsOf(request: CoordinatorRequest): string[] {
 
 /**
  * Waits until the followers of coordinators' partitions have all that is in them.
+ * @param hurry its abort ends the time
  * @returns false if another broker coordinates by now, or the replicas take too long
  */
 export async function areReplicated(
   replicas: ReplicaManager,
   partitions: readonly Partition[],
+  hurry?: AbortSignal,
 ): Promise<boolean> {
   const appends = partitions
     .map((partition) => ({ partition, endOffset: partition.log.logEndOffset }))
     .filter(({ partition, endOffset }) => partition.log.highWatermark < endOffset)
   if (appends.length === 0) return true
-  const errors = await whenReplicated(replicas, appends, REPLICATION_MS)
+  const errors = await whenReplicated(replicas, appends, REPLICATION_MS, hurry)
   return errors.every((error) => error === 'NONE')
 }

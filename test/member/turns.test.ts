@@ -13,6 +13,7 @@ import { remoteCoordinator } from '../../src/member/verification.ts'
 import type { AlterPartitionRequest } from '../../src/protocol/messages/alter-partition-request.ts'
 import { DELETE_RECORDS_REQUEST } from '../../src/protocol/messages/delete-records-request.ts'
 import type { FetchRequest } from '../../src/protocol/messages/fetch-request.ts'
+import { OFFSET_FETCH_REQUEST } from '../../src/protocol/messages/offset-fetch-request.ts'
 import { PRODUCE_REQUEST } from '../../src/protocol/messages/produce-request.ts'
 import type { WriteTxnMarkersRequest } from '../../src/protocol/messages/write-txn-markers-request.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
@@ -20,6 +21,7 @@ import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { batchesIn } from '../../src/records/batches.ts'
 import type { Broker } from '../../src/server/broker.ts'
 import { RequestBudget } from '../../src/server/network/request-budget.ts'
+import { ResponseBudget } from '../../src/server/network/response-budget.ts'
 import { whenReplicated } from '../../src/server/replicas/delayed-produce.ts'
 import type { Partition } from '../../src/server/replicas/partition.ts'
 import type { Transaction } from '../../src/server/transactions/transaction.ts'
@@ -375,3 +377,37 @@ test('a deletion of records waits for a follower no longer than its client', asy
   await expect.poll(() => fetches.size).toBe(0)
   expect(log.logStartOffset).toBe(1n)
 })
+
+test.each(['the follower has come', 'its client has left'])(
+  'an answer that waits for a follower counts as a response until %s',
+  async (end) => {
+    const { controller, broker } = await member()
+    const { replicas } = broker.services
+    controller.createTopic('__consumer_offsets', [NODE, 3])
+    controller.createTopic('orders', [NODE])
+    await led(broker, 0)
+    const client = await connected(broker)
+    const partition = replicas.partition('__consumer_offsets', 0) as Partition
+    replicas.append(partition, recordAt(0n))
+    using watch = vi.spyOn(replicas.fetches, 'tryCompleteElseWatch')
+    using add = vi.spyOn(ResponseBudget.prototype, 'add')
+    using remove = vi.spyOn(ResponseBudget.prototype, 'remove')
+    const topics = [{ name: 'orders', partitionIndexes: range(2000) }]
+    client.send(OFFSET_FETCH_REQUEST, 1, { groupId: 'g', topics, groups: [], requireStable: false })
+    await expect.poll(() => replicas.fetches.size).toBe(1)
+    const [waiting] = add.mock.calls[0] ?? []
+    expect(waiting?.bytes).toBeGreaterThan(30_000)
+    // Its client is not to blame.
+    expect(waiting?.unreadSince()).toBeUndefined()
+    expect(remove).not.toHaveBeenCalled()
+    if (end === 'its client has left') {
+      client.socket.resetAndDestroy()
+      await expect.poll(() => watch.mock.calls[0]?.[2]?.hurry?.aborted).toBe(true)
+    } else {
+      const fetched = { brokerId: 3, brokerEpoch: -1n, fetchOffset: 1n, logStartOffset: 0n }
+      partition.followers?.fetched(fetched)
+    }
+    await expect.poll(() => remove.mock.calls[0]?.[0]).toBe(waiting)
+    await expect.poll(() => replicas.fetches.size).toBe(0)
+  },
+)

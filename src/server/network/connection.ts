@@ -209,6 +209,11 @@ export class Connection {
     this.#onUnused = undefined
   }
 
+  /** The answer to the request in progress is made, and has to wait. Until it is given, it counts as a response that is not sent. */
+  withhold(answer: Answer): void {
+    if (typeof answer !== 'string' && !this.#closed) this.#countUnsent(answer, () => undefined)
+  }
+
   /** Calls back with {@link releaseFrame} of the request in progress, unless that fails. */
   onRelease(callback: () => void): void {
     this.#onRelease = callback
@@ -454,6 +459,7 @@ export class Connection {
 
   #answer(answer: Answer): void {
     this.releaseFrame()
+    this.#dropUnsent()
     this.#responseBytes.set(this.#apiKey, typeof answer === 'string' ? 0 : lengthOf(answer.parts))
     if (answer === 'close') {
       this.close()
@@ -473,14 +479,7 @@ export class Connection {
       finish()
       return
     }
-    this.#unsent = {
-      // A tail keeps what it is written from.
-      bytes: memoryOf(answer.parts) + (answer.tail?.length ?? 0),
-      lane: this.lane,
-      unreadSince: () => this.#pace.startedAt,
-      close: () => this.close(),
-    }
-    this.#options.responses.add(this.#unsent)
+    this.#countUnsent(answer, () => this.#pace.startedAt)
     sent.then(finish, (error: unknown) => {
       answer.release?.()
       // The length was sent, so no other response can follow.
@@ -540,6 +539,13 @@ export class Connection {
   #dropIncoming(): void {
     this.#incoming?.release()
     this.#incoming = undefined
+  }
+
+  #countUnsent(answer: Exclude<Answer, string>, unreadSince: () => number | undefined): void {
+    // A tail keeps what it is written from.
+    const bytes = memoryOf(answer.parts) + (answer.tail?.length ?? 0)
+    this.#unsent = { bytes, lane: this.lane, unreadSince, close: () => this.close() }
+    this.#options.responses.add(this.#unsent)
   }
 
   #dropUnsent(): void {
