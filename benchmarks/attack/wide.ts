@@ -8,6 +8,7 @@ import type { Message } from '../../src/protocol/message.ts'
 import { API_VERSIONS_RESPONSE } from '../../src/protocol/messages/api-versions-response.ts'
 import { FETCH_REQUEST } from '../../src/protocol/messages/fetch-request.ts'
 import { METADATA_REQUEST } from '../../src/protocol/messages/metadata-request.ts'
+import type { PartitionData } from '../../src/protocol/messages/fetch-response.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
 import type { ProduceRequest } from '../../src/protocol/messages/produce-request.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
@@ -129,6 +130,31 @@ function addLeader(controller: MiniController, batchCount: number): void {
   const all = Buffer.concat(batches)
   let end = 0n
   onGo(controller, () => (end = BigInt(batchCount)))
+  serveFetches(controller, (offset) => ({ highWatermark: end, records: offset < end ? all : null }))
+}
+
+/** Broker 3 has 500,000 batches of one producer from the topic `go` on, and then takes the last one back. */
+function addDivergingLeader(controller: MiniController): void {
+  const builder = new BatchBuilder({ producerId: 1n, producerEpoch: 0, baseSequence: 0 })
+  builder.append(BigInt(Date.now()), { key: null, value: null })
+  const one = builder.build() ?? assert.fail('no batch')
+  one.writeInt32BE(0, 12)
+  let end = 0n
+  onGo(controller, () => (end = 500_000n))
+  serveFetches(controller, (offset) => {
+    if (offset === 500_000n) return { divergingEpoch: { epoch: 0, endOffset: (end = offset - 1n) } }
+    if (offset === end) return { highWatermark: end }
+    const records = Buffer.alloc(100_000 * one.length, one)
+    for (const i of range(100_000)) records.writeBigInt64BE(offset + BigInt(i), i * one.length)
+    return { records }
+  })
+}
+
+/** Adds broker 3, which answers fetches after half a second. */
+function serveFetches(
+  controller: MiniController,
+  dataFrom: (offset: bigint) => Partial<PartitionData>,
+): void {
   const answer = async (frame: Buffer): Promise<Buffer> => {
     const { api, header, reader } = readRequestStart(frame)
     const { requestApiVersion: apiVersion, correlationId } = header
@@ -142,8 +168,8 @@ function addLeader(controller: MiniController, batchCount: number): void {
     const responses = FETCH.request.read(reader, apiVersion).topics.map((topic) => ({
       topicId: topic.topicId,
       partitions: topic.partitions.map(({ partition: partitionIndex, fetchOffset }) => {
-        const records = fetchOffset < end ? all : null
-        return { partitionIndex, errorCode: 0, highWatermark: end, records }
+        const nothing = { partitionIndex, errorCode: 0, highWatermark: 0n, records: null }
+        return { ...nothing, ...dataFrom(fetchOffset) }
       }),
     }))
     return respond(FETCH.response, { errorCode: 0, responses })
@@ -322,6 +348,23 @@ export const ATTACKS_ON_A_WIDE_TOPIC: readonly Attack[] = [
   {
     name: 'a leader with 25,000 small batches in four followed partitions',
     ...following(4, 25_000),
+  },
+  {
+    name: 'a leader that takes back the last of 500,000 batches of a producer',
+    diskMb: 500,
+    cluster: (controller) => {
+      addDivergingLeader(controller)
+      controller.createTopic('wide', [3, 2])
+    },
+    run: async (port) => {
+      await createTopics(port, ['go'])
+      const client = await AttackClient.connect(port)
+      for (;;) {
+        const answer = await client.call(FETCH, 12, fetchOf('wide', [0]))
+        if (answer?.responses[0]?.partitions[0]?.highWatermark === 499_999n) return 'cut'
+        await sleep(200)
+      }
+    },
   },
   {
     name: 'a transaction of 13,000 partitions in a cluster',

@@ -25,6 +25,8 @@ import { ResponseBudget } from '../../src/server/network/response-budget.ts'
 import { whenReplicated } from '../../src/server/replicas/delayed-produce.ts'
 import type { Partition } from '../../src/server/replicas/partition.ts'
 import type { Transaction } from '../../src/server/transactions/transaction.ts'
+import { ProducerAppendInfo } from '../../src/storage/producers/append-info.ts'
+import { LogSegment } from '../../src/storage/segments/segment.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
 import { NODE, recordAt, started } from '../support/kafka/mini-cluster.ts'
 import { MiniController } from '../support/kafka/mini-controller.ts'
@@ -411,3 +413,48 @@ test.each(['the follower has come', 'its client has left'])(
     await expect.poll(() => replicas.fetches.size).toBe(0)
   },
 )
+
+test('a follower that cuts its log replays its producers in turns', async () => {
+  const { controller, broker } = await member()
+  const timestamp = BigInt(Date.now())
+  const batches = range(3000).map((offset) => {
+    const builder = new BatchBuilder({ producerId: 1n, producerEpoch: 0, baseSequence: offset })
+    builder.append(timestamp, { key: null, value: null })
+    const batch = builder.build() ?? expect.fail('no batch')
+    batch.writeBigInt64BE(BigInt(offset))
+    batch.writeInt32BE(0, 12)
+    return batch
+  })
+  const work = meter()
+  const append = vi.spyOn(ProducerAppendInfo.prototype, 'append')
+  atEndOfTest(() => append.mockRestore())
+  const counting: ProducerAppendInfo['append'] = function (this: ProducerAppendInfo, ...given) {
+    work.count()
+    const completed = append.mockReset().apply(this, given)
+    append.mockImplementation(counting)
+    return completed
+  }
+  using ask = vi.spyOn(LeaderLinks.prototype, 'ask')
+  using scanner = vi.spyOn(LogSegment.prototype, 'scanner')
+  const divergingEpoch = { epoch: 0, endOffset: 2990n }
+  for (const data of [{ records: Buffer.concat(batches) }, { records: null, divergingEpoch }]) {
+    ask.mockImplementationOnce((_leader, _exchange, request) => {
+      if (data.records === null) append.mockImplementation(counting)
+      const topicId = (request as FetchRequest).topics[0]?.topicId
+      const partitions = [{ partitionIndex: 0, errorCode: 0, highWatermark: 0n, ...data }]
+      return Promise.resolve({ responses: [{ topicId, partitions }] })
+    })
+  }
+  controller.createTopic('orders', [3, NODE])
+  await vi.waitUntil(() => ask.mock.calls.length > 2, 60_000)
+  const { log } = broker.logs.logs.get('orders-0') ?? expect.fail('no log')
+  expect(log.logEndOffset).toBe(2990n)
+  // As a leader it would know the last five batches when they are sent again.
+  const known = log.producerState.producer(1n)?.batches.map(({ lastSequence }) => lastSequence)
+  expect(known).toEqual([2985, 2986, 2987, 2988, 2989])
+  // The first batch has the largest timestamp, which is not searched for again.
+  expect(scanner.mock.calls.filter(([walk]) => walk?.start === 0)).toHaveLength(1)
+  expect(log.producerState.snapshotOffsets).toEqual([2990n])
+  expect(work.mostInATurn).toBeGreaterThan(0)
+  expect(work.mostInATurn).toBeLessThanOrEqual(1000)
+})

@@ -43,7 +43,7 @@ import type { IterateOptions, LogAppend, LogOptions, ReadOptions } from '../open
 import { flush, roll, rollInSteps } from './roll.ts'
 import { deleteOldSegments, incrementLogStartOffset, prepareDeletion } from './start.ts'
 import { LogState } from './state.ts'
-import { truncateFullyAndStartAt, truncateTo } from './truncation.ts'
+import { prepareTruncation, truncateFullyAndStartAt, truncateTo } from './truncation.ts'
 import type { ProducerState } from '../producers/state.ts'
 import type { VerificationRequest } from '../producers/verification.ts'
 import type { LogSegment } from '../segments/segment.ts'
@@ -490,10 +490,12 @@ export class Log {
     return found.endOffset === -1n ? undefined : found
   }
 
-  /**
-   * Removes everything from `offset` on; a batch that holds it is removed whole. Below the first segment the log becomes
-   * empty and begins at `offset`. Returns whether anything was to be removed.
-   */
+  /** Replays the producers for a {@link truncateTo} that follows at once. The log stays as it is. */
+  prepareTruncation(offset: bigint, isWanted: () => boolean): Steps<void> {
+    return prepareTruncation(this.#state, offset, isWanted)
+  }
+
+  /** Removes all from the batch that holds `offset` on. Below the first segment the log begins there, empty. Returns whether anything went. */
   truncateTo(offset: bigint): boolean {
     return truncateTo(this.#state, offset)
   }

@@ -51,14 +51,14 @@ export interface ProducerStateOptions {
  */
 export class ProducerState {
   readonly #options: ProducerStateOptions
-  readonly #producers = new JavaLongHashMap<ProducerStateEntry>()
+  #producers = new JavaLongHashMap<ProducerStateEntry>()
   /** By first offset; see {@link #oldestFirst}. */
-  readonly #ongoing = new Map<bigint, Txn>()
+  #ongoing = new Map<bigint, Txn>()
   #shedAt = MANY_PRODUCERS
   #isSorted = true
   /** No open transaction begins above it. */
   #newestStart = -1n
-  readonly #unreplicated = new Map<bigint, Txn>()
+  #unreplicated = new Map<bigint, Txn>()
   readonly #verifications = new Verifications()
   /** Paths by offset. A name that Kafka's loader takes may have another form than the one it is written with. */
   #snapshots: Map<bigint, string>
@@ -407,6 +407,23 @@ export class ProducerState {
     }
     this.#clear()
     yield* this.#loadNewestSnapshot(logStartOffset)
+  }
+
+  /** An empty state of the same folder, which changes no file. */
+  draft(): ProducerState {
+    return new ProducerState({ ...this.#options, readOnly: true })
+  }
+
+  /** Takes the producers of a {@link draft}, which is of no use afterwards. */
+  adopt(draft: ProducerState): void {
+    this.#verifications.clear()
+    this.#producers = draft.#producers
+    this.#ongoing = draft.#ongoing
+    this.#unreplicated = draft.#unreplicated
+    this.#isSorted = draft.#isSorted
+    this.#newestStart = draft.#newestStart
+    this.#prepared = draft.#prepared
+    this.#mapEndOffset = draft.#mapEndOffset
   }
 
   truncateFullyAndStartAt(offset: bigint): void {

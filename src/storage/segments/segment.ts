@@ -487,7 +487,8 @@ export class LogSegment {
       this.#firstBatchTimestamp = undefined
     }
     this.#bytesSinceLastIndexEntry = 0
-    if (this.maxTimestampSoFar.timestamp >= 0n) {
+    // The search may go through the whole segment, and finds the same if that batch stays.
+    if (this.maxTimestampSoFar.timestamp >= 0n && this.maxTimestampSoFar.offset >= offset) {
       this.#maxTimestampSoFar = inOneGo(readLargestTimestamp(this))
     }
     return truncated
