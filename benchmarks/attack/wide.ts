@@ -426,6 +426,15 @@ export const ATTACKS_ON_A_WIDE_TOPIC: readonly Attack[] = [
     run: go,
   },
   {
+    name: 'a snapshot of the metadata with 100 MB',
+    cluster: (controller) =>
+      onGo(controller, () => {
+        controller.addGroupSettings(25_000)
+        controller.takeSnapshot()
+      }),
+    run: go,
+  },
+  {
     name: 'ten new topics in a cluster of 100,000 topics',
     cluster: (controller) => {
       controller.addBroker(3, 1)

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ZERO_UUID } from '../bytes/uuid.ts'
 import { METADATA_TOPIC_ID } from '../cluster/metadata/log.ts'
-import { ObservedLog } from '../cluster/metadata/observed-log.ts'
+import { type LogEnd, ObservedLog } from '../cluster/metadata/observed-log.ts'
 import { ERROR_CODES, errorName, type ErrorName } from '../error-codes.ts'
 import { BrokerUnreachableError, type KafkatsError } from '../errors.ts'
 import { DESCRIBE_CLUSTER_REQUEST } from '../protocol/messages/describe-cluster-request.ts'
@@ -305,7 +305,19 @@ export class MetadataObserver {
       position += read
       if (position >= size || read === 0n) break
     }
-    await this.#replay(this.#log.restartInSteps(Buffer.concat(parts), end))
+    await this.#replay(this.#restart(parts, end))
+  }
+
+  /** Empties `parts`, a step for each: together they may have hundreds of MB. */
+  *#restart(parts: Buffer[], end: LogEnd): Steps<void> {
+    const snapshot = Buffer.allocUnsafe(parts.reduce((sum, { length }) => sum + length, 0))
+    let at = snapshot.length
+    for (let part = parts.pop(); part !== undefined; part = parts.pop()) {
+      at -= part.length
+      part.copy(snapshot, at)
+      yield
+    }
+    yield* this.#log.restartInSteps(snapshot, end)
   }
 }
 

@@ -458,3 +458,29 @@ test('a follower that cuts its log replays its producers in turns', async () => 
   expect(work.mostInATurn).toBeGreaterThan(0)
   expect(work.mostInATurn).toBeLessThanOrEqual(1000)
 })
+
+test('joins the parts of a snapshot of the metadata in turns', async () => {
+  const { controller, broker } = await member()
+  controller.addGroupSettings(2000)
+  controller.takeSnapshot()
+  const work = meter()
+  const parts = (buffers: readonly Uint8Array[]): number =>
+    buffers.filter(({ length }) => length === 2 ** 20).length
+  const concat = Buffer.concat.bind(Buffer)
+  using joins = vi.spyOn(Buffer, 'concat')
+  joins.mockImplementation((buffers, length) => {
+    // Frames are joined, too.
+    if (parts(buffers) > 1) work.count(parts(buffers))
+    return concat(buffers, length)
+  })
+  using copies = vi.spyOn(Buffer.prototype as Buffer, 'copy')
+  copies.mockImplementation(function (this: Buffer, target, at = 0, from, to) {
+    const bytes = this.subarray(from, to).subarray(0, target.length - at)
+    work.count(parts([bytes]))
+    target.set(bytes, at)
+    return bytes.length
+  })
+  await expect.poll(() => broker.services.metadata.image.groupConfigs.size).toBe(2000)
+  expect(work.mostInATurn).toBeGreaterThan(0)
+  expect(work.mostInATurn).toBeLessThan(5)
+})

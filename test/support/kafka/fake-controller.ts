@@ -35,7 +35,9 @@ export interface ControllerRequest {
 export interface ControllerScript {
   /** Asked for every Fetch. `replicaId` says who asks; −1 is nobody. */
   readonly fetch: (question: FetchPartition, replicaId: number) => FetchAnswer
-  readonly snapshot?: Buffer
+  /** Read when it is asked for. */
+  readonly snapshot?: Buffer | undefined
+  readonly snapshotPartBytes?: number
   /** Answers to requests that only brokers send. */
   readonly others?: Partial<Record<ApiName, (request: ControllerRequest) => Buffer>>
 }
@@ -44,9 +46,10 @@ const SNAPSHOT_PART = 1000
 
 /** Answers what an observer asks a controller, as a test has it. Ends with the test, or by `atEnd`. @returns its port */
 export async function fakeController(
-  { fetch, snapshot, others = {} }: ControllerScript,
+  script: ControllerScript,
   atEnd: (close: () => void) => void = onTestFinished,
 ): Promise<number> {
+  const { fetch, snapshotPartBytes = SNAPSHOT_PART, others = {} } = script
   const answer = (frame: Buffer): Buffer => {
     const { api, header, reader } = readRequestStart(frame)
     const { requestApiVersion: apiVersion, correlationId } = header
@@ -91,9 +94,9 @@ export async function fakeController(
       case 'FetchSnapshot': {
         const [topic] = FETCH_SNAPSHOT_REQUEST.read(reader, apiVersion).topics
         const { position, snapshotId } = topic?.partitions[0] as PartitionSnapshot
-        const bytes = snapshot ?? Buffer.alloc(0)
+        const bytes = script.snapshot ?? Buffer.alloc(0)
         const from = Number(position)
-        const unalignedRecords = bytes.subarray(from, from + SNAPSHOT_PART)
+        const unalignedRecords = bytes.subarray(from, from + snapshotPartBytes)
         const size = BigInt(bytes.length)
         const part = { index: 0, errorCode: 0, snapshotId, size, position, unalignedRecords }
         const topics = [{ name: '__cluster_metadata', partitions: [part] }]

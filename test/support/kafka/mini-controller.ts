@@ -1,5 +1,5 @@
 import { randomUuid, ZERO_UUID } from '../../../src/bytes/uuid.ts'
-import { metadataBatch } from '../../../src/cluster/metadata/kraft-control.ts'
+import { metadataBatch, snapshotBatches } from '../../../src/cluster/metadata/kraft-control.ts'
 import { encodeMetadataRecord } from '../../../src/cluster/metadata/record-version.ts'
 import { ERROR_CODES } from '../../../src/error-codes.ts'
 import { readRequestStart, writeResponse } from '../../../src/protocol/frame.ts'
@@ -31,6 +31,7 @@ import { ENVELOPE_RESPONSE } from '../../../src/protocol/messages/envelope-respo
 import type { MetadataRecord } from '../../../src/protocol/messages/metadata-records.ts'
 import { NO_BYTES } from '../../../src/protocol/reader.ts'
 import type { PartitionRecord } from '../../../src/protocol/messages/partition-record.ts'
+import { batchesIn } from '../../../src/records/batches.ts'
 import { fakeController } from './fake-controller.ts'
 
 const LEVEL = 27
@@ -46,6 +47,7 @@ export class MiniController {
   readonly #log: Buffer[] = []
   readonly #topicNames = new Set<string>()
   #port = 0
+  #snapshot: { readonly bytes: Buffer; readonly endOffset: bigint } | undefined
   /** Who has read the metadata; −1 is nobody. */
   readonly observers = new Set<number>()
   /** Registrations, in their order. */
@@ -76,6 +78,8 @@ export class MiniController {
       {
         fetch: ({ fetchOffset }, replicaId) => {
           controller.observers.add(replicaId)
+          const endOffset = controller.#snapshot?.endOffset ?? 0n
+          if (fetchOffset < endOffset) return { snapshotId: { endOffset, epoch: EPOCH } }
           return {
             currentLeader: LEADER,
             nodeEndpoints: [{ nodeId: CONTROLLER, host: '127.0.0.1', port: controller.#port }],
@@ -83,6 +87,10 @@ export class MiniController {
             highWatermark: BigInt(controller.#log.length),
           }
         },
+        get snapshot() {
+          return controller.#snapshot?.bytes
+        },
+        snapshotPartBytes: 2 ** 20,
         others: controller.#answers,
       },
       atEnd,
@@ -103,6 +111,25 @@ export class MiniController {
       this.#log.push(metadataBatch({ baseOffset, epoch: EPOCH, timestamp: 0n }, [value]))
     }
     return first
+  }
+
+  /** Who has not read all of the metadata gets it as a snapshot. */
+  takeSnapshot(): void {
+    const groups = this.#log.map((bytes) =>
+      [...batchesIn(bytes)].flatMap((batch) =>
+        [...batch.records()].map(({ value }) => value ?? NO_BYTES),
+      ),
+    )
+    const bytes = Buffer.concat([...snapshotBatches({ epoch: EPOCH, timestamp: 0n }, groups)])
+    this.#snapshot = { bytes, endOffset: BigInt(this.#log.length) }
+  }
+
+  /** Gives so many groups a setting of 4 KB. */
+  addGroupSettings(count: number): void {
+    const setting = { resourceType: 32, name: 'note', value: 'x'.repeat(4000) }
+    for (let i = 0; i < count; i++) {
+      this.write({ type: 'ConfigRecord', value: { ...setting, resourceName: `group-${i}` } })
+    }
   }
 
   /** Creates a topic, whose partitions are led by the first of its replicas. @returns its id */
