@@ -133,18 +133,23 @@ function addLeader(controller: MiniController, batchCount: number): void {
   serveFetches(controller, (offset) => ({ highWatermark: end, records: offset < end ? all : null }))
 }
 
-/** Broker 3 has 500,000 batches of one producer from the topic `go` on, and then takes the last one back. */
+/** Broker 3 has 500,000 batches of one producer from the topic `go` on, and then takes back the last, which alone is newer. */
 function addDivergingLeader(controller: MiniController): void {
-  const builder = new BatchBuilder({ producerId: 1n, producerEpoch: 0, baseSequence: 0 })
-  builder.append(BigInt(Date.now()), { key: null, value: null })
-  const one = builder.build() ?? assert.fail('no batch')
-  one.writeInt32BE(0, 12)
+  const batchAt = (time: number): Buffer => {
+    const builder = new BatchBuilder({ producerId: 1n, producerEpoch: 0, baseSequence: 0 })
+    builder.append(BigInt(time), { key: null, value: null })
+    const bytes = builder.build() ?? assert.fail('no batch')
+    bytes.writeInt32BE(0, 12)
+    return bytes
+  }
+  const [one, newer] = [batchAt(Date.now() - 1), batchAt(Date.now())]
   let end = 0n
   onGo(controller, () => (end = 500_000n))
   serveFetches(controller, (offset) => {
     if (offset === 500_000n) return { divergingEpoch: { epoch: 0, endOffset: (end = offset - 1n) } }
     if (offset === end) return { highWatermark: end }
     const records = Buffer.alloc(100_000 * one.length, one)
+    if (offset === 400_000n) newer.copy(records, records.length - newer.length)
     for (const i of range(100_000)) records.writeBigInt64BE(offset + BigInt(i), i * one.length)
     return { records }
   })

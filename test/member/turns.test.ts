@@ -419,7 +419,7 @@ test('a follower that cuts its log replays its producers in turns', async () => 
   const timestamp = BigInt(Date.now())
   const batches = range(3000).map((offset) => {
     const builder = new BatchBuilder({ producerId: 1n, producerEpoch: 0, baseSequence: offset })
-    builder.append(timestamp, { key: null, value: null })
+    builder.append(offset < 2995 ? timestamp : timestamp + 1n, { key: null, value: null })
     const batch = builder.build() ?? expect.fail('no batch')
     batch.writeBigInt64BE(BigInt(offset))
     batch.writeInt32BE(0, 12)
@@ -452,7 +452,7 @@ test('a follower that cuts its log replays its producers in turns', async () => 
   // As a leader it would know the last five batches when they are sent again.
   const known = log.producerState.producer(1n)?.batches.map(({ lastSequence }) => lastSequence)
   expect(known).toEqual([2985, 2986, 2987, 2988, 2989])
-  // The first batch has the largest timestamp, which is not searched for again.
+  // Only the replay begins at the first batch, although that has the largest timestamp now.
   expect(scanner.mock.calls.filter(([walk]) => walk?.start === 0)).toHaveLength(1)
   expect(log.producerState.snapshotOffsets).toEqual([2990n])
   expect(work.mostInATurn).toBeGreaterThan(0)

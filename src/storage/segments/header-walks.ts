@@ -69,10 +69,16 @@ export function searchAsKafka(
   return found ?? before()
 }
 
-/** The last entry of the time index, unless a batch after it has a larger timestamp. */
-export function* readLargestTimestamp(segment: WalkedSegment): Steps<TimestampOffset> {
+/**
+ * The last entry of the time index, unless a batch after it has a larger timestamp.
+ * @param from the search begins where the offset index leads for it; by default at that entry
+ */
+export function* readLargestTimestamp(
+  segment: WalkedSegment,
+  from?: bigint,
+): Steps<TimestampOffset> {
   let largest: TimestampOffset = segment.timeIndex.lastEntry
-  const start = segment.indexedPosition(largest.offset)
+  const start = segment.indexedPosition(from ?? largest.offset)
   const scanner = segment.scanner({ start, read: 'headers' })
   let count = 0
   try {

@@ -487,9 +487,9 @@ export class LogSegment {
       this.#firstBatchTimestamp = undefined
     }
     this.#bytesSinceLastIndexEntry = 0
-    // The search may go through the whole segment, and finds the same if that batch stays.
-    if (this.maxTimestampSoFar.timestamp >= 0n && this.maxTimestampSoFar.offset >= offset) {
-      this.#maxTimestampSoFar = inOneGo(readLargestTimestamp(this))
+    if (this.maxTimestampSoFar.timestamp >= 0n) {
+      // With each entry of the offset index, the time index has got the largest timestamp so far.
+      this.#maxTimestampSoFar = inOneGo(readLargestTimestamp(this, offset))
     }
     return truncated
   }
