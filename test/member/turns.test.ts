@@ -436,6 +436,7 @@ test('a follower that cuts its log replays its producers in turns', async () => 
   }
   using ask = vi.spyOn(LeaderLinks.prototype, 'ask')
   using scanner = vi.spyOn(LogSegment.prototype, 'scanner')
+  using cut = vi.spyOn(LogSegment.prototype, 'truncateTo')
   const divergingEpoch = { epoch: 0, endOffset: 2990n }
   for (const data of [{ records: Buffer.concat(batches) }, { records: null, divergingEpoch }]) {
     ask.mockImplementationOnce((_leader, _exchange, request) => {
@@ -452,8 +453,12 @@ test('a follower that cuts its log replays its producers in turns', async () => 
   // As a leader it would know the last five batches when they are sent again.
   const known = log.producerState.producer(1n)?.batches.map(({ lastSequence }) => lastSequence)
   expect(known).toEqual([2985, 2986, 2987, 2988, 2989])
-  // Only the replay begins at the first batch, although that has the largest timestamp now.
-  expect(scanner.mock.calls.filter(([walk]) => walk?.start === 0)).toHaveLength(1)
+  // The search for the largest timestamp and the replay begin at the first batch, both before the cut.
+  const [cutAt = 0] = cut.mock.invocationCallOrder
+  const walks = scanner.mock.invocationCallOrder.filter(
+    (_, i) => scanner.mock.calls[i]?.[0]?.start === 0,
+  )
+  expect(walks.map((at) => at < cutAt)).toEqual([true, true])
   expect(log.producerState.snapshotOffsets).toEqual([2990n])
   expect(work.mostInATurn).toBeGreaterThan(0)
   expect(work.mostInATurn).toBeLessThanOrEqual(1000)

@@ -490,7 +490,7 @@ export class Log {
     return found.endOffset === -1n ? undefined : found
   }
 
-  /** Replays the producers for a {@link truncateTo} that follows at once. The log stays as it is. */
+  /** Does in steps what a {@link truncateTo} that follows at once would read the log for. The log stays as it is. */
   prepareTruncation(offset: bigint, isWanted: () => boolean): Steps<void> {
     return prepareTruncation(this.#state, offset, isWanted)
   }

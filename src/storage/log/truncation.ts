@@ -1,28 +1,32 @@
 import { InvalidArgumentError, KafkatsError } from '../../errors.ts'
 import { rebuildProducerState } from '../opening/producer-state-loader.ts'
 import type { ProducerState } from '../producers/state.ts'
+import { readLargestTimestamp } from '../segments/header-walks.ts'
 import type { Steps } from '../segments/in-one-go.ts'
+import type { TimestampOffset } from '../segments/time-index.ts'
 import { flush } from './roll.ts'
 import type { LogState } from './state.ts'
 
-/** The producers of a log before an offset. */
-interface Replayed {
+/** What a truncation to an offset would have to read the log for. */
+interface Preparation {
   readonly offset: bigint
-  readonly producers: ProducerState
   /** False once the log has changed. */
   readonly isValid: () => boolean
+  /** Of the segment that will be the last. */
+  largest?: TimestampOffset
+  producers?: ProducerState
 }
 
-const REPLAYED = new WeakMap<LogState, Replayed>()
+const PREPARATIONS = new WeakMap<LogState, Preparation>()
 
-/** A truncation replays the log from its last snapshot on, which may be a whole segment. This does it before, beside the log's own state. */
+/** A truncation may read a whole segment for its largest timestamp, and again for its producers. This does it before, in steps. */
 export function* prepareTruncation(
   state: LogState,
   offset: bigint,
   isWanted: () => boolean,
 ): Steps<void> {
-  const { local, logStartOffset, logEndOffset, producerState } = state
-  if (offset <= logStartOffset || offset >= logEndOffset || producerState.isEmpty) return
+  const { local, logStartOffset, logEndOffset } = state
+  if (offset <= logStartOffset || offset >= logEndOffset) return
   const { segments } = local
   const before = [...segments.all]
   const isValid = (): boolean =>
@@ -32,26 +36,13 @@ export function* prepareTruncation(
     state.logEndOffset === logEndOffset &&
     segments.count === before.length &&
     segments.all.every((segment, i) => segment === before[i])
-  const snapshot = producerState.snapshotOffsets.findLast(
-    (each) => each > logStartOffset && each <= offset,
-  )
-  const highWatermark = state.highWatermark < offset ? state.highWatermark : offset
-  const params = { segments, logStartOffset, highWatermark, lastOffset: offset }
-  const replay = function* (): Steps<void> {
-    const producers = producerState.draft()
-    yield* rebuildProducerState({
-      ...params,
-      producerState: producers,
-      reloadFromCleanShutdown: false,
-    })
-    // A draft passes over a snapshot that it cannot read.
-    if (producers.latestSnapshotOffset !== snapshot) return
-    yield* producers.prepareSnapshot()
-    REPLAYED.set(state, { offset, producers, isValid })
-  }
-  const steps = replay()
+  const preparation = { offset, isValid }
+  const steps = prepare(state, preparation)
   try {
-    while (isValid() && steps.next().done !== true) yield
+    while (isValid()) {
+      if (steps.next().done === true) return void PREPARATIONS.set(state, preparation)
+      yield
+    }
   } catch (error) {
     // The truncation meets the same.
     if (!(error instanceof KafkatsError)) throw error
@@ -60,14 +51,39 @@ export function* prepareTruncation(
   }
 }
 
+function* prepare(state: LogState, preparation: Preparation): Steps<void> {
+  const { offset } = preparation
+  const { local, logStartOffset, producerState } = state
+  const { segments } = local
+  const segment = segments.floor(offset)
+  if (segment === undefined) return
+  const position = segment.translateOffsetAsKafka(offset)?.position ?? segment.size
+  preparation.largest = yield* readLargestTimestamp(segment, { offset, position })
+  // Then nothing is replayed.
+  if (producerState.isEmpty) return
+  const snapshot = producerState.snapshotOffsets.findLast(
+    (each) => each > logStartOffset && each <= offset,
+  )
+  // A replay that begins in an earlier segment writes snapshots on its way, and a draft writes none.
+  if ((snapshot ?? logStartOffset) < segment.baseOffset) return
+  const producers = producerState.draft()
+  yield* rebuildProducerState({
+    ...{ segments, logStartOffset, lastOffset: offset, reloadFromCleanShutdown: false },
+    producerState: producers,
+  })
+  // A draft passes over a snapshot that it cannot read.
+  if (producers.latestSnapshotOffset !== snapshot) return
+  yield* producers.prepareSnapshot()
+  preparation.producers = producers
+}
+
 /** Removes everything from an offset on; see `Log.truncateTo`. */
 export function truncateTo(state: LogState, offset: bigint): boolean {
   state.ensureWritable()
   const { context, local, leaderEpochs } = state
-  const replayed = REPLAYED.get(state)
-  REPLAYED.delete(state)
-  const producers =
-    replayed?.offset === offset && replayed.isValid() ? replayed.producers : undefined
+  const found = PREPARATIONS.get(state)
+  PREPARATIONS.delete(state)
+  const { largest, producers } = found?.offset === offset && found.isValid() ? found : {}
   if (offset < 0n) throw new InvalidArgumentError(`a log cannot be truncated to offset ${offset}`)
   if (offset >= state.logEndOffset) {
     leaderEpochs.truncateFromEnd(state.logEndOffset)
@@ -82,7 +98,7 @@ export function truncateTo(state: LogState, offset: bigint): boolean {
   state.endCleaning()
   state.writing(() => {
     settle(state)
-    const doomed = local.truncateTo(offset)
+    const doomed = local.truncateTo(offset, largest)
     for (const { baseOffset } of doomed) state.producerState.removeSnapshotOf(baseOffset)
     leaderEpochs.truncateFromEnd(offset)
     if (offset < state.logStartOffset) state.logStartOffset = offset

@@ -12,7 +12,11 @@ const HEADERS_A_STEP = 1000
 interface WalkedSegment {
   readonly timeIndex: TimeIndex
   indexedPosition(offset: bigint): number
-  scanner(options: { readonly start: number; readonly read: 'headers' }): BatchScanner
+  scanner(options: {
+    readonly start: number
+    readonly end?: number
+    readonly read: 'headers'
+  }): BatchScanner
 }
 
 export interface BatchPosition {
@@ -71,15 +75,16 @@ export function searchAsKafka(
 
 /**
  * The last entry of the time index, unless a batch after it has a larger timestamp.
- * @param from the search begins where the offset index leads for it; by default at that entry
+ * @param cut what it would be after a truncation to that offset, whose batch begins at that position
  */
 export function* readLargestTimestamp(
   segment: WalkedSegment,
-  from?: bigint,
+  cut?: { readonly offset: bigint; readonly position: number },
 ): Steps<TimestampOffset> {
-  let largest: TimestampOffset = segment.timeIndex.lastEntry
-  const start = segment.indexedPosition(from ?? largest.offset)
-  const scanner = segment.scanner({ start, read: 'headers' })
+  const { timeIndex } = segment
+  let largest = cut === undefined ? timeIndex.lastEntry : timeIndex.lastBelow(cut.offset)
+  const start = segment.indexedPosition(largest.offset)
+  const scanner = segment.scanner({ start, read: 'headers', ...(cut && { end: cut.position }) })
   let count = 0
   try {
     for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {

@@ -5,6 +5,7 @@ import { locateOffset, type OffsetMetadata } from './fetch.ts'
 import { deleteSegments, removeSegmentFiles } from './files.ts'
 import { LogSegment, type SegmentContext } from './segment.ts'
 import type { LogSegments } from './segments.ts'
+import type { TimestampOffset } from './time-index.ts'
 
 /**
  * The segments of a partition and its log end, without producers, epochs or a high watermark. At least one segment is
@@ -138,10 +139,10 @@ export class LocalLog {
    * Removes every batch that reaches `offset` or beyond, from the end on: whenever that is cut short, the rest is a log
    * without a hole. Returns the segments that went whole.
    */
-  truncateTo(offset: bigint): readonly LogSegment[] {
+  truncateTo(offset: bigint, largest?: TimestampOffset): readonly LogSegment[] {
     const doomed = this.segments.all.filter(({ baseOffset }) => baseOffset > offset)
     this.#deleteFromEnd(doomed)
-    this.activeSegment.truncateTo(offset)
+    this.activeSegment.truncateTo(offset, largest)
     this.updateLogEndOffset(offset)
     return doomed
   }

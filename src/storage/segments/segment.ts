@@ -471,9 +471,10 @@ export class LogSegment {
 
   /**
    * Removes every batch that holds `offset` or anything after it, and cuts the indexes likewise.
+   * @param largest the largest timestamp of what stays, if it is known
    * @returns bytes cut off
    */
-  truncateTo(offset: bigint): number {
+  truncateTo(offset: bigint, largest?: TimestampOffset): number {
     const mapping = this.translateOffsetAsKafka(offset)
     this.#indexes.truncateTo(offset)
     this.#waypoints = this.#passAppended = undefined
@@ -488,8 +489,7 @@ export class LogSegment {
     }
     this.#bytesSinceLastIndexEntry = 0
     if (this.maxTimestampSoFar.timestamp >= 0n) {
-      // With each entry of the offset index, the time index has got the largest timestamp so far.
-      this.#maxTimestampSoFar = inOneGo(readLargestTimestamp(this, offset))
+      this.#maxTimestampSoFar = largest ?? inOneGo(readLargestTimestamp(this))
     }
     return truncated
   }

@@ -32,7 +32,7 @@ export class TimeIndex extends IndexFile {
 
   private constructor(opened: OpenedIndex) {
     super(opened, TIME_INDEX_ENTRY_BYTES)
-    this.#lastEntry = this.#readLastEntry()
+    this.#lastEntry = this.#lastOf(this.entries)
   }
 
   /** Opens the index; a writable one is created and preallocated when absent. */
@@ -109,20 +109,29 @@ export class TimeIndex extends IndexFile {
 
   /** Removes the entries with offsets at or above `offset`. */
   override truncateTo(offset: bigint): void {
+    this.truncateToEntries(this.#countBelow(offset))
+  }
+
+  /** What {@link lastEntry} would be after {@link truncateTo}. */
+  lastBelow(offset: bigint): TimestampOffset {
+    return this.#lastOf(this.#countBelow(offset))
+  }
+
+  #countBelow(offset: bigint): number {
     const relative = Math.min(Number(offset - this.baseOffset), MAX_OFFSET_DELTA + 1)
     const slot = this.lowerBound((bytes, at) => bytes.readInt32BE(at + 8) - relative)
     const isExact = slot >= 0 && this.entry(slot).offset === offset
-    this.truncateToEntries(isExact ? slot : slot + 1)
+    return isExact ? slot : slot + 1
   }
 
   protected override entriesChanged(): void {
-    this.#lastEntry = this.#readLastEntry()
+    this.#lastEntry = this.#lastOf(this.entries)
   }
 
-  #readLastEntry(): TimestampOffset {
-    return this.entries === 0
+  #lastOf(count: number): TimestampOffset {
+    return count === 0
       ? { timestamp: NO_TIMESTAMP, offset: this.baseOffset }
-      : this.entry(this.entries - 1)
+      : this.entry(count - 1)
   }
 
   /**
