@@ -4,6 +4,7 @@ import type { Exchange } from '../client/exchanges.ts'
 import { type Address, NodeConnection } from '../client/node-connection.ts'
 import { ERROR_CODES } from '../error-codes.ts'
 import { BrokerUnreachableError } from '../errors.ts'
+import { Lock } from '../server/lock.ts'
 
 /** Of the answers that have one error for the whole. */
 export function isNotController({ errorCode }: { readonly errorCode: number }): boolean {
@@ -32,9 +33,7 @@ export class ControllerLink {
   readonly #credentials: Credentials
   readonly #timeoutMs: number | undefined
   #connection: { readonly address: Address; readonly node: NodeConnection } | undefined
-  /** What lets each request go on that waits for its turn. */
-  readonly #waiting = new Set<() => void>()
-  #isAsking = false
+  readonly #turn = new Lock()
   #isClosed = false
 
   /**
@@ -64,32 +63,12 @@ export class ControllerLink {
 
   /** @throws BrokerUnreachableError when no leader has answered for `giveUpMs`, or the link is closed; the reason of the signal */
   async ask<Q, A>(exchange: Exchange<Q, A>, value: Q, options: Asking<A>): Promise<A> {
-    if (this.#isAsking) await this.#turn(options.signal)
-    this.#isAsking = true
+    await this.#turn.take(false, options.signal)
     try {
       return await this.#ask(exchange, value, options)
     } finally {
-      const [next] = this.#waiting
-      if (next === undefined) this.#isAsking = false
-      else next()
+      this.#turn.release()
     }
-  }
-
-  #turn(signal: AbortSignal | undefined): Promise<void> {
-    return new Promise((resolve, reject) => {
-      signal?.throwIfAborted()
-      const drop = (): void => {
-        this.#waiting.delete(goOn)
-        reject(signal?.reason as Error)
-      }
-      const goOn = (): void => {
-        this.#waiting.delete(goOn)
-        signal?.removeEventListener('abort', drop)
-        resolve()
-      }
-      this.#waiting.add(goOn)
-      signal?.addEventListener('abort', drop, { once: true })
-    })
   }
 
   async #ask<Q, A>(

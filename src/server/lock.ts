@@ -18,12 +18,28 @@ export class Lock {
   /**
    * Resolves when the caller has a place, which it must {@link release}.
    * @param isUrgent it passes those that wait
+   * @param signal its abort ends a wait, with its reason and without a place
    */
-  take(isUrgent = false): Promise<void> {
-    if (this.isFull)
-      return new Promise((goOn) => this.#waiting[isUrgent ? 'unshift' : 'push'](goOn))
+  take(isUrgent = false, signal?: AbortSignal): Promise<void> {
+    if (this.isFull) return this.#wait(isUrgent, signal)
     this.#heldCount++
     return Promise.resolve()
+  }
+
+  #wait(isUrgent: boolean, signal: AbortSignal | undefined): Promise<void> {
+    return new Promise((resolve, reject) => {
+      signal?.throwIfAborted()
+      const drop = (): void => {
+        this.#waiting.splice(this.#waiting.indexOf(goOn), 1)
+        reject(signal?.reason as Error)
+      }
+      const goOn = (): void => {
+        signal?.removeEventListener('abort', drop)
+        resolve()
+      }
+      this.#waiting[isUrgent ? 'unshift' : 'push'](goOn)
+      signal?.addEventListener('abort', drop, { once: true })
+    })
   }
 
   readonly release = (): void => {

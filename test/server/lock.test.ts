@@ -13,3 +13,16 @@ it('gives its place in the order of arrival, but to the urgent first', async () 
   )
   expect([order, lock.isFull]).toEqual([['first', 'urgent', 'second', 'third'], false])
 })
+
+it('who gives up waiting gets no place, and the next one does', async () => {
+  const lock = new Lock()
+  const leaving = new AbortController()
+  await lock.take()
+  const [gone, next] = [lock.take(false, leaving.signal), lock.take()]
+  leaving.abort(new Error('left'))
+  await expect(gone).rejects.toThrow('left')
+  lock.release()
+  await next
+  lock.release()
+  expect(lock.isFull).toBe(false)
+})
