@@ -454,6 +454,15 @@ export const ATTACKS_ON_A_WIDE_TOPIC: readonly Attack[] = [
     run: tenTopics,
   },
   {
+    name: 'a leader of 30,000 followed partitions without records',
+    diskMb: 500,
+    cluster: (controller) => {
+      addLeader(controller, 0)
+      controller.createTopic('wide', [3, 2], undefined, 30_000)
+    },
+    run: () => sleep(10_000, 'done'),
+  },
+  {
     name: 'a leader of 20,000 followed partitions that stays away',
     diskMb: 500,
     cluster: (controller) => {

@@ -26,26 +26,32 @@ export function commonVersion<Q, A>(
   )
 }
 
-/** Sends a request over a connection of the library, in our own codecs. Rejects with the library's error. */
-export function askOn<Q, A>(
+/** Returns what to wait for if other work is to have a turn. */
+export type Pause = () => Promise<void> | undefined
+
+/**
+ * Sends a request over a connection of the library, in our own codecs. Rejects with the library's error.
+ * @param pause asked before the answer is decoded
+ */
+export async function askOn<Q, A>(
   { Writer }: typeof Library,
   connection: Connection,
   { request, response }: Exchange<Q, A>,
   version: number,
   value: Q,
+  pause?: Pause,
 ): Promise<A> {
   const writer = new ProtocolWriter()
   request.write(writer, value, version)
   const bytes = writer.view()
   const api = apiByKey(request.apiKey)
   if (api === undefined) throw new Error(`${request.name} is not a request`)
-  return new Promise((resolve, reject) => {
-    connection.send<A>(
+  const body = await new Promise<Buffer>((resolve, reject) => {
+    connection.send<Buffer>(
       request.apiKey,
       version,
       () => Writer.create().append(bytes),
-      (_correlationId, _apiKey, _apiVersion, reader) =>
-        response.read(new ProtocolReader(reader.buffer.buffer), version),
+      (_correlationId, _apiKey, _apiVersion, reader) => reader.buffer.buffer,
       requestHeaderVersion(api, version) === 2,
       responseHeaderVersion(api, version) === 1,
       (error, answer) => {
@@ -54,4 +60,6 @@ export function askOn<Q, A>(
       },
     )
   })
+  await pause?.()
+  return response.read(new ProtocolReader(body), version)
 }

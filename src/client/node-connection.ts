@@ -4,7 +4,7 @@ import type { Connection } from '@platformatic/kafka'
 import { ERROR_CODES, errorName } from '../error-codes.ts'
 import { API_VERSIONS_REQUEST } from '../protocol/messages/api-versions-request.ts'
 import { API_VERSIONS_RESPONSE } from '../protocol/messages/api-versions-response.ts'
-import { askOn, commonVersion, type ServedVersions } from './asking.ts'
+import { askOn, commonVersion, type Pause, type ServedVersions } from './asking.ts'
 import { CLIENT_ID, libraryOptions, type Credentials } from './credentials.ts'
 import type { Exchange } from './exchanges.ts'
 import { refusal } from './refusal.ts'
@@ -94,10 +94,11 @@ export class NodeConnection {
   /**
    * Errors inside the answer are the caller's. After any other one the connection is of no use, and the requests that wait fail with it.
    * They wait here: the library fails its queue by recursion, and thousands overflow the stack.
+   * @param pause asked before the answer is decoded
    */
-  async ask<Q, A>(exchange: Exchange<Q, A>, value: Q): Promise<A> {
+  async ask<Q, A>(exchange: Exchange<Q, A>, value: Q, pause?: Pause): Promise<A> {
     const version = commonVersion(this.#versions, exchange, this.address)
-    const send = (): Promise<A> => this.#send(exchange, version, value)
+    const send = (): Promise<A> => this.#send(exchange, version, value, pause)
     const fail = async (error: unknown): Promise<never> => {
       if (++this.#failures % FAILURES_A_TURN === 0) await nextTurn()
       throw error
@@ -111,9 +112,14 @@ export class NodeConnection {
     }
   }
 
-  async #send<Q, A>(exchange: Exchange<Q, A>, version: number, value: Q): Promise<A> {
+  async #send<Q, A>(
+    exchange: Exchange<Q, A>,
+    version: number,
+    value: Q,
+    pause?: Pause,
+  ): Promise<A> {
     try {
-      return await askOn(this.#library, this.#connection, exchange, version, value)
+      return await askOn(this.#library, this.#connection, exchange, version, value, pause)
     } catch (error) {
       throw unreachable(this.address, error, '--bootstrap-controller')
     }

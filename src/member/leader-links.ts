@@ -1,3 +1,4 @@
+import type { Pause } from '../client/asking.ts'
 import type { Brokers } from '../client/cluster.ts'
 import type { Credentials } from '../client/credentials.ts'
 import type { Exchange } from '../client/exchanges.ts'
@@ -17,25 +18,28 @@ export class LeaderLinks implements Brokers {
   readonly #listenerName: string
   readonly #credentials: Credentials
   readonly #answerMs: number
+  readonly #pause: Pause | undefined
   readonly #connections = new Map<number, { at: string; node: Promise<NodeConnection> }>()
   #isClosed = false
 
+  /** @param options.pause asked before an answer is decoded */
   constructor(
     now: () => ClusterImage,
     listenerName: string,
     credentials: Credentials,
-    answerMs = ANSWER_MS,
+    options: { readonly answerMs?: number; readonly pause?: Pause } = {},
   ) {
     this.#now = now
     this.#listenerName = listenerName
-    this.#answerMs = answerMs
+    this.#answerMs = options.answerMs ?? ANSWER_MS
+    this.#pause = options.pause
     this.#credentials = credentials
   }
 
   async ask<Q, A>(brokerId: number, exchange: Exchange<Q, A>, value: Q): Promise<A> {
     const connection = this.#connectTo(brokerId)
     try {
-      return await (await connection).ask(exchange, value)
+      return await (await connection).ask(exchange, value, this.#pause)
     } catch (error) {
       if (error instanceof BrokerUnreachableError) this.#drop(brokerId, connection)
       throw error

@@ -46,6 +46,7 @@ import { DirectoryAssignments } from './directory-assignments.ts'
 import { answeredWhenReplicated } from './coordinator-answers.ts'
 import { coordinatorsHandler } from './coordinators.ts'
 import { type MemberListener, openEntrance, type WaitingEntrance } from './entrance.ts'
+import { Fetchers } from './fetchers.ts'
 import { forwardingHandlers } from './forwarding.ts'
 import { identitiesOf, refuseControllersId, stoppedEpoch } from './identity.ts'
 import { IsrChanges } from './isr-changes.ts'
@@ -242,11 +243,10 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
     )
     replicas.onReadFailure = (partition, error) => diskFailed(error, partition)
     const now = (): ClusterImage => metadata.now
-    const links = new LeaderLinks(now, listenerName, credentials)
     // A question must not wait behind a fetch that waits for records.
     const questions = new LeaderLinks(now, listenerName, credentials)
     // Nor behind markers, which wait for replicas.
-    const markerLinks = new LeaderLinks(now, listenerName, credentials, MARKERS_MS)
+    const markerLinks = new LeaderLinks(now, listenerName, credentials, { answerMs: MARKERS_MS })
     const isrChanges = new IsrChanges({
       link: linkFor(),
       nodeId,
@@ -279,7 +279,10 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
       config,
       logs,
       replicas,
-      links,
+      fetchers: new Fetchers(
+        { replicaId: nodeId, replicaEpoch: brokerEpoch },
+        (pause) => new LeaderLinks(now, listenerName, credentials, { pause }),
+      ),
       isrChanges,
       onFailure: onTaskFailure,
       onDiskFailure: diskFailed,
@@ -355,8 +358,9 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
       readOnly: false,
       codecs: replicas.codecs,
       // A log that was repaired may lack what its followers have.
-      reopenFailed: (): undefined => {
-        for (const managed of [...logs.logs.values()]) {
+      *reopenFailed(): Steps<void> {
+        for (const managed of logs.logs.values()) {
+          yield
           const { isOpen, dir: file } = managed.log
           if (isOpen) continue
           diskFailed(new StorageIoError(`an earlier write to ${file} failed`, { file }), managed)

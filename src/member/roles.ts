@@ -1,5 +1,4 @@
 import { isDeepStrictEqual } from 'node:util'
-import { Following } from '../client/following/following.ts'
 import {
   type CopyOptions,
   divergingEpochOf,
@@ -12,7 +11,6 @@ import { messageOf } from '../system-errors.ts'
 import { CorruptBatchError, KafkatsError, StorageIoError } from '../errors.ts'
 import type { PartitionData } from '../protocol/messages/fetch-response.ts'
 import type { BrokerConfig } from '../server/config/broker-config.ts'
-import { TURNS } from '../server/network/turns.ts'
 import type { ReplicaManager } from '../server/replicas/manager.ts'
 import { partitionKey } from '../server/replicas/partition.ts'
 import { minInsyncReplicas } from '../server/replicas/min-insync-replicas.ts'
@@ -26,12 +24,11 @@ import {
   type TopicPartition,
 } from '../storage/index.ts'
 import type { DirectoryAssignment } from './directory-assignments.ts'
+import type { Fetchers } from './fetchers.ts'
 import type { IsrChanges } from './isr-changes.ts'
 import { type IsrChange, LedPartition } from './led-partition.ts'
-import type { LeaderLinks } from './leader-links.ts'
 import type { ClusterImage } from './metadata.ts'
 
-const COPYING = TURNS.lane('copying')
 /** At partitions or topics for which there is nothing to do. */
 const LOOKS_A_STEP = 200
 
@@ -41,7 +38,7 @@ export interface RolesOptions {
   readonly config: BrokerConfig
   readonly logs: LogDirectories
   readonly replicas: ReplicaManager
-  readonly links: LeaderLinks
+  readonly fetchers: Fetchers
   readonly isrChanges: IsrChanges
   readonly onFailure: (task: string, error: unknown) => void
   /** The disk that has a partition fails: this node must not lead it any more. */
@@ -127,7 +124,6 @@ export class Roles {
   readonly #options: RolesOptions
   readonly #led = new Map<string, LedPartition>()
   readonly #followed = new Map<string, Replica>()
-  readonly #following: Following
   /** The partition epochs that were applied. */
   readonly #applied = new Map<
     string,
@@ -144,19 +140,8 @@ export class Roles {
   isLeaving = false
 
   constructor(now: ClusterImage, options: RolesOptions) {
-    const { nodeId, brokerEpoch, links } = options
     this.#options = options
     this.#now = now
-    this.#following = new Following({
-      cluster: links,
-      replica: { replicaId: nodeId, replicaEpoch: brokerEpoch },
-      once: false,
-      giveUpMs: Infinity,
-      bytesPerSecond: undefined,
-      onBytes: () => undefined,
-      onStale: () => undefined,
-      pause: () => (COPYING.mayGoOn() ? undefined : new Promise((goOn) => COPYING.wait(goOn))),
-    })
     const maxLagMs = options.config.number('replica.lag.time.max.ms')
     this.#lagTimer = setInterval(() => {
       stepsInTurns(this.#checkLags(maxLagMs), () => this.#lagTimer === undefined).catch(
@@ -176,7 +161,7 @@ export class Roles {
 
   /** Says once of each replica that it has not got on for so long. */
   *#reportFailing(forMs: number): Steps<void> {
-    const [before, failing] = [this.#failing, this.#following.failing(forMs)]
+    const [before, failing] = [this.#failing, this.#options.fetchers.failing(forMs)]
     this.#failing = failing
     for (const [name, problem] of failing) {
       yield
@@ -222,7 +207,7 @@ export class Roles {
       this.#attempt(key, replica, () => this.#take(key, replica))
       yield
     }
-    this.#following.refresh()
+    this.#options.fetchers.refresh()
   }
 
   #isStepOver(): boolean {
@@ -349,12 +334,12 @@ export class Roles {
     replica.leader = state.leader
     replica.leaderEpoch = state.leaderEpoch
     this.#followed.set(key, replica)
-    this.#following.add(replica, false)
+    this.#options.fetchers.add(replica)
   }
 
   #unfollow(key: string): void {
     if (!this.#followed.delete(key)) return
-    this.#following.remove(key)
+    this.#options.fetchers.remove(key)
   }
 
   /** Topics follow their settings and the broker's, if these have changed: a step for each. */
@@ -386,6 +371,6 @@ export class Roles {
   async stop(): Promise<void> {
     clearInterval(this.#lagTimer)
     this.#lagTimer = undefined
-    await this.#following.stop()
+    await this.#options.fetchers.stop()
   }
 }

@@ -1,3 +1,4 @@
+import type { Pause } from '../asking.ts'
 import type { Brokers } from '../cluster.ts'
 import { refusal } from '../refusal.ts'
 import { EARLIEST, LATEST, TopicPartition } from '../topic-partition.ts'
@@ -67,8 +68,8 @@ export interface FollowingOptions {
   readonly onBytes: (bytes: number) => void
   /** A partition fails, so that the leaders may have changed. */
   readonly onStale: () => void
-  /** Asked before each piece of an answer. Returns what to wait for if other work is to have a turn. */
-  readonly pause?: (() => Promise<void> | undefined) | undefined
+  /** Asked before each request, and each piece of an answer. */
+  readonly pause?: Pause | undefined
 }
 
 /** Follows the leaders of partitions: one connection and one request at a time for each broker, with all that it leads. */
@@ -85,6 +86,11 @@ export class Following {
 
   constructor(options: FollowingOptions) {
     this.#options = options
+  }
+
+  /** How many partitions are followed. */
+  get size(): number {
+    return this.#followed.size
   }
 
   get copies(): readonly PartitionCopy[] {
@@ -161,7 +167,9 @@ export class Following {
 
   async #follow(leader: number): Promise<void> {
     let maxWaitMs = this.#options.once ? 0 : WAIT_MS
-    while (!this.isOver) {
+    for (;;) {
+      await this.#options.pause?.()
+      if (this.isOver) return
       const led = [...this.#followed.values()].filter((each) => each.copy.leader === leader)
       if (led.length === 0) return
       const due = this.#dueOf(led)

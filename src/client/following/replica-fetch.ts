@@ -46,13 +46,16 @@ export async function fetchFollowing(
   replica: ReplicaIdentity = CONSUMER,
 ): Promise<readonly (PartitionData | undefined)[]> {
   const byTopic = new Map<string, FetchPartition[]>()
-  for (const { topicId, partition, leaderEpoch, ...end } of copies) {
+  for (const end of copies) {
+    const { topicId } = end
     const partitions = byTopic.get(topicId) ?? []
     byTopic.set(topicId, partitions)
     partitions.push({
-      partition,
-      currentLeaderEpoch: leaderEpoch,
-      ...end,
+      partition: end.partition,
+      currentLeaderEpoch: end.leaderEpoch,
+      fetchOffset: end.fetchOffset,
+      lastFetchedEpoch: end.lastFetchedEpoch,
+      logStartOffset: end.logStartOffset,
       partitionMaxBytes: limits.partitionMaxBytes,
       replicaDirectoryId: ZERO_UUID,
       highWatermark: 9223372036854775807n,
@@ -79,9 +82,11 @@ export async function fetchFollowing(
   if (responses.length === 0 && throttleTimeMs > 0) {
     throw refusal('THROTTLING_QUOTA_EXCEEDED', `broker ${leader} returns no records`)
   }
-  const answers = new Map<string, PartitionData>()
-  for (const { topicId, partitions } of responses) {
-    for (const data of partitions) answers.set(`${topicId}/${data.partitionIndex}`, data)
+  const answers = new Map<string, Map<number, PartitionData>>()
+  for (const { topicId = ZERO_UUID, partitions } of responses) {
+    const ofTopic = answers.get(topicId) ?? new Map<number, PartitionData>()
+    answers.set(topicId, ofTopic)
+    for (const data of partitions) ofTopic.set(data.partitionIndex, data)
   }
-  return copies.map(({ topicId, partition }) => answers.get(`${topicId}/${partition}`))
+  return copies.map(({ topicId, partition }) => answers.get(topicId)?.get(partition))
 }

@@ -1,0 +1,77 @@
+import type { Pause } from '../client/asking.ts'
+import type { Brokers } from '../client/cluster.ts'
+import { Following } from '../client/following/following.ts'
+import type { PartitionCopy } from '../client/following/partition-copy.ts'
+import type { ReplicaIdentity } from '../client/following/replica-fetch.ts'
+import type { KafkatsError } from '../errors.ts'
+import { TURNS } from '../server/network/turns.ts'
+
+/** A fetch is written in one turn, and a leader closes the connection above `kafkats.max.request.partitions`. */
+const PARTITIONS_A_FETCHER = 4000
+const COPYING = TURNS.lane('copying')
+
+const pause: Pause = () =>
+  COPYING.mayGoOn() ? undefined : new Promise((goOn) => COPYING.wait(goOn))
+
+/**
+ * Follows the leaders of this node's replicas. Each fetcher has some of the partitions, and a connection of its own to each of their
+ * leaders. Their number grows with the partitions.
+ *
+ * Kafka: core/server/AbstractFetcherManager.scala, which has `num.replica.fetchers` of them
+ */
+export class Fetchers {
+  readonly #replica: ReplicaIdentity
+  readonly #newLinks: (pause: Pause) => Brokers
+  readonly #all: Following[] = []
+  #isStopped = false
+
+  constructor(replica: ReplicaIdentity, newLinks: (pause: Pause) => Brokers) {
+    this.#replica = replica
+    this.#newLinks = newLinks
+  }
+
+  /** It is asked for after the next {@link refresh}, or with the others of its leader. */
+  add(copy: PartitionCopy): void {
+    if (this.#isStopped) return
+    const fetcher = this.#all.find(({ size }) => size < PARTITIONS_A_FETCHER) ?? this.#newFetcher()
+    fetcher.add(copy, false)
+  }
+
+  #newFetcher(): Following {
+    const fetcher = new Following({
+      cluster: this.#newLinks(pause),
+      replica: this.#replica,
+      once: false,
+      giveUpMs: Infinity,
+      bytesPerSecond: undefined,
+      onBytes: () => undefined,
+      onStale: () => undefined,
+      pause,
+    })
+    this.#all.push(fetcher)
+    return fetcher
+  }
+
+  /** @param name `topic-partition` */
+  remove(name: string): void {
+    for (const fetcher of this.#all) fetcher.remove(name)
+  }
+
+  /** The leaders have changed, or partitions were added. */
+  refresh(): void {
+    for (const fetcher of this.#all) fetcher.refresh()
+  }
+
+  /** Partitions that have failed for some time, with the reason. */
+  failing(forMs: number): ReadonlyMap<string, KafkatsError> {
+    return new Map(this.#all.flatMap((fetcher) => [...fetcher.failing(forMs)]))
+  }
+
+  /** Ends all requests and the connections. Throws what made copying impossible. */
+  async stop(): Promise<void> {
+    this.#isStopped = true
+    const stops = this.#all.map((fetcher) => fetcher.stop())
+    await Promise.allSettled(stops)
+    await Promise.all(stops)
+  }
+}
