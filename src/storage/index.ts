@@ -112,21 +112,21 @@ export { PARTITION_LOCK_NAME, PartitionLock } from './locks/partition-lock.ts'
 export { ChangeRefused, UntouchedFileSystem } from './locks/untouched-file-system.ts'
 export type { AppendOutcome } from './log/append.ts'
 export { cleanableRange, type CleanableRange } from './log/cleanable.ts'
-export { type BrokerLogs, type IdentifiedRoot, LogDirectories } from './log/directories.ts'
+export { type BrokerLogs, type IdentifiedRoot, LogDirectories } from './root/directories.ts'
 export { COMPRESSED_A_STEP, resultOf } from './segments/unpacking.ts'
 export { inOneGo, type Steps } from './segments/in-one-go.ts'
 export type { BatchCodecs } from './segments/unpacking.ts'
 export { Log } from './log/log.ts'
-export type { IdentifiedPartition } from './log/managed-log.ts'
+export type { IdentifiedPartition } from './root/managed-log.ts'
 export {
   LogManager,
   type LogManagerOptions,
   type ManagedLog,
   type OfflineLog,
   type TopicPartition,
-} from './log/manager.ts'
+} from './root/manager.ts'
 export { followerTruncation } from './log/replica-reconciliation.ts'
-export { readRootCheckpoint } from './log/root-checkpoints.ts'
+export { readRootCheckpoint } from './root/checkpoint-files.ts'
 export {
   foreignName,
   foreignNameReason,

@@ -2,7 +2,7 @@ import type { ConfigProperties } from '../config/log-config.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import type { LockProbe } from '../locks/data-root-guard.ts'
 import type { SoundLogs } from '../segments/sound-logs.ts'
-import type { Log } from './log.ts'
+import type { Log } from '../log/log.ts'
 
 export interface TopicPartition {
   readonly topic: string

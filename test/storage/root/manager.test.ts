@@ -17,7 +17,7 @@ import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { storageIoError } from '../../../src/storage/files/io-errors.ts'
 import type { FileSystem } from '../../../src/storage/files/file-system.ts'
 import { inOneGo } from '../../../src/storage/segments/in-one-go.ts'
-import { LogManager, type LogManagerOptions } from '../../../src/storage/log/manager.ts'
+import { LogManager, type LogManagerOptions } from '../../../src/storage/root/manager.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 

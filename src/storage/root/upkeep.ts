@@ -1,7 +1,7 @@
 import { LogClosedError } from '../../errors.ts'
 import type { Steps } from '../segments/in-one-go.ts'
 import { forAllInSteps } from '../segments/for-all.ts'
-import type { Log } from './log.ts'
+import type { Log } from '../log/log.ts'
 import type { ManagedLog } from './managed-log.ts'
 
 /** Segments that retention deletes in a step: a busy disk takes some milliseconds for each. */

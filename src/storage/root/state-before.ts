@@ -10,9 +10,9 @@ import type { LeftLog } from './waiting-logs.ts'
 import type { LogOptions } from '../opening/options.ts'
 import type { Steps } from '../segments/in-one-go.ts'
 import { SoundLogs } from '../segments/sound-logs.ts'
-import { Log } from './log.ts'
+import { Log } from '../log/log.ts'
 import type { LogManagerOptions } from './managed-log.ts'
-import { readRootCheckpoint } from './root-checkpoints.ts'
+import { readRootCheckpoint } from './checkpoint-files.ts'
 
 type Offsets = Map<string, bigint>
 

@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { DescriptorPool, diskFileSystem, inOneGo } from '../../../src/storage/index.ts'
-import { DeletedFolders } from '../../../src/storage/log/deleted-folders.ts'
+import { DeletedFolders } from '../../../src/storage/root/deleted-folders.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 it('the oldest go before their time if too many wait', () => {

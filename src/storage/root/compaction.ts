@@ -1,8 +1,8 @@
 import { LogClosedError, StorageIoError } from '../../errors.ts'
 import type { Steps } from '../segments/in-one-go.ts'
 import type { BatchCodecs } from '../segments/unpacking.ts'
-import { cleanableRange } from './cleanable.ts'
-import type { Log } from './log.ts'
+import { cleanableRange } from '../log/cleanable.ts'
+import type { Log } from '../log/log.ts'
 
 /** Of the logs that are not compacted. */
 const SKIPPED_AT_ONCE = 500

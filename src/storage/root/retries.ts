@@ -6,7 +6,7 @@ import { partitionFolderName } from '../files/names.ts'
 import { takesData } from '../files/space-probe.ts'
 import type { LogOptions } from '../opening/options.ts'
 import type { Steps } from '../segments/in-one-go.ts'
-import type { Log } from './log.ts'
+import type { Log } from '../log/log.ts'
 import type { ManagedLog, OfflineLog, TopicPartition } from './managed-log.ts'
 
 /** How long a log that failed to open waits before it is tried again; it doubles each time. */

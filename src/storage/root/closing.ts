@@ -1,5 +1,5 @@
 import type { DescriptorPool } from '../files/descriptor-pool.ts'
-import type { Log } from './log.ts'
+import type { Log } from '../log/log.ts'
 
 /** Closes logs one after the other. One that fails is left as a crash would leave it. */
 export class Closing {
