@@ -1,12 +1,7 @@
 import { strict as assert } from 'node:assert'
 import { basename } from 'node:path'
 import { MAX_INT32 } from '../../bytes/limits.ts'
-import {
-  KafkatsError,
-  OffsetOutOfRangeError,
-  PolicyViolationError,
-  StorageIoError,
-} from '../../errors.ts'
+import { OffsetOutOfRangeError, PolicyViolationError } from '../../errors.ts'
 import type { PreparationThread } from '../append/preparation-thread.ts'
 import { planPrepared } from '../append/prepared.ts'
 import type { Batch } from '../../records/batch.ts'
@@ -19,9 +14,8 @@ import {
   type AppendPlan,
   type LeaderAppendParams,
 } from '../append/plan.ts'
-import { Cleaner, type CleanParams, type CleanResult } from '../cleaner/cleaner.ts'
+import type { CleanParams, CleanResult } from '../cleaner/cleaner.ts'
 import { collectAbortedTxns, fetch, type FetchData } from '../segments/fetch.ts'
-import { isOutOfSpace } from '../files/io-errors.ts'
 import { parsePartitionFolder } from '../files/names.ts'
 import type { EpochEndOffset, LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import {
@@ -33,6 +27,7 @@ import {
   type AppendOutcome,
   type ExpectedAppend,
 } from './append.ts'
+import { clean } from './cleaning.ts'
 import type { LogConfig } from '../config/log-config.ts'
 import { inOneGo, type Steps } from '../segments/in-one-go.ts'
 import { resultOf, type BatchCodecs } from '../segments/unpacking.ts'
@@ -495,7 +490,11 @@ export class Log {
     return prepareTruncation(this.#state, offset, isWanted)
   }
 
-  /** Removes all from the batch that holds `offset` on. Below the first segment the log begins there, empty. Returns whether anything went. */
+  /**
+   * Removes everything from the batch that holds `offset` on, that batch included. Below the first segment the log begins again at
+   * `offset`, empty.
+   * @returns whether anything was removed
+   */
   truncateTo(offset: bigint): boolean {
     return truncateTo(this.#state, offset)
   }
@@ -539,7 +538,7 @@ export class Log {
     return deleteOldSegments(this.#state, this, most, this.#state.backlog === undefined)
   }
 
-  /** One pass of the log cleaner; see {@link Cleaner}. */
+  /** One pass of the log cleaner; see `Cleaner`. */
   clean(params: Omit<CleanParams, 'now' | 'highWatermark'>): CleanResult {
     const result = inOneGo(this.cleanInSteps(params))
     assert(result !== undefined, 'nobody has ended the pass')
@@ -551,29 +550,8 @@ export class Log {
    * policy and the log's end end it.
    * @returns undefined if it was ended
    */
-  *cleanInSteps(
-    params: Omit<CleanParams, 'now' | 'highWatermark'>,
-  ): Steps<CleanResult | undefined> {
-    const { producerState, logStartOffset, highWatermark } = this
-    const { context, local } = this.#state
-    const now = context.now()
-    const backlog = params.codecs === undefined ? undefined : this.#state.backlog
-    this.#state.ensureWritable()
-    if (backlog === undefined) this.#state.writing(() => this.#state.backlog?.settle())
-    const all = { ...params, highWatermark, now }
-    const cleaner = new Cleaner(local, producerState, logStartOffset, all, backlog)
-    const steps = cleaner.run()
-    this.#state.beginCleaning(steps)
-    try {
-      return yield* steps
-    } catch (error) {
-      // Records that cannot be read leave the segments as they were, and so does a copy that finds no space.
-      const isUnreadable = error instanceof KafkatsError && !(error instanceof StorageIoError)
-      if (!isUnreadable && !(isOutOfSpace(error) && cleaner.isTakenBack)) this.#state.fail()
-      throw error
-    } finally {
-      this.#state.cleaned(steps)
-    }
+  cleanInSteps(params: Omit<CleanParams, 'now' | 'highWatermark'>): Steps<CleanResult | undefined> {
+    return clean(this.#state, params)
   }
 
   /** Forgets producers that have not written for `producer.id.expiration.ms` and have no open transaction. */

@@ -1,0 +1,32 @@
+import { KafkatsError, StorageIoError } from '../../errors.ts'
+import { Cleaner, type CleanParams, type CleanResult } from '../cleaner/cleaner.ts'
+import { isOutOfSpace } from '../files/io-errors.ts'
+import type { Steps } from '../segments/in-one-go.ts'
+import type { LogState } from './state.ts'
+
+/** One pass of the log cleaner; see `Log.cleanInSteps`. */
+export function* clean(
+  state: LogState,
+  params: Omit<CleanParams, 'now' | 'highWatermark'>,
+): Steps<CleanResult | undefined> {
+  const { producerState, logStartOffset, highWatermark } = state
+  const { context, local } = state
+  const now = context.now()
+  const backlog = params.codecs === undefined ? undefined : state.backlog
+  state.ensureWritable()
+  if (backlog === undefined) state.writing(() => state.backlog?.settle())
+  const all = { ...params, highWatermark, now }
+  const cleaner = new Cleaner(local, producerState, logStartOffset, all, backlog)
+  const steps = cleaner.run()
+  state.beginCleaning(steps)
+  try {
+    return yield* steps
+  } catch (error) {
+    // Records that cannot be read leave the segments as they were, and so does a copy that finds no space.
+    const isUnreadable = error instanceof KafkatsError && !(error instanceof StorageIoError)
+    if (!isUnreadable && !(isOutOfSpace(error) && cleaner.isTakenBack)) state.fail()
+    throw error
+  } finally {
+    state.cleaned(steps)
+  }
+}
