@@ -16,13 +16,7 @@ import { partitionKey } from '../server/replicas/partition.ts'
 import { minInsyncReplicas } from '../server/replicas/min-insync-replicas.ts'
 import { stepsInTurns } from '../server/start/turns.ts'
 import { topicProperties } from '../server/topics/manager.ts'
-import {
-  followerTruncation,
-  type LogDirectories,
-  type ManagedLog,
-  type Steps,
-  type TopicPartition,
-} from '../storage/index.ts'
+import type { LogDirectories, ManagedLog, Steps, TopicPartition } from '../storage/index.ts'
 import type { DirectoryAssignment } from './directory-assignments.ts'
 import type { Fetchers } from './fetchers.ts'
 import type { IsrChanges } from './isr-changes.ts'
@@ -68,17 +62,13 @@ class Replica extends PartitionCopy {
       readonly onHighWatermark: () => void
     },
   ) {
-    super(options)
+    const prepareCut = (offset: bigint, isWanted: () => boolean): Promise<void> | undefined => {
+      const steps = options.log.prepareTruncation(offset, isWanted)
+      return steps.next().done === true ? undefined : stepsInTurns(steps, () => false)
+    }
+    super({ ...options, prepareCut })
     this.#onFatal = options.onFatal
     this.#onHighWatermark = options.onHighWatermark
-  }
-
-  override prepare(data: PartitionData, isWanted: () => boolean): Promise<void> | undefined {
-    const { log } = this
-    const diverging = divergingEpochOf(data)
-    if (diverging === undefined) return super.prepare(data, isWanted)
-    const steps = log.prepareTruncation(followerTruncation(log, diverging).offset, isWanted)
-    return steps.next().done === true ? undefined : stepsInTurns(steps, () => false)
   }
 
   override take(data: PartitionData): number {

@@ -1,5 +1,6 @@
 import { expect, test, vi } from 'vitest'
 import { PartitionCopy } from '../../src/client/following/partition-copy.ts'
+import { EARLIEST, TopicPartition } from '../../src/client/topic-partition.ts'
 import { MetadataState } from '../../src/cluster/metadata/state.ts'
 import { ERROR_CODES } from '../../src/error-codes.ts'
 import { BrokerUnreachableError } from '../../src/errors.ts'
@@ -414,55 +415,62 @@ test.each(['the follower has come', 'its client has left'])(
   },
 )
 
-test('a follower that cuts its log replays its producers in turns', async () => {
-  const { controller, broker } = await member()
-  const timestamp = BigInt(Date.now())
-  const batches = range(3000).map((offset) => {
-    const builder = new BatchBuilder({ producerId: 1n, producerEpoch: 0, baseSequence: offset })
-    builder.append(offset < 2995 ? timestamp : timestamp + 1n, { key: null, value: null })
-    const batch = builder.build() ?? expect.fail('no batch')
-    batch.writeBigInt64BE(BigInt(offset))
-    batch.writeInt32BE(0, 12)
-    return batch
-  })
-  const work = meter()
-  const append = vi.spyOn(ProducerAppendInfo.prototype, 'append')
-  atEndOfTest(() => append.mockRestore())
-  const counting: ProducerAppendInfo['append'] = function (this: ProducerAppendInfo, ...given) {
-    work.count()
-    const completed = append.mockReset().apply(this, given)
-    append.mockImplementation(counting)
-    return completed
-  }
-  using ask = vi.spyOn(LeaderLinks.prototype, 'ask')
-  using scanner = vi.spyOn(LogSegment.prototype, 'scanner')
-  using cut = vi.spyOn(LogSegment.prototype, 'truncateTo')
-  const divergingEpoch = { epoch: 0, endOffset: 2990n }
-  for (const data of [{ records: Buffer.concat(batches) }, { records: null, divergingEpoch }]) {
-    ask.mockImplementationOnce((_leader, _exchange, request) => {
-      if (data.records === null) append.mockImplementation(counting)
-      const topicId = (request as FetchRequest).topics[0]?.topicId
-      const partitions = [{ partitionIndex: 0, errorCode: 0, highWatermark: 0n, ...data }]
-      return Promise.resolve({ responses: [{ topicId, partitions }] })
+test.each([
+  { why: 'another epoch', refused: { divergingEpoch: { epoch: 0, endOffset: 2990n } } },
+  { why: 'OFFSET_OUT_OF_RANGE', refused: { errorCode: ERROR_CODES.OFFSET_OUT_OF_RANGE } },
+])(
+  'a follower that cuts its log after $why replays its producers in turns',
+  async ({ refused }) => {
+    const { controller, broker } = await member()
+    const timestamp = BigInt(Date.now())
+    const batches = range(3000).map((offset) => {
+      const builder = new BatchBuilder({ producerId: 1n, producerEpoch: 0, baseSequence: offset })
+      builder.append(offset < 2995 ? timestamp : timestamp + 1n, { key: null, value: null })
+      const batch = builder.build() ?? expect.fail('no batch')
+      batch.writeBigInt64BE(BigInt(offset))
+      batch.writeInt32BE(0, 12)
+      return batch
     })
-  }
-  controller.createTopic('orders', [3, NODE])
-  await vi.waitUntil(() => ask.mock.calls.length > 2, 60_000)
-  const { log } = broker.logs.logs.get('orders-0') ?? expect.fail('no log')
-  expect(log.logEndOffset).toBe(2990n)
-  // As a leader it would know the last five batches when they are sent again.
-  const known = log.producerState.producer(1n)?.batches.map(({ lastSequence }) => lastSequence)
-  expect(known).toEqual([2985, 2986, 2987, 2988, 2989])
-  // The search for the largest timestamp and the replay begin at the first batch, both before the cut.
-  const [cutAt = 0] = cut.mock.invocationCallOrder
-  const walks = scanner.mock.invocationCallOrder.filter(
-    (_, i) => scanner.mock.calls[i]?.[0]?.start === 0,
-  )
-  expect(walks.map((at) => at < cutAt)).toEqual([true, true])
-  expect(log.producerState.snapshotOffsets).toEqual([2990n])
-  expect(work.mostInATurn).toBeGreaterThan(0)
-  expect(work.mostInATurn).toBeLessThanOrEqual(1000)
-})
+    const work = meter()
+    const append = vi.spyOn(ProducerAppendInfo.prototype, 'append')
+    atEndOfTest(() => append.mockRestore())
+    const counting: ProducerAppendInfo['append'] = function (this: ProducerAppendInfo, ...given) {
+      work.count()
+      const completed = append.mockReset().apply(this, given)
+      append.mockImplementation(counting)
+      return completed
+    }
+    using ask = vi.spyOn(LeaderLinks.prototype, 'ask')
+    using scanner = vi.spyOn(LogSegment.prototype, 'scanner')
+    using cut = vi.spyOn(LogSegment.prototype, 'truncateTo')
+    using offsetFor = vi.spyOn(TopicPartition.prototype, 'offsetFor')
+    offsetFor.mockImplementation((time) => Promise.resolve(time === EARLIEST ? 0n : 2990n))
+    for (const data of [{ records: Buffer.concat(batches) }, { records: null, ...refused }]) {
+      ask.mockImplementationOnce((_leader, _exchange, request) => {
+        if (data.records === null) append.mockImplementation(counting)
+        const topicId = (request as FetchRequest).topics[0]?.topicId
+        const partitions = [{ partitionIndex: 0, errorCode: 0, highWatermark: 0n, ...data }]
+        return Promise.resolve({ responses: [{ topicId, partitions }] })
+      })
+    }
+    controller.createTopic('orders', [3, NODE])
+    await vi.waitUntil(() => ask.mock.calls.length > 2, 60_000)
+    const { log } = broker.logs.logs.get('orders-0') ?? expect.fail('no log')
+    expect(log.logEndOffset).toBe(2990n)
+    // As a leader it would know the last five batches when they are sent again.
+    const known = log.producerState.producer(1n)?.batches.map(({ lastSequence }) => lastSequence)
+    expect(known).toEqual([2985, 2986, 2987, 2988, 2989])
+    // The search for the largest timestamp and the replay begin at the first batch, both before the cut.
+    const [cutAt = 0] = cut.mock.invocationCallOrder
+    const walks = scanner.mock.invocationCallOrder.filter(
+      (_, i) => scanner.mock.calls[i]?.[0]?.start === 0,
+    )
+    expect(walks.map((at) => at < cutAt)).toEqual([true, true])
+    expect(log.producerState.snapshotOffsets).toEqual([2990n])
+    expect(work.mostInATurn).toBeGreaterThan(0)
+    expect(work.mostInATurn).toBeLessThanOrEqual(1000)
+  },
+)
 
 test('joins the parts of a snapshot of the metadata in turns', async () => {
   const { controller, broker } = await member()

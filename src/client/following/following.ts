@@ -252,16 +252,17 @@ export class Following {
     const { copy } = followed
     const { name, log } = copy
     const before = copy.end
+    const isWanted = (): boolean => !this.#isStopped && this.#isAt(followed, before)
     let bytes = 0
     try {
       if (answer.errorCode === ERROR_CODES.OFFSET_OUT_OF_RANGE) {
         const range = await this.#rangeOf(copy)
-        if (!this.#isAt(followed, before)) return 0
+        await copy.prepareOutOfRange(range, isWanted)
+        if (!isWanted()) return 0
         copy.outOfRange(range)
       } else if (answer.errorCode !== ERROR_CODES.NONE) {
         throw refusal(errorName(answer.errorCode), `the leader returns no records of ${name}`)
       } else {
-        const isWanted = (): boolean => !this.#isStopped && this.#isAt(followed, before)
         const prepared = copy.prepare(answer, isWanted)
         if (prepared !== undefined) await prepared
         if (!isWanted()) return 0

@@ -16,6 +16,9 @@ export interface CopyOptions {
   readonly partition: number
   readonly topicId: string
   readonly log: Log
+  /** Does what a cut at an offset would take long for. Returns what to wait for. */
+  readonly prepareCut?:
+    ((offset: bigint, isWanted: () => boolean) => Promise<void> | undefined) | undefined
   /** Called before the copy is cut at an offset, because the leader has something else there. */
   readonly beforeCut?: ((offset: bigint) => void) | undefined
   /** Called when the leader had deleted what follows `offset`, up to its own start. */
@@ -34,6 +37,7 @@ export class PartitionCopy {
   readonly partition: number
   readonly topicId: string
   readonly log: Log
+  readonly #prepareCut: CopyOptions['prepareCut']
   readonly #beforeCut: (offset: bigint) => void
   readonly #onMissed: (offset: bigint, logStartOffset: bigint) => void
   /** −1 while there is none. */
@@ -48,6 +52,7 @@ export class PartitionCopy {
     this.topicId = options.topicId
     this.log = options.log
     this.name = `${options.topic}-${options.partition}`
+    this.#prepareCut = options.prepareCut
     this.#beforeCut = options.beforeCut ?? (() => undefined)
     this.#onMissed = options.onMissed ?? (() => undefined)
   }
@@ -59,8 +64,13 @@ export class PartitionCopy {
     return { topicId, partition, leaderEpoch, fetchOffset, lastFetchedEpoch, logStartOffset }
   }
 
-  /** `Log.prepareAppend` before {@link take}: a full segment may have a gigabyte to sync. */
-  prepare({ records }: PartitionData, isWanted: () => boolean): Promise<void> | undefined {
+  /** Before {@link take}: a full segment may have a gigabyte to sync, or to read for a cut. */
+  prepare(data: PartitionData, isWanted: () => boolean): Promise<void> | undefined {
+    const diverging = divergingEpochOf(data)
+    if (diverging !== undefined) {
+      return this.#prepareCut?.(followerTruncation(this.log, diverging).offset, isWanted)
+    }
+    const { records } = data
     if (!Buffer.isBuffer(records) || records.length < RECORD_BATCH_OVERHEAD) return undefined
     // Of the first batch. What is damaged is refused later.
     const timestamp = records.readBigInt64BE(MAX_TIMESTAMP_POSITION)
@@ -120,20 +130,32 @@ export class PartitionCopy {
     log.truncateFullyAndStartAt(baseOffset, logStartOffset)
   }
 
+  /** Before {@link outOfRange}. */
+  prepareOutOfRange(range: LeaderRange, isWanted: () => boolean): Promise<void> | undefined {
+    const offset = this.#cutFor(range)
+    return offset === undefined ? undefined : this.#prepareCut?.(offset, isWanted)
+  }
+
   /** The leader has no record at the {@link end}, or does not know its epoch. */
-  outOfRange({ logStartOffset, highWatermark }: LeaderRange): void {
+  outOfRange(range: LeaderRange): void {
     const { log } = this
     const { logEndOffset } = log
-    if (logStartOffset > logEndOffset) {
+    const offset = this.#cutFor(range)
+    if (offset !== undefined) this.#truncateTo(offset)
+    else if (range.logStartOffset > logEndOffset) {
       const isNew = logEndOffset === log.logStartOffset
-      log.truncateFullyAndStartAt(logStartOffset)
-      if (!isNew || logEndOffset > 0n) this.#onMissed(logEndOffset, logStartOffset)
-      return
+      log.truncateFullyAndStartAt(range.logStartOffset)
+      if (!isNew || logEndOffset > 0n) this.#onMissed(logEndOffset, range.logStartOffset)
     }
+  }
+
+  /** Undefined if the copy has nothing that the leader lacks, or ends before the leader begins. */
+  #cutFor({ logStartOffset, highWatermark }: LeaderRange): bigint | undefined {
+    const { logEndOffset, leaderEpochs } = this.log
+    if (logStartOffset > logEndOffset) return undefined
     // Somebody else wrote to the copy, in epochs that the cluster has not reached.
-    const foreign = log.leaderEpochs.entries.find(({ epoch }) => epoch > this.leaderEpoch)
-    if (foreign !== undefined) this.#truncateTo(foreign.startOffset)
-    else if (highWatermark < logEndOffset) this.#truncateTo(highWatermark)
+    const foreign = leaderEpochs.entries.find(({ epoch }) => epoch > this.leaderEpoch)
+    return foreign?.startOffset ?? (highWatermark < logEndOffset ? highWatermark : undefined)
   }
 
   #truncateTo(offset: bigint): void {
