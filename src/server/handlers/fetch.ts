@@ -48,7 +48,7 @@ const RACK_VERSION = 11
 const STORAGE_ERROR_VERSION = 6
 const MAX_WAIT_MS = 300_000
 /** About the memory that a partition of a waiting fetch takes. */
-const WAITING_PARTITION_BYTES = 512
+const FETCHED_PARTITION_BYTES = 512
 /** A consumer whose fetch may not wait gets its next answer after this time. */
 const POLL_MS = 500
 
@@ -186,7 +186,7 @@ function answerOrWait(
     return answerInTurn(results)
   }
   // A waiting fetch no longer needs its frame.
-  connection.releaseFrame(parts.length * WAITING_PARTITION_BYTES)
+  connection.releaseFrame(parts.length * FETCHED_PARTITION_BYTES)
   // No function names the results: all functions here would keep them, with their aborted transactions.
   let done: (response: FetchResponse | Promise<FetchResponse>) => void
   let fail: (error: unknown) => void
