@@ -362,6 +362,24 @@ export const ATTACKS_ON_A_MOUNT: readonly Attack[] = [
     run: firstFetch(1, 1000n),
   },
   {
+    name: 'a transaction index that ends in 340 MB of zeros, read-only',
+    readOnly: true,
+    beforeKill: async (port, root) => {
+      await withTopic(port)
+      writeAborts(root, 10)
+      truncateSync(join(root, 't-0', `${'0'.repeat(20)}.txnindex`), 340e6)
+    },
+    run: async (port) => {
+      const client = await AttackClient.connect(port)
+      for (;;) {
+        const answer = await client.call(FETCH, 12, { ...fetchOf('t', [0]), isolationLevel: 1 })
+        const errorCode = answer?.responses[0]?.partitions[0]?.errorCode
+        if (errorCode !== ERROR_CODES.NOT_LEADER_OR_FOLLOWER) return `error code ${errorCode}`
+        await sleep(10)
+      }
+    },
+  },
+  {
     name: 'a log with 20,000 leader epochs among 2000 others, after a kill',
     beforeKill: async (port, root) => {
       const client = await withTopic(port)

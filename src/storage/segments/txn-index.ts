@@ -96,6 +96,8 @@ export interface CollectedTxns<Txn = AbortedTxn> {
 /** Entries read at a time. */
 const CHUNK_ENTRIES = 240
 const CHUNKS_A_STEP = 20
+/** Entries of one search whose markers do not rise. Zeros are such, and Kafka lists each as a transaction at offset 0. */
+const MOST_OUT_OF_ORDER = 10_000
 
 /**
  * The aborted transactions whose markers lie in one segment, in the order of the markers.
@@ -249,6 +251,7 @@ export class TransactionIndex {
    * @param fetchOffset included
    * @param upperBoundOffset excluded
    * @param read what is needed of an entry: there may be hundreds of thousands
+   * @throws CorruptIndexError if very many entries are out of order
    */
   collectAbortedTxns<Txn>(
     fetchOffset: bigint,
@@ -257,6 +260,8 @@ export class TransactionIndex {
   ): CollectedTxns<Txn> {
     const abortedTxns: Txn[] = []
     const { firstOffset, lastOffset, lastStableOffset } = ABORTED_TXN_LAYOUT
+    let previous = -1n
+    let outOfOrder = 0
     for (let n = this.#entryBefore(fetchOffset); n < this.#entries;) {
       const index = Math.floor(n / CHUNK_ENTRIES)
       const end = Math.min((index + 1) * CHUNK_ENTRIES, this.#entries)
@@ -270,7 +275,15 @@ export class TransactionIndex {
         const first = bytes.getBigInt64(at + firstOffset)
         const stable = bytes.getBigInt64(at + lastStableOffset)
         this.#note(n++, first, stable)
-        if (first < upperBoundOffset && bytes.getBigInt64(at + lastOffset) >= fetchOffset) {
+        const last = bytes.getBigInt64(at + lastOffset)
+        if (last <= previous && ++outOfOrder > MOST_OUT_OF_ORDER) {
+          throw new CorruptIndexError(`the markers of ${outOfOrder} entries do not rise`, {
+            ...{ file: this.#path, position: (n - 1) * ABORTED_TXN_BYTES },
+            hint: '"kafkats reindex" writes the index anew from the log',
+          })
+        }
+        previous = last
+        if (first < upperBoundOffset && last >= fetchOffset) {
           abortedTxns.push(read(bytes, at))
         }
         // All transactions that began below its last stable offset had ended by then: nothing later can reach into the range.

@@ -222,3 +222,18 @@ test('after the check of an opening, a search passes over what cannot concern it
   })
   index.close()
 })
+
+test('a search lists a page of zeros as Kafka does, and refuses an index that ends in many', () => {
+  const collect = (zeros: number): number => {
+    fs.writeFileSync(path, Buffer.from(EXAMPLE_HEX, 'hex'))
+    fs.truncateSync(path, (EXAMPLE.length + zeros) * ABORTED_TXN_BYTES)
+    const index = open({ writable: false })
+    try {
+      return index.collectAbortedTxns(0n, 100n, abortedTxnAt).abortedTxns.length
+    } finally {
+      index.close()
+    }
+  }
+  expect(collect(10_000)).toBe(10_002)
+  expect(() => collect(10_001)).toThrow(CorruptIndexError)
+})
