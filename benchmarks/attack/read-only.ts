@@ -18,6 +18,7 @@ import {
 } from './exchanges.ts'
 
 const AT_ONCE = 1000
+const TOPIC = { resourceType: 2, resourceName: 't' }
 const COMMIT = {
   ...{ producerEpoch: 0, transactionResult: true, coordinatorEpoch: 0, transactionVersion: 0 },
   topics: [{ name: 't', partitionIndexes: [0] }],
@@ -377,6 +378,28 @@ export const ATTACKS_ON_A_MOUNT: readonly Attack[] = [
         if (errorCode !== ERROR_CODES.NOT_LEADER_OR_FOLLOWER) return `error code ${errorCode}`
         await sleep(10)
       }
+    },
+  },
+  {
+    name: '2000 segments and min.compaction.lag.ms, after a kill',
+    beforeKill: async (port, root) => {
+      await createTopics(port, ['light'])
+      await createTopics(port, ['t'], 1, { 'segment.ms': '1' })
+      const client = await AttackClient.connect(port)
+      const first = BigInt(Date.now() - 60_000)
+      for (const i of range(2000)) {
+        const builder = new BatchBuilder()
+        builder.append(first + BigInt(2 * i), { key: Buffer.from('k'), value: null })
+        await client.call(PRODUCE, 9, produceTo([{ name: 't', records: builder.build() ?? null }]))
+      }
+      writeFileSync(join(root, 'recovery-point-offset-checkpoint'), '0\n1\nt 0 1999\n')
+    },
+    run: async (port) => {
+      const client = await AttackClient.connect(port)
+      await alter(client, TOPIC, 'min.compaction.lag.ms', '1')
+      await alter(client, TOPIC, 'cleanup.policy', 'compact')
+      await sleep(3000)
+      return 'done'
     },
   },
   {

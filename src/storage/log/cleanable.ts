@@ -1,6 +1,8 @@
 import { MAX_INT64 } from '../../bytes/limits.ts'
 import type { Log } from './log.ts'
+import type { Steps } from '../segments/in-one-go.ts'
 import type { LogSegment } from '../segments/segment.ts'
+import { learnTimestamps } from '../segments/timestamp-lookup.ts'
 
 /** What a cleaner pass would work on. */
 export interface CleanableRange {
@@ -26,13 +28,11 @@ export function cleanableRange(
   log: Log,
   options: { readonly checkpoint: bigint | undefined; readonly now: bigint },
 ): CleanableRange {
-  const { logStartOffset, logEndOffset, segments, config } = log
-  const { checkpoint = logStartOffset, now } = options
-  const firstDirtyOffset =
-    checkpoint < logStartOffset || checkpoint > logEndOffset ? logStartOffset : checkpoint
+  const { segments, config } = log
+  const { checkpoint, now } = options
+  const { firstDirtyOffset, dirty } = dirtyPart(log, checkpoint)
   const active = segments.at(-1)
   const inactive = segments.slice(0, -1)
-  const dirty = inactive.filter((_, index) => nextBase(segments, index) > firstDirtyOffset)
   const lag = config.minCompactionLagMs
   const young =
     lag > 0n ? dirty.find(({ largestTimestamp }) => largestTimestamp > now - lag) : undefined
@@ -55,6 +55,28 @@ export function cleanableRange(
     cleanableBytes,
     dirtyRatio: bytes === 0 ? 0 : cleanableBytes / bytes,
   }
+}
+
+/** Opens in steps the time indexes that {@link cleanableRange} looks at. The log may be closed meanwhile. */
+export function* prepareCleanableRange(
+  log: Log,
+  { checkpoint, now }: Parameters<typeof cleanableRange>[1],
+): Steps<void> {
+  const lag = log.config.minCompactionLagMs
+  if (lag > 0n) yield* learnTimestamps(dirtyPart(log, checkpoint).dirty, now - lag + 1n)
+}
+
+/** Without the active segment. */
+function dirtyPart(
+  { logStartOffset, logEndOffset, segments }: Log,
+  checkpoint = logStartOffset,
+): { readonly firstDirtyOffset: bigint; readonly dirty: readonly LogSegment[] } {
+  const firstDirtyOffset =
+    checkpoint < logStartOffset || checkpoint > logEndOffset ? logStartOffset : checkpoint
+  const dirty = segments
+    .slice(0, -1)
+    .filter((_, index) => nextBase(segments, index) > firstDirtyOffset)
+  return { firstDirtyOffset, dirty }
 }
 
 function nextBase(segments: readonly LogSegment[], index: number): bigint {

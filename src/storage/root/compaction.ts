@@ -1,7 +1,7 @@
 import { LogClosedError, StorageIoError } from '../../errors.ts'
 import type { Steps } from '../segments/in-one-go.ts'
 import type { BatchCodecs } from '../segments/unpacking.ts'
-import { cleanableRange } from '../log/cleanable.ts'
+import { cleanableRange, prepareCleanableRange } from '../log/cleanable.ts'
 import type { Log } from '../log/log.ts'
 
 /** Of the logs that are not compacted. */
@@ -94,6 +94,8 @@ export class Compaction {
         continue
       }
       try {
+        yield* prepareCleanableRange(log, { checkpoint: this.#offsets.get(name), now })
+        if (!log.isOpen) continue
         const range = cleanableRange(log, { checkpoint: this.#offsets.get(name), now })
         const isDirty = range.dirtyRatio > log.config.minCleanableDirtyRatio
         if (range.cleanableBytes > 0 && isDirty) {

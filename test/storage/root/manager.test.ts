@@ -264,6 +264,36 @@ it('compacts all logs that need it, also while others are deleted', () => {
   manager.close()
 })
 
+it('opens the time indexes of few segments in a step of compaction', () => {
+  const root = temporaryFolder()
+  const config = { 'cleanup.policy': 'compact', 'min.compaction.lag.ms': '1' }
+  const before = open(root)
+  const { log } = before.create({ topic: 'state', partition: 0 }, TOPIC_ID)
+  for (let i = 0; i < 120; i++) {
+    append(log, `value ${i}`)
+    log.roll()
+  }
+  before.close()
+  let opened = 0
+  const fs: FileSystem = {
+    ...diskFileSystem,
+    open: (path, mode) => {
+      if (path.endsWith('.timeindex')) opened++
+      return diskFileSystem.open(path, mode)
+    },
+  }
+  const manager = open(root, { fs, configOf: () => config, now: () => NOW + 10n })
+  const steps = manager.cleanDirty()
+  const counts: number[] = []
+  for (let isDone = false; !isDone; counts.push(opened)) {
+    opened = 0
+    isDone = steps.next().done === true
+  }
+  expect(valuesOf(logOf(manager, 'state-0'))).toEqual(['value 119'])
+  expect(Math.max(...counts)).toBe(50)
+  manager.close()
+})
+
 it('takes no more memory for the keys of a small log than by default, whatever is allowed', () => {
   const config = { 'segment.bytes': '200', 'cleanup.policy': 'compact' }
   const manager = open(temporaryFolder(), { configOf: () => config, dedupeBufferBytes: 2 ** 40 })
