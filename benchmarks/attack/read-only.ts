@@ -1,5 +1,5 @@
 import { strict as assert } from 'node:assert'
-import { readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { gzipSync } from 'node:zlib'
@@ -135,6 +135,25 @@ function writeAborts(root: string, count: number): void {
   write(0, { log, index, timeindex, txnindex })
   write(offset, { log: '', index: '', timeindex: '', snapshot })
   writeFileSync(join(root, 'recovery-point-offset-checkpoint'), `0\n1\nt 0 ${offset}\n`)
+}
+
+async function abortsAndZeros(port: number, root: string): Promise<void> {
+  await withTopic(port)
+  writeAborts(root, 10)
+  truncateSync(join(root, 't-0', `${'0'.repeat(20)}.txnindex`), 340e6)
+}
+
+/** Lets `t` be compacted, and waits until its first segment is replaced, or the time is over. */
+function compacting(mostMs: number): Attack['run'] {
+  return async (port, root) => {
+    const path = join(root, 't-0', `${'0'.repeat(20)}.log`)
+    const { ino } = statSync(path)
+    await alter(await AttackClient.connect(port), TOPIC, 'cleanup.policy', 'compact')
+    for (const endMs = Date.now() + mostMs; Date.now() < endMs; await sleep(200)) {
+      if (statSync(path, { throwIfNoEntry: false })?.ino !== ino) return 'compacted'
+    }
+    return 'not compacted'
+  }
 }
 
 /** Gives `t` three compressed messages of magic 1, which only old brokers took. Each holds `count` values of `bytes`. */
@@ -365,11 +384,7 @@ export const ATTACKS_ON_A_MOUNT: readonly Attack[] = [
   {
     name: 'a transaction index that ends in 340 MB of zeros, read-only',
     readOnly: true,
-    beforeKill: async (port, root) => {
-      await withTopic(port)
-      writeAborts(root, 10)
-      truncateSync(join(root, 't-0', `${'0'.repeat(20)}.txnindex`), 340e6)
-    },
+    beforeKill: abortsAndZeros,
     run: async (port) => {
       const client = await AttackClient.connect(port)
       for (;;) {
@@ -379,6 +394,11 @@ export const ATTACKS_ON_A_MOUNT: readonly Attack[] = [
         await sleep(10)
       }
     },
+  },
+  {
+    name: 'compaction with a transaction index that ends in 340 MB of zeros',
+    beforeKill: abortsAndZeros,
+    run: compacting(15_000),
   },
   {
     name: '2000 segments and min.compaction.lag.ms, after a kill',

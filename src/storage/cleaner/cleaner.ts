@@ -131,7 +131,7 @@ export class Cleaner {
       segment !== undefined;
       segment = segments.higher(segment.baseOffset)
     ) {
-      for (const txn of segment.txnIndex.abortedTxns()) {
+      for (const txn of segment.txnIndex.checkedTxns()) {
         if (txn.lastOffset >= this.#logStartOffset && txn.firstOffset < upperBound)
           transactions.add(txn)
         if (txn.lastStableOffset >= upperBound) return

@@ -217,6 +217,30 @@ export class TransactionIndex {
     for (const { bytes, at } of this.#places(0)) yield abortedTxnAt(bytes, at)
   }
 
+  /** {@link abortedTxns} for who keeps them. @throws CorruptIndexError if very many are out of order */
+  *checkedTxns(): Generator<AbortedTxn, void, void> {
+    const checkOrder = this.#orderCheck()
+    for (const txn of this.abortedTxns()) {
+      checkOrder(txn.lastOffset)
+      yield txn
+    }
+  }
+
+  /** For one search. @returns takes the marker of each entry that it passes */
+  #orderCheck(): (lastOffset: bigint) => void {
+    let previous = -1n
+    let count = 0
+    return (lastOffset) => {
+      if (lastOffset <= previous && ++count > MOST_OUT_OF_ORDER) {
+        throw new CorruptIndexError(`the markers of ${count} entries do not rise`, {
+          file: this.#path,
+          hint: '"kafkats reindex" writes the index anew from the log',
+        })
+      }
+      previous = lastOffset
+    }
+  }
+
   /** Where entries are, from `first` up to `end` (excluded), in chunks that were read. The object is the same each time. */
   *#places(
     first: number,
@@ -260,8 +284,7 @@ export class TransactionIndex {
   ): CollectedTxns<Txn> {
     const abortedTxns: Txn[] = []
     const { firstOffset, lastOffset, lastStableOffset } = ABORTED_TXN_LAYOUT
-    let previous = -1n
-    let outOfOrder = 0
+    const checkOrder = this.#orderCheck()
     for (let n = this.#entryBefore(fetchOffset); n < this.#entries;) {
       const index = Math.floor(n / CHUNK_ENTRIES)
       const end = Math.min((index + 1) * CHUNK_ENTRIES, this.#entries)
@@ -276,13 +299,7 @@ export class TransactionIndex {
         const stable = bytes.getBigInt64(at + lastStableOffset)
         this.#note(n++, first, stable)
         const last = bytes.getBigInt64(at + lastOffset)
-        if (last <= previous && ++outOfOrder > MOST_OUT_OF_ORDER) {
-          throw new CorruptIndexError(`the markers of ${outOfOrder} entries do not rise`, {
-            ...{ file: this.#path, position: (n - 1) * ABORTED_TXN_BYTES },
-            hint: '"kafkats reindex" writes the index anew from the log',
-          })
-        }
-        previous = last
+        checkOrder(last)
         if (first < upperBoundOffset && last >= fetchOffset) {
           abortedTxns.push(read(bytes, at))
         }

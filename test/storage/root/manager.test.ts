@@ -294,6 +294,20 @@ it('opens the time indexes of few segments in a step of compaction', () => {
   manager.close()
 })
 
+it('does not compact a log whose transaction index ends in very many zeros', () => {
+  const root = temporaryFolder()
+  const before = open(root)
+  const { log } = before.create({ topic: 'state', partition: 0 }, TOPIC_ID)
+  append(log, 'a', 'b')
+  log.roll()
+  before.close()
+  writeFileSync(join(log.dir, `${'0'.repeat(20)}.txnindex`), Buffer.alloc(400_000))
+  const manager = open(root, { configOf: () => ({ 'cleanup.policy': 'compact' }) })
+  expect(() => inOneGo(manager.cleanDirty())).toThrow('do not rise')
+  expect(valuesOf(logOf(manager, 'state-0'))).toEqual(['a', 'b'])
+  manager.close()
+})
+
 it('takes no more memory for the keys of a small log than by default, whatever is allowed', () => {
   const config = { 'segment.bytes': '200', 'cleanup.policy': 'compact' }
   const manager = open(temporaryFolder(), { configOf: () => config, dedupeBufferBytes: 2 ** 40 })
