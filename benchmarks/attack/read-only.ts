@@ -87,6 +87,13 @@ async function rollAndRemove(port: number, root: string, files: RegExp): Promise
   for (const name of readdirSync(dir)) if (files.test(name)) rmSync(join(dir, name))
 }
 
+async function emptiedIndex(port: number, root: string): Promise<void> {
+  await sameBatches(port)
+  await rollAndRemove(port, root, /^$/)
+  writeFileSync(join(root, 't-0', '00000000000000000000.index'), '')
+  writeFileSync(join(root, 'recovery-point-offset-checkpoint'), '0\n1\nt 0 300001\n')
+}
+
 /** Writes a full segment of `t`, in which one transaction is open while so many are aborted. Clients would take minutes. */
 function writeAborts(root: string, count: number): void {
   const timestamp = BigInt(Date.now())
@@ -355,13 +362,13 @@ export const ATTACKS_ON_A_MOUNT: readonly Attack[] = [
     run: firstFetch(0),
   },
   {
+    name: 'compaction of 300,000 batches with an emptied index, after a kill',
+    beforeKill: emptiedIndex,
+    run: compacting(60_000),
+  },
+  {
     name: 'a first fetch at the end of 300,000 batches with an emptied index, after a kill',
-    beforeKill: async (port, root) => {
-      await sameBatches(port)
-      await rollAndRemove(port, root, /^$/)
-      writeFileSync(join(root, 't-0', '00000000000000000000.index'), '')
-      writeFileSync(join(root, 'recovery-point-offset-checkpoint'), '0\n1\nt 0 300001\n')
-    },
+    beforeKill: emptiedIndex,
     run: firstFetch(0, 299_990n),
   },
   {

@@ -17,6 +17,7 @@ import { OffsetMap, SLOT_BYTES } from './offset-map.ts'
 import type { ProducerState } from '../producers/state.ts'
 import type { BatchScanner } from '../segments/batch-scanner.ts'
 import { createCleanedSegment, replaceSegments, setSegmentModified } from '../segments/files.ts'
+import { readNextOffset } from '../segments/header-walks.ts'
 import type { Steps } from '../segments/in-one-go.ts'
 import type { LogSegment } from '../segments/segment.ts'
 import { pauses, withUnpacked, type BatchCodecs } from '../segments/unpacking.ts'
@@ -253,7 +254,7 @@ export class Cleaner {
     try {
       transactions.cleanedIndex = cleaned.txnIndex
       for (const [index, segment] of group.entries()) {
-        const upperBound = group[index + 1]?.baseOffset ?? segment.readNextOffset()
+        const upperBound = group[index + 1]?.baseOffset ?? (yield* readNextOffset(segment))
         yield* this.#addAborted(transactions, segment.baseOffset, upperBound)
         const retainsLegacyTombstones = segment.modifiedMs > legacyHorizonMs
         yield* this.#cleanSegment(segment, cleaned, transactions, retainsLegacyTombstones)

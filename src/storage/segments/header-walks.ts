@@ -1,8 +1,11 @@
+import { CorruptBatchError } from '../../errors.ts'
 import type { Batch } from '../../records/batch.ts'
+import { offsetAfter } from '../../records/batches.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
 import type { BatchScanner } from './batch-scanner.ts'
 import type { Steps } from './in-one-go.ts'
+import type { OffsetIndex } from './offset-index.ts'
 import type { TimeIndex, TimestampOffset } from './time-index.ts'
 
 /** Also the distance of waypoints. */
@@ -10,7 +13,11 @@ const HEADERS_A_STEP = 1000
 
 /** What a walk needs of a segment. */
 interface WalkedSegment {
+  readonly baseOffset: bigint
+  readonly isReadOnly: boolean
+  readonly offsetIndex: OffsetIndex
   readonly timeIndex: TimeIndex
+  translateOffsetAsKafka(offset: bigint): BatchPosition | undefined
   indexedPosition(offset: bigint): number
   scanner(options: {
     readonly start: number
@@ -96,6 +103,28 @@ export function* readLargestTimestamp(
   } finally {
     scanner.close()
   }
+}
+
+/** See `LogSegment.readNextOffset`. The last entry of the index may lie millions of batches before the end. */
+export function* readNextOffset(segment: WalkedSegment): Steps<bigint> {
+  let next = segment.baseOffset
+  let scanner: BatchScanner | undefined
+  let count = 0
+  try {
+    const first = segment.translateOffsetAsKafka(segment.offsetIndex.lastOffset)
+    if (first === undefined) return next
+    scanner = segment.scanner({ start: first.position, read: 'headers' })
+    for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
+      next = offsetAfter(batch)
+      if (++count % HEADERS_A_STEP === 0) yield
+    }
+  } catch (error) {
+    // Read-only, the log ends before the damage; reading further reports it.
+    if (!segment.isReadOnly || !(error instanceof CorruptBatchError)) throw error
+  } finally {
+    scanner?.close()
+  }
+  return next
 }
 
 interface Waypoint {

@@ -7,7 +7,6 @@ import {
   StorageIoError,
 } from '../../errors.ts'
 import { NO_TIMESTAMP, type Batch } from '../../records/batch.ts'
-import { offsetAfter } from '../../records/batches.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import { LegacyBatch } from '../../records/legacy-message.ts'
 import { isZero } from '../files/zeros.ts'
@@ -29,6 +28,7 @@ import type { ProducerState } from '../producers/state.ts'
 import type { SegmentContext } from './context.ts'
 import {
   readLargestTimestamp,
+  readNextOffset,
   searchAsKafka,
   Waypoints,
   type BatchPosition,
@@ -392,19 +392,7 @@ export class LogSegment {
    * offset of the index: then the two do not belong together, and Kafka does not look further.
    */
   readNextOffset(): bigint {
-    let next = this.baseOffset
-    try {
-      const first = this.translateOffsetAsKafka(this.offsetIndex.lastOffset)
-      if (first === undefined) return next
-      this.#scan(first.position, (batch) => {
-        next = offsetAfter(batch)
-        return undefined
-      })
-    } catch (error) {
-      // Read-only, the log ends before the damage; reading further reports it.
-      if (!this.#context.readOnly || !(error instanceof CorruptBatchError)) throw error
-    }
-    return next
+    return inOneGo(readNextOffset(this))
   }
 
   /**

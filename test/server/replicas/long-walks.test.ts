@@ -1,8 +1,9 @@
 import { rmSync, writeFileSync } from 'node:fs'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { LongWalks } from '../../../src/server/replicas/long-walks.ts'
 import { inOneGo, Log, type LogOptions } from '../../../src/storage/index.ts'
+import { BatchScanner } from '../../../src/storage/segments/batch-scanner.ts'
 import { ABORTED_TXN_BYTES, writeAbortedTxn } from '../../../src/storage/segments/txn-index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
@@ -34,6 +35,26 @@ function reopened(): Log {
   log.close()
   return opened(log.dir, { config: SPARSE })
 }
+
+/** The most batches that one of the steps looks at. */
+function longestStep(steps: Iterator<unknown>): number {
+  const next = vi.spyOn(BatchScanner.prototype, 'next')
+  onTestFinished(() => next.mockRestore())
+  let most = 0
+  for (let isDone = false; !isDone; next.mockClear()) {
+    isDone = steps.next().done === true
+    most = Math.max(most, next.mock.calls.length)
+  }
+  return most
+}
+
+it('a segment with a sparse index is compacted in short steps', () => {
+  const log = written(SPARSE)
+  log.roll()
+  const steps = log.cleanInSteps({ firstDirtyOffset: 0n, firstUncleanableOffset: 8000n })
+  expect(longestStep(steps)).toBeLessThan(1100)
+  expect(log.sizeInBytes).toBeLessThan(1000)
+})
 
 it.each([{}, SPARSE])('what was appended with %o can be read at once', (config) => {
   expect(new LongWalks().canRead(written(config), 7990n, 'read_committed')).toBe(true)
