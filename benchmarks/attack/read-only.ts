@@ -87,6 +87,21 @@ async function rollAndRemove(port: number, root: string, files: RegExp): Promise
   for (const name of readdirSync(dir)) if (files.test(name)) rmSync(join(dir, name))
 }
 
+async function beginTransaction(port: number): Promise<void> {
+  const client = await AttackClient.connect(port)
+  const cluster = { resourceType: 4, resourceName: '' }
+  await alter(client, cluster, 'transaction.partition.verification.enable', 'false')
+  const builder = new BatchBuilder({
+    producerId: 1n,
+    producerEpoch: 0,
+    baseSequence: 0,
+    isTransactional: true,
+  })
+  builder.append(BigInt(Date.now()), { key: null, value: null })
+  const request = produceTo([{ name: 't', records: builder.build() ?? null }])
+  await client.call(PRODUCE, 9, { ...request, transactionalId: 'x' })
+}
+
 async function emptiedIndex(port: number, root: string): Promise<void> {
   await sameBatches(port)
   await rollAndRemove(port, root, /^$/)
@@ -191,12 +206,16 @@ async function fetchAndSearch(port: number, root: string): Promise<string> {
   return `${await firstFetch(1)(port, root)}, ${await searchLargest(port)}`
 }
 
-async function searchLargest(port: number): Promise<string> {
+function searchLargest(port: number): Promise<string> {
+  return search(port, -3n, 0)
+}
+
+async function search(port: number, timestamp: bigint, isolationLevel: number): Promise<string> {
   const client = await AttackClient.connect(port)
-  const partitions = [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp: -3n }]
+  const partitions = [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp }]
   const answer = await client.call(LIST_OFFSETS, 7, {
     replicaId: -1,
-    isolationLevel: 0,
+    isolationLevel,
     timeoutMs: 0,
     topics: [{ name: 't', partitions }],
   })
@@ -325,18 +344,7 @@ export const ATTACKS_ON_A_MOUNT: readonly Attack[] = [
     readOnly: true,
     beforeKill: async (port, root) => {
       await sameBatches(port)
-      const client = await AttackClient.connect(port)
-      const cluster = { resourceType: 4, resourceName: '' }
-      await alter(client, cluster, 'transaction.partition.verification.enable', 'false')
-      const builder = new BatchBuilder({
-        producerId: 1n,
-        producerEpoch: 0,
-        baseSequence: 0,
-        isTransactional: true,
-      })
-      builder.append(BigInt(Date.now()), { key: null, value: null })
-      const request = produceTo([{ name: 't', records: builder.build() ?? null }])
-      await client.call(PRODUCE, 9, { ...request, transactionalId: 'x' })
+      await beginTransaction(port)
       await rollAndRemove(port, root, /index$/)
     },
     run: firstFetch(1),
@@ -350,6 +358,18 @@ export const ATTACKS_ON_A_MOUNT: readonly Attack[] = [
       writeFileSync(join(root, 'log-start-offset-checkpoint'), '0\n1\nt 0 299990\n')
     },
     run: firstFetch(0, 300_001n),
+  },
+  {
+    name: 'ListOffsets with an open transaction 300,000 batches before the log start, read-only',
+    readOnly: true,
+    beforeKill: async (port, root) => {
+      await withTopic(port)
+      await beginTransaction(port)
+      await sameBatches(port)
+      await rollAndRemove(port, root, /index$/)
+      writeFileSync(join(root, 'log-start-offset-checkpoint'), '0\n1\nt 0 299990\n')
+    },
+    run: (port) => search(port, -1n, 1),
   },
   {
     name: 'a log of 300,000 batches without snapshots among 5000 others, after a kill',

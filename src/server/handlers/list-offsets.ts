@@ -19,6 +19,7 @@ import { Lock } from '../lock.ts'
 import { eachInSteps } from '../steps.ts'
 import { inSlices } from '../network/slices.ts'
 import type { BrokerServices } from './broker-services.ts'
+import { loadProducers } from '../replicas/long-walks.ts'
 import type { Partition } from '../replicas/partition.ts'
 import { checkLeaderEpoch } from '../replicas/manager.ts'
 import { int32Key } from '../../bytes/safe-key.ts'
@@ -135,7 +136,7 @@ function* lookup(
   if (timestamp < 0n && apiVersion < (SPECIAL_TARGETS.get(timestamp) ?? Infinity)) {
     return refused(wanted, 'UNSUPPORTED_VERSION')
   }
-  if (request.isolationLevel === 1 && log.unreplayedOffsets > 0n) yield* log.loadProducerState()
+  if (request.isolationLevel === 1 && log.unreplayedOffsets > 0n) yield* loadProducers(log)
   // Replicas and a debugging consumer (−2) see the log end, others the bound of their isolation level.
   const bound =
     request.replicaId !== -1

@@ -85,6 +85,22 @@ export class LongWalks {
   }
 }
 
+/** {@link LongWalks.hasProducers} for who can wait. The batch at the log start is looked up if a transaction is open below it. */
+export function* loadProducers(log: Log): Steps<void> {
+  const { segments, logStartOffset } = log
+  try {
+    yield* (
+      segments
+        .findLast(({ baseOffset }) => baseOffset <= logStartOffset)
+        ?.approach(logStartOffset) ?? []
+    )
+  } catch (error) {
+    // Who needs that batch meets the same damage.
+    if (!(error instanceof KafkatsError)) throw error
+  }
+  yield* log.loadProducerState()
+}
+
 /** Goes on to the end, because a consumer's next fetch lies further. */
 function* walkPast(segment: Log['segments'][number], offset: bigint, end: bigint): Steps<void> {
   yield* segment.approach(offset)

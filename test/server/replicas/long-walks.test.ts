@@ -1,7 +1,7 @@
 import { rmSync, writeFileSync } from 'node:fs'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
-import { LongWalks } from '../../../src/server/replicas/long-walks.ts'
+import { loadProducers, LongWalks } from '../../../src/server/replicas/long-walks.ts'
 import { inOneGo, Log, type LogOptions } from '../../../src/storage/index.ts'
 import { BatchScanner } from '../../../src/storage/segments/batch-scanner.ts'
 import { ABORTED_TXN_BYTES, writeAbortedTxn } from '../../../src/storage/segments/txn-index.ts'
@@ -114,4 +114,20 @@ it('a large transaction index of a log that is only read is read in the backgrou
   writeFileSync(`${log.dir}/00000000000000000000.txnindex`, Buffer.alloc(aborts.length, 1))
   const read = mounted.read(0n, { maxBytes: 1000, isolation: 'read_committed' })
   expect(read.abortedTransactions).toEqual([])
+})
+
+it('a transaction that is open below the log start leaves no long walk for the last stable offset', () => {
+  const log = opened(`${temporaryFolder()}/orders-0`, { config: SPARSE })
+  const producer = { producerId: 1n, producerEpoch: 0, baseSequence: 0 }
+  const builder = new BatchBuilder({ ...producer, isTransactional: true })
+  builder.append(1n, { key: null, value: null })
+  log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
+  append(log, 8000, 10)
+  log.close()
+  const mounted = opened(log.dir, { readOnly: true, logStartOffset: 7990n })
+  function* stableOffset(): Generator<unknown> {
+    yield* loadProducers(mounted)
+    expect(mounted.lastStableOffset).toBe(7990n)
+  }
+  expect(longestStep(stableOffset())).toBeLessThan(2100)
 })
