@@ -32,7 +32,7 @@ import {
 const UNCHANGED = { subscribedTopicNames: null, topicPartitions: null, rebalanceTimeoutMs: -1 }
 
 const LONG_ID = '€'.repeat(1000)
-const FIRST_HEARTBEAT: ConsumerGroupHeartbeatRequest = {
+export const FIRST_HEARTBEAT: ConsumerGroupHeartbeatRequest = {
   ...{ groupId: 'g', memberId: 'm', memberEpoch: 0, instanceId: null, rackId: null },
   ...{ serverAssignor: null, rebalanceTimeoutMs: 60_000, topicPartitions: [] },
   ...{ subscribedTopicNames: [], subscribedTopicRegex: null },

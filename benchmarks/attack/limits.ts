@@ -29,6 +29,7 @@ import { type AttackClient, frameOf } from './client.ts'
 import { connectToCoordinators, NEW_PRODUCER, offsetsOf, OUTSIDER } from './coordinators.ts'
 import {
   ADD_PARTITIONS_TO_TXN,
+  CONSUMER_GROUP_HEARTBEAT,
   DELETE_GROUPS,
   FETCH,
   FIND_COORDINATOR,
@@ -39,6 +40,7 @@ import {
   OFFSET_DELETE,
   PRODUCE,
 } from './exchanges.ts'
+import { FIRST_HEARTBEAT } from './groups.ts'
 
 const GET = 'GET /metrics HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n'
 
@@ -317,6 +319,26 @@ export const ATTACKS_AT_LIMITS: readonly Attack[] = [
         await sleep(200)
       }
       return 'done'
+    },
+  },
+  {
+    name: 'a lone member of a consumer group with 30 topics of 10,000 partitions',
+    cluster: (controller) => {
+      const value = { name: 'group.version', featureLevel: 1 }
+      controller.write({ type: 'FeatureLevelRecord', value })
+      withWideTopics(controller)
+    },
+    run: async (port) => {
+      const client = await connectToCoordinators(port)
+      const codes = []
+      for (const i of range(3)) {
+        const answer = await client.call(CONSUMER_GROUP_HEARTBEAT, 1, {
+          ...{ ...FIRST_HEARTBEAT, memberId: `m-${i}` },
+          subscribedTopicNames: WIDE_TOPICS,
+        })
+        codes.push(answer?.errorCode)
+      }
+      return `error codes ${codes.join(', ')}`
     },
   },
   {

@@ -11,6 +11,8 @@ import {
 import { assignMixed } from './uniform-mixed.ts'
 
 const MEMBERS_A_STEP = 100
+/** One member may get all partitions of a cluster. */
+const PARTITIONS_A_STEP = 5000
 
 /**
  * Gives every member as many partitions as the others, or one more, and moves as few as it can.
@@ -36,15 +38,15 @@ function* assignAlike({ members, partitionCounts }: SubscribedGroup): AssignorSt
   if (topics.length === 0) return new Map()
   const known = new Set(topics)
   yield
-  const isAssigned = assignedPartitions(members)
+  const isAssigned = yield* assignedPartitions(members)
   yield
   const pool: [topic: string, partition: number][] = []
   let total = 0
   for (const topic of topics) {
     const count = partitionCounts.get(topic) ?? 0
-    total += count
     for (let partition = 0; partition < count; partition++) {
       if (!isAssigned(topic, partition)) pool.push([topic, partition])
+      if (++total % PARTITIONS_A_STEP === 0) yield
     }
   }
   const least = Math.floor(total / members.length)
@@ -67,7 +69,9 @@ function* assignAlike({ members, partitionCounts }: SubscribedGroup): AssignorSt
       if (keptCount === 0) target.delete(topic)
       else target.set(topic, partitions.slice(0, keptCount))
       if (!isKnown) continue
-      for (const partition of partitions.slice(keptCount)) pool.push([topic, partition])
+      for (const partition of partitions.slice(keptCount)) {
+        if (pool.push([topic, partition]) % PARTITIONS_A_STEP === 0) yield
+      }
     }
     // A later member may hold the extra one already.
     if (quota > 0 && claimsExtra && members.length - i > extra) {
@@ -81,22 +85,27 @@ function* assignAlike({ members, partitionCounts }: SubscribedGroup): AssignorSt
   yield
   let next = 0
   for (const [target, quota] of unfilled) {
-    for (const [topic, partition] of pool.slice(next, next + quota))
+    for (const [topic, partition] of pool.slice(next, next + quota)) {
       assign(target, topic, partition)
-    next += quota
+      if (++next % PARTITIONS_A_STEP === 0) yield
+    }
   }
   return targets
 }
 
-function assignedPartitions(
+function* assignedPartitions(
   members: SubscribedGroup['members'],
-): (topic: string, partition: number) => boolean {
+): Generator<void, (topic: string, partition: number) => boolean, void> {
+  let count = 0
   const topics = new Map<string, Set<number>>()
   for (const { assigned } of members) {
     for (const [topic, partitions] of assigned) {
       let all = topics.get(topic)
       if (all === undefined) topics.set(topic, (all = new Set()))
-      for (const partition of partitions) all.add(partition)
+      for (const partition of partitions) {
+        all.add(partition)
+        if (++count % PARTITIONS_A_STEP === 0) yield
+      }
     }
   }
   return (topic, partition) => topics.get(topic)?.has(partition) === true

@@ -1,10 +1,13 @@
 import { lookupIn, NOTHING_ASSIGNED, type Assignment } from '../../../assignors/assignment.ts'
 import type { Steps } from '../../../storage/index.ts'
-import { eachInSteps } from '../../steps.ts'
 import { isReconciled } from './group.ts'
 import { MEMBER_STATES, type ConsumerMember } from './member.ts'
 import { GroupRefusal } from './refusal.ts'
-import { inJavaOrder } from './records.ts'
+import { inJavaOrder, prepareJavaOrder } from './records.ts'
+
+const PARTITIONS_A_STEP = 10_000
+/** A topic counts like so many partitions. */
+const TOPIC_WORK = 50
 
 /** Where a member should get to, and what it can get now. */
 export interface Goal {
@@ -51,17 +54,27 @@ function* step(member: ConsumerMember, epoch: number, goal: Goal): Steps<Consume
   const kept: [string, number[]][] = []
   const surplus: [string, number[]][] = []
   let isWaiting = false
-  yield* eachInSteps(new Set([...goal.target.keys(), ...member.assigned.keys()]), (topicId) => {
+  let work = 0
+  const isPauseDue = (count: number): boolean => {
+    work += TOPIC_WORK + count
+    if (work < PARTITIONS_A_STEP) return false
+    work = 0
+    return true
+  }
+  for (const topicId of new Set([...goal.target.keys(), ...member.assigned.keys()])) {
     const target = new Set(goal.target.get(topicId))
     const assigned = member.assigned.get(topicId) ?? []
     const keep = assigned.filter((partition) => target.has(partition))
     const give = assigned.filter((partition) => !target.has(partition))
     if (keep.length > 0) kept.push([topicId, keep])
     if (give.length > 0) surplus.push([topicId, give])
-  })
+    if (isPauseDue(target.size + assigned.length)) yield
+  }
+  yield* prepareJavaOrder(new Map(surplus))
   yield
   const revoking = inJavaOrder(new Map(surplus))
   if (revoking.size > 0 && ownsAnyOf(revoking, goal.owned)) {
+    yield* prepareJavaOrder(new Map(kept))
     return {
       ...member,
       state: MEMBER_STATES.unrevoked,
@@ -72,14 +85,16 @@ function* step(member: ConsumerMember, epoch: number, goal: Goal): Steps<Consume
     }
   }
   const next = new Map(kept)
-  yield* eachInSteps(goal.target, ([topicId, partitions]) => {
+  for (const [topicId, partitions] of goal.target) {
     const keep = next.get(topicId) ?? []
     const known = new Set(keep)
     const wanted = partitions.filter((partition) => !known.has(partition))
     const free = wanted.filter((partition) => !goal.isHeld(topicId, partition))
     if (free.length < wanted.length) isWaiting = true
     if (free.length > 0) next.set(topicId, [...keep, ...free])
-  })
+    if (isPauseDue(partitions.length)) yield
+  }
+  yield* prepareJavaOrder(next)
   yield
   return {
     ...member,

@@ -6,6 +6,7 @@ import {
   javaUuidHash,
 } from '../../../bytes/java-order.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
+import type { Steps } from '../../../storage/index.ts'
 import type { ConsumerMember } from './member.ts'
 
 /**
@@ -43,9 +44,28 @@ export function assignmentIn(topics: readonly TopicPartitions[]): Assignment {
 export function inJavaOrder(assignment: Assignment): Assignment {
   const ordered = new Map<string, readonly number[]>()
   for (const topicId of hashMapOrder([...assignment.keys()], javaUuidHash)) {
-    const all = assignment.get(topicId) ?? []
-    ordered.set(topicId, all.length < 2 ? all : hashSetOrder([...new Set(all)], javaIntegerHash))
+    ordered.set(topicId, partitionsInJavaOrder(assignment.get(topicId) ?? []))
   }
+  return ordered
+}
+
+/** Does in steps what takes {@link inJavaOrder} long: one member may have all partitions of a cluster. */
+export function* prepareJavaOrder(assignment: Assignment): Steps<void> {
+  for (const partitions of assignment.values()) {
+    if (partitions.length < MANY_PARTITIONS) continue
+    partitionsInJavaOrder(partitions)
+    yield
+  }
+}
+
+const MANY_PARTITIONS = 500
+/** Of long lists. */
+const orders = new WeakMap<readonly number[], readonly number[]>()
+
+function partitionsInJavaOrder(all: readonly number[]): readonly number[] {
+  if (all.length < 2) return all
+  const ordered = orders.get(all) ?? hashSetOrder([...new Set(all)], javaIntegerHash)
+  if (all.length >= MANY_PARTITIONS) orders.set(all, ordered).set(ordered, ordered)
   return ordered
 }
 

@@ -15,7 +15,7 @@ import type { Steps } from '../../../storage/index.ts'
 import { eachInSteps, mapInSteps } from '../../steps.ts'
 import type { ConsumerGroup } from './group.ts'
 import { patternOf, type ConsumerMember } from './member.ts'
-import { targetEpochRecord, targetRecord } from './records.ts'
+import { prepareJavaOrder, targetEpochRecord, targetRecord } from './records.ts'
 import {
   isHomogeneous,
   subscribedTopics,
@@ -112,6 +112,7 @@ export function* computeTargets(
   })
   const records: GroupRecord[] = []
   for (const { memberId } of changed) {
+    yield* prepareJavaOrder(targetOf(memberId))
     yield
     records.push(targetRecord(group.groupId, memberId, targetOf(memberId)))
   }

@@ -1,0 +1,35 @@
+import { expect, it } from 'vitest'
+import { NOTHING_ASSIGNED } from '../../../src/assignors/assignment.ts'
+import { assignUniformlyInSteps } from '../../../src/assignors/uniform.ts'
+import { hashSetOrder, javaIntegerHash } from '../../../src/bytes/java-order.ts'
+import { randomUuid } from '../../../src/bytes/uuid.ts'
+import { newMember } from '../../../src/server/groups/consumer/member.ts'
+import { reconcile } from '../../../src/server/groups/consumer/reconciliation.ts'
+import { inJavaOrder } from '../../../src/server/groups/consumer/records.ts'
+
+const TOPICS = Array.from({ length: 10 }, () => randomUuid())
+const PARTITIONS = Array.from({ length: 10_000 }, (_, i) => i)
+
+it('the uniform assignor gives one member 100,000 partitions in steps', () => {
+  const steps = assignUniformlyInSteps({
+    members: [{ memberId: 'm', instanceId: null, topics: TOPICS, assigned: NOTHING_ASSIGNED }],
+    isHomogeneous: true,
+    partitionCounts: new Map(TOPICS.map((topicId) => [topicId, PARTITIONS.length])),
+  })
+  expect([...steps].length).toBeGreaterThanOrEqual(40)
+})
+
+it('a member takes wide topics with steps for each, and their order is found once', () => {
+  const target = new Map(TOPICS.map((topicId) => [topicId, PARTITIONS.toReversed()]))
+  const steps = reconcile(newMember('m'), { target, epoch: 1, isHeld: () => false, owned: [] })
+  let count = 0
+  let step = steps.next()
+  for (; step.done !== true; step = steps.next()) count++
+  expect(count).toBeGreaterThanOrEqual(3 * TOPICS.length)
+  const { assigned } = step.value
+  expect(assigned.size).toBe(TOPICS.length)
+  for (const [topicId, partitions] of inJavaOrder(assigned)) {
+    expect(partitions).toBe(assigned.get(topicId))
+    expect(partitions).toEqual(hashSetOrder(PARTITIONS, javaIntegerHash))
+  }
+})
