@@ -1,12 +1,14 @@
-import { renameSync } from 'node:fs'
+import { renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ERROR_CODES } from '../../src/error-codes.ts'
+import { writeGroupRecord } from '../../src/protocol/coordinator-record.ts'
 import { ALTER_REPLICA_LOG_DIRS_REQUEST } from '../../src/protocol/messages/alter-replica-log-dirs-request.ts'
 import { ALTER_REPLICA_LOG_DIRS_RESPONSE } from '../../src/protocol/messages/alter-replica-log-dirs-response.ts'
 import { DELETE_RECORDS_REQUEST } from '../../src/protocol/messages/delete-records-request.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
 import { ProtocolWriter } from '../../src/protocol/writer.ts'
+import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { RESOURCE_TYPES } from '../../src/server/config/resource.ts'
 import { type Attack, connectAll, createTopics, createWide, fill, range } from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
@@ -458,6 +460,31 @@ export const ATTACKS_BY_ADMINISTRATION: readonly Attack[] = [
         topics: repeatedOffsets(19_500),
       }
       for (let i = 0; i < 3; i++) await client.call(OFFSET_COMMIT, 8, commit)
+    },
+    run: (port) =>
+      whenLoaded(port, (client) =>
+        client.call(OFFSET_FETCH, 7, {
+          groupId: 'id',
+          groups: [],
+          topics: null,
+          requireStable: false,
+        }),
+      ),
+  },
+  {
+    name: 'a batch of offsets that unpacks to 48 MB, read after a kill',
+    beforeKill: async (port, root) => {
+      await createTopics(port, ['__consumer_offsets'], 3356)
+      const builder = new BatchBuilder({ compressionType: 'gzip' })
+      const key = { group: 'id', topic: 'light', partition: 0 }
+      const value = {
+        ...{ offset: 7n, leaderEpoch: -1, metadata: 'x'.repeat(900), topicId: ZERO_UUID },
+        ...{ commitTimestamp: BigInt(Date.now()), expireTimestamp: -1n },
+      }
+      const record = writeGroupRecord({ type: 'OffsetCommit', key, value }, 3)
+      for (let i = 0; i < 50_000; i++) builder.append(value.commitTimestamp, record)
+      const path = join(root, '__consumer_offsets-3355/00000000000000000000.log')
+      writeFileSync(path, builder.build() ?? '')
     },
     run: (port) =>
       whenLoaded(port, (client) =>

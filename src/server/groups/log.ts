@@ -1,7 +1,7 @@
 import type { ErrorName } from '../../error-codes.ts'
 import { readGroupRecord, type CoordinatorRecord } from '../../protocol/coordinator-record.ts'
 import type { GroupRecord } from '../../protocol/messages/group-records.ts'
-import type { Batch, ReadRecordsOptions } from '../../records/batch.ts'
+import type { Batch } from '../../records/batch.ts'
 import { BatchBuilder } from '../../records/batch-builder.ts'
 import { readEndTransactionMarker } from '../../records/control-record.ts'
 import type { LogRecord } from '../../records/record.ts'
@@ -11,7 +11,7 @@ import { coordinatorAppendError, coordinatorError } from '../replicas/coordinato
 import type { PartitionAppends } from '../replicas/manager.ts'
 import type { Clock } from '../clock.ts'
 import { inOneGo, type Steps, type VerificationGuard } from '../../storage/index.ts'
-import { weightOf } from './load-slices.ts'
+import { SlicedReader, type Replay } from './sliced-reader.ts'
 import { coordinatorPartition } from './coordinator-partition.ts'
 
 export const OFFSETS_TOPIC = '__consumer_offsets'
@@ -181,48 +181,35 @@ export class GroupLog {
   }
 
   /**
-   * Reads some records of a partition, up to its high watermark; a leader with followers reads to the end, because its high
-   * watermark follows later. Records of unknown types and damaged records are skipped;
-   * `onDamage` is called for the latter.
-   * @param range.records the slice ends with the record that reaches this number, also inside a batch
-   * @returns the offset to continue at, undefined at the end
+   * Reads a partition up to its high watermark; a leader with followers reads to the end, because its high watermark follows
+   * later. Records of unknown types and damaged records are skipped; `onDamage` is called for the latter.
    */
-  read(
+  reader(
     partition: number,
-    range: { readonly startOffset: bigint | undefined; readonly records: number },
     onEvent: (event: GroupEvent) => void,
     onDamage: (error: unknown) => void,
-  ): bigint | undefined {
-    const target = this.#replicas.partition(OFFSETS_TOPIC, partition)
-    if (typeof target === 'string') return undefined
-    const { startOffset } = range
-    let left = range.records
-    const isolation = target.followers === undefined ? 'read_uncommitted' : 'log_end'
-    for (const batch of target.log.batches({ startOffset, isolation, missesNothing: true })) {
-      const from =
-        startOffset !== undefined && startOffset > batch.baseOffset ? startOffset : batch.baseOffset
-      if (left <= 0) return from
-      if (batch.count === 0) {
-        left--
-        onEvent({ kind: 'empty batch' })
-      }
-      const doneCount = Number(from - batch.baseOffset)
-      const rest: ReadRecordsOptions = { accepts: ({ offsetDelta }) => offsetDelta >= doneCount }
-      for (const record of batch.records(doneCount > 0 ? rest : {})) {
-        // A damaged offset is no place to continue at.
-        const { offset } = record
-        if (left <= 0 && batch.magic >= 2 && offset > from && offset <= batch.lastOffset)
-          return offset
-        left -= weightOf(record)
+  ): SlicedReader {
+    const replay: Replay = {
+      batches: (startOffset) => {
+        const target = this.#replicas.partition(OFFSETS_TOPIC, partition)
+        if (typeof target === 'string') return undefined
+        const isolation = target.followers === undefined ? 'read_uncommitted' : 'log_end'
+        return target.log.batches({ startOffset, isolation, missesNothing: true })
+      },
+      onBatch: ({ count }) => {
+        if (count === 0) onEvent({ kind: 'empty batch' })
+        return count !== 0
+      },
+      onRecord: (batch, record) => {
         try {
           const event = eventOf(batch, record)
           if (event !== undefined) onEvent(event)
         } catch (error) {
           onDamage(error)
         }
-      }
+      },
     }
-    return undefined
+    return new SlicedReader(replay, () => this.#replicas.codecs)
   }
 }
 

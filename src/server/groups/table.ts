@@ -25,6 +25,7 @@ import { OffsetStore, type OffsetTransaction } from '../../cluster/groups/offset
 import { inOneGo, type Steps } from '../../storage/index.ts'
 import { isLongName, MAX_NAME_LENGTH } from '../long-names.ts'
 import { PARTITIONS_A_SLICE, RECORDS_A_SLICE, weightOf } from './load-slices.ts'
+import type { SlicedReader } from './sliced-reader.ts'
 
 /** A group of either protocol. */
 export type Group = ClassicGroup | ConsumerGroup
@@ -45,7 +46,7 @@ export const MAKE_ROOM = 'delete some with their offsets, or lower offsets.reten
 
 /** How far a partition has been read. */
 interface Loading {
-  nextOffset: bigint | undefined
+  readonly reader: SlicedReader
   isDone: boolean
   /** Groups that have members. */
   readonly found: Set<string>
@@ -271,6 +272,7 @@ export class GroupTable {
     ]) {
       if (this.#partitions.get(partition)?.isDone === true || !this.#serves(partition)) continue
       this.#load(partition, RECORDS_A_SLICE)
+      this.#partitions.get(partition)?.reader.unpack()
       return true
     }
     return false
@@ -403,19 +405,16 @@ export class GroupTable {
     if (loading?.isDone !== true && !this.#serves(partition)) return true
     if (loading === undefined) {
       if (!this.#forgetLeftovers()) return false
-      loading = { nextOffset: undefined, isDone: false, found: new Set() }
+      const found = new Set<string>()
+      const onEvent = (event: GroupEvent): void => this.#replay(partition, event, found)
+      const reader = this.log.reader(partition, onEvent, this.#onFailure)
+      loading = { reader, isDone: false, found }
       this.#partitions.set(partition, loading)
     }
     if (loading.isDone) return true
-    const { found, nextOffset: startOffset } = loading
+    const { found, reader } = loading
     try {
-      const onEvent = (event: GroupEvent): void => this.#replay(partition, event, found)
-      loading.nextOffset = this.log.read(
-        partition,
-        { startOffset, records },
-        onEvent,
-        this.#onFailure,
-      )
+      if (!reader.read(records)) return false
     } catch (error) {
       this.#onFailure(error)
       const isDamaged = !(error instanceof StorageIoError)
@@ -424,9 +423,7 @@ export class GroupTable {
         return true
       }
       // A mount shows what is left of a backup: the records before the damage count.
-      loading.nextOffset = undefined
     }
-    if (loading.nextOffset !== undefined) return false
     loading.isDone = true
     for (const groupId of found) {
       const group = this.#groups.get(groupId)

@@ -90,7 +90,7 @@ const NOT_LEADER: AppendResult = {
 const NOT_ENOUGH: AppendResult = { ...NOT_LEADER, errorCode: ERROR_CODES.NOT_ENOUGH_REPLICAS }
 
 /** What coordinators need: the partitions of their topics, and appends to them. */
-export type PartitionAppends = Pick<ReplicaManager, 'partition' | 'append'>
+export type PartitionAppends = Pick<ReplicaManager, 'partition' | 'append' | 'codecs'>
 
 /** @param failure of the last append on disk; undefined if appends work again */
 export type PartitionObserver = (partition: string, failure: unknown) => void

@@ -7,6 +7,7 @@ import type { MetadataImage } from '../../cluster/metadata/image.ts'
 import { coordinatorAppendError, coordinatorError } from '../replicas/coordinator-append.ts'
 import type { PartitionAppends } from '../replicas/manager.ts'
 import { weightOf } from '../groups/load-slices.ts'
+import { SlicedReader, type Replay } from '../groups/sliced-reader.ts'
 import { readTransaction, type ReadTransaction } from './records.ts'
 import type { Transaction } from './transaction.ts'
 
@@ -99,43 +100,32 @@ export class TransactionLog {
   }
 
   /**
-   * Reads a partition from its log start to its log end, a slice at a time: what the coordinator wrote counts, whether or
-   * not the high watermark of a checkpoint covers it.
-   * @param range.startOffset undefined for the log start
-   * @param range.records the slice ends with the batch that reaches this number of records
+   * Reads a partition from its log start to its log end: what the coordinator wrote counts, whether or not the high watermark
+   * of a checkpoint covers it. The reader throws UnsupportedVersionError, InvalidRecordError or CorruptBatchError for records
+   * that cannot be read: an id whose newest state is unknown cannot be coordinated.
    * @param onRecord gets undefined for a marker, which clients can have written here, and for an empty batch
-   * @returns the offset to continue at, undefined at the end
-   * @throws UnsupportedVersionError, InvalidRecordError, CorruptBatchError for records that cannot be read: an id whose
-   *   newest state is unknown cannot be coordinated
    */
-  read(
+  reader(
     partition: number,
-    range: { readonly startOffset: bigint | undefined; readonly records: number },
     onRecord: (read: ReadTransaction | undefined, weight: number) => void,
-  ): bigint | undefined {
-    const target = this.#replicas.partition(TRANSACTIONS_TOPIC, partition)
-    if (typeof target === 'string') return undefined
-    const { startOffset } = range
-    let left = range.records
-    for (const batch of target.log.batches({
-      startOffset,
-      isolation: 'log_end',
-      missesNothing: true,
-    })) {
-      if (left <= 0) return batch.baseOffset
-      batch.ensureValid()
-      if (batch.isControl || batch.count === 0) {
-        left--
-        onRecord(undefined, 1)
-        continue
-      }
-      for (const { key, value } of batch.records()) {
-        const weight = weightOf({ key, value })
-        left -= weight
-        if (key === null || key.length < 2 || key.readInt16BE(0) !== TRANSACTION_KEY) continue
-        onRecord(readTransaction({ key, value }), weight)
-      }
+  ): SlicedReader {
+    const replay: Replay = {
+      batches: (startOffset) => {
+        const target = this.#replicas.partition(TRANSACTIONS_TOPIC, partition)
+        if (typeof target === 'string') return undefined
+        return target.log.batches({ startOffset, isolation: 'log_end', missesNothing: true })
+      },
+      onBatch: (batch) => {
+        batch.ensureValid()
+        const hasRecords = !batch.isControl && batch.count !== 0
+        if (!hasRecords) onRecord(undefined, 1)
+        return hasRecords
+      },
+      onRecord: (_, { key, value }) => {
+        if (key === null || key.length < 2 || key.readInt16BE(0) !== TRANSACTION_KEY) return
+        onRecord(readTransaction({ key, value }), weightOf({ key, value }))
+      },
     }
-    return undefined
+    return new SlicedReader(replay, () => this.#replicas.codecs)
   }
 }

@@ -1,13 +1,14 @@
 import type { ErrorName } from '../../error-codes.ts'
 import { StorageIoError } from '../../errors.ts'
 import { loadIfSmall, PARTITIONS_A_SLICE, RECORDS_A_SLICE } from '../groups/load-slices.ts'
+import type { SlicedReader } from '../groups/sliced-reader.ts'
 import type { Steps } from '../../storage/index.ts'
 import type { TransactionLog } from './log.ts'
 import { sizeOfTransaction, type Transaction } from './transaction.ts'
 
 /** One partition of `__transaction_state`, as far as it has been read. */
 interface LoadedPartition {
-  nextOffset: bigint | undefined
+  readonly reader: SlicedReader
   status: 'loading' | 'loaded' | 'failed'
   readonly transactions: Map<string, Transaction>
   /** See {@link sizeOfTransaction}. */
@@ -138,7 +139,7 @@ export class TransactionTable {
     ]) {
       if ((this.#partitions.get(partition)?.status ?? 'loading') !== 'loading') continue
       if (!this.log.serves(partition)) continue
-      this.#load(partition, RECORDS_A_SLICE)
+      this.#load(partition, RECORDS_A_SLICE).reader.unpack()
       return true
     }
     return false
@@ -166,16 +167,17 @@ export class TransactionTable {
   #load(partition: number, records: number): LoadedPartition {
     let loading = this.#partitions.get(partition)
     if (loading === undefined) {
-      loading = { nextOffset: undefined, status: 'loading', transactions: new Map(), bytes: 0 }
-      this.#partitions.set(partition, loading)
-    }
-    if (loading.status !== 'loading') return loading
-    const { transactions, nextOffset: startOffset } = loading
-    try {
-      loading.nextOffset = this.log.read(partition, { startOffset, records }, (read, weight) => {
+      const reader = this.log.reader(partition, (read, weight) => {
         this.#read += weight
         if (read !== undefined) this.#put(partition, read.transactionalId, read.transaction)
       })
+      loading = { reader, status: 'loading', transactions: new Map(), bytes: 0 }
+      this.#partitions.set(partition, loading)
+    }
+    if (loading.status !== 'loading') return loading
+    const { transactions, reader } = loading
+    try {
+      if (!reader.read(records)) return loading
     } catch (error) {
       loading.status = 'failed'
       if (error instanceof StorageIoError) this.#refused.add(partition)
@@ -184,7 +186,6 @@ export class TransactionTable {
       this.#onFailure(error)
       return loading
     }
-    if (loading.nextOffset !== undefined) return loading
     loading.status = 'loaded'
     this.#onLoaded(partition, [...transactions.values()])
     return loading

@@ -1,5 +1,10 @@
-import { expect, it, onTestFinished } from 'vitest'
+import { setImmediate } from 'node:timers/promises'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { ZERO_UUID } from '../../../src/bytes/uuid.ts'
+import { writeGroupRecord } from '../../../src/protocol/coordinator-record.ts'
+import { BatchBuilder } from '../../../src/records/batch-builder.ts'
+import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
+import { GroupTable } from '../../../src/server/groups/table.ts'
 import { inOneGo } from '../../../src/storage/index.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 
@@ -31,16 +36,41 @@ it('a large batch is read in slices', () => {
 it('each record is read once, also with slices that have no room', () => {
   const log = harness([5, 1, 4]).groupLog()
   const read: unknown[] = []
-  let startOffset: bigint | undefined
-  const next = [3, 0, 3, 0, 3, 3].map((records) => {
-    startOffset = log.read(
-      log.partitionFor('g'),
-      { startOffset, records },
-      (event) => read.push(event.kind === 'record' && event.offset),
-      (error) => read.push(error),
-    )
-    return startOffset
-  })
-  expect(next).toEqual([3n, 3n, 6n, 6n, 9n, undefined])
+  const reader = log.reader(
+    log.partitionFor('g'),
+    (event) => read.push(event.kind === 'record' && event.offset),
+    (error) => read.push(error),
+  )
+  const counts = [3, 0, 3, 0, 3, 3].map((records) => (reader.read(records) ? 'end' : read.length))
+  expect(counts).toEqual([3, 3, 6, 6, 9, 'end'])
   expect(read).toEqual(Array.from({ length: 10 }, (_, i) => BigInt(i)))
+})
+
+it('a batch that unpacks to much is unpacked once, in another thread, when the loader comes to it', async () => {
+  const groups = harness([])
+  const target = groups.replicas.partition(OFFSETS_TOPIC, groups.groupLog().partitionFor('g'))
+  const builder = new BatchBuilder({ compressionType: 'gzip' })
+  const value = { offset: 7n, leaderEpoch: -1, metadata: 'x'.repeat(3000), topicId: ZERO_UUID }
+  const times = { commitTimestamp: BigInt(groups.clock.now()), expireTimestamp: -1n }
+  for (let partition = 0; partition < 3000; partition++) {
+    const key = { group: 'g', topic: 'orders', partition }
+    const record = { type: 'OffsetCommit', key, value: { ...value, ...times } } as const
+    builder.append(1n, writeGroupRecord(record, 3))
+  }
+  if (typeof target === 'string') expect.fail(target)
+  target.log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
+  target.log.updateHighWatermark(3000n)
+  const decompress = vi.spyOn(groups.replicas.codecs, 'decompress')
+  const table = new GroupTable({
+    ...{ log: groups.groupLog(), clock: groups.clock, maxGroups: 10, maxMembers: 10 },
+    ...{ expirePending: vi.fn(), onLoaded: vi.fn(), onWaiting: vi.fn() },
+    onFailure: (error) => expect.fail(String(error)),
+  })
+  for (let i = 0; i < 300; i++) expect(table.refusal('g')).toBe('COORDINATOR_LOAD_IN_PROGRESS')
+  await setImmediate()
+  expect(decompress).not.toHaveBeenCalled()
+  while (table.loadNext()) await setImmediate()
+  expect(decompress).toHaveBeenCalledOnce()
+  expect(table.refusal('g')).toBeUndefined()
+  expect(table.offsets.size).toBe(3000)
 })
