@@ -120,6 +120,8 @@ export class TransactionIndex {
   /** Of each chunk of the first `#notedCount` entries. While one transaction stays open, every search goes to the end of the index. */
   #chunks: { leastFirstOffset: bigint; greatestStableOffset: bigint }[] = []
   #notedCount = 0
+  /** How many of the noted entries, from the first on, have rising markers, and the last of these. */
+  #rising = { count: 0, marker: -1n }
 
   private constructor(
     fileSystem: FileSystem,
@@ -177,13 +179,17 @@ export class TransactionIndex {
     const bytes = Buffer.alloc(ABORTED_TXN_BYTES)
     writeAbortedTxn(bytes, 0, txn)
     file.write(bytes, end)
-    this.#note(this.#entries++, txn.firstOffset, txn.lastStableOffset)
+    this.#note(this.#entries++, txn)
     this.#lastOffset = txn.lastOffset
   }
 
-  #note(n: number, firstOffset: bigint, lastStableOffset: bigint): void {
+  #note(n: number, txn: Omit<AbortedTxn, 'producerId'>): void {
     if (n !== this.#notedCount) return
     this.#notedCount++
+    const { firstOffset, lastOffset, lastStableOffset } = txn
+    if (n === this.#rising.count && lastOffset > this.#rising.marker) {
+      this.#rising = { count: n + 1, marker: lastOffset }
+    }
     const chunk = (this.#chunks[Math.floor(n / CHUNK_ENTRIES)] ??= {
       leastFirstOffset: firstOffset,
       greatestStableOffset: lastStableOffset,
@@ -197,10 +203,7 @@ export class TransactionIndex {
     while (this.#notedCount < this.#entries) {
       let n = this.#notedCount
       const end = Math.min(n + CHUNKS_A_STEP * CHUNK_ENTRIES, this.#entries)
-      for (const { bytes, at } of this.#places(n, end)) {
-        const { firstOffset, lastStableOffset } = abortedTxnAt(bytes, at)
-        this.#note(n++, firstOffset, lastStableOffset)
-      }
+      for (const { bytes, at } of this.#places(n, end)) this.#note(n++, abortedTxnAt(bytes, at))
       if (end < this.#entries) yield
     }
   }
@@ -210,6 +213,7 @@ export class TransactionIndex {
     this.#entries = entries
     this.#chunks = []
     this.#notedCount = 0
+    this.#rising = { count: 0, marker: -1n }
   }
 
   /** All entries in order. */
@@ -297,8 +301,8 @@ export class TransactionIndex {
       for (const { bytes, at } of this.#places(n, end)) {
         const first = bytes.getBigInt64(at + firstOffset)
         const stable = bytes.getBigInt64(at + lastStableOffset)
-        this.#note(n++, first, stable)
         const last = bytes.getBigInt64(at + lastOffset)
+        this.#note(n++, { firstOffset: first, lastOffset: last, lastStableOffset: stable })
         checkOrder(last)
         if (first < upperBoundOffset && last >= fetchOffset) {
           abortedTxns.push(read(bytes, at))
@@ -311,15 +315,20 @@ export class TransactionIndex {
     return { abortedTxns, isComplete: false }
   }
 
-  /** An entry up to which all markers lie below `offset`, less than a chunk before the first that does not: markers rise. */
+  /**
+   * An entry up to which all markers lie below `offset`; in a sound index less than a chunk before the first that does not.
+   * Kafka walks from the start, so entries that are known to be out of order, and zeros, must not lead the search past any.
+   */
   #entryBefore(offset: bigint): number {
     const marker = Buffer.alloc(BigInt64Array.BYTES_PER_ELEMENT)
-    let [before, after] = [0, this.#entries]
+    const { count } = this.#rising
+    let [before, after] = [0, count < this.#notedCount ? count : this.#entries]
     while (after - before > CHUNK_ENTRIES) {
       const middle = (before + after) >> 1
       const position = middle * ABORTED_TXN_BYTES + ABORTED_TXN_LAYOUT.lastOffset
       this.#file?.read(marker, 0, marker.length, position)
-      if (marker.readBigInt64BE() < offset) before = middle
+      const found = marker.readBigInt64BE()
+      if (found > 0n && found < offset) before = middle
       else after = middle
     }
     return before
@@ -363,7 +372,7 @@ export class TransactionIndex {
           { file: this.#path, position, offset: txn.lastOffset },
         )
       }
-      this.#note(position / ABORTED_TXN_BYTES, txn.firstOffset, txn.lastStableOffset)
+      this.#note(position / ABORTED_TXN_BYTES, txn)
       position += ABORTED_TXN_BYTES
     }
   }

@@ -237,3 +237,25 @@ test('a search lists a page of zeros as Kafka does, and refuses an index that en
   expect(collect(10_000)).toBe(10_002)
   expect(() => collect(10_001)).toThrow(CorruptIndexError)
 })
+
+test.each([
+  { damage: 'zeros at its end', from: 600, to: 2000, marker: 0n, isChecked: false },
+  { damage: 'zeros in its middle', from: 900, to: 1100, marker: 0n, isChecked: false },
+  { damage: 'one low marker', from: 1000, to: 1001, marker: 5n, isChecked: true },
+])('a search in an index with $damage finds what a walk from its start finds', (damage) => {
+  const all = Array.from({ length: 2000 }, (_, i) =>
+    i >= damage.from && i < damage.to
+      ? txn(0n, 0n, damage.marker, 0n)
+      : txn(7n, BigInt(2 * i), BigInt(2 * i + 1), 0n),
+  )
+  const bytes = Buffer.alloc(all.length * ABORTED_TXN_BYTES)
+  all.forEach((each, i) => writeAbortedTxn(bytes, i * ABORTED_TXN_BYTES, each))
+  fs.writeFileSync(path, bytes)
+  for (let from = 1n; from < 4000n; from += 333n) {
+    const index = open({ baseOffset: 0n })
+    if (damage.isChecked) index.sanityCheck()
+    const { abortedTxns } = index.collectAbortedTxns(from, 5000n, abortedTxnAt)
+    index.close()
+    expect(abortedTxns).toEqual(all.filter(({ lastOffset }) => lastOffset >= from))
+  }
+})
