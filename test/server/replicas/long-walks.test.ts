@@ -122,7 +122,8 @@ it('a transaction that is open below the log start leaves no long walk for the l
   const builder = new BatchBuilder({ ...producer, isTransactional: true })
   builder.append(1n, { key: null, value: null })
   log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
-  append(log, 8000, 10)
+  append(log, 8000, 300)
+  log.roll()
   log.close()
   const mounted = opened(log.dir, { readOnly: true, logStartOffset: 7990n })
   function* stableOffset(): Generator<unknown> {
