@@ -255,4 +255,28 @@ export const ATTACKS_BY_SETTINGS: readonly Attack[] = [
       return `found at offset ${fetchOffset}`
     },
   },
+  {
+    name: 'one word, 1500 times, appended to two lists of 2500 topics',
+    run: async (port) => {
+      const topics = range(2500).map((i) => `t${i}`)
+      await createTopics(port, topics)
+      const client = await AttackClient.connect(port)
+      // With the wide blank all characters take two bytes.
+      const value = range(1500)
+        .map(() => '1111111:222222\u3000  ')
+        .join()
+      const configs = ['leader', 'follower'].map((role) => {
+        return { name: `${role}.replication.throttled.replicas`, configOperation: 2, value }
+      })
+      for (const resourceName of topics) {
+        const resources = [{ resourceType: 2, resourceName, configs }]
+        const answer = await client.call(INCREMENTAL_ALTER_CONFIGS, 1, {
+          resources,
+          validateOnly: false,
+        })
+        assert.equal(answer?.responses[0]?.errorCode, 0)
+      }
+      return 'all appended'
+    },
+  },
 ]

@@ -73,7 +73,9 @@ function changesOf(
         }
         const before = listOf(services, target, name, key.fallback)
         const words = text.split(',')
-        changes.set(name, (isAppend ? appended(before, words) : without(before, words)).join(','))
+        const list = isAppend ? appended(before, words) : without(before, words)
+        // A copy: a single word is a slice, which would keep the whole text.
+        changes.set(name, Buffer.from(list.join(',')).toString())
         break
       }
       default:

@@ -1,3 +1,5 @@
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { describe, expect, it, vi } from 'vitest'
 import type { Message } from '../../../src/protocol/message.ts'
 import { ALTER_CONFIGS_REQUEST } from '../../../src/protocol/messages/alter-configs-request.ts'
@@ -493,4 +495,27 @@ it('does not take apart the lists of listeners, which any text is valid for', as
   split.mockRestore()
   expect(texts).not.toContain(text)
   expect((await entry(client, BROKER, '1', 'listener.name.a.ssl.cipher.suites'))[0]).toBe(text)
+})
+
+it('a list of one word does not keep the text that the word came in', async () => {
+  setFlagsFromString('--expose-gc')
+  const gc = runInNewContext('gc') as () => void
+  const broker = await served()
+  const topics = Array.from({ length: 50 }, (_, i) => `t${i}`)
+  make(broker, ...topics)
+  const client = await connected(broker)
+  const value = Array.from({ length: 1500 }, () => '1111111:222222\u3000  ').join()
+  const changes = ['leader', 'follower'].map((role): Change => [
+    `${role}.replication.throttled.replicas`,
+    APPEND,
+    value,
+  ])
+  // The code is compiled meanwhile.
+  for (const topic of topics) await change(client, [TOPIC, topic], changes, { validateOnly: true })
+  gc()
+  const before = process.memoryUsage().heapUsed
+  for (const topic of topics)
+    expect(await change(client, [TOPIC, topic], changes)).toEqual([0, null])
+  gc()
+  expect((process.memoryUsage().heapUsed - before) / topics.length).toBeLessThan(50_000)
 })
