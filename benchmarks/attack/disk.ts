@@ -17,7 +17,7 @@ import {
   range,
 } from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
-import { connectToCoordinators } from './coordinators.ts'
+import { connectToCoordinators, offsetsOf, OUTSIDER } from './coordinators.ts'
 import {
   DELETE_TOPICS,
   FETCH,
@@ -189,6 +189,22 @@ export const ATTACKS_ON_THE_DISK: readonly Attack[] = [
       const answer = await client.call(PRODUCE, 9, { ...produceTo([]), topicData })
       assert(answer?.responses[0]?.partitionResponses.every(({ errorCode }) => errorCode === 0))
       return 'all appended'
+    },
+  },
+  {
+    name: 'deletion of a topic with offsets in 200 partitions of __consumer_offsets that begin segments',
+    run: async (port) => {
+      await createTopics(port, ['__consumer_offsets'], 200, { 'segment.ms': '1' })
+      await createTopics(port, ['wide'])
+      const client = await connectToCoordinators(port)
+      const commit = { ...OUTSIDER, retentionTimeMs: -1n, topics: offsetsOf([0]) }
+      for (const i of range(200)) {
+        const groupId = String.fromCharCode(200 + i)
+        const answer = await client.call(OFFSET_COMMIT, 8, { ...commit, groupId })
+        assert.equal(answer?.topics[0]?.partitions[0]?.errorCode, 0)
+      }
+      await client.call(DELETE_TOPICS, 5, { topics: [], topicNames: ['wide'], timeoutMs: 30_000 })
+      return 'deleted'
     },
   },
 ]

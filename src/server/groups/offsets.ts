@@ -380,11 +380,11 @@ export class GroupOffsets {
       for (const key of offsets.keysOfTopic(topic)) {
         if (key !== undefined) some.push(key)
         if (++looked % OFFSETS_AT_ONCE > 0) continue
-        this.#bury(some)
+        yield* this.#bury(some)
         some = []
         yield
       }
-      this.#bury(some)
+      yield* this.#bury(some)
     } finally {
       this.#deleted.delete(topic)
     }
@@ -412,12 +412,12 @@ export class GroupOffsets {
       if (this.#table.find(group.groupId) !== group) return
       if (this.#isExpired(group, key, isSubscribed)) expired.push(key)
       if (++looked % OFFSETS_AT_ONCE > 0) continue
-      this.#bury(expired)
+      yield* this.#bury(expired)
       expired = []
       yield
       isSubscribed = subscriptionOf(group)
     }
-    this.#bury(expired)
+    yield* this.#bury(expired)
   }
 
   /** Kafka: ClassicGroup.offsetExpirationCondition, OffsetMetadataManager.cleanupExpiredOffsets */
@@ -439,8 +439,11 @@ export class GroupOffsets {
     return now - since >= BigInt(this.#settings.retentionMs)
   }
 
-  /** Tombstones need not go together: what was written is taken away. */
-  #bury(keys: readonly OffsetKey[]): void {
+  /**
+   * Tombstones need not go together: what was written is taken away. Each partition may wait for the disk, and has a step of its own;
+   * so there is no pause for the offsets of one group.
+   */
+  *#bury(keys: readonly OffsetKey[]): Generator<void, void, void> {
     const { offsets, log } = this.#table
     const byPartition = new Map<number, OffsetKey[]>()
     for (const key of keys) {
@@ -449,7 +452,8 @@ export class GroupOffsets {
       if (others === undefined) byPartition.set(partition, [key])
       else others.push(key)
     }
-    for (const [partition, all] of byPartition) {
+    for (const [i, [partition, all]] of [...byPartition].entries()) {
+      if (i > 0) yield
       const done = log.appendEach(partition, all.map(offsetTombstone))
       for (const key of all.slice(0, done)) offsets.remove(key)
     }

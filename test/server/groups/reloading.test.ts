@@ -152,3 +152,17 @@ it('groups that have nothing of a deleted topic are looked through in steps', ()
   for (let i = 0; i < 2000; i++) commit(groups, `g${i}`)
   expect([...groups.coordinator.topicDeleted('pay')]).toHaveLength(2)
 })
+
+it('a step of the deletion of a topic writes to one partition, which may wait for the disk', () => {
+  const groups = new GroupHarness()
+  onTestFinished(() => groups.close())
+  for (const groupId of ['a', 'b', 'c']) commit(groups, groupId)
+  const append = vi.spyOn(groups.replicas, 'append')
+  const steps = groups.coordinator.topicDeleted('orders')[Symbol.iterator]()
+  const counts: number[] = []
+  for (let isDone = false; !isDone; append.mockClear()) {
+    isDone = steps.next().done === true
+    counts.push(append.mock.calls.length)
+  }
+  expect(counts.filter((count) => count > 0)).toEqual([1, 1, 1])
+})
