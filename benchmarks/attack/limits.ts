@@ -263,6 +263,22 @@ export const ATTACKS_AT_LIMITS: readonly Attack[] = [
       ),
   },
   {
+    name: 'ACLs for 20,000 addresses of one user, and a commit of 2000 topics',
+    cluster: (controller) => {
+      for (const name of ['light', '__consumer_offsets']) controller.createTopic(name, [2])
+      grant(controller, { resourceType: RESOURCES.group })
+      for (const i of range(20_000)) grant(controller, { host: `10.0.${i >> 8}.${i & 255}` })
+      grant(controller, {})
+    },
+    run: async (port) => {
+      const topics = range(2000).flatMap((i) =>
+        offsetsOf([0]).map((each) => ({ ...each, name: `t${i}` })),
+      )
+      const commit = { ...OUTSIDER, groupId: 'g', retentionTimeMs: -1n, topics }
+      return answeredOf(port, 1, frameOf(OFFSET_COMMIT.request, 8, commit))
+    },
+  },
+  {
     name: '50,000 ACLs, and wide requests of nine apis',
     cluster: withAcls,
     run: async (port) => {

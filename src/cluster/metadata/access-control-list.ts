@@ -49,14 +49,14 @@ export interface Requester {
 
 /**
  * Access control lists, to look up what they say of an operation. There may be a hundred thousand entries: a change of one
- * touches no other, and a look-up none of another user.
+ * touches no other, and a look-up none of another user or address.
  *
  * Kafka: metadata/authorizer/StandardAuthorizerData.java
  */
 export class AccessControlList {
   readonly #byId = new Map<string, AccessControlEntryRecord>()
-  /** By principal, then by {@link keyOf}. */
-  readonly #byPrincipal = new Map<string, Map<string, Set<AccessControlEntryRecord>>>()
+  /** By {@link holderOf}, then by {@link keyOf}. */
+  readonly #byHolder = new Map<string, Map<string, Set<AccessControlEntryRecord>>>()
   /** Of entries, by {@link keyOf}. */
   readonly #counts = new Map<string, number>()
   /** Of prefixed entries, by the hash of their names: a name is gone through once, whatever lengths they have. */
@@ -80,11 +80,9 @@ export class AccessControlList {
     this.delete(entry.id)
     this.#byId.set(entry.id, entry)
     const key = keyOfEntry(entry)
-    const own = this.#byPrincipal.get(entry.principal) ?? new Map<string, Set<typeof entry>>()
-    this.#byPrincipal.set(
-      entry.principal,
-      own.set(key, (own.get(key) ?? new Set<typeof entry>()).add(entry)),
-    )
+    const holder = holderOf(entry.principal, entry.host)
+    const own = this.#byHolder.get(holder) ?? new Map<string, Set<typeof entry>>()
+    this.#byHolder.set(holder, own.set(key, (own.get(key) ?? new Set<typeof entry>()).add(entry)))
     count(this.#counts, key, 1)
     if (!isPrefix(entry)) return
     count(this.#prefixCounts, hashOf(entry.resourceName), 1)
@@ -96,10 +94,11 @@ export class AccessControlList {
     if (entry === undefined) return
     this.#byId.delete(id)
     const key = keyOfEntry(entry)
-    const own = this.#byPrincipal.get(entry.principal)
+    const holder = holderOf(entry.principal, entry.host)
+    const own = this.#byHolder.get(holder)
     own?.get(key)?.delete(entry)
     if (own?.get(key)?.size === 0) own.delete(key)
-    if (own?.size === 0) this.#byPrincipal.delete(entry.principal)
+    if (own?.size === 0) this.#byHolder.delete(holder)
     count(this.#counts, key, -1)
     if (isPrefix(entry)) count(this.#prefixCounts, hashOf(entry.resourceName), -1)
   }
@@ -117,7 +116,7 @@ export class AccessControlList {
     for (const own of this.#listsOf(requester)) {
       for (const key of keys) {
         for (const entry of own.get(key) ?? []) {
-          if (!isFrom(entry, requester) || !covers(entry, operation)) continue
+          if (!covers(entry, operation)) continue
           if (entry.permissionType === DENY) return false
           isAllowed = true
         }
@@ -126,8 +125,13 @@ export class AccessControlList {
     return isAllowed
   }
 
-  #listsOf({ principal }: Requester): ReadonlyMap<string, ReadonlySet<AccessControlEntryRecord>>[] {
-    return [principal, EVERY_PRINCIPAL].flatMap((each) => this.#byPrincipal.get(each) ?? [])
+  #listsOf({
+    principal,
+    host,
+  }: Requester): ReadonlyMap<string, ReadonlySet<AccessControlEntryRecord>>[] {
+    return [principal, EVERY_PRINCIPAL]
+      .flatMap((each) => [holderOf(each, host), holderOf(each, WILDCARD)])
+      .flatMap((holder) => this.#byHolder.get(holder) ?? [])
   }
 
   /** Of the entries that are about a resource. */
@@ -151,8 +155,7 @@ export class AccessControlList {
     const lists = this.#listsOf(requester)
     const isRelevant = (entry: AccessControlEntryRecord): boolean =>
       entry.resourceType === RESOURCES[resource] &&
-      (entry.operation === OPERATIONS[operation] || entry.operation === OPERATIONS.all) &&
-      isFrom(entry, requester)
+      (entry.operation === OPERATIONS[operation] || entry.operation === OPERATIONS.all)
     const names = new Set<string>()
     const prefixes = new Set<string>()
     for (const entry of entriesIn(lists)) {
@@ -191,8 +194,9 @@ function isPrefix({ patternType }: AccessControlEntryRecord): boolean {
   return patternType === PATTERNS.prefixed
 }
 
-function isFrom(entry: AccessControlEntryRecord, { host }: Requester): boolean {
-  return entry.host === host || entry.host === WILDCARD
+/** Whom an entry is for. Both may have any characters. */
+function holderOf(principal: string, host: string): string {
+  return `${host.length} ${host}${principal}`
 }
 
 function count<Key>(counts: Map<Key, number>, key: Key, by: 1 | -1): void {

@@ -159,9 +159,9 @@ it('a look-up reads no entry of another user', () => {
   let reads = 0
   const others = Array.from({ length: 100 }, (_, i) => ({
     ...entry({ resourceName: '*', principal: `User:u${i}` }),
-    get host() {
+    get operation() {
       reads++
-      return '*'
+      return OPERATIONS.read
     },
   }))
   const list = new AccessControlList(others)
@@ -175,12 +175,31 @@ it('the search for any right ends at the first that is not denied', () => {
   let reads = 0
   const entries = Array.from({ length: 100 }, (_, i) => ({
     ...entry({ resourceName: `t${i}` }),
-    get host() {
+    get operation() {
       reads++
-      return '*'
+      return OPERATIONS.read
     },
   }))
   const requester = { principal: 'User:ada', host: '10.0.0.7' }
   expect(new AccessControlList(entries).allowsAny(requester, 'read', 'topic')).toBe(true)
   expect(reads).toBeLessThanOrEqual(2)
+})
+
+it('a look-up reads no entry for another address', () => {
+  let reads = 0
+  const entries = Array.from({ length: 100 }, (_, i) => ({
+    ...entry({}),
+    get host() {
+      reads++
+      return `10.0.0.${i}`
+    },
+  }))
+  const list = new AccessControlList(entries)
+  reads = 0
+  const from = (host: string): boolean | undefined =>
+    list.allows({ principal: 'User:ada', host }, 'read', 'topic', 'orders')
+  expect([from('10.0.0.7'), from('10.0.1.7')]).toEqual([true, false])
+  expect(reads).toBeLessThanOrEqual(2)
+  list.delete(entries[7]?.id ?? '')
+  expect([from('10.0.0.7'), from('10.0.0.8')]).toEqual([false, true])
 })
