@@ -279,6 +279,22 @@ export const ATTACKS_AT_LIMITS: readonly Attack[] = [
     },
   },
   {
+    name: '50,000 ACLs under denied prefixes of 249 lengths, and three new idempotent producers',
+    cluster: (controller) => {
+      controller.createTopic('light', [2])
+      grant(controller, { resourceName: 'light', principal: 'User:*' })
+      for (const resourceName of [...range(248).map((i) => 'x'.repeat(i + 1)), 'd'.repeat(200)])
+        grant(controller, { resourceName, patternType: PATTERNS.prefixed, permissionType: DENY })
+      for (const i of range(50_000)) grant(controller, { resourceName: `${i}`.padStart(249, 'd') })
+    },
+    run: (port) =>
+      answeredOf(
+        port,
+        3,
+        frameOf(INIT_PRODUCER_ID.request, 4, { ...NEW_PRODUCER, transactionalId: null }),
+      ),
+  },
+  {
     name: '50,000 ACLs, and wide requests of nine apis',
     cluster: withAcls,
     run: async (port) => {

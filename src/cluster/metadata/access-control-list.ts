@@ -163,16 +163,48 @@ export class AccessControlList {
         (isPrefix(entry) ? prefixes : names).add(entry.resourceName)
     }
     if (names.has(WILDCARD)) return false
-    const lengths = [...new Set(Array.from(prefixes, ({ length }) => length))]
+    const isDenied = beginsWithOneOf(prefixes)
     for (const allowed of entriesIn(lists)) {
       const { permissionType, resourceName: name } = allowed
       if (permissionType === DENY || !isRelevant(allowed)) continue
       if (!isPrefix(allowed) && name === WILDCARD) return true
       if (!isPrefix(allowed) && names.has(name)) continue
-      if (!lengths.some((length) => prefixes.has(name.slice(0, length)))) return true
+      if (!isDenied(name)) return true
     }
     return false
   }
+}
+
+/** Mostly the first name is the last. Sorting the prefixes pays for more than these. */
+const FEW_NAMES = 20
+
+function beginsWithOneOf(prefixes: ReadonlySet<string>): (name: string) => boolean {
+  const lengths = [...new Set(Array.from(prefixes, ({ length }) => length))]
+  let asked = 0
+  let sorted: readonly string[] | undefined
+  return (name) => {
+    if (++asked <= FEW_NAMES) return lengths.some((length) => prefixes.has(name.slice(0, length)))
+    sorted ??= shortestOf(prefixes)
+    // Only the last one that is not above the name can begin it.
+    let [low, high] = [0, sorted.length]
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if ((sorted[middle] ?? '') <= name) low = middle + 1
+      else high = middle
+    }
+    return begins(name, sorted[low - 1])
+  }
+}
+
+/** Sorted, and without those that begin with another. */
+function shortestOf(prefixes: ReadonlySet<string>): string[] {
+  const kept: string[] = []
+  for (const prefix of [...prefixes].sort()) if (!begins(prefix, kept.at(-1))) kept.push(prefix)
+  return kept
+}
+
+function begins(name: string, prefix: string | undefined): boolean {
+  return prefix !== undefined && name.slice(0, prefix.length) === prefix
 }
 
 function* entriesIn(

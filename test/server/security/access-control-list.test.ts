@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { describe, expect, it, test } from 'vitest'
+import { describe, expect, it, test, vi } from 'vitest'
 import type { AccessControlEntryRecord } from '../../../src/protocol/messages/access-control-entry-record.ts'
 import {
   AccessControlList,
@@ -202,4 +202,29 @@ it('a look-up reads no entry for another address', () => {
   expect(reads).toBeLessThanOrEqual(2)
   list.delete(entries[7]?.id ?? '')
   expect([from('10.0.0.7'), from('10.0.0.8')]).toEqual([false, true])
+})
+
+it.each([
+  ['d', true],
+  ['e', true],
+  ['a', true],
+  ['z', true],
+  ['xy', false],
+  ['x', false],
+  ['da', false],
+  ['dab-c', false],
+])('the search for any right does not cut each name to each denied length: %s', (last, isFree) => {
+  const denial = { patternType: PATTERNS.prefixed, permissionType: DENY }
+  const prefixes = [...Array.from({ length: 50 }, (_, i) => 'x'.repeat(i + 1)), 'da', 'daa']
+  const list = new AccessControlList([
+    ...[...prefixes, 'd'.repeat(60)].map((resourceName) => entry({ ...denial, resourceName })),
+    ...Array.from({ length: 1000 }, (_, i) => entry({ resourceName: `${i}`.padStart(70, 'd') })),
+    entry({ resourceName: last }),
+  ])
+  const slice = vi.spyOn(String.prototype, 'slice')
+  const answer = list.allowsAny({ principal: 'User:ada', host: '10.0.0.7' }, 'read', 'topic')
+  const cuts = slice.mock.calls.length
+  slice.mockRestore()
+  expect(answer).toBe(isFree)
+  expect(cuts).toBeLessThan(10_000)
 })
