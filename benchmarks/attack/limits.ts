@@ -36,6 +36,7 @@ import {
   INIT_PRODUCER_ID,
   LIST_OFFSETS,
   METADATA,
+  LIST_GROUPS,
   OFFSET_COMMIT,
   OFFSET_DELETE,
   PRODUCE,
@@ -293,6 +294,24 @@ export const ATTACKS_AT_LIMITS: readonly Attack[] = [
         3,
         frameOf(INIT_PRODUCER_ID.request, 4, { ...NEW_PRODUCER, transactionalId: null }),
       ),
+  },
+  {
+    name: 'ACLs for 1000 prefixes that begin with each other, and ListGroups of 500 groups',
+    cluster: (controller) => {
+      for (const name of ['light', 'wide', '__consumer_offsets']) controller.createTopic(name, [2])
+      grant(controller, {})
+      const prefixed = { resourceType: RESOURCES.group, patternType: PATTERNS.prefixed }
+      for (const i of range(1000))
+        grant(controller, { ...prefixed, resourceName: 'g'.repeat(i + 1) })
+    },
+    run: async (port) => {
+      const client = await connectToCoordinators(port)
+      const commit = { ...OUTSIDER, retentionTimeMs: -1n, topics: offsetsOf([0]) }
+      for (const i of range(500))
+        await client.call(OFFSET_COMMIT, 8, { ...commit, groupId: `${i}`.padStart(1010, 'g') })
+      const answer = await client.call(LIST_GROUPS, 5, { statesFilter: [], typesFilter: [] })
+      return `${answer?.groups.length} groups`
+    },
   },
   {
     name: '50,000 ACLs, and wide requests of nine apis',

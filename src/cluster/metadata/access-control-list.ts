@@ -1,5 +1,6 @@
 import { randomInt } from 'node:crypto'
 import type { AccessControlEntryRecord } from '../../protocol/messages/access-control-entry-record.ts'
+import type { Steps } from '../../storage/index.ts'
 
 /** By Kafka's numbers. Kafka: common/acl/AclOperation.java */
 export const OPERATIONS = {
@@ -47,6 +48,13 @@ export interface Requester {
   readonly host: string
 }
 
+interface Candidate {
+  /** See {@link keyOf}. */
+  readonly key: string
+  /** One of its entries, if it is a prefix. */
+  readonly prefixed?: AccessControlEntryRecord
+}
+
 /**
  * Access control lists, to look up what they say of an operation. There may be a hundred thousand entries: a change of one
  * touches no other, and a look-up none of another user or address.
@@ -59,9 +67,10 @@ export class AccessControlList {
   readonly #byHolder = new Map<string, Map<string, Set<AccessControlEntryRecord>>>()
   /** Of entries, by {@link keyOf}. */
   readonly #counts = new Map<string, number>()
-  /** Of prefixed entries, by the hash of their names: a name is gone through once, whatever lengths they have. */
-  readonly #prefixCounts = new Map<number, number>()
+  /** One entry of each prefixed resource, by the hash of its name, then by {@link keyOf}: a name is gone through once, whatever lengths they have. */
+  readonly #prefixes = new Map<number, Map<string, AccessControlEntryRecord>>()
   #longestPrefix = 0
+  #revision = 0
 
   constructor(entries: Iterable<AccessControlEntryRecord> = []) {
     for (const entry of entries) this.add(entry)
@@ -69,6 +78,11 @@ export class AccessControlList {
 
   get size(): number {
     return this.#byId.size
+  }
+
+  /** Rises with each change. */
+  get revision(): number {
+    return this.#revision
   }
 
   values(): IterableIterator<AccessControlEntryRecord> {
@@ -79,13 +93,18 @@ export class AccessControlList {
   add(entry: AccessControlEntryRecord): void {
     this.delete(entry.id)
     this.#byId.set(entry.id, entry)
+    this.#revision++
     const key = keyOfEntry(entry)
     const holder = holderOf(entry.principal, entry.host)
     const own = this.#byHolder.get(holder) ?? new Map<string, Set<typeof entry>>()
     this.#byHolder.set(holder, own.set(key, (own.get(key) ?? new Set<typeof entry>()).add(entry)))
     count(this.#counts, key, 1)
     if (!isPrefix(entry)) return
-    count(this.#prefixCounts, hashOf(entry.resourceName), 1)
+    const hash = hashOf(entry.resourceName)
+    this.#prefixes.set(
+      hash,
+      (this.#prefixes.get(hash) ?? new Map<string, typeof entry>()).set(key, entry),
+    )
     this.#longestPrefix = Math.max(this.#longestPrefix, entry.resourceName.length)
   }
 
@@ -93,6 +112,7 @@ export class AccessControlList {
     const entry = this.#byId.get(id)
     if (entry === undefined) return
     this.#byId.delete(id)
+    this.#revision++
     const key = keyOfEntry(entry)
     const holder = holderOf(entry.principal, entry.host)
     const own = this.#byHolder.get(holder)
@@ -100,7 +120,10 @@ export class AccessControlList {
     if (own?.get(key)?.size === 0) own.delete(key)
     if (own?.size === 0) this.#byHolder.delete(holder)
     count(this.#counts, key, -1)
-    if (isPrefix(entry)) count(this.#prefixCounts, hashOf(entry.resourceName), -1)
+    if (!isPrefix(entry) || this.#counts.has(key)) return
+    const hash = hashOf(entry.resourceName)
+    this.#prefixes.get(hash)?.delete(key)
+    if (this.#prefixes.get(hash)?.size === 0) this.#prefixes.delete(hash)
   }
 
   /** A denial counts before any permission. @returns undefined if the resource is in no list */
@@ -110,14 +133,18 @@ export class AccessControlList {
     resource: Resource,
     name: string,
   ): boolean | undefined {
-    const keys = this.#keysOf(RESOURCES[resource], name)
-    if (keys.length === 0) return undefined
+    // A comparison of long names costs most, and a thousand prefixes may fit.
+    const fits = (entry: AccessControlEntryRecord | undefined): boolean =>
+      entry === undefined || !isPrefix(entry) || begins(name, entry.resourceName)
+    const candidates = this.#candidates(RESOURCES[resource], name)
+    if (!candidates.some(({ prefixed }) => fits(prefixed))) return undefined
     let isAllowed = false
     for (const own of this.#listsOf(requester)) {
-      for (const key of keys) {
+      for (const { key } of candidates) {
         for (const entry of own.get(key) ?? []) {
-          if (!covers(entry, operation)) continue
-          if (entry.permissionType === DENY) return false
+          const isDenial = entry.permissionType === DENY
+          if ((isAllowed && !isDenial) || !covers(entry, operation) || !fits(entry)) continue
+          if (isDenial) return false
           isAllowed = true
         }
       }
@@ -134,24 +161,28 @@ export class AccessControlList {
       .flatMap((holder) => this.#byHolder.get(holder) ?? [])
   }
 
-  /** Of the entries that are about a resource. */
-  #keysOf(type: number, name: string): string[] {
-    const keys = [keyOf('literal', type, name)]
-    if (name !== WILDCARD) keys.push(keyOf('literal', type, WILDCARD))
+  /** The resources whose entries may be about a name. Of a prefix only the hash fits for sure. */
+  #candidates(type: number, name: string): Candidate[] {
+    const found: Candidate[] = (name === WILDCARD ? [name] : [name, WILDCARD])
+      .map((each) => ({ key: keyOf('literal', type, each) }))
+      .filter(({ key }) => this.#counts.has(key))
     const longest = Math.min(name.length, this.#longestPrefix)
     for (let length = 0, hash = SEED; length <= longest; length++) {
-      if (this.#prefixCounts.has(hash)) keys.push(keyOf('prefixed', type, name.slice(0, length)))
+      this.#prefixes.get(hash)?.forEach((prefixed, key) => {
+        if (prefixed.resourceType === type) found.push({ key, prefixed })
+      })
       hash = nextHash(hash, name.charCodeAt(length))
     }
-    return keys.filter((key) => this.#counts.has(key))
+    return found
   }
 
   /**
-   * Whether a permission for some resource of a type is not denied as a whole.
+   * Whether a permission for some resource of a type is not denied as a whole. A change in a pause may or may not count.
    *
    * Kafka: server/authorizer/Authorizer.java, authorizeByResourceType
    */
-  allowsAny(requester: Requester, operation: Operation, resource: Resource): boolean {
+  *allowsAny(requester: Requester, operation: Operation, resource: Resource): Steps<boolean> {
+    let looked = 0
     const lists = this.#listsOf(requester)
     const isRelevant = (entry: AccessControlEntryRecord): boolean =>
       entry.resourceType === RESOURCES[resource] &&
@@ -159,12 +190,14 @@ export class AccessControlList {
     const names = new Set<string>()
     const prefixes = new Set<string>()
     for (const entry of entriesIn(lists)) {
+      if (++looked % ENTRIES_A_STEP === 0) yield
       if (entry.permissionType === DENY && isRelevant(entry))
         (isPrefix(entry) ? prefixes : names).add(entry.resourceName)
     }
     if (names.has(WILDCARD)) return false
     const isDenied = beginsWithOneOf(prefixes)
     for (const allowed of entriesIn(lists)) {
+      if (++looked % ENTRIES_A_STEP === 0) yield
       const { permissionType, resourceName: name } = allowed
       if (permissionType === DENY || !isRelevant(allowed)) continue
       if (!isPrefix(allowed) && name === WILDCARD) return true
@@ -175,6 +208,7 @@ export class AccessControlList {
   }
 }
 
+const ENTRIES_A_STEP = 2000
 /** Mostly the first name is the last. Sorting the prefixes pays for more than these. */
 const FEW_NAMES = 20
 

@@ -11,6 +11,7 @@ import {
 } from '../../protocol/messages/init-producer-id-response.ts'
 import { FEW_ELEMENTS, serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { inSlices } from '../network/slices.ts'
+import type { Rights } from '../security/authorizer.ts'
 import type { Steps } from '../../storage/index.ts'
 import type { BrokerServices } from './broker-services.ts'
 
@@ -30,7 +31,7 @@ export function initProducerIdHandler(services: BrokerServices): ApiHandler {
     response: INIT_PRODUCER_ID_RESPONSE,
     maxElements: FEW_ELEMENTS,
     handle: (request, { apiVersion, connection, rights }) => {
-      const { transactionalId, producerId, producerEpoch } = request
+      const { transactionalId } = request
       if (readOnly) {
         return transactionalId === null || transactionalId === ''
           ? refused('CLUSTER_AUTHORIZATION_FAILED')
@@ -39,21 +40,22 @@ export function initProducerIdHandler(services: BrokerServices): ApiHandler {
       if (transactionalId !== null && !rights.may('write', 'transactionalId', transactionalId)) {
         return refused('TRANSACTIONAL_ID_AUTHORIZATION_FAILED')
       }
-      const isProducer =
-        transactionalId !== null ||
-        rights.may('idempotentWrite', 'cluster') ||
-        rights.mayToAny('write', 'topic')
-      if (!isProducer) return refused('CLUSTER_AUTHORIZATION_FAILED')
-      if ((producerId === -1n) !== (producerEpoch === -1)) return refused('INVALID_REQUEST')
-      return inSlices(connection, assigned(request, apiVersion))
+      return inSlices(connection, assigned(request, apiVersion, rights))
     },
   })
 
   function* assigned(
     request: InitProducerIdRequest,
     apiVersion: number,
+    rights: Rights,
   ): Steps<InitProducerIdResponse> {
     const { transactionalId, producerId, producerEpoch } = request
+    const isProducer =
+      transactionalId !== null ||
+      rights.may('idempotentWrite', 'cluster') ||
+      (yield* rights.mayToAny('write', 'topic'))
+    if (!isProducer) return refused('CLUSTER_AUTHORIZATION_FAILED')
+    if ((producerId === -1n) !== (producerEpoch === -1)) return refused('INVALID_REQUEST')
     try {
       yield* producerIds.reserve?.() ?? []
       if (transactionalId === null) {

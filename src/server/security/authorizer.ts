@@ -8,17 +8,19 @@ import {
   type Requester,
   type Resource,
 } from '../../cluster/metadata/access-control-list.ts'
+import type { Steps } from '../../storage/index.ts'
+import { undisturbed } from '../steps.ts'
 
 /** What the client of a request may do. */
 export interface Rights {
   /** @param name of the resource; the cluster's by default */
   may(operation: Operation, resource: Resource, name?: string): boolean
   /** Whether it may do so to any resource of the type. */
-  mayToAny(operation: Operation, resource: Resource): boolean
+  mayToAny(operation: Operation, resource: Resource): Steps<boolean>
 }
 
 /** Of everybody, at a broker without an authorizer. */
-export const ALL_RIGHTS: Rights = { may: () => true, mayToAny: () => true }
+export const ALL_RIGHTS: Rights = { may: () => true, mayToAny: () => atOnce(true) }
 
 /** The one resource of its type. */
 const CLUSTER_NAME = 'kafka-cluster'
@@ -99,8 +101,12 @@ export class Authorizer {
     return {
       may,
       mayToAny: (operation, resource) =>
-        may(operation, resource, 'hardcode') ||
-        this.#list().allowsAny(requester, operation, resource),
+        may(operation, resource, 'hardcode')
+          ? atOnce(true)
+          : undisturbed(
+              () => [this.#list(), this.#list().revision],
+              () => this.#list().allowsAny(requester, operation, resource),
+            ),
     }
   }
 }
@@ -114,4 +120,9 @@ function parseSuperUsers(text: string): ReadonlySet<string> {
     throw new InvalidConfigError(`super.users has ${JSON.stringify(name)}, not User:${name}`)
   }
   return new Set(given)
+}
+
+function* atOnce(answer: boolean): Steps<boolean> {
+  yield* []
+  return answer
 }

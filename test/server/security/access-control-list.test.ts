@@ -12,6 +12,7 @@ import {
   Authorizer,
   type Rights,
 } from '../../../src/server/security/authorizer.ts'
+import { inOneGo, type Steps } from '../../../src/storage/index.ts'
 
 const [TOPIC, CLUSTER] = [2, 4]
 const [DENY, ALLOW] = [2, 3]
@@ -88,7 +89,7 @@ test('a list that has changed decides as one that has always been so', () => {
   const decisions = (list: AccessControlList): readonly unknown[] => {
     const requester = { principal: 'User:ada', host: '10.0.0.7' }
     const each = names.map((name) => list.allows(requester, 'read', 'topic', name))
-    return [list.size, ...each, list.allowsAny(requester, 'read', 'topic')]
+    return [list.size, ...each, inOneGo(list.allowsAny(requester, 'read', 'topic'))]
   }
   const changes = fc.array(fc.oneof(any, fc.record({ id: fc.constantFrom('1', '2', '3', '4') })))
   fc.assert(
@@ -138,7 +139,7 @@ test.each([
     true,
   ],
 ])('a user may write to some topic: %j', (entries, expected) => {
-  expect(rightsOf(entries).mayToAny('write', 'topic')).toBe(expected)
+  expect(inOneGo(rightsOf(entries).mayToAny('write', 'topic'))).toBe(expected)
 })
 
 test('operations are a set of bits', () => {
@@ -167,7 +168,7 @@ it('a look-up reads no entry of another user', () => {
   const list = new AccessControlList(others)
   const requester = { principal: 'User:u7', host: '10.0.0.7' }
   expect(list.allows(requester, 'read', 'topic', 'orders')).toBe(true)
-  expect(list.allowsAny(requester, 'read', 'topic')).toBe(true)
+  expect(inOneGo(list.allowsAny(requester, 'read', 'topic'))).toBe(true)
   expect(reads).toBeLessThanOrEqual(4)
 })
 
@@ -181,7 +182,7 @@ it('the search for any right ends at the first that is not denied', () => {
     },
   }))
   const requester = { principal: 'User:ada', host: '10.0.0.7' }
-  expect(new AccessControlList(entries).allowsAny(requester, 'read', 'topic')).toBe(true)
+  expect(inOneGo(new AccessControlList(entries).allowsAny(requester, 'read', 'topic'))).toBe(true)
   expect(reads).toBeLessThanOrEqual(2)
 })
 
@@ -222,9 +223,49 @@ it.each([
     entry({ resourceName: last }),
   ])
   const slice = vi.spyOn(String.prototype, 'slice')
-  const answer = list.allowsAny({ principal: 'User:ada', host: '10.0.0.7' }, 'read', 'topic')
+  const answer = inOneGo(
+    list.allowsAny({ principal: 'User:ada', host: '10.0.0.7' }, 'read', 'topic'),
+  )
   const cuts = slice.mock.calls.length
   slice.mockRestore()
   expect(answer).toBe(isFree)
   expect(cuts).toBeLessThan(10_000)
+})
+
+it('the search for any right takes steps, and begins again after a change', () => {
+  const denial = entry({ resourceName: 't', patternType: PATTERNS.prefixed, permissionType: DENY })
+  const permissions = Array.from({ length: 5000 }, (_, i) => entry({ resourceName: `t${i}` }))
+  const list = new AccessControlList([denial, ...permissions])
+  const authorizer = new Authorizer({ list: () => list, superUsers: '', allowsUnlisted: false })
+  const search = (): Steps<boolean> =>
+    authorizer.rightsOf('ada', '10.0.0.7').mayToAny('read', 'topic')
+  expect([...search()]).toHaveLength(5)
+  expect(inOneGo(search())).toBe(false)
+  const steps = search()
+  steps.next()
+  list.delete(denial.id)
+  expect(inOneGo(steps)).toBe(true)
+})
+
+it('a look-up compares a name with few of the prefixes that fit', () => {
+  const prefix = (i: number): AccessControlEntryRecord =>
+    entry({ patternType: PATTERNS.prefixed, resourceName: 'g'.repeat(i + 1) })
+  const list = new AccessControlList(Array.from({ length: 100 }, (_, i) => prefix(i)))
+  const requester = { principal: 'User:ada', host: '10.0.0.7' }
+  const slice = vi.spyOn(String.prototype, 'slice')
+  const answer = list.allows(requester, 'read', 'topic', 'g'.repeat(200))
+  const cuts = slice.mock.calls.length
+  slice.mockRestore()
+  expect([answer, cuts]).toEqual([true, 2])
+})
+
+it('a prefix counts until its last entry is deleted', () => {
+  const prefix = { patternType: PATTERNS.prefixed, resourceName: 'ord' }
+  const entries = [entry(prefix), entry({ ...prefix, permissionType: DENY })]
+  const list = new AccessControlList(entries)
+  const answers = entries.toReversed().map(({ id }) => {
+    list.delete(id)
+    return list.allows({ principal: 'User:ada', host: '10.0.0.7' }, 'read', 'topic', 'orders')
+  })
+  expect(answers).toEqual([true, undefined])
 })
