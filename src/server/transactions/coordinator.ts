@@ -326,30 +326,26 @@ export class TransactionCoordinator {
 
   *#removeEach(now: bigint): Generator<void, void, void> {
     const expirationMs = BigInt(this.#config.number('transactional.id.expiration.ms'))
-    const expired = new Map<number, string[]>()
+    let expired: { readonly partition: number; readonly ids: string[] } | undefined
     let looked = 0
     for (const [partition, transaction] of this.#table.loaded()) {
-      if (++looked % IDS_AT_ONCE === 0) {
-        this.#remove(expired)
-        expired.clear()
+      // A write may wait for the disk, so each partition has a step of its own.
+      if (++looked % IDS_AT_ONCE === 0 || (expired?.partition ?? partition) !== partition) {
+        if (expired !== undefined) this.#remove(expired.partition, expired.ids)
+        expired = undefined
         yield
       }
       if (!isExpired(transaction, now, expirationMs)) continue
       if (!this.#isCurrent(partition, transaction)) continue
-      const { transactionalId } = transaction
-      const others = expired.get(partition)
-      if (others === undefined) expired.set(partition, [transactionalId])
-      else others.push(transactionalId)
+      expired ??= { partition, ids: [] }
+      expired.ids.push(transaction.transactionalId)
     }
-    this.#remove(expired)
+    if (expired !== undefined) this.#remove(expired.partition, expired.ids)
   }
 
-  /** @param expired ids by partition */
-  #remove(expired: ReadonlyMap<number, readonly string[]>): void {
-    for (const [partition, ids] of expired) {
-      const done = this.#table.log.appendTombstones(partition, ids.map(transactionTombstone))
-      for (const id of ids.slice(0, done)) this.#table.delete(partition, id)
-    }
+  #remove(partition: number, ids: readonly string[]): void {
+    const done = this.#table.log.appendTombstones(partition, ids.map(transactionTombstone))
+    for (const id of ids.slice(0, done)) this.#table.delete(partition, id)
   }
 
   /** @returns undefined for an id that is not known */

@@ -446,6 +446,18 @@ it('many ids expire in steps, and one that is used in a pause stays', () => {
   expect(left()).toEqual([1000, 1001])
 })
 
+it('the ids of each partition expire in a step of their own', () => {
+  const made = harness({ config: { 'transaction.state.log.num.partitions': '3' } })
+  const ids = ['a', 'b', 'c']
+  for (const id of ids) begin(made, id)
+  made.clock.set(made.clock.now() + made.config.number('transactional.id.expiration.ms'))
+  made.coordinator.removeExpired()
+  const left = (): string[] => ids.filter((id) => made.coordinator.describe(id) !== undefined)
+  expect(left()).toHaveLength(2)
+  made.clock.advance(0)
+  expect(left()).toEqual([])
+})
+
 it('ids and the partitions of their transactions are bounded together', () => {
   const made = harness({ maxTransactionBytes: 300 })
   const partitions = new Map([['orders', new Set([0, 1])]])
