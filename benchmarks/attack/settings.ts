@@ -8,13 +8,14 @@ import { BatchBuilder, type BatchBuilderOptions } from '../../src/records/batch-
 import {
   type Attack,
   COMPACTED_AT_ONCE,
+  answeredOf,
   createTopics,
   fetchOf,
   fill,
   produceTo,
   range,
 } from './attacks.ts'
-import { AttackClient } from './client.ts'
+import { AttackClient, frameOf } from './client.ts'
 import { connectToCoordinators, NEW_PRODUCER } from './coordinators.ts'
 import {
   DELETE_TOPICS,
@@ -253,6 +254,15 @@ export const ATTACKS_BY_SETTINGS: readonly Attack[] = [
       await produce(client, batchOf([KEY], { key: Buffer.of(1), timestamp: timestamp + 1000 }))
       await sleep(7000)
       return `found at offset ${fetchOffset}`
+    },
+  },
+  {
+    name: '30 clients that remove 9900 unknown settings of a group with an id of 3 KB',
+    run: (port) => {
+      const configs = range(9900).map((i) => ({ name: `n${i}`, configOperation: 1, value: null }))
+      const resources = [{ resourceType: 32, resourceName: '€'.repeat(1000), configs }]
+      const request = { resources, validateOnly: false }
+      return answeredOf(port, 30, frameOf(INCREMENTAL_ALTER_CONFIGS.request, 1, request))
     },
   },
   {

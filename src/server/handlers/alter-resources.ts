@@ -98,8 +98,13 @@ export function alterResources<
     const changes = changesOf(target, resource)
     if ('errorCode' in changes) return changes
     const checked = services.configs.check(target, changes)
-    const isNothing = isRefusal(checked) || validateOnly || changes.size === 0
-    return isNothing ? checked : { resource: target, changes }
+    if (isRefusal(checked) || validateOnly) return checked
+    // As in Kafka, only a broker gets records of values that stay.
+    const own = services.configs.own(target)
+    const written = new Map(
+      [...changes].filter(([name, value]) => target.type === 'broker' || own.get(name) !== value),
+    )
+    return written.size === 0 ? checked : { resource: target, changes: written }
   }
 }
 

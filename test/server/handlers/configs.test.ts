@@ -421,6 +421,34 @@ it.each([0, 1, 2])('AlterConfigs replaces what is set, as version %d', async (ve
   expect(await sources()).toEqual(after)
 })
 
+it('a value that stays makes no record, unless it is of the broker', async () => {
+  const broker = await served()
+  const client = await connected(broker)
+  const { configs } = broker.services
+  const alter = configs.alter.bind(configs)
+  let written: string[] | undefined
+  vi.spyOn(configs, 'alter').mockImplementation((decide) =>
+    alter(() => {
+      const alterations = decide()
+      written = alterations.flatMap(({ changes }) => [...changes.keys()])
+      return alterations
+    }),
+  )
+  const writtenTheSecondTime = async (
+    resource: readonly [number, string],
+    set: Change,
+  ): Promise<unknown> => {
+    await change(client, resource, [set])
+    expect(written).toEqual([set[0]])
+    expect(await change(client, resource, [set, ['unknown', DELETE, null]])).toEqual([0, null])
+    return written
+  }
+  const timeout: Change = ['consumer.session.timeout.ms', SET, '50000']
+  expect(await writtenTheSecondTime([GROUP, 'g'], timeout)).toEqual([])
+  const retention: Change = ['log.retention.ms', SET, '50000']
+  expect(await writtenTheSecondTime([BROKER, ''], retention)).toEqual([retention[0], 'unknown'])
+})
+
 it('settings of many resources are altered together, and one that is refused keeps no other from it', async () => {
   const broker = await served()
   const change = vi.spyOn(broker.services.metadata, 'change')
