@@ -4,12 +4,17 @@ librdkafka, through confluent-kafka, as a feeder of a topic and as a copier of o
   copier.py feed BOOTSTRAP TOPIC PARTITIONS          until SIGTERM; value N of a partition is the number N
   copier.py copy BOOTSTRAP ID GROUP PROTOCOL FROM TO until it is killed
 
-send_offsets_to_transaction() of librdkafka 2.16 can wait for ever if the group's coordinator restarts during the call, whatever the
-timeout (its issues 5456 and 5511). SIGALRM then ends the copier, and whoever started it starts it again.
+librdkafka 2.16 can hang in two ways. SIGALRM then ends the copier, and whoever started it starts it again.
+
+- send_offsets_to_transaction() waits for ever if the group's coordinator restarts during the call, whatever the timeout (its issues
+  5456 and 5511).
+- A consumer's main thread stops if it drops a broker for which an OffsetForLeaderEpoch waits. poll() then returns nothing, and
+  close() never returns. That thread also makes the statistics, whatever the brokers do, so each of them puts the alarm off.
 
 If a consumer's assignment changes while it asks for an offset that a transaction holds, it takes the offset for missing.
 auto.offset.reset=earliest would then copy everything again. The copier restarts instead; its group has offsets from the beginning.
 """
+import contextlib
 import signal
 import sys
 import time
@@ -43,12 +48,26 @@ def feed(bootstrap, topic, partitions):
     print(number)
 
 
+def watch(_statistics=None):
+    signal.alarm(HANGS_S)
+
+
+@contextlib.contextmanager
+def unwatched():
+    """For calls that wait as long as the brokers make them."""
+    signal.alarm(0)
+    try:
+        yield
+    finally:
+        watch()
+
+
 def copy(bootstrap, transactional_id, group, protocol, source, target):
     while True:
         settings = {
             "bootstrap.servers": bootstrap, "group.id": group, "group.protocol": protocol,
             "isolation.level": "read_committed", "auto.offset.reset": "error", "enable.auto.commit": False,
-            "log_level": 0}
+            "statistics.interval.ms": 1000, "stats_cb": watch, "log_level": 0}
         if protocol == "classic":
             settings["session.timeout.ms"] = 6000
         consumer = ck.Consumer(settings)
@@ -56,7 +75,8 @@ def copy(bootstrap, transactional_id, group, protocol, source, target):
             "bootstrap.servers": bootstrap, "transactional.id": transactional_id, "transaction.timeout.ms": 10000,
             "log_level": 0})
         try:
-            producer.init_transactions(TIMEOUT_S)
+            with unwatched():
+                producer.init_transactions(TIMEOUT_S)
             copy_with(consumer, producer, source, target)
         except ck.KafkaException as e:
             print("starts again after", e, file=sys.stderr)
@@ -96,16 +116,16 @@ def transact(consumer, producer, messages, target):
     topic = messages[0].topic()
     try:
         offsets = [ck.TopicPartition(topic, partition, offset + 1) for partition, offset in last.items()]
-        signal.alarm(HANGS_S)
+        watch()
         retried(lambda: producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata(), TIMEOUT_S))
-        signal.alarm(0)
-        retried(lambda: producer.commit_transaction(TIMEOUT_S))
+        with unwatched():
+            retried(lambda: producer.commit_transaction(TIMEOUT_S))
     except ck.KafkaException as e:
-        signal.alarm(0)
         if not e.args[0].txn_requires_abort():
             raise
         print("aborts after", e, file=sys.stderr)
-        retried(lambda: producer.abort_transaction(TIMEOUT_S))
+        with unwatched():
+            retried(lambda: producer.abort_transaction(TIMEOUT_S))
         for partition, offset in first.items():
             consumer.seek(ck.TopicPartition(topic, partition, offset))
 

@@ -23,6 +23,9 @@ const SETTINGS = [
   // A client that still asks for a deleted topic would get one with a single replica.
   'auto.create.topics.enable=false',
   'group.initial.rebalance.delay.ms=0',
+  // A copier that hung and was started again gets its partitions when its old session ends.
+  'group.consumer.min.session.timeout.ms=15000',
+  'group.consumer.session.timeout.ms=15000',
   'transaction.abort.timed.out.transaction.cleanup.interval.ms=1000',
   // Leaders return to where they were, so that each broker leads again and again.
   'auto.leader.rebalance.enable=true',
