@@ -412,7 +412,8 @@ export class TransactionCoordinator {
   }
 
   #fence(partition: number, transaction: Transaction): ErrorName | undefined {
-    return this.#prepare(partition, fence(transaction, this.level, this.#now))?.error
+    const fenced = this.#deciding(() => fence(transaction, this.level, this.#circumstances))
+    return 'error' in fenced ? fenced.error : this.#prepare(partition, fenced)?.error
   }
 
   #prepare(partition: number, prepared: Transaction): Refused | undefined {

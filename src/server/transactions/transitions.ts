@@ -280,16 +280,22 @@ function prepareWithBump(
 /**
  * The coordinator aborts an open transaction itself, because another producer begins or its time is over. The epoch rises,
  * so the old producer is fenced.
+ *
+ * An exhausted epoch gets the next producer id, as in Kafka 4.4. Kafka 4.1 hands the last epoch to a producer that aborts, too, and
+ * cannot fence it again.
  * @param level of `transaction.version`
  */
-export function fence(current: Transaction, level: number, now: bigint): Transaction {
-  const raisesLast = level >= EPOCH_BUMP_LEVEL
-  const { producerEpoch } = current
-  return moved(current, now, {
+export function fence(
+  current: Transaction,
+  level: number,
+  circumstances: Circumstances,
+): Transaction {
+  if (level >= EPOCH_BUMP_LEVEL) return prepareWithBump(current, 'ABORT', circumstances)
+  return moved(current, circumstances.now, {
     state: 'PrepareAbort',
-    producerEpoch: Math.min(producerEpoch + 1, MAX_EPOCH),
-    lastProducerEpoch: raisesLast ? producerEpoch : NO_EPOCH,
-    clientVersion: raisesLast ? 2 : 0,
+    producerEpoch: Math.min(current.producerEpoch + 1, MAX_EPOCH),
+    lastProducerEpoch: NO_EPOCH,
+    clientVersion: 0,
   })
 }
 

@@ -190,8 +190,40 @@ describe('an exhausted epoch', () => {
     expect(begin(made, 't')).toMatchObject({ producerId: 0n, producerEpoch: 0 })
   })
 
-  it('is passed by a fence, after which the producer id rotates', () => {
+  it.each([32_764, 32_765, 32_766, 32_767])(
+    'lets no producer of epoch %i commit the rest of a transaction that has timed out',
+    (producerEpoch) => {
+      const made = harness()
+      leave(made, { producerEpoch, state: 'CompleteCommit' })
+      made.restart()
+      let producer: ProducerIdAndEpoch = { producerId: 50n, producerEpoch }
+      for (let round = 0; round < 3; round++) {
+        expect(made.produce('t', { ...producer, baseSequence: 0 }, ORDERS, 'first')).toBe('NONE')
+        expect(made.coordinator.timeOut('t')).toBe(true)
+        expect(made.produce('t', { ...producer, baseSequence: 1 }, ORDERS, 'rest')).not.toBe('NONE')
+        expect(end(made, 't', producer)).toHaveProperty('error')
+        const aborted = end(made, 't', producer, 'ABORT')
+        producer = 'error' in aborted ? made.init('t') : aborted
+      }
+      expect(made.values('orders', 0, 'read_committed')).toEqual([])
+    },
+  )
+
+  it('rotates the producer id with a fence', () => {
     const made = harness()
+    const partitions = new Map([['orders', new Set([0])]])
+    leave(made, { producerEpoch: 32_766, state: 'Ongoing', partitions })
+    made.restart()
+    expect(begin(made, 't')).toEqual({ error: 'CONCURRENT_TRANSACTIONS' })
+    expect(historyOf(made, 't').slice(-2)).toMatchObject([
+      { state: 'PrepareAbort', producerId: 50n, producerEpoch: 32_767 },
+      { state: 'CompleteAbort', producerId: 0n, producerEpoch: 0 },
+    ])
+    expect(begin(made, 't')).toMatchObject({ producerId: 0n, producerEpoch: 1 })
+  })
+
+  it('is passed by a fence of transaction.version 1, after which the producer id rotates', () => {
+    const made = harness({ level: 1 })
     const partitions = new Map([['orders', new Set([0])]])
     leave(made, { producerEpoch: 32_766, state: 'Ongoing', partitions })
     made.restart()
