@@ -163,6 +163,7 @@ it('a classic group that names too many topics for one batch is not upgraded', (
 
 it.each([
   [2, 400_000, 'classic'],
+  [3, 400_000, 'consumer'],
   [3, 900_000, 'consumer'],
   [500, 0, 'classic'],
   [501, 0, 'consumer'],
@@ -176,6 +177,16 @@ it.each([
   for (let i = early; i < count; i++) expect(joinError(groups, { protocols })).toBe('NONE')
   groups.heartbeat('g', 'm', -1)
   expect(inOneGo(groups.coordinator.listInSteps())).toMatchObject([{ type }])
+})
+
+it('a classic member replaces the last consumer of a group that does not fit a batch', () => {
+  const groups = harness()
+  const protocols = [{ name: 'range', metadata: subscription([], 'x'.repeat(400_000)) }]
+  groups.heartbeat('g', 'm', 0, { ...JOINING, instanceId: 's' })
+  for (let i = 0; i < 2; i++) expect(joinError(groups, { protocols })).toBe('NONE')
+  groups.heartbeat('g', 'm', -2, { instanceId: 's' })
+  expect(joinError(groups, { protocols, groupInstanceId: 's' })).toBe('NONE')
+  expect(inOneGo(groups.coordinator.listInSteps())).toMatchObject([{ type: 'consumer' }])
 })
 
 it('the partitions of a group count for its downgrade', () => {

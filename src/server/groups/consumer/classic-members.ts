@@ -106,9 +106,11 @@ export class ClassicMembers {
       throw new GroupRefusal('GROUP_MAX_SIZE_REACHED', 'The members of all groups say too much.')
     }
     const holder = group.staticMember(instanceId)
-    if (holder !== undefined && this.#membership.canDowngradeWithout(group, holder)) {
+    const isDowngraded =
+      holder !== undefined &&
+      this.#membership.canDowngradeWithout(group, holder) &&
       this.#membership.downgrade(group, { gone: new Set(), joining: next }, records)
-    } else {
+    if (!isDowngraded) {
       const written = this.#membership.write(group, records, { batch, image })
       const timers = this.#membership.timersOf(written, memberId)
       timers.join.stop()

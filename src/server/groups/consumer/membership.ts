@@ -10,7 +10,7 @@ import { groupTombstone } from '../records.ts'
 import type { GroupTable } from '../table.ts'
 import type { Steps } from '../../../storage/index.ts'
 import { undisturbed } from '../../steps.ts'
-import type { GroupBatch } from '../log.ts'
+import { TOO_LARGE, type GroupBatch } from '../log.ts'
 import { admit, staticMemberOf, unknownMember } from './admission.ts'
 import { advance } from './advance.ts'
 import { isTooLargeToDowngrade, isTooLargeToUpgrade, downgraded, upgraded } from './conversion.ts'
@@ -344,10 +344,8 @@ export class ConsumerMembership {
     const { groupId } = group
     const gone = new Set(members.map(({ memberId }) => memberId))
     const membership = membershipWith(group, { gone })
-    if (membership.members.length > 0 && this.#canDowngrade(group, membership.members)) {
-      this.downgrade(group, { gone })
-      return
-    }
+    const isClassic = membership.members.length > 0 && this.#canDowngrade(group, membership.members)
+    if (isClassic && this.downgrade(group, { gone })) return
     const left = new Set(membership.members.map(patternOf))
     const patterns = new Set(members.map(patternOf))
     const unused = [...patterns].filter((pattern) => pattern !== undefined && !left.has(pattern))
@@ -380,12 +378,15 @@ export class ConsumerMembership {
     )
   }
 
-  /** @param change.joining takes the place of a static member, and the group goes on without a rebalance */
+  /**
+   * @param change.joining takes the place of a static member, and the group goes on without a rebalance
+   * @returns false if the classic group does not fit a batch; nothing has changed then
+   */
   downgrade(
     group: ConsumerGroup,
     change: { readonly gone: ReadonlySet<string>; readonly joining?: ConsumerMember },
     before: readonly GroupRecord[] = [],
-  ): void {
+  ): boolean {
     const { table, clock, image } = this.options
     const { groupId } = group
     const { joining } = change
@@ -395,8 +396,14 @@ export class ConsumerMembership {
       .keys()
       .map((memberId) => (memberId === replaced ? (joining?.memberId ?? memberId) : memberId))
     const tombstones = consumerGroupTombstones(groupId, memberIds, group.patterns.keys())
-    table.replace(classic, [...before, ...tombstones])
+    try {
+      table.replace(classic, [...before, ...tombstones])
+    } catch (error) {
+      if (error instanceof GroupRefusal && error.code === TOO_LARGE) return false
+      throw error
+    }
     this.options.onConverted(classic, joining === undefined ? 'downgrade' : 'replace')
+    return true
   }
 
   /** Whether the group consists of classic members when this one, a consumer, is replaced by one of them. */
