@@ -52,6 +52,8 @@ const MAX_TRANSACTION_BYTES = 67_108_864
 /** Of one transaction: each of its records lists all, and is written in one step. */
 const MAX_TOPICS = 12_500
 const MAX_PARTITIONS = 100_000
+/** The record that ends a transaction is so much longer than the one before at most: the next producer id and the client's version. */
+const PREPARE_BYTES = 32
 /** Ids that are looked at in one step. */
 const IDS_AT_ONCE = 1000
 /** Many may time out together, each with a write for itself and one for each partition; clients wait meanwhile. */
@@ -430,7 +432,8 @@ export class TransactionCoordinator {
     if (addedBytes > 0 && this.#table.bytes + addedBytes > this.#maxBytes) return 'POLICY_VIOLATION'
     if (addedBytes > 0 && this.#table.log.isTooLarge(partition, next))
       return coordinatorError('MESSAGE_TOO_LARGE')
-    const error = this.#table.log.append(partition, transactionRecord(next, this.level))
+    const spareBytes = next.state === 'Ongoing' ? PREPARE_BYTES : 0
+    const error = this.#table.log.append(partition, transactionRecord(next, this.level), spareBytes)
     if (error === undefined) this.#table.set(partition, next)
     return error
   }

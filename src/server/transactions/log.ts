@@ -61,17 +61,26 @@ export class TransactionLog {
     return typeof target === 'string' ? -1 : target.leaderEpoch
   }
 
-  /** Whether the names of the topics alone are more than a batch may have. A record of megabytes takes long to write. */
-  isTooLarge(partition: number, { partitions }: Transaction): boolean {
+  /** Infinite if nothing is appended to the partition here. */
+  #maxBatchBytes(partition: number): number {
     const target = this.#replicas.partition(TRANSACTIONS_TOPIC, partition)
-    let bytes = 0
-    for (const topic of partitions.keys()) bytes += topic.length
-    return typeof target !== 'string' && bytes > target.log.config.maxMessageBytes
+    return typeof target === 'string' ? Infinity : target.log.config.maxMessageBytes
   }
 
-  /** Appends one record as one batch. @returns the error for the client, undefined if the record is in the log */
-  append(partition: number, record: CoordinatorRecord): ErrorName | undefined {
-    return this.#append(partition, [record])
+  /** Whether the names of the topics alone are more than a batch may have. A record of megabytes takes long to write. */
+  isTooLarge(partition: number, { partitions }: Transaction): boolean {
+    let bytes = 0
+    for (const topic of partitions.keys()) bytes += topic.length
+    return bytes > this.#maxBatchBytes(partition)
+  }
+
+  /**
+   * Appends one record as one batch.
+   * @param spareBytes the batch has to stay so far below `max.message.bytes`
+   * @returns the error for the client, undefined if the record is in the log
+   */
+  append(partition: number, record: CoordinatorRecord, spareBytes = 0): ErrorName | undefined {
+    return this.#append(partition, [record], spareBytes)
   }
 
   /** Appends tombstones in as many batches as they need. @returns how many are in the log; an error ends it */
@@ -88,7 +97,11 @@ export class TransactionLog {
     return done
   }
 
-  #append(partition: number, records: readonly CoordinatorRecord[]): ErrorName | undefined {
+  #append(
+    partition: number,
+    records: readonly CoordinatorRecord[],
+    spareBytes = 0,
+  ): ErrorName | undefined {
     const target = this.#replicas.partition(TRANSACTIONS_TOPIC, partition)
     if (typeof target === 'string') return coordinatorError(target)
     const timestamp = BigInt(this.#clock.now())
@@ -96,6 +109,8 @@ export class TransactionLog {
     for (const record of records) builder.append(timestamp, record)
     const batch = builder.build()
     if (batch === undefined) return 'UNKNOWN_SERVER_ERROR'
+    if (batch.length + spareBytes > target.log.config.maxMessageBytes)
+      return coordinatorError('MESSAGE_TOO_LARGE')
     return coordinatorAppendError(this.#replicas.append(target, batch, { origin: 'coordinator' }))
   }
 
