@@ -7,7 +7,11 @@ import { readEndTransactionMarker } from '../../records/control-record.ts'
 import type { LogRecord } from '../../records/record.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { MetadataImage } from '../../cluster/metadata/image.ts'
-import { coordinatorAppendError, coordinatorError } from '../replicas/coordinator-append.ts'
+import {
+  appendInBatches,
+  coordinatorAppendError,
+  coordinatorError,
+} from '../replicas/coordinator-append.ts'
 import type { PartitionAppends } from '../replicas/manager.ts'
 import type { Clock } from '../clock.ts'
 import { inOneGo, type Steps, type VerificationGuard } from '../../storage/index.ts'
@@ -167,17 +171,12 @@ export class GroupLog {
 
   /** Appends in as many batches as it takes; what was appended before an error stays. @returns how many records were */
   appendEach(partition: number, records: readonly CoordinatorRecord[]): number {
-    let done = 0
-    while (done < records.length) {
-      let end = done
-      for (let bytes = 0; end < records.length && bytes < BATCH_BYTES; end++) {
-        const { key, value } = records[end] ?? { key: null, value: null }
-        bytes += (key?.length ?? 0) + (value?.length ?? 0)
-      }
-      if (typeof this.append(partition, records.slice(done, end)) === 'string') break
-      done = end
-    }
-    return done
+    const mostBytes = Math.min(BATCH_BYTES, this.maxBatchBytes(partition))
+    return appendInBatches(
+      records,
+      mostBytes,
+      (some) => typeof this.append(partition, some) !== 'string',
+    )
   }
 
   /**

@@ -4,7 +4,11 @@ import { BatchBuilder } from '../../records/batch-builder.ts'
 import type { Clock } from '../clock.ts'
 import { coordinatorPartition } from '../groups/coordinator-partition.ts'
 import type { MetadataImage } from '../../cluster/metadata/image.ts'
-import { coordinatorAppendError, coordinatorError } from '../replicas/coordinator-append.ts'
+import {
+  appendInBatches,
+  coordinatorAppendError,
+  coordinatorError,
+} from '../replicas/coordinator-append.ts'
 import type { PartitionAppends } from '../replicas/manager.ts'
 import { weightOf } from '../groups/load-slices.ts'
 import { SlicedReader, type Replay } from '../groups/sliced-reader.ts'
@@ -85,16 +89,12 @@ export class TransactionLog {
 
   /** Appends tombstones in as many batches as they need. @returns how many are in the log; an error ends it */
   appendTombstones(partition: number, tombstones: readonly CoordinatorRecord[]): number {
-    let done = 0
-    while (done < tombstones.length) {
-      let end = done
-      for (let bytes = 0; end < tombstones.length && bytes < TOMBSTONE_BATCH_BYTES; end++) {
-        bytes += tombstones[end]?.key.length ?? 0
-      }
-      if (this.#append(partition, tombstones.slice(done, end)) !== undefined) break
-      done = end
-    }
-    return done
+    const mostBytes = Math.min(TOMBSTONE_BATCH_BYTES, this.#maxBatchBytes(partition))
+    return appendInBatches(
+      tombstones,
+      mostBytes,
+      (some) => this.#append(partition, some) === undefined,
+    )
   }
 
   #append(

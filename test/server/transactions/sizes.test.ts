@@ -25,3 +25,11 @@ it.each([300, 301, 302, 303])('a transaction that fills a batch of %i bytes can 
   expect(made.coordinator.timeOut('t')).toBe(true)
   expect(made.coordinator.describe('t')).toMatchObject({ state: 'CompleteAbort' })
 })
+
+it('ids expire in batches that fit', () => {
+  const made = withBatchesOf(300)
+  const ids = Array.from({ length: 40 }, (_, i) => `id-${i}`)
+  for (const id of ids) made.init(id)
+  made.clock.advance(8 * 86_400_000)
+  expect(ids.filter((id) => made.coordinator.describe(id) !== undefined)).toEqual([])
+})
