@@ -54,6 +54,7 @@ export function initProducerIdHandler(services: BrokerServices): ApiHandler {
       transactionalId !== null ||
       rights.may('idempotentWrite', 'cluster') ||
       (yield* rights.mayToAny('write', 'topic'))
+    if (isProducer === undefined) return refused('COORDINATOR_LOAD_IN_PROGRESS')
     if (!isProducer) return refused('CLUSTER_AUTHORIZATION_FAILED')
     if ((producerId === -1n) !== (producerEpoch === -1)) return refused('INVALID_REQUEST')
     try {

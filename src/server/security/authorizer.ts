@@ -15,8 +15,8 @@ import { undisturbed } from '../steps.ts'
 export interface Rights {
   /** @param name of the resource; the cluster's by default */
   may(operation: Operation, resource: Resource, name?: string): boolean
-  /** Whether it may do so to any resource of the type. */
-  mayToAny(operation: Operation, resource: Resource): Steps<boolean>
+  /** Whether it may do so to any resource of the type; undefined if the ACLs keep changing during the search. */
+  mayToAny(operation: Operation, resource: Resource): Steps<boolean | undefined>
 }
 
 /** Of everybody, at a broker without an authorizer. */
@@ -103,9 +103,10 @@ export class Authorizer {
       mayToAny: (operation, resource) =>
         may(operation, resource, 'hardcode')
           ? atOnce(true)
-          : undisturbed(
+          : undisturbed<boolean | undefined>(
               () => [this.#list(), this.#list().revision],
               () => this.#list().allowsAny(requester, operation, resource),
+              () => undefined,
             ),
     }
   }

@@ -232,15 +232,21 @@ it.each([
   expect(cuts).toBeLessThan(10_000)
 })
 
-it('the search for any right takes steps, and begins again after a change', () => {
+it('the search for any right takes steps, begins again after a change, and gives up after three', () => {
   const denial = entry({ resourceName: 't', patternType: PATTERNS.prefixed, permissionType: DENY })
   const permissions = Array.from({ length: 5000 }, (_, i) => entry({ resourceName: `t${i}` }))
   const list = new AccessControlList([denial, ...permissions])
   const authorizer = new Authorizer({ list: () => list, superUsers: '', allowsUnlisted: false })
-  const search = (): Steps<boolean> =>
+  const search = (): Steps<boolean | undefined> =>
     authorizer.rightsOf('ada', '10.0.0.7').mayToAny('read', 'topic')
   expect([...search()]).toHaveLength(5)
   expect(inOneGo(search())).toBe(false)
+  const disturbed = search()
+  for (const { id } of permissions.slice(0, 3)) {
+    disturbed.next()
+    list.delete(id)
+  }
+  expect(disturbed.next()).toEqual({ done: true, value: undefined })
   const steps = search()
   steps.next()
   list.delete(denial.id)
