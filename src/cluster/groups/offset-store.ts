@@ -235,7 +235,7 @@ export class OffsetStore {
 
   /**
    * The outcome counts at once, but the work for a large transaction is done for each offset when that is next looked at, or by
-   * {@link settleNext}. Until then {@link size}, {@link metadataChars} and {@link keysOfTopic} take its offsets for pending.
+   * {@link settleNext}. Until then {@link size}, {@link metadataChars} and {@link keysOfTopics} take its offsets for pending.
    * @returns whether work is left
    */
   endTransactionLazily(transaction: OffsetTransaction, outcome: 'COMMIT' | 'ABORT'): boolean {
@@ -404,14 +404,18 @@ export class OffsetStore {
     }
   }
 
-  /** What all groups have of a topic, committed or pending, and undefined for a group that has nothing of it. Offsets may be removed meanwhile. */
-  *keysOfTopic(topic: string): Generator<OffsetKey | undefined, void, void> {
+  /** What all groups have of some topics, committed or pending, and undefined for each look that finds nothing. Offsets may be removed meanwhile. */
+  *keysOfTopics(
+    wanted: Pick<ReadonlySet<string>, 'has' | 'keys' | 'size'>,
+  ): Generator<OffsetKey | undefined, void, void> {
     // In this order, because pending offsets may be committed meanwhile.
     for (const { groups } of [this.#transactions, this.#committed]) {
       for (const [group, topics] of groups) {
-        const partitions = topics.get(topic)
-        if (partitions === undefined) yield
-        else for (const partition of partitions.keys()) yield { group, topic, partition }
+        for (const topic of (wanted.size < topics.size ? wanted : topics).keys()) {
+          const partitions = wanted.has(topic) ? topics.get(topic) : undefined
+          if (partitions === undefined) yield
+          else for (const partition of partitions.keys()) yield { group, topic, partition }
+        }
       }
     }
   }

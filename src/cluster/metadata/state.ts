@@ -31,14 +31,14 @@ export interface TopicState {
 /** Of resources in ConfigRecords. Kafka: common/config/ConfigResource.java */
 export const RESOURCE_TYPES = { topic: 2, broker: 4, 'client-metrics': 16, group: 32 } as const
 
-/** A crash may leave the folders of those whose deletion was under way. */
-const REMEMBERED_REMOVALS = 10_000
+/** A crash may leave the folders and committed offsets of topics whose deletion was under way. */
+export const REMEMBERED_REMOVALS = 10_000
 
 /** Everything that the metadata records up to some offset say. Kafka: image/MetadataDelta.java */
 export class MetadataState {
   readonly topics = new Map<string, TopicState>()
-  /** The ids of the last {@link REMEMBERED_REMOVALS} topics that were deleted. */
-  readonly removedTopicIds = new Set<string>()
+  /** The names of the last {@link REMEMBERED_REMOVALS} topics that were deleted, by id. */
+  readonly removedTopics = new Map<string, string>()
   readonly topicConfigs = new Map<string, Map<string, string>>()
   /** By resource name; '' is the cluster's default. */
   readonly brokerConfigs = new Map<string, Map<string, string>>()
@@ -84,8 +84,8 @@ export class MetadataState {
         const { name, topicId } = this.#topic(record.value.topicId)
         this.topics.delete(topicId)
         this.topicConfigs.delete(name)
-        const [oldest = ''] = this.removedTopicIds.add(topicId)
-        if (this.removedTopicIds.size > REMEMBERED_REMOVALS) this.removedTopicIds.delete(oldest)
+        const [oldest = ''] = this.removedTopics.set(topicId, name).keys()
+        if (this.removedTopics.size > REMEMBERED_REMOVALS) this.removedTopics.delete(oldest)
         return
       }
       case 'ConfigRecord': {

@@ -16,6 +16,7 @@ import { PatternResolver } from './consumer/pattern-resolver.ts'
 import { GroupRefusal } from './consumer/refusal.ts'
 import { TopicPatterns } from './consumer/topic-patterns.ts'
 import { allowsConsumerProtocol, consumerGroupSettings } from './consumer/settings.ts'
+import { DeletedTopics } from './deleted-topics.ts'
 import {
   describeClassic,
   describeConsumer,
@@ -87,6 +88,7 @@ export class GroupCoordinator {
   readonly #table: GroupTable
   readonly #membership: GroupMembership
   readonly #offsets: GroupOffsets
+  readonly #deleted: DeletedTopics
   readonly #consumers: ConsumerMembership
   readonly #classicMembers: ClassicMembers
   readonly #patterns: PatternResolver
@@ -152,7 +154,9 @@ export class GroupCoordinator {
       },
     })
     this.#classicMembers = new ClassicMembers(this.#consumers)
+    this.#deleted = new DeletedTopics(this.#table)
     this.#offsets = new GroupOffsets({
+      deleted: this.#deleted,
       table: this.#table,
       settings: {
         level: () => metadataLevel(this.#image().features),
@@ -171,8 +175,12 @@ export class GroupCoordinator {
     this.#loader = new RestartableTimer(clock)
   }
 
-  /** Begins to load the log, a partition at a time, and to expire offsets. */
-  start(): void {
+  /**
+   * Begins to load the log, a partition at a time, and to expire offsets.
+   * @param deletedTopics names whose offsets a crash may have left
+   */
+  start(deletedTopics: Iterable<string> = []): void {
+    this.#deleted.resume(deletedTopics)
     this.#loadRest()
     // A mount shows a backup as it is, however old.
     if (!this.#readOnly) this.#scheduleExpiry()
@@ -201,6 +209,7 @@ export class GroupCoordinator {
     this.#expiry.stop()
     this.#nextExpiry.stop()
     this.#loader.stop()
+    this.#deleted.close()
     this.#table.close()
     this.#matcher.close()
     for (const group of this.#table.loaded) {
@@ -393,6 +402,11 @@ export class GroupCoordinator {
 
   /** A partition of `__consumer_offsets` has another leader, or leader epoch: whoever waits for its groups asks anew. */
   leaderChanged(partition: number): void {
+    this.#deleted.leaderChanged(partition)
+    this.#unload(partition)
+  }
+
+  #unload(partition: number): void {
     for (const group of this.#table.unload(partition)) this.#dismiss(group)
   }
 
@@ -403,7 +417,7 @@ export class GroupCoordinator {
 
   /** A log was opened again. It may have a record that was refused, or lack some that were not durable. */
   reopened({ topic, partition }: TopicPartition): void {
-    if (topic === OFFSETS_TOPIC) this.leaderChanged(partition)
+    if (topic === OFFSETS_TOPIC) this.#unload(partition)
   }
 
   /** Where a group's records belong: a partition of `__consumer_offsets`. */
@@ -463,7 +477,7 @@ export class GroupCoordinator {
 
   /** The topic was removed from the metadata: takes its offsets away, in steps; during a stop, too. */
   topicDeleted(topic: string): Iterable<void> {
-    return topic === OFFSETS_TOPIC ? this.#unloadAll() : this.#offsets.topicDeleted(topic)
+    return topic === OFFSETS_TOPIC ? this.#unloadAll() : this.#deleted.remove(topic)
   }
 
   *#unloadAll(): Generator<void, void, void> {

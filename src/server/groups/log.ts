@@ -104,6 +104,12 @@ export class GroupLog {
     return this.#readOnly || typeof this.#replicas.partition(OFFSETS_TOPIC, partition) !== 'string'
   }
 
+  /** Also while it is offline. */
+  isLedHere(partition: number): boolean {
+    const target = this.#replicas.partition(OFFSETS_TOPIC, partition)
+    return typeof target !== 'string' || target === 'KAFKA_STORAGE_ERROR'
+  }
+
   /** Infinite if nothing is appended to the partition here. */
   maxBatchBytes(partition: number): number {
     const target = this.#replicas.partition(OFFSETS_TOPIC, partition)

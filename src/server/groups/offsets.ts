@@ -1,5 +1,6 @@
 import type { ErrorName } from '../../error-codes.ts'
 import type { ClassicGroup } from './classic-group.ts'
+import { OFFSETS_AT_ONCE, type DeletedTopics } from './deleted-topics.ts'
 import {
   checkCommit,
   checkFetch,
@@ -23,8 +24,6 @@ const GROUP_NOT_FOUND_VERSION = 9
 /** The same of a commit in a transaction. */
 const TXN_GROUP_NOT_FOUND_VERSION = 6
 
-/** Offsets that are looked at, or taken away, in one step. */
-const OFFSETS_AT_ONCE = 1000
 /** Of `OffsetStore.overlaps`; so many are gone through in 20 ms. */
 const MOST_OVERLAPS = 20_000
 /** Of a commit whose room keeps changing. */
@@ -107,16 +106,17 @@ export class GroupOffsets {
   readonly #table: GroupTable
   readonly #settings: OffsetSettings
   readonly #onCommit: (group: ClassicGroup, memberId: string) => void
-  /** Deleted topics whose offsets are not all taken away. In a cluster another topic may have the name by then. */
-  readonly #deleted = new Set<string>()
+  readonly #deleted: DeletedTopics
 
   /** @param options.onCommit the member was heard of */
   constructor(options: {
     readonly table: GroupTable
+    readonly deleted: DeletedTopics
     readonly settings: OffsetSettings
     readonly onCommit: (group: ClassicGroup, memberId: string) => void
   }) {
     this.#table = options.table
+    this.#deleted = options.deleted
     this.#settings = options.settings
     this.#onCommit = options.onCommit
   }
@@ -212,7 +212,7 @@ export class GroupOffsets {
       const batch = yield* this.#encode(encoded)
       const group = check()
       if (typeof group === 'string') return group
-      if (commit.offsets.some(({ topic }) => this.#deleted.has(topic))) break
+      if (commit.offsets.some(({ topic }) => this.#deleted.hides(groupId, topic))) break
       const coordinatorPartition = this.#table.log.partitionFor(groupId)
       const transaction = producer && { producerId: producer.producerId, coordinatorPartition }
       if (transaction !== undefined && this.#overlapsTooMuch(commit, transaction)) break
@@ -302,7 +302,7 @@ export class GroupOffsets {
       if (isKnown && requireStable && offsets.isPending(key)) {
         return fetched(topic, partition, undefined, 'UNSTABLE_OFFSET_COMMIT')
       }
-      const found = isKnown && !this.#deleted.has(topic) ? offsets.get(key) : undefined
+      const found = isKnown && !this.#deleted.hides(groupId, topic) ? offsets.get(key) : undefined
       return fetched(topic, partition, isOfAnother(found?.topicId, topicId) ? undefined : found)
     }
     if (wanted !== undefined)
@@ -312,7 +312,7 @@ export class GroupOffsets {
     // They may be 100,000, and are those of one moment: none is looked up again without a reason.
     const mayBeUnstable = requireStable && offsets.hasPending(groupId)
     for (const [topic, partitions] of offsets.ofGroup(groupId)) {
-      if (this.#deleted.has(topic)) continue
+      if (this.#deleted.hides(groupId, topic)) continue
       partitions.forEach((committed, partition) =>
         all.push(mayBeUnstable ? one(topic, partition) : fetched(topic, partition, committed)),
       )
@@ -327,7 +327,9 @@ export class GroupOffsets {
     const topics = this.#table.offsets.ofGroup(groupId)
     for (const topic of [...topics.keys()]) {
       for (const partition of [...(topics.get(topic)?.keys() ?? [])]) {
-        const committed = this.#deleted.has(topic) ? undefined : topics.get(topic)?.get(partition)
+        const committed = this.#deleted.hides(groupId, topic)
+          ? undefined
+          : topics.get(topic)?.get(partition)
         if (committed !== undefined) yield fetched(topic, partition, committed)
       }
     }
@@ -364,32 +366,6 @@ export class GroupOffsets {
     return errors
   }
 
-  /** Removes the offsets of a deleted topic, in steps. From this call to their end its name has no offsets, and takes none. */
-  topicDeleted(topic: string): Generator<void, void, void> {
-    this.#deleted.add(topic)
-    return this.#removeAll(topic)
-  }
-
-  *#removeAll(topic: string): Generator<void, void, void> {
-    const { offsets } = this.#table
-    try {
-      // Partitions that are not loaded yet hold offsets too.
-      while (this.#table.loadNext()) yield
-      let some: OffsetKey[] = []
-      let looked = 0
-      for (const key of offsets.keysOfTopic(topic)) {
-        if (key !== undefined) some.push(key)
-        if (++looked % OFFSETS_AT_ONCE > 0) continue
-        yield* this.#bury(some)
-        some = []
-        yield
-      }
-      yield* this.#bury(some)
-    } finally {
-      this.#deleted.delete(topic)
-    }
-  }
-
   /** Takes away what has not been wanted for long, and groups that nothing is left of: a step for each group or more. */
   *expire(): Generator<void, void, void> {
     const { offsets } = this.#table
@@ -405,6 +381,7 @@ export class GroupOffsets {
   }
 
   *#expireOf(group: Group): Generator<void, void, void> {
+    const partition = this.#table.log.partitionFor(group.groupId)
     let expired: OffsetKey[] = []
     let isSubscribed = subscriptionOf(group)
     let looked = 0
@@ -412,12 +389,12 @@ export class GroupOffsets {
       if (this.#table.find(group.groupId) !== group) return
       if (this.#isExpired(group, key, isSubscribed)) expired.push(key)
       if (++looked % OFFSETS_AT_ONCE > 0) continue
-      yield* this.#bury(expired)
+      this.#table.bury(partition, expired)
       expired = []
       yield
       isSubscribed = subscriptionOf(group)
     }
-    yield* this.#bury(expired)
+    this.#table.bury(partition, expired)
   }
 
   /** Kafka: ClassicGroup.offsetExpirationCondition, OffsetMetadataManager.cleanupExpiredOffsets */
@@ -437,26 +414,6 @@ export class GroupOffsets {
     const now = BigInt(this.#table.clock.now())
     if (committed.expireTimestamp !== -1n) return now >= committed.expireTimestamp
     return now - since >= BigInt(this.#settings.retentionMs)
-  }
-
-  /**
-   * Tombstones need not go together: what was written is taken away. Each partition may wait for the disk, and has a step of its own;
-   * so there is no pause for the offsets of one group.
-   */
-  *#bury(keys: readonly OffsetKey[]): Generator<void, void, void> {
-    const { offsets, log } = this.#table
-    const byPartition = new Map<number, OffsetKey[]>()
-    for (const key of keys) {
-      const partition = log.partitionFor(key.group)
-      const others = byPartition.get(partition)
-      if (others === undefined) byPartition.set(partition, [key])
-      else others.push(key)
-    }
-    for (const [i, [partition, all]] of [...byPartition].entries()) {
-      if (i > 0) yield
-      const done = log.appendEach(partition, all.map(offsetTombstone))
-      for (const key of all.slice(0, done)) offsets.remove(key)
-    }
   }
 }
 

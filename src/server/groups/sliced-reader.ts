@@ -63,6 +63,11 @@ export class SlicedReader {
     return true
   }
 
+  /** Whether {@link read} waits for another thread. */
+  get isUnpacking(): boolean {
+    return this.#isUnpacking
+  }
+
   /** Lets another thread unpack the batch that {@link read} waits for. It may take 128 MiB, so one partition at a time is allowed to. */
   unpack(): void {
     this.#beginUnpacking?.()

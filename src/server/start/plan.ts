@@ -135,7 +135,7 @@ export function planStart(root: string, options: StartPlanOptions): StartPlan {
     }
     losses.push(...topics.losses)
     // Nobody loses a topic that they have deleted.
-    const removed = metadataLog?.state.removedTopicIds
+    const removed = metadataLog?.state.removedTopics
     const unclaimed = topics.strays.filter(({ topicId = '' }) => removed?.has(topicId) !== true)
     if (!acceptLoss) ensureMoreIsKept(logs, losses, unclaimed)
     const { offline } = logs

@@ -211,6 +211,8 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
       return groups.topicDeleted(name)
     }
     const strays = readOnly ? [] : services.topics.reconcile()
+    const removed = [...(metadataLog?.state.removedTopics.values() ?? [])]
+    const deletedTopics = removed.filter((name) => !store.image.topics.has(name))
     createFirstTopics(services, topics)
     isOpen = true
     const openMs = performance.now() - startedAt
@@ -221,7 +223,7 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
     }))
     const dispatcher = new RequestDispatcher(apiHandlers(services, gate), { gate, interceptors })
     const listener = await listen(options, config, dispatcher)
-    groups.start()
+    groups.start(deletedTopics)
     transactions.start()
     onLateFailure = (name, failure) => {
       if (logs.offline.has(name)) options.onOffline?.(name, failure)

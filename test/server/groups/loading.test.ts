@@ -46,7 +46,8 @@ it('each record is read once, also with slices that have no room', () => {
   expect(read).toEqual(Array.from({ length: 10 }, (_, i) => BigInt(i)))
 })
 
-it('a batch that unpacks to much is unpacked once, in another thread, when the loader comes to it', async () => {
+/** With 3000 offsets in a batch that unpacks to 9 MB. */
+function withPackedBatch(): GroupHarness {
   const groups = harness([])
   const target = groups.replicas.partition(OFFSETS_TOPIC, groups.groupLog().partitionFor('g'))
   const builder = new BatchBuilder({ compressionType: 'gzip' })
@@ -60,6 +61,11 @@ it('a batch that unpacks to much is unpacked once, in another thread, when the l
   if (typeof target === 'string') expect.fail(target)
   target.log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
   target.log.updateHighWatermark(3000n)
+  return groups
+}
+
+it('a batch that unpacks to much is unpacked once, in another thread, when the loader comes to it', async () => {
+  const groups = withPackedBatch()
   const decompress = vi.spyOn(groups.replicas.codecs, 'decompress')
   const table = new GroupTable({
     ...{ log: groups.groupLog(), clock: groups.clock, maxGroups: 10, maxMembers: 10 },
@@ -73,4 +79,19 @@ it('a batch that unpacks to much is unpacked once, in another thread, when the l
   expect(decompress).toHaveBeenCalledOnce()
   expect(table.refusal('g')).toBeUndefined()
   expect(table.offsets.size).toBe(3000)
+})
+
+it('the deletion of a topic does not wait for that thread, so a stop can finish it', async () => {
+  const groups = withPackedBatch()
+  const { coordinator, clock } = groups
+  const steps = coordinator.topicDeleted('orders')[Symbol.iterator]()
+  for (let i = 0; i < 100; i++) steps.next()
+  expect(steps.next().done).toBe(true)
+  const later = (): unknown => {
+    clock.advance(5000)
+    return groups.logs.logs.get(`${OFFSETS_TOPIC}-${coordinator.partitionFor('g')}`)?.log
+      .logEndOffset
+  }
+  await expect.poll(later).toBe(6000n)
+  expect(coordinator.fetchOffsets('g', undefined, false)).toEqual([])
 })

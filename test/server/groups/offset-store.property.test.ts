@@ -207,11 +207,11 @@ it('a walk over the offsets of a topic finds those whose transaction commits mea
       const store = new OffsetStore()
       const transaction = { producerId: 1n, coordinatorPartition: 0 }
       for (const key of keys) store.commitInTransaction(transaction, key, value)
-      for (const key of store.keysOfTopic('a')) {
+      for (const key of store.keysOfTopics(new Set(['a']))) {
         if (key !== undefined) store.remove(key)
         store.endTransaction(transaction, 'COMMIT')
       }
-      expect([...store.keysOfTopic('a')].filter((key) => key !== undefined)).toEqual([])
+      expect([...store.keysOfTopics(new Set(['a']))].filter((key) => key !== undefined)).toEqual([])
     }),
   )
 })

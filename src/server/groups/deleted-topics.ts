@@ -1,0 +1,159 @@
+import type { OffsetKey } from '../../cluster/groups/offset-store.ts'
+import { REMEMBERED_REMOVALS } from '../../cluster/metadata/state.ts'
+import { RestartableTimer } from '../clock.ts'
+import type { GroupTable } from './table.ts'
+
+/** Offsets that are looked at, or taken away, in one step. */
+export const OFFSETS_AT_ONCE = 1000
+/** After a partition could not be read or written. */
+const RETRY_MS = 5000
+
+type Pass = Generator<void, void, void>
+
+/**
+ * Takes the offsets of deleted topics away. A new topic may get the name, and its consumers would skip records.
+ *
+ * Deletions have rising numbers, and each partition of `__consumer_offsets` is cleared up to one of them. A partition that is
+ * behind hides the names of the later ones, and is tried again. Kafka tries once.
+ *
+ * Kafka: coordinator/group/OffsetMetadataManager.java, onPartitionsDeleted
+ */
+export class DeletedTopics {
+  readonly #table: GroupTable
+  readonly #retry: RestartableTimer
+  /** The number of the last deletion of each name, in rising order. A name stays until all partitions are cleared of it. */
+  readonly #numbers = new Map<string, number>()
+  /** By partition. */
+  readonly #clearedUpTo = new Map<number, number>()
+  #lastNumber = 0
+  /** The deletions up to this one are left to {@link #retry}. */
+  #triedUpTo = 0
+
+  constructor(table: GroupTable) {
+    this.#table = table
+    this.#retry = new RestartableTimer(table.clock)
+  }
+
+  /** Whether a group's offsets of that name are those of a deleted topic. It takes no new ones then. */
+  hides(groupId: string, topic: string): boolean {
+    const number = this.#numbers.get(topic)
+    return number !== undefined && this.#isBehind(this.#table.log.partitionFor(groupId), number)
+  }
+
+  /** Hides the offsets at once. @returns steps that take them away; they wait for no other thread, so a stop can finish them */
+  remove(topic: string): Pass {
+    this.#add(topic)
+    return this.#pass(() => this.#lastNumber)
+  }
+
+  /** {@link remove} in the background, for deletions that a crash may have interrupted. */
+  resume(topics: Iterable<string>): void {
+    for (const topic of topics) this.#add(topic)
+    this.#triedUpTo = this.#lastNumber
+    this.#tryLater(0)
+  }
+
+  /** Tries a partition no more: another leader may take offsets of a new topic there. */
+  leaderChanged(partition: number): void {
+    this.#markCleared(partition, this.#triedUpTo)
+  }
+
+  close(): void {
+    this.#retry.stop()
+  }
+
+  #add(topic: string): void {
+    this.#numbers.delete(topic)
+    this.#numbers.set(topic, ++this.#lastNumber)
+  }
+
+  #isBehind(partition: number, number: number): boolean {
+    return (this.#clearedUpTo.get(partition) ?? 0) < number
+  }
+
+  #markCleared(partition: number, number: number): void {
+    if (this.#isBehind(partition, number)) this.#clearedUpTo.set(partition, number)
+  }
+
+  #partitionsBehind(number: number): number[] {
+    const all = [...Array(this.#table.log.partitionCount).keys()]
+    return all.filter((partition) => this.#isBehind(partition, number))
+  }
+
+  /** @param lastNumber of the deletions that it is for; asked in the first step */
+  *#pass(lastNumber: () => number): Pass {
+    const table = this.#table
+    const upTo = lastNumber()
+    if (this.#numbers.size === 0) return
+    try {
+      while (table.loadNext() && !table.isUnpacking) yield
+      const readings = new Map<number, object>()
+      for (const partition of this.#partitionsBehind(upTo)) {
+        const reading = table.finishedReading(partition)
+        if (reading !== undefined) readings.set(partition, reading)
+        else if (table.log.isLedHere(partition)) yield
+        else this.#markCleared(partition, upTo)
+      }
+      if (readings.size > 0) yield* this.#buryAll(readings)
+      for (const [partition, reading] of readings) {
+        if (table.finishedReading(partition) === reading) this.#markCleared(partition, upTo)
+      }
+    } finally {
+      this.#triedUpTo = Math.max(this.#triedUpTo, upTo)
+      this.#forgetCleared()
+      this.#tryLater(RETRY_MS)
+    }
+  }
+
+  /** @param partitions loses those that take no tombstones */
+  *#buryAll(partitions: Map<number, unknown>): Pass {
+    let some: OffsetKey[] = []
+    let looked = 0
+    for (const key of this.#table.offsets.keysOfTopics(this.#numbers)) {
+      if (key !== undefined) some.push(key)
+      if (++looked % OFFSETS_AT_ONCE > 0) continue
+      yield* this.#bury(some, partitions)
+      some = []
+      yield
+    }
+    yield* this.#bury(some, partitions)
+  }
+
+  /** Each partition may wait for the disk, and has a step of its own. */
+  *#bury(keys: readonly OffsetKey[], partitions: Map<number, unknown>): Pass {
+    const byPartition = new Map<number, OffsetKey[]>()
+    for (const key of keys) {
+      const partition = this.#table.log.partitionFor(key.group)
+      const others = byPartition.get(partition)
+      if (others !== undefined) others.push(key)
+      else if (partitions.has(partition)) byPartition.set(partition, [key])
+    }
+    for (const [i, [partition, all]] of [...byPartition].entries()) {
+      if (i > 0) yield
+      // Another pass may have ended, and a new topic have offsets by now.
+      const hidden = all.filter(({ group, topic }) => this.hides(group, topic))
+      if (!this.#table.bury(partition, hidden)) partitions.delete(partition)
+    }
+  }
+
+  /** And the oldest of too many: a partition may stay offline. */
+  #forgetCleared(): void {
+    const cleared = this.#partitionsBehind(this.#triedUpTo).reduce(
+      (least, partition) => Math.min(least, this.#clearedUpTo.get(partition) ?? 0),
+      this.#triedUpTo,
+    )
+    for (const [topic, number] of this.#numbers) {
+      if (number > Math.max(cleared, this.#triedUpTo - REMEMBERED_REMOVALS)) return
+      this.#numbers.delete(topic)
+    }
+  }
+
+  #tryLater(delayMs: number): void {
+    if (this.#numbers.size === 0 || this.#retry.isRunning || this.#table.isClosed) return
+    const steps = this.#pass(() => this.#triedUpTo)
+    const next = (): void => {
+      if (steps.next().done !== true) this.#retry.start(0, next)
+    }
+    this.#retry.start(delayMs, next)
+  }
+}

@@ -1,0 +1,162 @@
+import fc from 'fast-check'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { ZERO_UUID } from '../../../src/bytes/uuid.ts'
+import { ERROR_CODES } from '../../../src/error-codes.ts'
+import type { GroupCoordinator } from '../../../src/server/groups/coordinator.ts'
+import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
+import { inOneGo } from '../../../src/storage/index.ts'
+import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { GroupHarness } from '../../support/server/group-harness.ts'
+import { served } from '../../support/server/served.ts'
+
+/** One in each partition. */
+const GROUPS = ['a', 'b', 'c']
+const TOPICS = ['orders', 'pay']
+const PLACES = GROUPS.flatMap((groupId) => TOPICS.map((topic) => [groupId, topic] as const))
+const NO_SPACE = {
+  errorCode: ERROR_CODES.KAFKA_STORAGE_ERROR,
+  baseOffset: -1n,
+  logAppendTimeMs: -1n,
+  logStartOffset: -1n,
+}
+
+/** @returns whether it was taken */
+function commit(groups: GroupCoordinator, groupId: string, topic: string, offset = 7n): boolean {
+  const steps = groups.commitOffsets({
+    ...{ groupId, memberId: '', groupInstanceId: null, generation: -1 },
+    ...{ retentionMs: -1n, apiVersion: 8 },
+    offsets: [{ topic, partition: 0, offset, leaderEpoch: -1, metadata: '', topicId: ZERO_UUID }],
+  })
+  return inOneGo(steps)[0] === 'NONE'
+}
+
+function committed(groups: GroupCoordinator, groupId: string, topic: string): unknown {
+  const found = groups.fetchOffsets(groupId, [{ topic, partition: 0 }], false)
+  return typeof found === 'string' ? found : found[0]?.offset
+}
+
+class FailingGroups extends GroupHarness {
+  /** By partition. */
+  readonly faults = new Map<number, 'full' | 'offline' | 'none'>()
+
+  constructor() {
+    super()
+    const { replicas, faults } = this
+    const [append, partition] = [replicas.append.bind(replicas), replicas.partition.bind(replicas)]
+    replicas.append = (target, ...rest) =>
+      faults.get(target.partition) === 'full' ? NO_SPACE : append(target, ...rest)
+    replicas.partition = (topic, index) =>
+      faults.get(index) === 'offline' ? 'KAFKA_STORAGE_ERROR' : partition(topic, index)
+  }
+}
+
+const EVENT = fc.record({
+  kind: fc.constantFrom(
+    'commit',
+    'delete',
+    'step',
+    'finish',
+    'wait',
+    'reopen',
+    'full',
+    'offline',
+    'none',
+  ),
+  groupId: fc.constantFrom(...GROUPS),
+  topic: fc.constantFrom(...TOPICS),
+  choice: fc.nat(5),
+})
+
+it('a name has the offsets that were committed since its last deletion, whatever fails', () => {
+  const property = fc.property(fc.array(EVENT, { minLength: 40, maxLength: 80 }), (events) => {
+    const groups = new FailingGroups()
+    try {
+      const { coordinator, faults, clock } = groups
+      const model = new Map<string, bigint>()
+      const deletions: Iterator<void>[] = []
+      const compare = (groupId: string, topic: string): void => {
+        if (faults.get(coordinator.partitionFor(groupId)) === 'offline') return
+        expect(committed(groups.coordinator, groupId, topic)).toBe(
+          model.get(groupId + topic) ?? -1n,
+        )
+      }
+      for (const [i, { kind, groupId, topic, choice }] of events.entries()) {
+        const partition = coordinator.partitionFor(groupId)
+        const deletion = deletions.at(-1 - (choice % 2))
+        if (kind === 'commit') {
+          for (const each of GROUPS)
+            if (commit(coordinator, each, topic, BigInt(i))) model.set(each + topic, BigInt(i))
+        } else if (kind === 'delete') {
+          deletions.push(coordinator.topicDeleted(topic)[Symbol.iterator]())
+          for (const each of GROUPS) model.delete(each + topic)
+        } else if (kind === 'step') deletion?.next()
+        else if (kind === 'finish') while (deletion?.next().done === false);
+        else if (kind === 'wait') clock.advance(1000 * choice)
+        else if (kind === 'reopen') coordinator.reopened({ topic: OFFSETS_TOPIC, partition })
+        else faults.set(partition, kind)
+        if (choice > 3) compare(groupId, topic)
+      }
+      faults.clear()
+      for (const deletion of deletions) while (deletion.next().done === false);
+      clock.advance(10_000)
+      for (const groupId of GROUPS) {
+        expect(commit(coordinator, groupId, 'pay')).toBe(true)
+        model.set(`${groupId}pay`, 7n)
+      }
+      groups.restart()
+      for (const place of PLACES) compare(...place)
+    } finally {
+      groups.close()
+    }
+  })
+  fc.assert(property, { numRuns: 60 })
+})
+
+it('a partition that fails holds up its own groups, until it has another leader', () => {
+  const groups = new FailingGroups()
+  onTestFinished(() => groups.close())
+  const { coordinator, faults, clock } = groups
+  const commitAll = (): boolean[] => GROUPS.map((groupId) => commit(coordinator, groupId, 'orders'))
+  commitAll()
+  faults.set(coordinator.partitionFor('a'), 'full')
+  Array.from(coordinator.topicDeleted('orders'))
+  faults.clear()
+  expect(commitAll()).toEqual([false, true, true])
+  coordinator.leaderChanged(coordinator.partitionFor('a'))
+  expect(commitAll()).toEqual([true, true, true])
+  clock.advance(10_000)
+  expect(GROUPS.map((groupId) => committed(coordinator, groupId, 'orders'))).toEqual([7n, 7n, 7n])
+})
+
+it('tombstones come in batches that fit', () => {
+  const groups = new GroupHarness()
+  onTestFinished(() => groups.close())
+  groups.logs.updateConfig(OFFSETS_TOPIC, { 'max.message.bytes': '200' })
+  for (let i = 0; i < 60; i++) expect(commit(groups.coordinator, `g${i}`, 'orders')).toBe(true)
+  Array.from(groups.coordinator.topicDeleted('orders'))
+  groups.restart()
+  for (let i = 0; i < 60; i++) expect(committed(groups.coordinator, `g${i}`, 'orders')).toBe(-1n)
+})
+
+it('a start takes away what an interrupted deletion has left, and nothing else', async () => {
+  const options = { dir: temporaryFolder(), topics: { orders: {}, pay: {} } }
+  const first = await served(options)
+  const { groups, topics, metadata } = first.services
+  const remove = (name: string): void =>
+    topics.delete(metadata.image.topics.get(name) ?? expect.fail(name))
+  topics.create(OFFSETS_TOPIC, 2, new Map())
+  remove('pay')
+  topics.create('pay', 1, new Map())
+  const names = ['orders', 'pay', 'never-here']
+  for (const topic of names) commit(groups, 'a', topic)
+  vi.spyOn(topics, 'onDelete').mockReturnValue([])
+  remove('orders')
+  await first.close()
+  for (let start = 0; start < 2; start++) {
+    const broker = await served(options)
+    const { groups } = broker.services
+    expect(names.map((topic) => committed(groups, 'a', topic))).toEqual([-1n, 7n, 7n])
+    await expect.poll(() => commit(groups, 'c', 'orders')).toBe(true)
+    await broker.close()
+  }
+})
