@@ -484,7 +484,7 @@ export class GroupCoordinator {
     // One partition may hold all groups. Nobody sees half of one while there is no topic; in a cluster a new one may come.
     const steps = this.#table.forgetAll((group) => this.#dismiss(group))
     while (!this.#image().topics.has(OFFSETS_TOPIC) && steps.next().done !== true) yield
-    for (let partition = 0; partition < this.#table.log.partitionCount; partition++) {
+    for (const partition of this.#table.begunPartitions) {
       this.leaderChanged(partition)
       yield
     }

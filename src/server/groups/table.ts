@@ -282,6 +282,11 @@ export class GroupTable {
     return false
   }
 
+  /** Those that {@link unload} has something to forget of. Their topic may be gone, and its size with it. */
+  get begunPartitions(): readonly number[] {
+    return [...this.#partitions.keys(), ...this.#unreadable]
+  }
+
   /** Whether {@link loadNext} waits for another thread. */
   get isUnpacking(): boolean {
     return [...this.#partitions.values()].some(({ reader }) => reader.isUnpacking)

@@ -96,6 +96,18 @@ it('groups are forgotten with the topic of their records', async () => {
   expect(afterTransaction(services, 9n)).toBe(9n)
 })
 
+it('damage is forgotten with a topic that had more partitions than the default', async () => {
+  const { services } = await served({ brokerConfig: { 'offsets.topic.num.partitions': '1' } })
+  const { groups, topics, replicas } = services
+  const topic = topics.create(OFFSETS_TOPIC, 2, new Map())
+  expect(groups.partitionFor('g')).toBe(1)
+  vi.spyOn(logOf(groups, replicas), 'batches').mockImplementation(() => expect.fail('damaged'))
+  expect(committed(groups)).toBe('NOT_COORDINATOR')
+  topics.delete(topic)
+  topics.create(OFFSETS_TOPIC, 2, new Map())
+  expect(committed(groups)).toBe(-1n)
+})
+
 it('groups and their offsets are forgotten in steps with their topic', async () => {
   const { groups, topics, metadata } = await servedGroup()
   const request = commitOf(1n)
