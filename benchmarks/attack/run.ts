@@ -14,10 +14,10 @@ import { messageOf } from '../../src/system-errors.ts'
 import { classPath } from '../../test/support/kafka/oracle.ts'
 import { kafkaInstallation, memoryOf } from '../serve/brokers.ts'
 import { ALL_ATTACKS } from './all.ts'
-import type { AttackEnd } from './attacker.ts'
+import type { AttackEnd } from './processes/attacker.ts'
 import type { Attack } from './attacks.ts'
-import type { LightReport } from './light.ts'
-import { kafka, kafkats, type LoopReport, type Start } from './targets.ts'
+import type { LightReport } from './processes/light.ts'
+import { kafka, kafkats, type LoopReport, type Start } from './processes/targets.ts'
 
 const HELP = `npm run attack -- [OPTIONS]
 
@@ -32,8 +32,8 @@ The exit status is 1 if kafkats misses a limit; such figures are bold: 50 ms for
 a turn, 100 ms for a delay or a light request, 418 MB of memory. A turn is a
 delay of the event loop without the time in which it had no core.
 `
-const ATTACKER = fileURLToPath(new URL('attacker.ts', import.meta.url))
-const LIGHT = fileURLToPath(new URL('light.ts', import.meta.url))
+const ATTACKER = fileURLToPath(new URL('processes/attacker.ts', import.meta.url))
+const LIGHT = fileURLToPath(new URL('processes/light.ts', import.meta.url))
 /** Some attacks keep a Kafka busy for minutes. */
 const MOST_MS = 90_000
 const HANG_MS = 30_000

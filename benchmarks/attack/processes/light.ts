@@ -3,10 +3,10 @@
  * metadata of its topic, appends a record and fetches it, until its parent sends a message.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ZERO_UUID } from '../../src/protocol/reader.ts'
-import { batch, fetchOf, produceTo } from './attacks.ts'
-import { AttackClient } from './client.ts'
-import { FETCH, METADATA, PRODUCE } from './exchanges.ts'
+import { ZERO_UUID } from '../../../src/protocol/reader.ts'
+import { batch, fetchOf, produceTo } from '../attacks.ts'
+import { AttackClient } from '../client.ts'
+import { FETCH, METADATA, PRODUCE } from '../exchanges.ts'
 
 /** How long its requests took. */
 export interface LightReport {

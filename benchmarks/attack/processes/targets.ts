@@ -5,12 +5,12 @@ import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { MiniController } from '../../test/support/kafka/mini-controller.ts'
-import { makeCertificate } from '../../test/support/server/certificate.ts'
-import { type Installation, RunningBroker } from '../serve/brokers.ts'
-import type { Attack } from './attacks.ts'
-import { AttackClient } from './client.ts'
-import { FIND_COORDINATOR } from './exchanges.ts'
+import { MiniController } from '../../../test/support/kafka/mini-controller.ts'
+import { makeCertificate } from '../../../test/support/server/certificate.ts'
+import { type Installation, RunningBroker } from '../../serve/brokers.ts'
+import type { Attack } from '../attacks.ts'
+import { AttackClient } from '../client.ts'
+import { FIND_COORDINATOR } from '../exchanges.ts'
 
 const LOADING_MS = 2000
 const METER = new URL('meter.js', import.meta.url).href

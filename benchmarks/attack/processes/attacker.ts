@@ -5,8 +5,8 @@
 import { once } from 'node:events'
 import { readdirSync } from 'node:fs'
 import { constants, getPriority, setPriority } from 'node:os'
-import { messageOf } from '../../src/system-errors.ts'
-import { ALL_ATTACKS } from './all.ts'
+import { messageOf } from '../../../src/system-errors.ts'
+import { ALL_ATTACKS } from '../all.ts'
 
 export interface AttackEnd {
   readonly outcome: string
