@@ -5,6 +5,7 @@ import { ATTACKS_BY_CHOICE } from './chosen.ts'
 import { ATTACKS_ON_COORDINATORS } from './coordinators.ts'
 import { ATTACKS_BY_CROWDS } from './crowds.ts'
 import { ATTACKS_ON_THE_DISK } from './disk.ts'
+import { ATTACKS_ON_ENDINGS } from './endings.ts'
 import { ATTACKS_ON_A_FULL_DISK } from './full-disk.ts'
 import { ATTACKS_ON_GROUPS } from './groups.ts'
 import { ATTACKS_BY_HOLDING } from './holding.ts'
@@ -37,4 +38,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_ON_A_FULL_DISK,
   ...ATTACKS_ON_A_MOUNT,
   ...ATTACKS_BY_PIECES,
+  ...ATTACKS_ON_ENDINGS,
 ]

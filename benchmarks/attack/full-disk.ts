@@ -29,7 +29,7 @@ const STORAGE_ERROR = ERROR_CODES.KAFKA_STORAGE_ERROR
 const DELETE_RECORDS = { request: DELETE_RECORDS_REQUEST, response: DELETE_RECORDS_RESPONSE }
 
 /** Leaves no byte on the disk of an attack with `diskMb`. @returns what frees it */
-function fillDisk(root: string): () => void {
+export function fillDisk(root: string): () => void {
   const path = join(root, '../filler')
   const bytes = Buffer.alloc(1_000_000)
   assert.throws(
@@ -52,7 +52,7 @@ async function setQuotas(client: AttackClient, names: readonly string[]): Promis
 }
 
 /** @returns the error code */
-async function deleteTopic(client: AttackClient, name: string): Promise<number | undefined> {
+export async function deleteTopic(client: AttackClient, name: string): Promise<number | undefined> {
   const request = { topics: [{ name, topicId: ZERO_UUID }], topicNames: [], timeoutMs: 60_000 }
   return (await client.call(DELETE_TOPICS, 6, request))?.responses[0]?.errorCode
 }

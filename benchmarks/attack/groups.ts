@@ -39,7 +39,7 @@ export const FIRST_HEARTBEAT: ConsumerGroupHeartbeatRequest = {
 }
 
 /** A first heartbeat of `m` in `g`, unless `request` says otherwise. */
-function heartbeat(
+export function heartbeat(
   client: AttackClient,
   request: Partial<ConsumerGroupHeartbeatRequest>,
 ): Promise<ConsumerGroupHeartbeatResponse | undefined> {
@@ -78,7 +78,7 @@ async function classicGroup(
   return client
 }
 
-function staticJoin(i: number): JoinGroupRequest {
+export function staticJoin(i: number): JoinGroupRequest {
   return {
     ...{ groupId: 'g', memberId: '', groupInstanceId: `${i}`, reason: null },
     ...{ protocolType: 'consumer', protocols: subscribedTo(['wide']) },
@@ -86,7 +86,7 @@ function staticJoin(i: number): JoinGroupRequest {
   }
 }
 
-function subscribedTo(topics: readonly string[]): JoinGroupRequest['protocols'] {
+export function subscribedTo(topics: readonly string[]): JoinGroupRequest['protocols'] {
   const writer = new ProtocolWriter().int16(0).int32(topics.length)
   for (const topic of topics) writer.string(topic)
   return [{ name: 'range', metadata: Buffer.from(writer.int32(-1).view()) }]
