@@ -1,10 +1,9 @@
 import type { OffsetKey } from '../../cluster/groups/offset-store.ts'
 import { REMEMBERED_REMOVALS } from '../../cluster/metadata/state.ts'
 import { RestartableTimer } from '../clock.ts'
+import { bury, OFFSETS_AT_ONCE } from './bury.ts'
 import type { GroupTable } from './table.ts'
 
-/** Offsets that are looked at, or taken away, in one step. */
-export const OFFSETS_AT_ONCE = 1000
 /** After a partition could not be read or written. */
 const RETRY_MS = 5000
 
@@ -131,8 +130,9 @@ export class DeletedTopics {
     for (const [i, [partition, all]] of [...byPartition].entries()) {
       if (i > 0) yield
       // Another pass may have ended, and a new topic have offsets by now.
-      const hidden = all.filter(({ group, topic }) => this.hides(group, topic))
-      if (!this.#table.bury(partition, hidden)) partitions.delete(partition)
+      const isHidden = ({ topic }: OffsetKey): boolean =>
+        this.#isBehind(partition, this.#numbers.get(topic) ?? 0)
+      if (!(yield* bury(this.#table, partition, all, isHidden))) partitions.delete(partition)
     }
   }
 

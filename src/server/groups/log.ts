@@ -7,11 +7,7 @@ import { readEndTransactionMarker } from '../../records/control-record.ts'
 import type { LogRecord } from '../../records/record.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { MetadataImage } from '../../cluster/metadata/image.ts'
-import {
-  appendInBatches,
-  coordinatorAppendError,
-  coordinatorError,
-} from '../replicas/coordinator-append.ts'
+import { coordinatorAppendError, coordinatorError } from '../replicas/coordinator-append.ts'
 import type { PartitionAppends } from '../replicas/manager.ts'
 import type { Clock } from '../clock.ts'
 import { inOneGo, type Steps, type VerificationGuard } from '../../storage/index.ts'
@@ -21,8 +17,6 @@ import { coordinatorPartition } from './coordinator-partition.ts'
 export const OFFSETS_TOPIC = '__consumer_offsets'
 
 const VERIFICATION = 'transaction.partition.verification.enable'
-/** Tombstones that need not go together are written in batches of about this size. */
-const BATCH_BYTES = 262_144
 const BYTES_A_STEP = 8192
 /** Of a batch of several records, whatever the topic allows: it is appended in one step, and a small request can make it large. */
 const MOST_BYTES = 8 * 1024 * 1024
@@ -173,16 +167,6 @@ export class GroupLog {
       requireVerified: batch.isTransactional && this.#config.boolean(VERIFICATION) && guard,
     })
     return coordinatorAppendError(appended) ?? { baseOffset: appended.baseOffset }
-  }
-
-  /** Appends in as many batches as it takes; what was appended before an error stays. @returns how many records were */
-  appendEach(partition: number, records: readonly CoordinatorRecord[]): number {
-    const mostBytes = Math.min(BATCH_BYTES, this.maxBatchBytes(partition))
-    return appendInBatches(
-      records,
-      mostBytes,
-      (some) => typeof this.append(partition, some) !== 'string',
-    )
   }
 
   /**

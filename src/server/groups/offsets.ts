@@ -1,6 +1,7 @@
 import type { ErrorName } from '../../error-codes.ts'
 import type { ClassicGroup } from './classic-group.ts'
-import { OFFSETS_AT_ONCE, type DeletedTopics } from './deleted-topics.ts'
+import { bury, OFFSETS_AT_ONCE } from './bury.ts'
+import type { DeletedTopics } from './deleted-topics.ts'
 import {
   checkCommit,
   checkFetch,
@@ -381,20 +382,25 @@ export class GroupOffsets {
   }
 
   *#expireOf(group: Group): Generator<void, void, void> {
-    const partition = this.#table.log.partitionFor(group.groupId)
-    let expired: OffsetKey[] = []
-    let isSubscribed = subscriptionOf(group)
-    let looked = 0
+    const some: OffsetKey[] = []
     for (const key of this.#table.offsets.eachOf(group.groupId)) {
-      if (this.#table.find(group.groupId) !== group) return
-      if (this.#isExpired(group, key, isSubscribed)) expired.push(key)
-      if (++looked % OFFSETS_AT_ONCE > 0) continue
-      this.#table.bury(partition, expired)
-      expired = []
+      if (some.push(key) < OFFSETS_AT_ONCE) continue
+      yield* this.#expireAmong(group, some.splice(0))
+      yield
+    }
+    yield* this.#expireAmong(group, some)
+  }
+
+  *#expireAmong(group: Group, keys: readonly OffsetKey[]): Generator<void, void, void> {
+    const table = this.#table
+    const { groupId } = group
+    let isSubscribed = subscriptionOf(group)
+    const isExpired = (key: OffsetKey): boolean => this.#isExpired(group, key, isSubscribed)
+    const steps = bury(table, table.log.partitionFor(groupId), keys, isExpired)
+    while (table.find(groupId) === group && steps.next().done !== true) {
       yield
       isSubscribed = subscriptionOf(group)
     }
-    this.#table.bury(partition, expired)
   }
 
   /** Kafka: ClassicGroup.offsetExpirationCondition, OffsetMetadataManager.cleanupExpiredOffsets */

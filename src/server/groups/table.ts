@@ -21,11 +21,7 @@ import {
   loadGroup,
   offsetTombstone,
 } from './records.ts'
-import {
-  OffsetStore,
-  type OffsetKey,
-  type OffsetTransaction,
-} from '../../cluster/groups/offset-store.ts'
+import { OffsetStore, type OffsetTransaction } from '../../cluster/groups/offset-store.ts'
 import { inOneGo, type Steps } from '../../storage/index.ts'
 import { isLongName, MAX_NAME_LENGTH } from '../long-names.ts'
 import { PARTITIONS_A_SLICE, RECORDS_A_SLICE, weightOf } from './load-slices.ts'
@@ -296,13 +292,6 @@ export class GroupTable {
   finishedReading(partition: number): object | undefined {
     const loading = this.#partitions.get(partition)
     return loading?.isDone === true ? loading : undefined
-  }
-
-  /** Takes offsets of a partition away, as far as their tombstones can be written. @returns whether all are gone */
-  bury(partition: number, keys: readonly OffsetKey[]): boolean {
-    const done = this.log.appendEach(partition, keys.map(offsetTombstone))
-    for (const key of keys.slice(0, done)) this.offsets.remove(key)
-    return done === keys.length
   }
 
   /** Its tombstones have been written: forgets the group and what a share or streams group has left, not its offsets. */

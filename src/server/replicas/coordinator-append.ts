@@ -29,27 +29,38 @@ export function coordinatorAppendError({ errorCode }: AppendResult): ErrorName |
 const RECORD_BYTES = 24
 const HEADER_BYTES = 64
 
+/** How {@link appendInBatches} writes. */
+export interface Batching<Item> {
+  /** Of a batch with more than one record. */
+  readonly mostBytes: number
+  /** Asked in the step that appends it. @returns undefined for an item that needs no record any more */
+  readonly recordOf: (item: Item) => CoordinatorRecord | undefined
+  /** @returns whether to go on */
+  readonly append: (records: readonly CoordinatorRecord[], items: readonly Item[]) => boolean
+}
+
 /**
- * Appends records in as many batches as they need, until one fails.
- * @param mostBytes of a batch with more than one record
- * @param append returns whether the batch is in the log
- * @returns how many records are
+ * Appends records that need not go together. Each batch may wait for the disk, and has a step of its own.
+ * @returns false if `append` has ended it
  */
-export function appendInBatches(
-  records: readonly CoordinatorRecord[],
-  mostBytes: number,
-  append: (some: readonly CoordinatorRecord[]) => boolean,
-): number {
-  let done = 0
-  let bytes = HEADER_BYTES
-  for (const [i, { key, value }] of records.entries()) {
-    const size = RECORD_BYTES + key.length + (value?.length ?? 0)
-    if (i > done && bytes + size > mostBytes) {
-      if (!append(records.slice(done, i))) return done
-      done = i
-      bytes = HEADER_BYTES
+export function* appendInBatches<Item>(
+  items: readonly Item[],
+  { mostBytes, recordOf, append }: Batching<Item>,
+): Generator<void, boolean, void> {
+  for (let next = 0; next < items.length;) {
+    if (next > 0) yield
+    const records: CoordinatorRecord[] = []
+    const taken: Item[] = []
+    for (let bytes = HEADER_BYTES; next < items.length; next++) {
+      const item = items[next] as Item
+      const record = recordOf(item)
+      if (record === undefined) continue
+      bytes += RECORD_BYTES + record.key.length + (record.value?.length ?? 0)
+      if (records.length > 0 && bytes > mostBytes) break
+      records.push(record)
+      taken.push(item)
     }
-    bytes += size
+    if (records.length > 0 && !append(records, taken)) return false
   }
-  return done < records.length && append(records.slice(done)) ? records.length : done
+  return true
 }

@@ -35,7 +35,7 @@ import {
   type Marker,
   type WriteMarkers,
 } from './markers.ts'
-import { transactionRecord, transactionTombstone } from './records.ts'
+import { transactionRecord } from './records.ts'
 import { TransactionTable } from './table.ts'
 import {
   eachPartition,
@@ -328,26 +328,29 @@ export class TransactionCoordinator {
 
   *#removeEach(now: bigint): Generator<void, void, void> {
     const expirationMs = BigInt(this.#config.number('transactional.id.expiration.ms'))
-    let expired: { readonly partition: number; readonly ids: string[] } | undefined
+    let expired: { readonly partition: number; readonly all: Transaction[] } | undefined
     let looked = 0
     for (const [partition, transaction] of this.#table.loaded()) {
       // A write may wait for the disk, so each partition has a step of its own.
       if (++looked % IDS_AT_ONCE === 0 || (expired?.partition ?? partition) !== partition) {
-        if (expired !== undefined) this.#remove(expired.partition, expired.ids)
+        if (expired !== undefined) yield* this.#remove(expired.partition, expired.all)
         expired = undefined
         yield
       }
       if (!isExpired(transaction, now, expirationMs)) continue
-      if (!this.#isCurrent(partition, transaction)) continue
-      expired ??= { partition, ids: [] }
-      expired.ids.push(transaction.transactionalId)
+      expired ??= { partition, all: [] }
+      expired.all.push(transaction)
     }
-    if (expired !== undefined) this.#remove(expired.partition, expired.ids)
+    if (expired !== undefined) yield* this.#remove(expired.partition, expired.all)
   }
 
-  #remove(partition: number, ids: readonly string[]): void {
-    const done = this.#table.log.appendTombstones(partition, ids.map(transactionTombstone))
-    for (const id of ids.slice(0, done)) this.#table.delete(partition, id)
+  #remove(partition: number, expired: readonly Transaction[]): Generator<void, void, void> {
+    return this.#table.log.appendTombstones(
+      partition,
+      expired,
+      (transaction) => this.#isCurrent(partition, transaction),
+      ({ transactionalId }) => this.#table.delete(partition, transactionalId),
+    )
   }
 
   /** @returns undefined for an id that is not known */

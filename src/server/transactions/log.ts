@@ -12,7 +12,7 @@ import {
 import type { PartitionAppends } from '../replicas/manager.ts'
 import { weightOf } from '../groups/load-slices.ts'
 import { SlicedReader, type Replay } from '../groups/sliced-reader.ts'
-import { readTransaction, type ReadTransaction } from './records.ts'
+import { readTransaction, transactionTombstone, type ReadTransaction } from './records.ts'
 import type { Transaction } from './transaction.ts'
 
 export const TRANSACTIONS_TOPIC = '__transaction_state'
@@ -20,7 +20,7 @@ export const TRANSACTIONS_TOPIC = '__transaction_state'
 /** The one type of key there is; records of others are skipped. */
 const TRANSACTION_KEY = 0
 /** Tombstones are gathered into batches of about this size. */
-const TOMBSTONE_BATCH_BYTES = 16_384
+const TOMBSTONE_BATCH_BYTES = 65_536
 
 /**
  * The partitions of `__transaction_state`: which one a transactional id belongs to, and how its records are written and
@@ -87,14 +87,25 @@ export class TransactionLog {
     return this.#append(partition, [record], spareBytes)
   }
 
-  /** Appends tombstones in as many batches as they need. @returns how many are in the log; an error ends it */
-  appendTombstones(partition: number, tombstones: readonly CoordinatorRecord[]): number {
-    const mostBytes = Math.min(TOMBSTONE_BATCH_BYTES, this.#maxBatchBytes(partition))
-    return appendInBatches(
-      tombstones,
-      mostBytes,
-      (some) => this.#append(partition, some) === undefined,
-    )
+  /**
+   * Appends tombstones, a batch in each step, until one fails.
+   * @param isDoomed asked in the step that writes
+   */
+  *appendTombstones(
+    partition: number,
+    transactions: readonly Transaction[],
+    isDoomed: (transaction: Transaction) => boolean,
+    onGone: (transaction: Transaction) => void,
+  ): Generator<void, void, void> {
+    yield* appendInBatches(transactions, {
+      mostBytes: Math.min(TOMBSTONE_BATCH_BYTES, this.#maxBatchBytes(partition)),
+      recordOf: (each) => (isDoomed(each) ? transactionTombstone(each.transactionalId) : undefined),
+      append: (records, gone) => {
+        if (this.#append(partition, records) !== undefined) return false
+        for (const each of gone) onGone(each)
+        return true
+      },
+    })
   }
 
   #append(

@@ -128,14 +128,29 @@ it('a partition that fails holds up its own groups, until it has another leader'
   expect(GROUPS.map((groupId) => committed(coordinator, groupId, 'orders'))).toEqual([7n, 7n, 7n])
 })
 
-it('tombstones come in batches that fit', () => {
+it('tombstones come in batches that fit, each in a step of its own', () => {
   const groups = new GroupHarness()
   onTestFinished(() => groups.close())
   groups.logs.updateConfig(OFFSETS_TOPIC, { 'max.message.bytes': '200' })
   for (let i = 0; i < 60; i++) expect(commit(groups.coordinator, `g${i}`, 'orders')).toBe(true)
-  Array.from(groups.coordinator.topicDeleted('orders'))
+  const append = vi.spyOn(groups.replicas, 'append')
+  const pauses = [...groups.coordinator.topicDeleted('orders')].length
+  expect([append.mock.calls.length, pauses]).toEqual([21, 20])
   groups.restart()
   for (let i = 0; i < 60; i++) expect(committed(groups.coordinator, `g${i}`, 'orders')).toBe(-1n)
+})
+
+it('a tombstone that fits no batch holds up nobody', () => {
+  const groups = new GroupHarness({ config: { 'offsets.topic.num.partitions': '1' } })
+  onTestFinished(() => groups.close())
+  const { coordinator } = groups
+  const long = 'g'.repeat(500)
+  commit(coordinator, long, 'orders')
+  groups.logs.updateConfig(OFFSETS_TOPIC, { 'max.message.bytes': '200' })
+  Array.from(coordinator.topicDeleted('orders'))
+  expect(commit(coordinator, 'a', 'orders')).toBe(true)
+  expect(committed(coordinator, long, 'orders')).toBe(-1n)
+  expect(String(groups.failures)).toContain('raise max.message.bytes')
 })
 
 it('a start takes away what an interrupted deletion has left, and nothing else', async () => {

@@ -33,3 +33,16 @@ it('ids expire in batches that fit', () => {
   made.clock.advance(8 * 86_400_000)
   expect(ids.filter((id) => made.coordinator.describe(id) !== undefined)).toEqual([])
 })
+
+it('a step expires one batch of ids, and an id that is used meanwhile stays', () => {
+  const made = withBatchesOf(300)
+  const ids = Array.from({ length: 40 }, (_, i) => `id-${i}`)
+  for (const id of ids) made.init(id)
+  made.clock.set(made.clock.now() + 8 * 86_400_000)
+  made.replicas.count = 0
+  made.coordinator.removeExpired()
+  expect(made.replicas.count).toBe(1)
+  made.init('id-30')
+  made.clock.advance(1)
+  expect(ids.filter((id) => made.coordinator.describe(id) !== undefined)).toEqual(['id-30'])
+})

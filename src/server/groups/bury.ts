@@ -1,0 +1,38 @@
+import type { OffsetKey } from '../../cluster/groups/offset-store.ts'
+import { appendInBatches } from '../replicas/coordinator-append.ts'
+import { OFFSETS_TOPIC, TOO_LARGE } from './log.ts'
+import { offsetTombstone } from './records.ts'
+import type { GroupTable } from './table.ts'
+
+/** Offsets that are looked at, or taken away, in one step. */
+export const OFFSETS_AT_ONCE = 1000
+const BATCH_BYTES = 262_144
+
+/**
+ * Takes offsets of a partition of `__consumer_offsets` away, as far as their tombstones can be written.
+ * @param isDoomed asked in the step that writes: an offset may be committed anew in a pause
+ * @returns false if the partition has refused some
+ */
+export function bury(
+  table: GroupTable,
+  partition: number,
+  keys: readonly OffsetKey[],
+  isDoomed: (key: OffsetKey) => boolean,
+): Generator<void, boolean, void> {
+  const { log, offsets } = table
+  return appendInBatches(keys, {
+    mostBytes: Math.min(BATCH_BYTES, log.maxBatchBytes(partition)),
+    recordOf: (key) => (isDoomed(key) ? offsetTombstone(key) : undefined),
+    append: (records, gone) => {
+      const appended = log.append(partition, records)
+      // Another attempt would fail, too, and hold up all that follow.
+      if (appended === TOO_LARGE && records.length === 1) {
+        const limit =
+          'the tombstone of an offset fits no batch, so the next start finds the offset again'
+        table.tellLimit(limit, `raise max.message.bytes of ${OFFSETS_TOPIC}`)
+      } else if (typeof appended === 'string') return false
+      for (const key of gone) offsets.remove(key)
+      return true
+    },
+  })
+}
