@@ -6,6 +6,8 @@ import type { GroupTable } from './table.ts'
 
 /** After a partition could not be read or written. */
 const RETRY_MS = 5000
+/** While partitions are being read: each is cleared without waiting for the others. */
+const LOADING_MS = 200
 
 type Pass = Generator<void, void, void>
 
@@ -33,16 +35,18 @@ export class DeletedTopics {
     this.#retry = new RestartableTimer(table.clock)
   }
 
-  /** Whether a group's offsets of that name are those of a deleted topic. It takes no new ones then. */
-  hides(groupId: string, topic: string): boolean {
-    const number = this.#numbers.get(topic)
-    return number !== undefined && this.#isBehind(this.#table.log.partitionFor(groupId), number)
+  /** @returns whether the group's offsets of a name are those of a deleted topic. It takes no new ones then. */
+  hiddenFrom(groupId: string): (topic: string) => boolean {
+    let partition: number | undefined
+    return (topic) =>
+      this.#numbers.has(topic) &&
+      this.#hides((partition ??= this.#table.log.partitionFor(groupId)), topic)
   }
 
   /** Hides the offsets at once. @returns steps that take them away; they wait for no other thread, so a stop can finish them */
   remove(topic: string): Pass {
     this.#add(topic)
-    return this.#pass(() => this.#lastNumber)
+    return this.#removeUpTo(this.#lastNumber)
   }
 
   /** {@link remove} in the background, for deletions that a crash may have interrupted. */
@@ -66,6 +70,10 @@ export class DeletedTopics {
     this.#numbers.set(topic, ++this.#lastNumber)
   }
 
+  #hides(partition: number, topic: string): boolean {
+    return this.#isBehind(partition, this.#numbers.get(topic) ?? 0)
+  }
+
   #isBehind(partition: number, number: number): boolean {
     return (this.#clearedUpTo.get(partition) ?? 0) < number
   }
@@ -79,13 +87,21 @@ export class DeletedTopics {
     return all.filter((partition) => this.#isBehind(partition, number))
   }
 
-  /** @param lastNumber of the deletions that it is for; asked in the first step */
-  *#pass(lastNumber: () => number): Pass {
+  *#removeUpTo(number: number): Pass {
+    const isTried = (): boolean => number <= this.#triedUpTo
+    while (!isTried() && this.#table.loadNext() && !this.#table.isUnpacking) yield
+    // One pass serves all topics that were deleted together.
+    if (!isTried()) yield* this.#pass(this.#lastNumber, RETRY_MS)
+  }
+
+  *#tryAgain(): Pass {
+    yield* this.#pass(this.#triedUpTo, this.#table.loadSlice() ? RETRY_MS : LOADING_MS)
+  }
+
+  /** Clears the partitions that are read by now. @param againMs until the next pass, if some stay behind */
+  *#pass(upTo: number, againMs: number): Pass {
     const table = this.#table
-    const upTo = lastNumber()
-    if (this.#numbers.size === 0) return
     try {
-      while (table.loadNext() && !table.isUnpacking) yield
       const readings = new Map<number, object>()
       for (const partition of this.#partitionsBehind(upTo)) {
         const reading = table.finishedReading(partition)
@@ -100,7 +116,7 @@ export class DeletedTopics {
     } finally {
       this.#triedUpTo = Math.max(this.#triedUpTo, upTo)
       this.#forgetCleared()
-      this.#tryLater(RETRY_MS)
+      this.#tryLater(againMs)
     }
   }
 
@@ -130,8 +146,7 @@ export class DeletedTopics {
     for (const [i, [partition, all]] of [...byPartition].entries()) {
       if (i > 0) yield
       // Another pass may have ended, and a new topic have offsets by now.
-      const isHidden = ({ topic }: OffsetKey): boolean =>
-        this.#isBehind(partition, this.#numbers.get(topic) ?? 0)
+      const isHidden = ({ topic }: OffsetKey): boolean => this.#hides(partition, topic)
       if (!(yield* bury(this.#table, partition, all, isHidden))) partitions.delete(partition)
     }
   }
@@ -150,7 +165,7 @@ export class DeletedTopics {
 
   #tryLater(delayMs: number): void {
     if (this.#numbers.size === 0 || this.#retry.isRunning || this.#table.isClosed) return
-    const steps = this.#pass(() => this.#triedUpTo)
+    const steps = this.#tryAgain()
     const next = (): void => {
       if (steps.next().done !== true) this.#retry.start(0, next)
     }

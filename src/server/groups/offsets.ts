@@ -207,13 +207,14 @@ export class GroupOffsets {
   *#write(commit: Commit, check: () => Group | ErrorName): Steps<ErrorName | readonly ErrorName[]> {
     const { groupId, producer } = commit
     const { metadataMaxChars } = this.#settings
+    const isHidden = this.#deleted.hiddenFrom(groupId)
     let offsets = commit.offsets.filter(({ metadata }) => metadata.length <= metadataMaxChars)
     for (let attempt = 0; attempt < MOST_ATTEMPTS; attempt++) {
       const encoded = { ...commit, offsets }
       const batch = yield* this.#encode(encoded)
       const group = check()
       if (typeof group === 'string') return group
-      if (commit.offsets.some(({ topic }) => this.#deleted.hides(groupId, topic))) break
+      if (commit.offsets.some(({ topic }) => isHidden(topic))) break
       const coordinatorPartition = this.#table.log.partitionFor(groupId)
       const transaction = producer && { producerId: producer.producerId, coordinatorPartition }
       if (transaction !== undefined && this.#overlapsTooMuch(commit, transaction)) break
@@ -297,13 +298,14 @@ export class GroupOffsets {
     if (typeof group === 'string') return group
     const error = checkFetch(group, member)
     if (error !== undefined) return error
+    const isHidden = this.#deleted.hiddenFrom(groupId)
     const isKnown = group !== undefined
     const one = (topic: string, partition: number, topicId = ZERO_UUID): FetchedOffset => {
       const key = { group: groupId, topic, partition }
       if (isKnown && requireStable && offsets.isPending(key)) {
         return fetched(topic, partition, undefined, 'UNSTABLE_OFFSET_COMMIT')
       }
-      const found = isKnown && !this.#deleted.hides(groupId, topic) ? offsets.get(key) : undefined
+      const found = isKnown && !isHidden(topic) ? offsets.get(key) : undefined
       return fetched(topic, partition, isOfAnother(found?.topicId, topicId) ? undefined : found)
     }
     if (wanted !== undefined)
@@ -313,7 +315,7 @@ export class GroupOffsets {
     // They may be 100,000, and are those of one moment: none is looked up again without a reason.
     const mayBeUnstable = requireStable && offsets.hasPending(groupId)
     for (const [topic, partitions] of offsets.ofGroup(groupId)) {
-      if (this.#deleted.hides(groupId, topic)) continue
+      if (isHidden(topic)) continue
       partitions.forEach((committed, partition) =>
         all.push(mayBeUnstable ? one(topic, partition) : fetched(topic, partition, committed)),
       )
@@ -325,12 +327,11 @@ export class GroupOffsets {
   *each(groupId: string): Generator<FetchedOffset, void, void> {
     if (this.#table.refusal(groupId) !== undefined) return
     if (this.#table.find(groupId) === undefined) return
+    const isHidden = this.#deleted.hiddenFrom(groupId)
     const topics = this.#table.offsets.ofGroup(groupId)
     for (const topic of [...topics.keys()]) {
       for (const partition of [...(topics.get(topic)?.keys() ?? [])]) {
-        const committed = this.#deleted.hides(groupId, topic)
-          ? undefined
-          : topics.get(topic)?.get(partition)
+        const committed = isHidden(topic) ? undefined : topics.get(topic)?.get(partition)
         if (committed !== undefined) yield fetched(topic, partition, committed)
       }
     }

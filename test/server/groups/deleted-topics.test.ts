@@ -4,6 +4,7 @@ import { ZERO_UUID } from '../../../src/bytes/uuid.ts'
 import { ERROR_CODES } from '../../../src/error-codes.ts'
 import type { GroupCoordinator } from '../../../src/server/groups/coordinator.ts'
 import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
+import { SlicedReader } from '../../../src/server/groups/sliced-reader.ts'
 import { inOneGo } from '../../../src/storage/index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
@@ -151,6 +152,40 @@ it('a tombstone that fits no batch holds up nobody', () => {
   expect(commit(coordinator, 'a', 'orders')).toBe(true)
   expect(committed(coordinator, long, 'orders')).toBe(-1n)
   expect(String(groups.failures)).toContain('raise max.message.bytes')
+})
+
+it('topics that are deleted together try a failing partition once', () => {
+  const groups = new FailingGroups()
+  onTestFinished(() => groups.close())
+  const { coordinator } = groups
+  for (const topic of TOPICS) commit(coordinator, 'a', topic)
+  groups.faults.set(coordinator.partitionFor('a'), 'full')
+  const append = vi.spyOn(groups.replicas, 'append')
+  for (const steps of TOPICS.map((topic) => coordinator.topicDeleted(topic))) Array.from(steps)
+  expect(append).toHaveBeenCalledOnce()
+})
+
+it('a start clears a partition while others are still being read', () => {
+  const groups = new GroupHarness()
+  onTestFinished(() => groups.close())
+  commit(groups.coordinator, 'a', 'orders')
+  groups.restart()
+  const { coordinator, clock } = groups
+  expect(committed(coordinator, 'a', 'orders')).toBe(7n)
+  // Each slice takes a while, and none is the last.
+  const read = vi.spyOn(SlicedReader.prototype, 'read').mockImplementation(() => {
+    clock.set(clock.now() + 10)
+    return false
+  })
+  onTestFinished(() => read.mockRestore())
+  coordinator.start(['orders'])
+  clock.advance(1000)
+  expect(committed(coordinator, 'a', 'orders')).toBe(-1n)
+  expect(GROUPS.map((groupId) => commit(coordinator, groupId, 'orders'))).toEqual([
+    true,
+    false,
+    false,
+  ])
 })
 
 it('a start takes away what an interrupted deletion has left, and nothing else', async () => {

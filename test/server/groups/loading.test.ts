@@ -87,6 +87,9 @@ it('the deletion of a topic does not wait for that thread, so a stop can finish 
   const steps = coordinator.topicDeleted('orders')[Symbol.iterator]()
   for (let i = 0; i < 100; i++) steps.next()
   expect(steps.next().done).toBe(true)
+  // The loader asks again and again while the thread works, so time has to pass.
+  const after = clock.after.bind(clock)
+  clock.after = (delayMs, run) => after(Math.max(delayMs, 10), run)
   const later = (): unknown => {
     clock.advance(5000)
     return groups.logs.logs.get(`${OFFSETS_TOPIC}-${coordinator.partitionFor('g')}`)?.log
