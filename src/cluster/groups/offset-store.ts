@@ -368,8 +368,15 @@ export class OffsetStore {
   }
 
   hasPending(group: string): boolean {
+    return this.pendingOfGroup(group) !== undefined
+  }
+
+  /** The partitions whose offsets an open transaction may change, by topic. */
+  pendingOfGroup(
+    group: string,
+  ): ReadonlyMap<string, Pick<ReadonlySet<number>, 'keys'>> | undefined {
     this.#settle(group)
-    return this.#transactions.groups.has(group)
+    return this.#transactions.groups.get(group)
   }
 
   /** All that a group has, committed or pending. */

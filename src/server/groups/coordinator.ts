@@ -446,13 +446,19 @@ export class GroupCoordinator {
   }
 
   /** @param member names itself and its epoch, if it is one of a consumer group */
-  fetchOffsets(
+  fetchOffsetsInSteps(
     groupId: string,
     wanted: OffsetQuery['wanted'],
     requireStable: boolean,
     member: Pick<OffsetQuery, 'memberId' | 'memberEpoch'> = ANYBODY,
-  ): ErrorName | readonly FetchedOffset[] {
+  ): Steps<ErrorName | readonly FetchedOffset[]> {
     return this.#offsets.fetch({ groupId, wanted, requireStable, ...member })
+  }
+
+  fetchOffsets(
+    ...query: Parameters<GroupCoordinator['fetchOffsetsInSteps']>
+  ): ErrorName | readonly FetchedOffset[] {
+    return inOneGo(this.fetchOffsetsInSteps(...query))
   }
 
   /** All offsets of a group, for a reader that pauses. */

@@ -286,13 +286,13 @@ export class GroupOffsets {
     return errors
   }
 
-  /** @returns an error for the whole, else the offsets that are wanted */
-  fetch({
+  /** @returns an error for the whole, else the offsets that are wanted, as they are in the first step */
+  *fetch({
     groupId,
     wanted,
     requireStable,
     ...member
-  }: OffsetQuery): ErrorName | readonly FetchedOffset[] {
+  }: OffsetQuery): Steps<ErrorName | readonly FetchedOffset[]> {
     const { offsets } = this.#table
     const group = this.#table.refusal(groupId) ?? this.#table.find(groupId)
     if (typeof group === 'string') return group
@@ -311,16 +311,17 @@ export class GroupOffsets {
     if (wanted !== undefined)
       return wanted.map((each) => one(each.topic, each.partition, each.topicId))
     if (!isKnown) return []
-    const all: FetchedOffset[] = []
-    // They may be 100,000, and are those of one moment: none is looked up again without a reason.
-    const mayBeUnstable = requireStable && offsets.hasPending(groupId)
-    for (const [topic, partitions] of offsets.ofGroup(groupId)) {
-      if (isHidden(topic)) continue
-      partitions.forEach((committed, partition) =>
-        all.push(mayBeUnstable ? one(topic, partition) : fetched(topic, partition, committed)),
-      )
-    }
-    return all
+    const pending = requireStable ? offsets.pendingOfGroup(groupId) : undefined
+    // They may be a million, so this step makes no object for each.
+    const copies = [...offsets.ofGroup(groupId)]
+      .filter(([topic]) => !isHidden(topic))
+      .map(([topic, byPartition]) => ({
+        topic,
+        partitions: [...byPartition.keys()],
+        values: [...byPartition.values()],
+        unstable: [...(pending?.get(topic)?.keys() ?? [])],
+      }))
+    return yield* mapInSteps(eachCopied(copies), (each) => each)
   }
 
   /** All offsets of a group, each as it is when its turn has come. None is there twice. */
@@ -421,6 +422,25 @@ export class GroupOffsets {
     const now = BigInt(this.#table.clock.now())
     if (committed.expireTimestamp !== -1n) return now >= committed.expireTimestamp
     return now - since >= BigInt(this.#settings.retentionMs)
+  }
+}
+
+/** A group's offsets of a topic at one moment. */
+interface CopiedOffsets {
+  readonly topic: string
+  readonly partitions: readonly number[]
+  readonly values: readonly CommittedOffset[]
+  readonly unstable: readonly number[]
+}
+
+function* eachCopied(copies: readonly CopiedOffsets[]): Generator<FetchedOffset, void, void> {
+  for (const { topic, partitions, values, unstable } of copies) {
+    const refused = new Set(unstable)
+    for (const [i, partition] of partitions.entries()) {
+      yield refused.has(partition)
+        ? fetched(topic, partition, undefined, 'UNSTABLE_OFFSET_COMMIT')
+        : fetched(topic, partition, values[i])
+    }
   }
 }
 

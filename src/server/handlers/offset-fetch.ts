@@ -62,7 +62,7 @@ export function offsetFetchHandler({ groups, metadata }: BrokerServices): ApiHan
     yield
     // The offsets of a group are those of one moment.
     const fetched = rights.may('describe', 'group', groupId)
-      ? groups.fetchOffsets(groupId, wanted && visible, requireStable, options.member)
+      ? yield* groups.fetchOffsetsInSteps(groupId, wanted && visible, requireStable, options.member)
       : 'GROUP_AUTHORIZATION_FAILED'
     yield
     if (typeof fetched !== 'string') {

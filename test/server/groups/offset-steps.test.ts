@@ -276,3 +276,18 @@ it.each(['delete', 'deleteOffsets'] as const)(
     expectOffsets(groups, 500)
   },
 )
+
+it('all offsets of a group are answered in steps, as they were in the first', () => {
+  const { coordinator } = harness()
+  const producer = { producerId: 5n, producerEpoch: 0 }
+  for (const topic of ['orders', 'pay']) inOneGo(coordinator.commitOffsets(request(1500, topic)))
+  inOneGo(coordinator.commitTransactionalOffsets({ ...request(1, 'pay'), ...producer }))
+  const before = coordinator.fetchOffsets('g', undefined, true)
+  expect(before.slice(1499, 1502)).toMatchObject([
+    { topic: 'orders', partition: 1499, offset: 7n },
+    { topic: 'pay', partition: 0, offset: -1n, error: 'UNSTABLE_OFFSET_COMMIT' },
+    { topic: 'pay', partition: 1, offset: 7n },
+  ])
+  const steps = coordinator.fetchOffsetsInSteps('g', undefined, true)
+  expect(interrupted(steps, () => [...coordinator.topicDeleted('pay')])).toEqual(before)
+})
