@@ -195,7 +195,7 @@ export class GroupCoordinator {
   #scheduleExpiry(): void {
     this.#expiry.start(this.#config.number('offsets.retention.check.interval.ms'), () => {
       this.#scheduleExpiry()
-      if (!this.#table.loadSlice()) return
+      if (this.#nextExpiry.isRunning || !this.#table.loadSlice()) return
       const steps = this.#offsets.expire()
       const next = (): void => {
         if (steps.next().done !== true) this.#nextExpiry.start(0, next)

@@ -291,3 +291,16 @@ it('all offsets of a group are answered in steps, as they were in the first', ()
   const steps = coordinator.fetchOffsetsInSteps('g', undefined, true)
   expect(interrupted(steps, () => [...coordinator.topicDeleted('pay')])).toEqual(before)
 })
+
+it('an expiry that takes longer than its interval comes to the last group', () => {
+  const { coordinator, clock } = harness()
+  for (let i = 0; i < 20; i++)
+    inOneGo(coordinator.commitOffsets({ ...request(1), groupId: `g${i}` }))
+  inOneGo(coordinator.commitOffsets({ ...request(1), retentionMs: 1n }))
+  // Each step waits a minute for its turn.
+  const after = clock.after.bind(clock)
+  clock.after = (delayMs, run) => after(Math.max(delayMs, 60_000), run)
+  coordinator.start()
+  clock.advance(3_600_000)
+  expect(coordinator.fetchOffsets('g', undefined, false)).toEqual([])
+})
