@@ -281,8 +281,8 @@ function prepareWithBump(
  * The coordinator aborts an open transaction itself, because another producer begins or its time is over. The epoch rises,
  * so the old producer is fenced.
  *
- * An exhausted epoch gets the next producer id, as in Kafka 4.4. Kafka 4.1 hands the last epoch to a producer that aborts, too, and
- * cannot fence it again.
+ * An exhausted epoch gets the next producer id, as in Kafka 4.4. Otherwise a producer that aborts, too, would get the last
+ * epoch, which no fence can raise.
  * @param level of `transaction.version`
  */
 export function fence(
