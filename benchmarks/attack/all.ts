@@ -4,6 +4,7 @@ import { ATTACKS_IN_THE_BACKGROUND } from './background.ts'
 import { ATTACKS_BY_CHOICE } from './chosen.ts'
 import { ATTACKS_ON_COORDINATORS } from './coordinators.ts'
 import { ATTACKS_BY_CROWDS } from './crowds.ts'
+import { ATTACKS_BY_DELETIONS } from './deletions.ts'
 import { ATTACKS_ON_THE_DISK } from './disk.ts'
 import { ATTACKS_ON_ENDINGS } from './endings.ts'
 import { ATTACKS_ON_A_FULL_DISK } from './full-disk.ts'
@@ -39,4 +40,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_ON_A_MOUNT,
   ...ATTACKS_BY_PIECES,
   ...ATTACKS_ON_ENDINGS,
+  ...ATTACKS_BY_DELETIONS,
 ]

@@ -40,7 +40,7 @@ import {
 const PARTITIONS = 10_000
 
 /** The controllers change something when the attacker has created the topic `go`. */
-function onGo(controller: MiniController, change: () => void): void {
+export function onGo(controller: MiniController, change: () => void): void {
   const timer = setInterval(() => {
     if (!controller.creations.some(({ name }) => name === 'go')) return
     clearInterval(timer)
@@ -48,7 +48,7 @@ function onGo(controller: MiniController, change: () => void): void {
   }, 50).unref()
 }
 
-async function go(port: number): Promise<string> {
+export async function go(port: number): Promise<string> {
   await createTopics(port, ['go'])
   await sleep(8000)
   return 'done'
