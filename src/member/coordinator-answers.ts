@@ -87,9 +87,14 @@ interface CoordinatorRequest {
   readonly transactionalIds?: readonly string[]
 }
 
-function groupsOf({ groupId, groupsNames = [], groups = [] }: CoordinatorRequest): string[] {
-  const ids = [groupId ?? '', ...groupsNames, ...groups.map((group) => group.groupId)]
-  return ids.filter((id) => id !== '')
+/** A group that only commits may have the empty id. That is also what `groupId` is in versions that have `groups` instead. */
+export function groupsOf({
+  groupId,
+  groupsNames = [],
+  groups = [],
+}: CoordinatorRequest): readonly string[] {
+  if (groups.length > 0) return groups.map((group) => group.groupId)
+  return groupId === undefined ? groupsNames : [groupId]
 }
 
 function transactionalIdsOf(request: CoordinatorRequest): string[] {
