@@ -74,7 +74,8 @@ it('an expression is not called invalid because many others wait', async () => {
 it('costly expressions that take all places leave plain ones theirs', async () => {
   const busy = new TopicPatterns()
   const waiting = Array.from({ length: 20 }, () => busy.check('a{2}'))
-  await expect(busy.check('\\pL')).rejects.toMatchObject({ code: 'COORDINATOR_LOAD_IN_PROGRESS' })
+  for (const costly of ['\\pL', '(?i)[B-\u{1e942}]'])
+    await expect(busy.check(costly)).rejects.toMatchObject({ code: 'COORDINATOR_LOAD_IN_PROGRESS' })
   const plain = Array.from({ length: 25 }, () => busy.check('orders-.*'))
   expect(new Set(await Promise.all([...plain, ...waiting]))).toEqual(new Set([undefined]))
   busy.close()

@@ -60,8 +60,8 @@ const MAX_LENGTH = 16_000
 /** More are refused: each may take its whole time. */
 const MAX_WAITING = 20
 const MAX_SLOW = 5
-/** Without counted repetitions and classes of Unicode, an expression so short is compiled in no time. */
-const PLAIN = /^(?![^]*(?:\{|\\[pP]))[^]{0,256}$/
+/** Without counted repetitions and without Unicode, an expression so short is compiled in no time. */
+const PLAIN = /^(?![^]*(?:\{|\\[pP]))[ -~]{0,256}$/
 
 /**
  * Regular expressions with the meaning that Kafka gives them (RE2), in threads of their own: however long one takes, the
