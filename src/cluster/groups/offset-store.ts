@@ -114,6 +114,13 @@ class OffsetMap<Value> {
   }
 }
 
+/** See {@link OffsetStore.copyOf}. */
+interface CopiedOffsets {
+  readonly topics: readonly string[]
+  readonly partitions: Int32Array
+  readonly values: readonly (CommittedOffset | undefined)[]
+}
+
 /** What a transaction has written. */
 class PendingOffsets extends OffsetMap<CommittedOffset> {
   /** Those that were replaced or removed count, too. */
@@ -268,10 +275,10 @@ export class OffsetStore {
     return true
   }
 
-  /** Does the work that transactions which have ended by now have left for a group. Anything may happen in its pauses. */
+  /** Does the work that ended transactions have left for a group, also those that end in its pauses. */
   *settleInSteps(group: string): Generator<undefined, void, void> {
     let count = 0
-    for (const offsets of [...this.#ended.keys()]) {
+    for (const offsets of this.#ended.keys()) {
       for (const key of offsets.keysOf(group)) {
         this.#settleOne(offsets, key)
         if (++count % SETTLED_AT_ONCE === 0) yield
@@ -368,15 +375,33 @@ export class OffsetStore {
   }
 
   hasPending(group: string): boolean {
-    return this.pendingOfGroup(group) !== undefined
+    this.#settle(group)
+    return this.#transactions.groups.has(group)
   }
 
-  /** The partitions whose offsets an open transaction may change, by topic. */
-  pendingOfGroup(
-    group: string,
-  ): ReadonlyMap<string, Pick<ReadonlySet<number>, 'keys'>> | undefined {
-    this.#settle(group)
-    return this.#transactions.groups.get(group)
+  /**
+   * What a group has committed, in three lists of the same length. It may be a million, so no object is made for each.
+   * @param isStable leaves the value undefined if an open transaction may change it
+   */
+  copyOf(group: string, isLeftOut: (topic: string) => boolean, isStable: boolean): CopiedOffsets {
+    const all = this.ofGroup(group)
+    const pending = isStable ? this.#transactions.groups.get(group) : undefined
+    let count = 0
+    all.forEach(({ size }, topic) => (count += isLeftOut(topic) ? 0 : size))
+    const topics = new Array<string>(count)
+    const partitions = new Int32Array(count)
+    const values = new Array<CommittedOffset | undefined>(count)
+    let i = 0
+    all.forEach((byPartition, topic) => {
+      if (isLeftOut(topic)) return
+      const unstable = pending?.get(topic)
+      byPartition.forEach((value, partition) => {
+        topics[i] = topic
+        partitions[i] = partition
+        values[i++] = unstable?.get(partition) === undefined ? value : undefined
+      })
+    })
+    return { topics, partitions, values }
   }
 
   /** All that a group has, committed or pending. */

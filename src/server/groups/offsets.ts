@@ -311,17 +311,15 @@ export class GroupOffsets {
     if (wanted !== undefined)
       return wanted.map((each) => one(each.topic, each.partition, each.topicId))
     if (!isKnown) return []
-    const pending = requireStable ? offsets.pendingOfGroup(groupId) : undefined
-    // They may be a million, so this step makes no object for each.
-    const copies = [...offsets.ofGroup(groupId)]
-      .filter(([topic]) => !isHidden(topic))
-      .map(([topic, byPartition]) => ({
-        topic,
-        partitions: [...byPartition.keys()],
-        values: [...byPartition.values()],
-        unstable: [...(pending?.get(topic)?.keys() ?? [])],
-      }))
-    return yield* mapInSteps(eachCopied(copies), (each) => each)
+    const { topics, partitions, values } = offsets.copyOf(groupId, isHidden, requireStable)
+    return yield* mapInSteps(values.entries(), ([i, value]) =>
+      fetched(
+        topics[i] ?? '',
+        partitions[i] ?? -1,
+        value,
+        value ? 'NONE' : 'UNSTABLE_OFFSET_COMMIT',
+      ),
+    )
   }
 
   /** All offsets of a group, each as it is when its turn has come. None is there twice. */
@@ -375,7 +373,9 @@ export class GroupOffsets {
     for (const group of this.#table.all()) {
       yield
       const { groupId } = group
+      yield* offsets.settleInSteps(groupId)
       yield* this.#expireOf(group)
+      yield* offsets.settleInSteps(groupId)
       // It may be gone since the first step.
       if (this.#table.find(groupId) !== group || group.state !== 'Empty') continue
       if (offsets.ofGroup(groupId).size > 0 || offsets.hasPending(groupId)) continue
@@ -422,25 +422,6 @@ export class GroupOffsets {
     const now = BigInt(this.#table.clock.now())
     if (committed.expireTimestamp !== -1n) return now >= committed.expireTimestamp
     return now - since >= BigInt(this.#settings.retentionMs)
-  }
-}
-
-/** A group's offsets of a topic at one moment. */
-interface CopiedOffsets {
-  readonly topic: string
-  readonly partitions: readonly number[]
-  readonly values: readonly CommittedOffset[]
-  readonly unstable: readonly number[]
-}
-
-function* eachCopied(copies: readonly CopiedOffsets[]): Generator<FetchedOffset, void, void> {
-  for (const { topic, partitions, values, unstable } of copies) {
-    const refused = new Set(unstable)
-    for (const [i, partition] of partitions.entries()) {
-      yield refused.has(partition)
-        ? fetched(topic, partition, undefined, 'UNSTABLE_OFFSET_COMMIT')
-        : fetched(topic, partition, values[i])
-    }
   }
 }
 

@@ -20,7 +20,7 @@ import type { Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from './broker-services.ts'
 import type { FetchedOffset } from '../groups/offsets.ts'
 import type { Steps } from '../../storage/index.ts'
-import { eachInSteps, filterInSteps, splitInSteps } from '../steps.ts'
+import { eachInSteps, filterInSteps, mapInSteps, splitInSteps } from '../steps.ts'
 import type { RequestContext } from '../network/request-context.ts'
 
 /** First version with an error for the whole group. */
@@ -58,8 +58,8 @@ export function offsetFetchHandler({ groups, metadata }: BrokerServices): ApiHan
       partitionIndexes.map((partition) => ({ topic: name, topicId, partition })),
     )
     const [visible, hidden] = yield* splitInSteps(wanted ?? [], isVisible)
-    if (wanted === undefined || wanted.length > MANY_ELEMENTS) yield* groups.settleOffsets(groupId)
     yield
+    if (wanted === undefined || wanted.length > MANY_ELEMENTS) yield* groups.settleOffsets(groupId)
     // The offsets of a group are those of one moment.
     const fetched = rights.may('describe', 'group', groupId)
       ? yield* groups.fetchOffsetsInSteps(groupId, wanted && visible, requireStable, options.member)
@@ -94,9 +94,10 @@ export function offsetFetchHandler({ groups, metadata }: BrokerServices): ApiHan
     if (fetched.error !== 'NONE') {
       return { groupId, topics: [], errorCode: ERROR_CODES[fetched.error] }
     }
-    const found = fetched.topics.flatMap(({ name, partitions }) => {
+    const found: OffsetFetchResponseGroup['topics'][number][] = []
+    yield* eachInSteps(fetched.topics, ({ name, partitions }) => {
       const topicId = image.topics.get(name)?.topicId
-      return topicId === undefined ? [] : [{ topicId, partitions }]
+      if (topicId !== undefined) found.push({ topicId, partitions })
     })
     const unknown = (topics ?? []).filter(({ topicId }) => !image.topicsById.has(topicId))
     return {
@@ -181,5 +182,5 @@ function* byTopic(
       ...(apiVersion >= LEADER_EPOCH_VERSION && { committedLeaderEpoch: each.leaderEpoch }),
     })
   })
-  return Array.from(topics, ([name, partitions]) => ({ name, partitions }))
+  return yield* mapInSteps(topics, ([name, partitions]) => ({ name, partitions }))
 }

@@ -304,3 +304,20 @@ it('an expiry that takes longer than its interval comes to the last group', () =
   clock.advance(3_600_000)
   expect(coordinator.fetchOffsets('g', undefined, false)).toEqual([])
 })
+
+it('a transaction that ends while another is settled is settled in steps, too', () => {
+  const { coordinator } = harness()
+  const transact = (producerId: bigint): void => {
+    inOneGo(
+      coordinator.commitTransactionalOffsets({
+        ...request(1000, `t${producerId}`),
+        producerId,
+        producerEpoch: 0,
+      }),
+    )
+    coordinator.transactionEnded(coordinator.partitionFor('g'), producerId, 'COMMIT')
+  }
+  transact(1n)
+  interrupted(coordinator.settleOffsets('g'), () => transact(2n))
+  expect([...coordinator.settleOffsets('g')]).toEqual([])
+})
