@@ -29,7 +29,10 @@ export function bury(
       if (appended === TOO_LARGE && records.length === 1) {
         const limit =
           'the tombstone of an offset fits no batch, so the next start finds the offset again'
-        table.tellLimit(limit, `raise max.message.bytes of ${OFFSETS_TOPIC}`)
+        table.tellLimit(
+          limit,
+          `raise max.message.bytes of ${OFFSETS_TOPIC}, and restart before a new topic gets the name`,
+        )
       } else if (typeof appended === 'string') return false
       for (const key of gone) offsets.remove(key)
       return true
