@@ -14,6 +14,7 @@ import { ATTACKS_AT_LIMITS } from './limits.ts'
 import { ATTACKS_BY_NUMBER } from './many.ts'
 import { ATTACKS_ON_A_MOUNT } from './read-only.ts'
 import { ATTACKS_BY_PIECES, ATTACKS_BY_REQUESTS } from './requests.ts'
+import { ATTACKS_BY_SCALE } from './scale.ts'
 import { ATTACKS_BY_SETTINGS } from './settings.ts'
 import { ATTACKS_BY_TEXTS } from './texts.ts'
 import { ATTACKS_BY_TLS } from './tls.ts'
@@ -41,4 +42,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_PIECES,
   ...ATTACKS_ON_ENDINGS,
   ...ATTACKS_BY_DELETIONS,
+  ...ATTACKS_BY_SCALE,
 ]

@@ -20,11 +20,11 @@ import { go, onGo } from './wide.ts'
 const OFFSETS = '__consumer_offsets'
 const LONG_ID = '€'.repeat(1024)
 
-function topicsOf(names: readonly string[], count: number): ReturnType<typeof offsetsOf> {
+export function topicsOf(names: readonly string[], count: number): ReturnType<typeof offsetsOf> {
   return names.flatMap((name) => offsetsOf(range(count)).map((topic) => ({ ...topic, name })))
 }
 
-async function commit(
+export async function commit(
   client: AttackClient,
   groupId: string,
   names: readonly string[],
@@ -34,7 +34,7 @@ async function commit(
   return (await client.call(OFFSET_COMMIT, 8, request))?.topics[0]?.partitions[0]?.errorCode
 }
 
-async function remove(client: AttackClient, name: string): Promise<string> {
+export async function remove(client: AttackClient, name: string): Promise<string> {
   const answer = await client.call(DELETE_TOPICS, 5, {
     topics: [],
     topicNames: [name],
@@ -43,7 +43,7 @@ async function remove(client: AttackClient, name: string): Promise<string> {
   return `error code ${answer?.responses[0]?.errorCode}`
 }
 
-async function alterOffsetsTopic(
+export async function alterOffsetsTopic(
   client: AttackClient,
   settings: Readonly<Record<string, string>>,
 ): Promise<void> {

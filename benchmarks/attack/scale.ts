@@ -1,0 +1,176 @@
+import { strict as assert } from 'node:assert'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { ADD_OFFSETS_TO_TXN_REQUEST } from '../../src/protocol/messages/add-offsets-to-txn-request.ts'
+import { ADD_OFFSETS_TO_TXN_RESPONSE } from '../../src/protocol/messages/add-offsets-to-txn-response.ts'
+import type { MiniController } from '../../test/support/kafka/mini-controller.ts'
+import { type Attack, connectAll, createTopics, range } from './attacks.ts'
+import { type AttackClient, frameOf } from './client.ts'
+import { connectToCoordinators, NEW_PRODUCER, OUTSIDER } from './coordinators.ts'
+import { alterOffsetsTopic, commit, remove, topicsOf } from './deletions.ts'
+import { END_TXN, INIT_PRODUCER_ID, OFFSET_FETCH, TXN_OFFSET_COMMIT } from './exchanges.ts'
+import { heartbeat } from './groups.ts'
+
+const OFFSETS = '__consumer_offsets'
+const LONG_ID = '€'.repeat(1024)
+const ADD_OFFSETS = { request: ADD_OFFSETS_TO_TXN_REQUEST, response: ADD_OFFSETS_TO_TXN_RESPONSE }
+/** Short and without `{` or `\p`, but each range has 125,000 characters whose cases are looked up. */
+const FOLDED = `(?i)[${'B-\u{1e942}'.repeat(60)}]`
+
+const namesOf = (count: number, length = 0): string[] =>
+  range(count).map((i) => `topic-${i}`.padStart(length, 'x'))
+
+/** This broker coordinates, and another one has the topics. */
+function withTopics(
+  count: number,
+  partitions = 1,
+  length = 0,
+): (controller: MiniController) => void {
+  return (controller) => {
+    controller.addBroker(3, 1)
+    controller.write({
+      type: 'FeatureLevelRecord',
+      value: { name: 'group.version', featureLevel: 1 },
+    })
+    for (const name of [OFFSETS, '__transaction_state']) controller.createTopic(name, [2])
+    for (const name of namesOf(count, length))
+      controller.createTopic(name, [3], undefined, partitions)
+  }
+}
+
+async function bytesOf(client: AttackClient, frame: Buffer): Promise<string> {
+  client.socket.write(frame)
+  return `${(await client.receive())?.length} bytes`
+}
+
+function allOffsets(apiVersion: number): Buffer {
+  const groups = [{ groupId: 'g', memberId: null, memberEpoch: -1, topics: null }]
+  return frameOf(OFFSET_FETCH.request, apiVersion, {
+    groupId: '',
+    topics: [],
+    groups,
+    requireStable: true,
+  })
+}
+
+/** Commits 10,000 offsets of each topic in a transaction. @returns what ends it */
+async function commitPending(
+  client: AttackClient,
+  transactionalId: string,
+  names: readonly string[],
+): Promise<() => Promise<void>> {
+  // The first one makes the broker ask for producer ids.
+  await client.call(INIT_PRODUCER_ID, 4, { ...NEW_PRODUCER, transactionalId })
+  await sleep(500)
+  const begun = await client.call(INIT_PRODUCER_ID, 4, { ...NEW_PRODUCER, transactionalId })
+  const { producerId = -1n, producerEpoch = -1 } = begun ?? {}
+  const producer = { transactionalId, producerId, producerEpoch }
+  await client.call(ADD_OFFSETS, 3, { ...producer, groupId: 'g' })
+  for (const name of names) {
+    const request = { ...producer, ...OUTSIDER, groupId: 'g', topics: topicsOf([name], 10_000) }
+    const answer = await client.call(TXN_OFFSET_COMMIT, 3, request)
+    assert.equal(answer?.topics[0]?.partitions[0]?.errorCode, 0)
+  }
+  return async () => {
+    assert.equal((await client.call(END_TXN, 3, { ...producer, committed: true }))?.errorCode, 0)
+  }
+}
+
+/** Attacks with small requests on coordinators that keep much. */
+export const ATTACKS_BY_SCALE: readonly Attack[] = [
+  {
+    name: '200 clients with short expressions that ignore case, beside one with a plain one',
+    run: async (port) => {
+      const honest = await connectToCoordinators(port)
+      const clients = await connectAll(port, 200)
+      for (const [i, client] of clients.entries())
+        void heartbeat(client, { groupId: `a${i}`, subscribedTopicRegex: FOLDED })
+      await sleep(1000)
+      for (const { socket } of clients) socket.resetAndDestroy()
+      const answer = await Promise.race([
+        heartbeat(honest, { subscribedTopicRegex: 'li.*' }),
+        sleep(15_000),
+      ])
+      assert(answer !== undefined, 'the plain one has no answer 15 s after they have left')
+      return `the plain one: error code ${answer.errorCode}`
+    },
+  },
+  {
+    name: 'OffsetFetch between the ends of two transactions with 200,000 and 400,000 offsets',
+    cluster: withTopics(60, 10_000),
+    run: async (port) => {
+      const [client, reader] = [
+        await connectToCoordinators(port),
+        await connectToCoordinators(port),
+      ]
+      const endFirst = await commitPending(client, 'a', namesOf(20))
+      const endSecond = await commitPending(client, 'b', namesOf(60).slice(20))
+      await endFirst()
+      await sleep(50)
+      const answer = bytesOf(reader, allOffsets(8))
+      await sleep(10)
+      await endSecond()
+      return answer
+    },
+  },
+  {
+    name: 'all offsets of a group with 100,000 topics',
+    cluster: withTopics(100_000),
+    run: async (port) => {
+      const client = await connectToCoordinators(port)
+      for (const names = namesOf(100_000); names.length > 0;)
+        assert.equal(await commit(client, 'g', names.splice(0, 2000)), 0)
+      return `${await bytesOf(client, allOffsets(8))}, ${await bytesOf(client, allOffsets(10))}`
+    },
+  },
+  ...[40, 249].map((length) => ({
+    name: `an expression that matches 100,000 topics with names of ${length} characters`,
+    cluster: withTopics(100_000, 1, length),
+    run: async (port: number) => {
+      const answer = await heartbeat(await connectToCoordinators(port), {
+        subscribedTopicRegex: '.*',
+      })
+      return sleep(7000, `error code ${answer?.errorCode}`)
+    },
+  })),
+  {
+    name: 'a commit of the group without an id, whose follower stays away',
+    cluster: (controller) => {
+      controller.addBroker(3, 1)
+      controller.createTopic(OFFSETS, [2, 3])
+      controller.createTopic('t', [3])
+    },
+    run: async (port) => {
+      for (const groupId of ['g', '']) {
+        const errorCode = await commit(await connectToCoordinators(port), groupId, ['t'])
+        assert(errorCode !== 0, `the commit of "${groupId}" is confirmed without the follower`)
+      }
+      return 'not confirmed'
+    },
+  },
+  {
+    name: 'an offset whose tombstone fitted no batch for a moment, and a new topic after a kill',
+    beforeKill: async (port) => {
+      await createTopics(port, [OFFSETS, 't'])
+      const client = await connectToCoordinators(port)
+      assert.equal(await commit(client, LONG_ID, ['t']), 0)
+      await alterOffsetsTopic(client, { 'max.message.bytes': '3000' })
+      await remove(client, 't')
+      await alterOffsetsTopic(client, { 'max.message.bytes': '1000000' })
+      await createTopics(port, ['t'])
+      await sleep(6000)
+    },
+    run: async (port) => {
+      const client = await connectToCoordinators(port)
+      const topics = [{ name: 't', partitionIndexes: [0] }]
+      const answer = await client.call(OFFSET_FETCH, 7, {
+        groupId: LONG_ID,
+        groups: [],
+        topics,
+        requireStable: false,
+      })
+      const offset = answer?.topics[0]?.partitions[0]?.committedOffset
+      assert(offset === -1n, `the new topic has the committed offset ${offset}`)
+      return 'the new topic has no offset'
+    },
+  },
+]
