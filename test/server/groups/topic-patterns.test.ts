@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { Worker } from 'node:worker_threads'
 import { gunzipSync } from 'node:zlib'
-import { afterAll, expect, it } from 'vitest'
+import { afterAll, expect, it, onTestFinished, vi } from 'vitest'
 import {
   TOO_MANY_MATCHES,
   TopicPatterns,
@@ -54,7 +55,7 @@ it('expressions after the first match no more than they may together', async () 
   const all = { topics: ['a', 'b'] }
   const none = { fault: TOO_MANY_MATCHES }
   const match = (topics: number, chars: number): Promise<unknown> =>
-    matcher.match(['.', '[ab]', 'a|b'], ['a', 'b'], { topics, chars })
+    matcher.match(['.', '[ab]', 'a|b'], ['a', 'b'], { topics, chars, firstChars: 2 })
   expect(await match(6, 6)).toEqual([all, all, all])
   expect(await match(5, 6)).toEqual([all, all, none])
   expect(await match(6, 1)).toEqual([all, none, none])
@@ -99,4 +100,26 @@ it('an expression that takes long does not hold up others', async () => {
   expect(await Promise.race([quick, slow])).toBe('quick')
   busy.close()
   await slow
+})
+
+it('an expression that matches too much alone leaves the others their topics', async () => {
+  const answers = await matcher.match(['.', 'b'], ['a', 'b'], {
+    topics: 9,
+    chars: 9,
+    firstChars: 1,
+  })
+  expect(answers).toEqual([{ fault: TOO_MANY_MATCHES }, { topics: ['b'] }])
+})
+
+it('many names reach the thread in pieces, and count for one question only', async () => {
+  const post = vi.spyOn(Worker.prototype, 'postMessage')
+  onTestFinished(() => post.mockRestore())
+  const topics = Array.from({ length: 6001 }, (_, i) => `${i}`)
+  const answers = await Promise.all([
+    matcher.match(['1999|[26]000'], topics),
+    matcher.match(['.'], ['a']),
+  ])
+  expect(answers.flat()).toEqual([{ topics: ['1999', '2000', '6000'] }, { topics: ['a'] }])
+  const sizes = post.mock.calls.map(([message]) => JSON.stringify(message).length)
+  expect(Math.max(...sizes)).toBeLessThan(15_000)
 })

@@ -19,6 +19,8 @@ const LEAST_INTERVAL_MS = 10_000
 const REFRESH_INTERVAL_MS = 600_000
 /** What the expressions of a group match is written in one batch, and taken over in one step. */
 const MOST_MATCHED = { topics: 20_000, chars: 1_000_000 }
+/** Of one expression, if a batch has room for them: they are one record. */
+const MOST_FIRST_CHARS = 2_000_000
 /** Of a group's expressions together. They are copied to a thread in one step, and no batch of a group has room for more. */
 const MOST_PATTERN_CHARS = 8 * 1024 * 1024
 const BACKGROUND = { lane: TURNS.lane('background') }
@@ -149,15 +151,17 @@ export class PatternResolver {
       return
     }
     const found = { version: this.#metadataOffset(), timestamp: BigInt(this.#clock.now()) }
+    const { log } = this.#table
+    const firstChars = Math.min(MOST_FIRST_CHARS, log.maxBatchBytes(log.partitionFor(groupId)))
     this.#resolving.add(groupId)
     this.#matcher
-      .match(patterns, [...this.#image().topics.keys()], MOST_MATCHED)
+      .match(patterns, [...this.#image().topics.keys()], { ...MOST_MATCHED, firstChars })
       .then(async (answers) => {
         if (answers.some((answer) => 'fault' in answer && answer.fault === TOO_MANY_MATCHES)) {
           const limit = 'the regular expressions of a group match too many topics together'
           this.#table.tellLimit(
             `${limit}, and some match no new ones`,
-            'give its consumers the same one',
+            'give its consumers the same one, or one that matches fewer',
           )
         }
         const resolved = patterns.map((pattern, i): [string, ResolvedPattern] => {

@@ -1,5 +1,6 @@
 import { createRequire } from 'node:module'
 import { Worker } from 'node:worker_threads'
+import { TURNS } from '../../network/turns.ts'
 import { GroupRefusal } from './refusal.ts'
 
 /** What the thread is asked: whether expressions are valid, and which of the topics each matches as a whole. */
@@ -9,10 +10,12 @@ interface Question {
   readonly most: MostMatched
 }
 
-/** Of all expressions together. The first that matches anything may match more. */
+/** Of all expressions together. */
 export interface MostMatched {
   readonly topics: number
   readonly chars: number
+  /** The only limit of the first that matches anything. */
+  readonly firstChars: number
 }
 
 /** The fault of an expression that would exceed {@link MostMatched}. */
@@ -20,6 +23,9 @@ export const TOO_MANY_MATCHES = 'it matches too many topics'
 
 /** For each expression why it is not valid, or what it matches. */
 export type PatternAnswer = { readonly fault: string } | { readonly topics: readonly string[] }
+
+/** As the thread says it: a fault, or the indexes of the topics. */
+type ThreadAnswer = string | readonly number[]
 
 const require = createRequire(import.meta.url)
 
@@ -31,26 +37,35 @@ const PROGRAM = `
 const { parentPort, workerData } = require('node:worker_threads')
 const { RE2JS } = require(workerData)
 parentPort.postMessage('ready')
-parentPort.on('message', ({ patterns, topics, most }) => {
+let topics = []
+parentPort.on('message', ({ someTopics, patterns, most }) => {
+  topics.push(...someTopics)
+  if (patterns === undefined) return
+  const indexes = [...topics.keys()]
   let count = 0
   let chars = 0
   let isFull = false
   parentPort.postMessage(patterns.map((pattern) => {
     try {
-      if (isFull) return { fault: '${TOO_MANY_MATCHES}' }
+      if (isFull) return '${TOO_MANY_MATCHES}'
       const compiled = RE2JS.compile(pattern)
-      const matched = topics.filter((topic) => compiled.matches(topic))
+      const matched = indexes.filter((i) => compiled.matches(topics[i]))
+      const ownChars = matched.reduce((sum, i) => sum + topics[i].length, 0)
+      if (ownChars > most.firstChars) return '${TOO_MANY_MATCHES}'
       const isFirst = count === 0
       count += matched.length
-      for (const topic of matched) chars += topic.length
+      chars += ownChars
       isFull = !isFirst && matched.length > 0 && (count > most.topics || chars > most.chars)
-      return isFull ? { fault: '${TOO_MANY_MATCHES}' } : { topics: matched }
+      return isFull ? '${TOO_MANY_MATCHES}' : matched
     } catch (error) {
-      return { fault: typeof error.getDescription === 'function' ? error.getDescription() : String(error.message) }
+      return typeof error.getDescription === 'function' ? error.getDescription() : String(error.message)
     }
   }))
+  topics = []
 })`
 
+/** Of one message to the thread, which copies them. */
+const TOPICS_AT_ONCE = 2000
 /** No expression in earnest needs a hundredth of it, even on a busy machine. */
 const LIMIT_MS = 5000
 /** Most need less than a hundredth of it. What takes longer goes on in another thread, where nobody in earnest waits. */
@@ -93,7 +108,7 @@ export class TopicPatterns {
   async match(
     patterns: readonly string[],
     topics: readonly string[],
-    most: MostMatched = { topics: Infinity, chars: Infinity },
+    most: MostMatched = { topics: Infinity, chars: Infinity, firstChars: Infinity },
   ): Promise<PatternAnswer[]> {
     const question = { patterns, topics, most }
     const isPlain = patterns.every((pattern) => PLAIN.test(pattern))
@@ -120,6 +135,12 @@ function ensureRoom(hasRoom: boolean): void {
   if (hasRoom) return
   const reason = 'Too many regular expressions are being checked.'
   throw new GroupRefusal('COORDINATOR_LOAD_IN_PROGRESS', reason)
+}
+
+function withNames(answer: ThreadAnswer, topics: readonly string[]): PatternAnswer {
+  return typeof answer === 'string'
+    ? { fault: answer }
+    : { topics: answer.map((i) => topics[i] ?? '') }
 }
 
 interface Limits {
@@ -151,6 +172,7 @@ class PatternThread {
   }
 
   #answer(question: Question, { limitMs, workMs }: Limits): Promise<PatternAnswer[] | string> {
+    const { patterns, topics, most } = question
     const worker = (this.#worker ??= this.#start())
     return new Promise((resolve) => {
       const timers: NodeJS.Timeout[] = []
@@ -164,18 +186,26 @@ class PatternThread {
       const endAfter = (ms: number): void => {
         timers.push(setTimeout(() => end('it takes too long'), ms).unref())
       }
+      let isAsked = false
       const begin = (): void => {
-        this.#isReady = true
-        if (workMs !== undefined) endAfter(workMs)
+        if (isAsked && this.#isReady && workMs !== undefined) endAfter(workMs)
       }
-      endAfter(limitMs)
-      worker.on('message', (message: PatternAnswer[] | 'ready') => {
+      const ask = (from: number): void => {
+        if (this.#worker !== worker) return
+        const someTopics = topics.slice(from, from + TOPICS_AT_ONCE)
+        isAsked = from + TOPICS_AT_ONCE >= topics.length
+        worker.postMessage(isAsked ? { someTopics, patterns, most } : { someTopics })
+        if (isAsked) endAfter(limitMs)
+        else TURNS.lane('background').wait(() => ask(from + TOPICS_AT_ONCE))
+        begin()
+      }
+      worker.on('message', (message: ThreadAnswer[] | 'ready') => {
+        this.#isReady = true
         if (message === 'ready') begin()
-        else end(message)
+        else end(message.map((answer) => withNames(answer, topics)))
       })
       worker.on('exit', () => end('it could not be checked'))
-      worker.postMessage(question)
-      if (this.#isReady) begin()
+      ask(0)
     })
   }
 
