@@ -1,6 +1,5 @@
 import type { OffsetKey } from '../../cluster/groups/offset-store.ts'
 import { appendInBatches } from '../replicas/coordinator-append.ts'
-import { OFFSETS_TOPIC, TOO_LARGE } from './log.ts'
 import { offsetTombstone } from './records.ts'
 import type { GroupTable } from './table.ts'
 
@@ -24,16 +23,7 @@ export function bury(
     mostBytes: Math.min(BATCH_BYTES, log.maxBatchBytes(partition)),
     recordOf: (key) => (isDoomed(key) ? offsetTombstone(key) : undefined),
     append: (records, gone) => {
-      const appended = log.append(partition, records)
-      // Another attempt would fail, too, and hold up all that follow.
-      if (appended === TOO_LARGE && records.length === 1) {
-        const limit =
-          'the tombstone of an offset fits no batch, so the next start finds the offset again'
-        table.tellLimit(
-          limit,
-          `raise max.message.bytes of ${OFFSETS_TOPIC}, and restart before a new topic gets the name`,
-        )
-      } else if (typeof appended === 'string') return false
+      if (typeof log.append(partition, records) === 'string') return false
       for (const key of gone) offsets.remove(key)
       return true
     },

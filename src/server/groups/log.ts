@@ -28,7 +28,9 @@ export const TOO_LARGE = coordinatorError('MESSAGE_TOO_LARGE')
 
 /** A batch that is not appended yet; undefined if nothing is to be written, or the error for the client. */
 export type GroupBatch =
-  { readonly bytes: Buffer; readonly isTransactional: boolean } | ErrorName | undefined
+  | { readonly bytes: Buffer; readonly isTransactional: boolean; readonly isLoneTombstone: boolean }
+  | ErrorName
+  | undefined
 
 /** The events of a partition's log, in order. */
 export type GroupEvent =
@@ -119,7 +121,7 @@ export class GroupLog {
 
   /**
    * Makes a batch with a record for each item, and gives up as soon as it is too large: each record has the group's id, so a small
-   * request can ask for gigabytes.
+   * request can ask for gigabytes. A lone tombstone is never too large: the log has taken its record, which was larger.
    * @param producer the records are part of its transaction
    */
   *build<Item>(
@@ -140,16 +142,19 @@ export class GroupLog {
       ...(producer !== undefined && { ...producer, isTransactional: true }),
     })
     let pauseAt = BYTES_A_STEP
+    let isLoneTombstone = false
     for (const item of items) {
-      builder.append(timestamp, recordOf(item))
-      if (builder.uncompressedSize > mostBytes) return TOO_LARGE
+      const record = recordOf(item)
+      builder.append(timestamp, record)
+      isLoneTombstone = items.length === 1 && record.value === null
+      if (builder.uncompressedSize > mostBytes && !isLoneTombstone) return TOO_LARGE
       if (builder.uncompressedSize < pauseAt) continue
       pauseAt = builder.uncompressedSize + BYTES_A_STEP
       yield
     }
     const bytes = builder.build()
     if (pauseAt > BYTES_A_STEP) yield
-    return bytes && { bytes, isTransactional: producer !== undefined }
+    return bytes && { bytes, isTransactional: producer !== undefined, isLoneTombstone }
   }
 
   /** Appends what {@link build} has made. */
@@ -164,6 +169,7 @@ export class GroupLog {
     const appended = this.#replicas.append(target, batch.bytes, {
       origin: 'coordinator',
       trustsRecords: true,
+      ignoresRecordSize: batch.isLoneTombstone,
       requireVerified: batch.isTransactional && this.#config.boolean(VERIFICATION) && guard,
     })
     return coordinatorAppendError(appended) ?? { baseOffset: appended.baseOffset }

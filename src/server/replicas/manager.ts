@@ -70,7 +70,7 @@ export interface ReadResult {
 
 type AppendOptions = Pick<
   LogAppend,
-  'origin' | 'requireVerified' | 'transactionVersion' | 'trustsRecords'
+  'origin' | 'requireVerified' | 'transactionVersion' | 'trustsRecords' | 'ignoresRecordSize'
 >
 
 interface ClientAppendOptions extends AppendOptions {
@@ -505,15 +505,16 @@ function readLog(request: ReadRequest): ReadResult {
 
 function logAppendOf(
   { leaderEpoch }: Partition,
-  { origin = 'client', requireVerified, transactionVersion, trustsRecords }: AppendOptions,
+  options: AppendOptions,
   { bounds, maxDecompressedBytes }: BatchLimits = {},
 ): Omit<LogAppend, 'bytes'> {
   return {
     leaderEpoch,
-    origin,
-    requireVerified,
-    transactionVersion,
-    trustsRecords,
+    origin: options.origin ?? 'client',
+    requireVerified: options.requireVerified,
+    transactionVersion: options.transactionVersion,
+    trustsRecords: options.trustsRecords,
+    ignoresRecordSize: options.ignoresRecordSize,
     bounds,
     maxDecompressedBytes,
   }

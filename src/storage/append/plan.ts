@@ -39,6 +39,7 @@ export interface LeaderAppendParams {
   readonly bounds?: AppendBounds | undefined
   /** See `LogAppend.trustsRecords`. */
   readonly trustsRecords?: boolean | undefined
+  readonly ignoresRecordSize?: boolean | undefined
   /** `topic-partition`. */
   readonly topicPartition: string
 }
@@ -49,7 +50,8 @@ export function planLeaderAppend(
   params: LeaderAppendParams,
 ): AppendPlan | undefined {
   const { config, origin, leaderEpoch, logEndOffset } = params
-  const maxMessageBytes = Math.min(config.maxMessageBytes, params.bounds?.batchBytes ?? Infinity)
+  const topicBytes = params.ignoresRecordSize === true ? Infinity : config.maxMessageBytes
+  const maxMessageBytes = Math.min(topicBytes, params.bounds?.batchBytes ?? Infinity)
   const analyzed = analyzeRecords(bytes, {
     origin,
     leaderEpoch,

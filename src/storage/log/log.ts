@@ -253,6 +253,7 @@ export class Log {
       maxDecompressedBytes: options.maxDecompressedBytes ?? this.#maxDecompressedBytes,
       bounds: options.bounds,
       trustsRecords: options.trustsRecords,
+      ignoresRecordSize: options.ignoresRecordSize,
       topicPartition: this.#name,
     }
   }

@@ -89,6 +89,8 @@ export interface LogAppend {
    * False by default.
    */
   readonly trustsRecords?: boolean | undefined
+  /** `max.message.bytes` does not apply. False by default. Kafka: UnifiedLog.append, ignoreRecordSize */
+  readonly ignoresRecordSize?: boolean | undefined
 }
 
 export interface ReadOptions {

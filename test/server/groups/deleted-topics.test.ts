@@ -141,7 +141,7 @@ it('tombstones come in batches that fit, each in a step of its own', () => {
   for (let i = 0; i < 60; i++) expect(committed(groups.coordinator, `g${i}`, 'orders')).toBe(-1n)
 })
 
-it('a tombstone that fits no batch holds up nobody', () => {
+it('a tombstone that fits no batch is written all the same', () => {
   const groups = new GroupHarness({ config: { 'offsets.topic.num.partitions': '1' } })
   onTestFinished(() => groups.close())
   const { coordinator } = groups
@@ -151,7 +151,9 @@ it('a tombstone that fits no batch holds up nobody', () => {
   Array.from(coordinator.topicDeleted('orders'))
   expect(commit(coordinator, 'a', 'orders')).toBe(true)
   expect(committed(coordinator, long, 'orders')).toBe(-1n)
-  expect(String(groups.failures)).toContain('raise max.message.bytes')
+  expect(commit(coordinator, long, 'orders')).toBe(false)
+  groups.restart()
+  expect(committed(groups.coordinator, long, 'orders')).toBe(-1n)
 })
 
 it('topics that are deleted together try a failing partition once', () => {
