@@ -60,7 +60,7 @@ export function addPartitionsToTxnHandler({ metadata, transactions }: BrokerServ
     const error = transactions.addPartitions(transactionalId, {
       producerId: transaction.producerId,
       producerEpoch: transaction.producerEpoch,
-      partitions: new Map(topics.map(({ name, partitions }) => [name, new Set(partitions)])),
+      partitions: byName(topics),
       clientVersion: apiVersion >= BATCH_VERSION ? 2 : 0,
     })
     return results(topics, () => fencedError(error, apiVersion))
@@ -121,6 +121,16 @@ export function addPartitionsToTxnHandler({ metadata, transactions }: BrokerServ
       )
     },
   })
+}
+
+/** A request may name a topic twice. */
+function byName(topics: readonly AddPartitionsToTxnTopic[]): Map<string, Set<number>> {
+  const all = new Map<string, Set<number>>()
+  for (const { name, partitions } of topics) {
+    const own = all.get(name) ?? new Set<number>()
+    for (const partition of partitions) all.set(name, own.add(partition))
+  }
+  return all
 }
 
 function results(
