@@ -2,12 +2,20 @@ import { strict as assert } from 'node:assert'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ADD_OFFSETS_TO_TXN_REQUEST } from '../../src/protocol/messages/add-offsets-to-txn-request.ts'
 import { ADD_OFFSETS_TO_TXN_RESPONSE } from '../../src/protocol/messages/add-offsets-to-txn-response.ts'
+import { DESCRIBE_TOPIC_PARTITIONS_REQUEST } from '../../src/protocol/messages/describe-topic-partitions-request.ts'
+import { LIST_CONFIG_RESOURCES_REQUEST } from '../../src/protocol/messages/list-config-resources-request.ts'
 import type { MiniController } from '../../test/support/kafka/mini-controller.ts'
 import { type Attack, connectAll, createTopics, range } from './attacks.ts'
 import { type AttackClient, frameOf } from './client.ts'
-import { connectToCoordinators, NEW_PRODUCER, OUTSIDER } from './coordinators.ts'
+import { ALL_TRANSACTIONS, connectToCoordinators, NEW_PRODUCER, OUTSIDER } from './coordinators.ts'
 import { alterOffsetsTopic, commit, remove, topicsOf } from './deletions.ts'
-import { END_TXN, INIT_PRODUCER_ID, OFFSET_FETCH, TXN_OFFSET_COMMIT } from './exchanges.ts'
+import {
+  END_TXN,
+  INIT_PRODUCER_ID,
+  LIST_TRANSACTIONS,
+  OFFSET_FETCH,
+  TXN_OFFSET_COMMIT,
+} from './exchanges.ts'
 import { heartbeat } from './groups.ts'
 
 const OFFSETS = '__consumer_offsets'
@@ -132,6 +140,30 @@ export const ATTACKS_BY_SCALE: readonly Attack[] = [
       return sleep(7000, `error code ${answer?.errorCode}`)
     },
   })),
+  {
+    name: 'DescribeTopicPartitions and ListConfigResources of 100,000 topics',
+    cluster: withTopics(100_000, 1, 249),
+    run: async (port) => {
+      const client = await connectToCoordinators(port)
+      const all = { topics: [], responsePartitionLimit: 2000, cursor: null }
+      const page = await bytesOf(client, frameOf(DESCRIBE_TOPIC_PARTITIONS_REQUEST, 0, all))
+      const list = frameOf(LIST_CONFIG_RESOURCES_REQUEST, 1, { resourceTypes: [] })
+      return `${page}, ${await bytesOf(client, list)}`
+    },
+  },
+  {
+    name: 'ListTransactions by 5000 clients with a costly expression',
+    run: async (port) => {
+      const first = await connectToCoordinators(port)
+      await first.call(INIT_PRODUCER_ID, 4, { ...NEW_PRODUCER, transactionalId: 'a' })
+      const request = { ...ALL_TRANSACTIONS, transactionalIdPattern: FOLDED }
+      let answered = 0
+      for (const client of await connectAll(port, 5000))
+        void client.call(LIST_TRANSACTIONS, 2, request).then(() => answered++)
+      await sleep(7000)
+      return `${answered} answered`
+    },
+  },
   {
     name: 'a commit of the group without an id, whose follower stays away',
     cluster: (controller) => {

@@ -43,7 +43,7 @@ export function describeTopicPartitionsHandler(services: BrokerServices): ApiHan
     const from = cursor?.topicName ?? ''
     const isAll = request.topics.length === 0
     const { topics } = services.metadata.image
-    const names = new Set(isAll ? topics.keys() : request.topics.map(({ name }) => name))
+    const names = isAll ? topics : new Set(request.topics.map(({ name }) => name))
     const isCursorForeign = cursor !== null && !isAll && !names.has(cursor.topicName)
     if (isCursorForeign || (cursor !== null && cursor.partitionIndex < 0)) {
       return refusedAll(request)
@@ -52,7 +52,7 @@ export function describeTopicPartitionsHandler(services: BrokerServices): ApiHan
       services.config.number('max.request.partition.size.limit'),
       request.responsePartitionLimit,
     )
-    const wanted = yield* sortInSteps(yield* filterInSteps(names, (name) => name >= from))
+    const wanted = yield* sortInSteps(yield* filterInSteps(names.keys(), (name) => name >= from))
     const isAllowed = (name: string): boolean => rights.may('describe', 'topic', name)
     const [visible, hidden] = yield* splitInSteps(wanted, isAllowed)
     const found = yield* page(services, visible, {

@@ -7,7 +7,9 @@ import {
 } from '../../protocol/messages/elect-leaders-response.ts'
 import { apiError, DEFAULT_MESSAGES, type ApiError } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { mapPartitionsInSlices } from '../network/slices.ts'
+import { inSlices, mapPartitionsInSlices } from '../network/slices.ts'
+import type { Steps } from '../../storage/index.ts'
+import { mapInSteps } from '../steps.ts'
 import { shortenedName } from '../topics/names.ts'
 import type { BrokerServices } from './broker-services.ts'
 
@@ -47,11 +49,11 @@ export function electLeadersHandler({ metadata }: BrokerServices): ApiHandler {
         replicaElectionResults,
       })
       // If all partitions are asked for, the response holds only those whose leader changed.
-      if (topicPartitions === null) {
-        return answer(
-          Array.from(metadata.image.topics.keys(), (topic) => ({ topic, partitionResult: [] })),
-        )
+      function* answerAll(): Steps<ElectLeadersResponse> {
+        const names = metadata.image.topics.keys()
+        return answer(yield* mapInSteps(names, (topic) => ({ topic, partitionResult: [] })))
       }
+      if (topicPartitions === null) return inSlices(connection, answerAll())
       return mapPartitionsInSlices(
         connection,
         topicPartitions,
