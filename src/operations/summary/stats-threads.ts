@@ -1,5 +1,6 @@
 import { Worker } from 'node:worker_threads'
 import { workerEntry } from '../../worker-entry.ts'
+import { letOthersFail } from '../failing-threads.ts'
 import type { StatsState } from './stats.ts'
 
 /** What a thread reports of its log. */
@@ -42,6 +43,10 @@ export async function sumInThreads(
   }
   try {
     await Promise.all(Array.from({ length: Math.min(threads, paths.length) }, run))
+  } catch (error) {
+    waiting.length = 0
+    await letOthersFail(workers)
+    throw error
   } finally {
     await Promise.all(workers.map((worker) => worker.terminate()))
   }

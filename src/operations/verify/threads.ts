@@ -1,6 +1,7 @@
 import { Worker } from 'node:worker_threads'
 import { diskFileSystem } from '../../storage/index.ts'
 import { messageOf } from '../../system-errors.ts'
+import { letOthersFail } from '../failing-threads.ts'
 import type {
   PartitionOutcome,
   PartitionUnit,
@@ -157,6 +158,7 @@ class VerifyPool implements VerifyAhead {
   async close(): Promise<void> {
     this.#isClosing = true
     this.done()
+    if (this.#error !== undefined) await letOthersFail(this.#workers)
     await Promise.all(this.#workers.map((worker) => worker.terminate()))
   }
 

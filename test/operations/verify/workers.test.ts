@@ -1,7 +1,8 @@
 import { cpSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { describe, expect, it } from 'vitest'
+import { Worker } from 'node:worker_threads'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { crc32c } from '../../../src/bytes/checksum.ts'
 import Verify from '../../../src/commands/verify.ts'
 import type { Finding } from '../../../src/operations/verify/finding.ts'
@@ -210,6 +211,18 @@ describe('a thread that ends early', () => {
     ['has nothing to do', '', /verify ended with status 0/],
   ])('is an error when it %s', async (_, code, message) => {
     await expect(verifiedInThreads([BROKER], { workerEntry: entry(code) })).rejects.toThrow(message)
+  })
+
+  it('leaves the others time to fail: Node aborts if one is terminated while it does', async () => {
+    const ids: number[] = []
+    const terminate = vi.spyOn(Worker.prototype, 'terminate')
+    onTestFinished(() => terminate.mockRestore())
+    terminate.mockImplementation(function (this: Worker) {
+      return Promise.resolve(ids.push(this.threadId))
+    })
+    const workerEntry = entry('throw new Error("out of luck")')
+    await expect(verifiedInThreads([BROKER], { workerEntry })).rejects.toThrow('out of luck')
+    expect(ids).toEqual([-1, -1])
   })
 
   it('does not matter if it reports that it failed: the walk does the work itself', async () => {
