@@ -278,6 +278,8 @@ export class ProtocolReader extends Reader {
     if ((count >= REMEMBERED_ELEMENTS || isAfterMuchText) && this.#elementsToPause !== Infinity) {
       return this.#longArray(count, readElement, version)
     }
+    // Most arrays have one element, and the first push would make room for 17.
+    if (count === 1) return [readElement(this, version)]
     const elements: T[] = []
     for (let i = 0; i < count; i++) elements.push(readElement(this, version))
     return elements

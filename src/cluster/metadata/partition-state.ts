@@ -25,20 +25,41 @@ const NO_RECOVERY_CHANGE = -1
 /** Of a replica whose directory nobody has recorded yet. Kafka: common/DirectoryId.java */
 const MIGRATING = ZERO_UUID
 
+const MOST_SHARED_LISTS = 10_000
+const NOTHING: readonly never[] = []
+
+/** Partitions share equal lists: each has seven, and a cluster few different ones. */
+function sharing<Item extends number | string>(): (list: readonly Item[]) => readonly Item[] {
+  const lists = new Map<string, readonly Item[]>()
+  return (list) => {
+    if (list.length === 0) return NOTHING
+    const key = list.join()
+    let shared = lists.get(key)
+    if (shared === undefined) {
+      if (lists.size >= MOST_SHARED_LISTS) lists.clear()
+      // A copy has no room to grow.
+      lists.set(key, (shared = list.slice()))
+    }
+    return shared
+  }
+}
+const sharedBrokers = sharing<number>()
+const sharedDirectories = sharing<string>()
+
 export function partitionOf(record: PartitionRecord): PartitionState {
   const { replicas } = record
   return {
-    replicas,
-    directories: directoriesOf(replicas, record.directories),
-    isr: record.isr,
-    removingReplicas: record.removingReplicas,
-    addingReplicas: record.addingReplicas,
+    replicas: sharedBrokers(replicas),
+    directories: sharedDirectories(directoriesOf(replicas, record.directories)),
+    isr: sharedBrokers(record.isr),
+    removingReplicas: sharedBrokers(record.removingReplicas),
+    addingReplicas: sharedBrokers(record.addingReplicas),
     leader: record.leader,
     leaderRecoveryState: record.leaderRecoveryState,
     leaderEpoch: record.leaderEpoch,
     partitionEpoch: record.partitionEpoch,
-    eligibleLeaderReplicas: record.eligibleLeaderReplicas ?? [],
-    lastKnownElr: record.lastKnownElr ?? [],
+    eligibleLeaderReplicas: sharedBrokers(record.eligibleLeaderReplicas ?? []),
+    lastKnownElr: sharedBrokers(record.lastKnownElr ?? []),
   }
 }
 
@@ -50,11 +71,13 @@ export function mergePartition(
   const changesLeader = record.leader !== NO_LEADER_CHANGE
   const replicas = record.replicas ?? before.replicas
   return {
-    replicas,
-    directories: directoriesOf(replicas, record.directories ?? before.directories),
-    isr: record.isr ?? before.isr,
-    removingReplicas: record.removingReplicas ?? before.removingReplicas,
-    addingReplicas: record.addingReplicas ?? before.addingReplicas,
+    replicas: sharedBrokers(replicas),
+    directories: sharedDirectories(
+      directoriesOf(replicas, record.directories ?? before.directories),
+    ),
+    isr: sharedBrokers(record.isr ?? before.isr),
+    removingReplicas: sharedBrokers(record.removingReplicas ?? before.removingReplicas),
+    addingReplicas: sharedBrokers(record.addingReplicas ?? before.addingReplicas),
     leader: changesLeader ? record.leader : before.leader,
     leaderRecoveryState:
       record.leaderRecoveryState === NO_RECOVERY_CHANGE
@@ -62,8 +85,10 @@ export function mergePartition(
         : record.leaderRecoveryState,
     leaderEpoch: before.leaderEpoch + (changesLeader ? 1 : 0),
     partitionEpoch: before.partitionEpoch + 1,
-    eligibleLeaderReplicas: record.eligibleLeaderReplicas ?? before.eligibleLeaderReplicas,
-    lastKnownElr: record.lastKnownElr ?? before.lastKnownElr,
+    eligibleLeaderReplicas: sharedBrokers(
+      record.eligibleLeaderReplicas ?? before.eligibleLeaderReplicas,
+    ),
+    lastKnownElr: sharedBrokers(record.lastKnownElr ?? before.lastKnownElr),
   }
 }
 
