@@ -1,3 +1,4 @@
+import { RECORD_BYTES } from '../replicas/coordinator-append.ts'
 import { patternOf } from './consumer/member.ts'
 import type { GroupLog } from './log.ts'
 import type { Group } from './table.ts'
@@ -8,8 +9,6 @@ const MEMBERS_AT_ONCE = 1000
 const NAMES_AT_ONCE = 10_000
 /** Or if their tombstones would not fit a batch, whose refusal would leave them all in the group; so many bytes at most. */
 const BYTES_AT_ONCE = 1_000_000
-/** Of a tombstone beside the ids in its key, generously. */
-const RECORD_BYTES = 24
 /** Of a member of a consumer group. */
 const TOMBSTONES = 3
 

@@ -26,7 +26,7 @@ export function coordinatorAppendError({ errorCode }: AppendResult): ErrorName |
 }
 
 /** Of a record beside its key and value, and of a batch beside its records, generously. */
-const RECORD_BYTES = 24
+export const RECORD_BYTES = 24
 const HEADER_BYTES = 64
 
 /** How {@link appendInBatches} writes. */
