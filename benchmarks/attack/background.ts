@@ -1,5 +1,7 @@
 import { strict as assert } from 'node:assert'
 import { randomBytes } from 'node:crypto'
+import { copyFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { BatchBuilder, type BatchBuilderOptions } from '../../src/records/batch-builder.ts'
 import {
@@ -12,7 +14,7 @@ import {
   range,
 } from './attacks.ts'
 import { AttackClient, frameOf } from './client.ts'
-import { FETCH, PRODUCE, WRITE_TXN_MARKERS } from './exchanges.ts'
+import { ALTER_CLIENT_QUOTAS, FETCH, PRODUCE, WRITE_TXN_MARKERS } from './exchanges.ts'
 import { alter } from './settings.ts'
 
 const KEY = Buffer.from('k')
@@ -174,4 +176,28 @@ export const ATTACKS_IN_THE_BACKGROUND: readonly Attack[] = [
       )
     },
   },
+  ...[false, true].map((hasQuota): Attack => ({
+    name: `a fetch of 120 partitions with 10,000 aborted transactions each, ${hasQuota ? 'with' : 'without'} a quota`,
+    beforeKill: async (port, root) => {
+      const ids = range(10_000).map(BigInt)
+      await abort(await withProducers(port, ids, true), ids)
+      await createTopics(port, ['copies'], 120)
+      // Clients would take minutes to write the same.
+      const segment = (folder: string): string => join(root, folder, `${'0'.repeat(20)}.log`)
+      for (const i of range(120)) copyFileSync(segment('t-0'), segment(`copies-${i}`))
+    },
+    run: async (port) => {
+      const client = await AttackClient.connect(port)
+      const entity = [{ entityType: 'user', entityName: null }]
+      const ops = [{ key: 'consumer_byte_rate', value: 1e9, remove: !hasQuota }]
+      await client.call(ALTER_CLIENT_QUOTAS, 1, { entries: [{ entity, ops }], validateOnly: false })
+      const fetch = { ...fetchOf('copies', range(120), { fetchOffset: 9999n }), isolationLevel: 1 }
+      const topics = fetch.topics.map((topic) => ({
+        ...topic,
+        partitions: topic.partitions.map((each) => ({ ...each, partitionMaxBytes: 100 })),
+      }))
+      client.socket.write(frameOf(FETCH.request, 12, { ...fetch, topics }))
+      return `an answer of ${(await client.receive())?.length} bytes`
+    },
+  })),
 ]

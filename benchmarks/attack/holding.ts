@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { connect } from 'node:net'
+import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { JoinGroupRequest } from '../../src/protocol/messages/join-group-request.ts'
 import { SASL_AUTHENTICATE_REQUEST } from '../../src/protocol/messages/sasl-authenticate-request.ts'
@@ -53,6 +53,66 @@ async function answerTo(what: string, answer: Promise<unknown>): Promise<string>
   if ((await Promise.race([answer, sleep(30_000)])) === undefined)
     throw new Error(`${what} is not answered in 30 s`)
   return `${what} is answered after ${(performance.now() - startedAt).toFixed(0)} ms`
+}
+
+/** Sends requests with ever less padding, until they have all memory for frames. */
+async function fillBudget(port: number, frame: Buffer, first?: Buffer): Promise<Socket[]> {
+  const sockets = []
+  for (const bytes of [100e6, 75e6, 40e6, ...range(14).fill(2e6), ...range(20).fill(9e5)]) {
+    const { socket } = await AttackClient.connect(port)
+    if (first !== undefined) await answerOf(socket, first)
+    const written = new Promise((resolve) => socket.write(padded(frame, bytes), resolve))
+    await Promise.race([written, sleep(bytes > 2e6 ? 5000 : 50)])
+    sockets.push(socket)
+  }
+  await sleep(1000)
+  return sockets
+}
+
+async function answerToBatch(client: AttackClient, name: string): Promise<string> {
+  const request = produceTo([{ name, records: batch(990_000) }])
+  return answerTo('the batch', client.call(PRODUCE, 9, request))
+}
+
+/** A join that is decoded in steps, because each of its 50 protocols has 100 tagged fields. */
+function taggedJoin(groupInstanceId: string): Buffer {
+  const others = range(49).map((i) => ({ name: `p${i}`, metadata: Buffer.from('END') }))
+  const protocols = [...JOIN.protocols, ...others]
+  const plain = frameOf(JOIN_GROUP.request, 9, { ...JOIN, groupInstanceId, protocols })
+  const tags = String.fromCharCode(100, ...range(100).flatMap((tag) => [tag, 0]))
+  const frame = Buffer.from(
+    plain.toString('latin1').replaceAll('END\0', () => `END${tags}`),
+    'latin1',
+  )
+  frame.writeInt32BE(frame.length - 4)
+  return frame
+}
+
+/** Eight such joins wait for a member that never joins again. @returns a client without a request */
+async function withTaggedJoins(port: number): Promise<AttackClient> {
+  const client = await connectToCoordinators(port)
+  await client.call(JOIN_GROUP, 3, JOIN)
+  const joiners = await connectAll(port, 8)
+  for (const [i, { socket }] of joiners.entries()) socket.write(taggedJoin(`${i}`))
+  await sleep(500)
+  for (const { socket } of joiners) socket.resetAndDestroy()
+  return client
+}
+
+/** The group `g` has 36 MB of offsets. */
+async function withLongOffsets(port: number): Promise<AttackClient> {
+  await createWide(port, 9000)
+  const client = await connectToCoordinators(port)
+  const committedMetadata = 'x'.repeat(4000)
+  for (const part of range(45)) {
+    const topics = offsetsOf(range(200).map((i) => 200 * part + i)).map((topic) => ({
+      ...topic,
+      partitions: topic.partitions.map((each) => ({ ...each, committedMetadata })),
+    }))
+    const commit = { ...OUTSIDER, retentionTimeMs: -1n, groupId: 'g', topics }
+    await client.call(OFFSET_COMMIT, 8, commit)
+  }
+  return client
 }
 
 /** Attacks by clients that keep what others need: after they have left, or by being slow. */
@@ -156,17 +216,7 @@ export const ATTACKS_BY_HOLDING: readonly Attack[] = [
   {
     name: '30 clients that read 36 MB of offsets at 2 MB/s, and a new consumer',
     run: async (port) => {
-      await createWide(port, 9000)
-      const client = await connectToCoordinators(port)
-      const committedMetadata = 'x'.repeat(4000)
-      for (const part of range(45)) {
-        const topics = offsetsOf(range(200).map((i) => 200 * part + i)).map((topic) => ({
-          ...topic,
-          partitions: topic.partitions.map((each) => ({ ...each, committedMetadata })),
-        }))
-        const commit = { ...OUTSIDER, retentionTimeMs: -1n, groupId: 'g', topics }
-        await client.call(OFFSET_COMMIT, 8, commit)
-      }
+      const client = await withLongOffsets(port)
       const all = { groupId: 'g', topics: null, groups: [], requireStable: false }
       for (const { socket } of await connectAll(port, 30)) {
         socket
@@ -198,6 +248,77 @@ export const ATTACKS_BY_HOLDING: readonly Attack[] = [
       }
       await Promise.all(range(50).map(logIn))
       return `${open} wait`
+    },
+  },
+  {
+    name: 'eight tagged joins that wait, large ones whose clients leave, and a batch of 1 MB',
+    run: async (port) => {
+      await createTopics(port, ['t'])
+      const client = await withTaggedJoins(port)
+      for (const socket of await fillBudget(port, taggedJoin('large'))) socket.resetAndDestroy()
+      return answerToBatch(client, 't')
+    },
+  },
+  {
+    name: 'eight tagged joins that wait, 11,000 whose clients leave, and a new client',
+    run: async (port) => {
+      await withTaggedJoins(port)
+      const frame = taggedJoin('small')
+      for (let count = 0; count < 11_000; count += 250) {
+        const some = await connectAll(port, 250)
+        for (const { socket } of some) socket.write(frame)
+        await sleep(300)
+        for (const { socket } of some) if (!socket.destroyed) socket.resetAndDestroy()
+      }
+      await sleep(15_000)
+      const client = await AttackClient.connect(port)
+      const query = { key: '', keyType: 0, coordinatorKeys: ['g'] }
+      if ((await client.call(FIND_COORDINATOR, 4, query)) === undefined)
+        throw new Error('it is closed, 15 s after the others have left')
+      return 'it is answered'
+    },
+  },
+  {
+    name: 'large frames in a lane that slow readers have stopped, and a batch of 1 MB',
+    run: async (port) => {
+      const client = await withLongOffsets(port)
+      const all = { groupId: 'g', topics: null, groups: [], requireStable: false }
+      const frame = frameOf(OFFSET_FETCH.request, 7, all)
+      for (const { socket } of await connectAll(port, 30)) {
+        socket.pause().removeAllListeners('data').write(frame)
+        setInterval(() => void socket.read(Math.min(socket.readableLength, 65_536) || 1), 30)
+      }
+      await sleep(1500)
+      // The first request of a connection has another lane.
+      const short = frameOf(OFFSET_FETCH.request, 7, { ...all, groupId: 'other' })
+      await fillBudget(port, short, short)
+      return answerToBatch(client, 'wide')
+    },
+  },
+  {
+    name: '60 clients that repeat a plain expression which is not valid, and a consumer with a valid one',
+    run: async (port) => {
+      await createTopics(port, ['orders'])
+      const client = await connectToCoordinators(port)
+      const assigned = async (groupId: string): Promise<true> => {
+        for (let memberEpoch = 0; ; await sleep(500)) {
+          const beat = { ...HEARTBEAT, groupId, memberEpoch, subscribedTopicRegex: 'ord.*' }
+          const answer = await client.call(CONSUMER_GROUP_HEARTBEAT, 1, beat)
+          if (answer?.assignment?.topicPartitions.length === 1) return true
+          memberEpoch = answer?.memberEpoch ?? 0
+        }
+      }
+      const before = await answerTo('alone it', assigned('before'))
+      const subscribedTopicRegex = `(?i)${'[^\\W]*'.repeat(40)}(`
+      const frame = frameOf(CONSUMER_GROUP_HEARTBEAT.request, 1, {
+        ...HEARTBEAT,
+        subscribedTopicRegex,
+      })
+      const frames = Buffer.concat(range(10_000).map(() => frame))
+      for (const { socket } of await connectAll(port, 60))
+        socket.removeAllListeners('data').resume().write(frames)
+      await sleep(1000)
+      return answerTo(`${before}; the wish for a partition`, assigned('beside'))
     },
   },
 ]
