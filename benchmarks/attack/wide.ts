@@ -156,7 +156,7 @@ function addDivergingLeader(controller: MiniController): void {
 }
 
 /** Adds broker 3, which answers fetches after half a second. */
-function serveFetches(
+export function serveFetches(
   controller: MiniController,
   dataFrom: (offset: bigint) => Partial<PartitionData>,
 ): void {
