@@ -34,6 +34,7 @@ export interface ListenerShares {
 export function sharesOf(config: BrokerConfig, count: number): ListenerShares {
   const budget = new RequestBudget(config.number('queued.max.request.bytes'), {
     reserveBytes: config.number('socket.request.max.bytes'),
+    hasApiReserves: true,
   })
   return { count, perAddress: new Map(), budget }
 }

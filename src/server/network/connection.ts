@@ -429,11 +429,12 @@ export class Connection {
   #admitIncoming(): void {
     const bytes = this.#assembler.frameBytes
     if (bytes === undefined || this.#incoming !== undefined) return
-    const frame = this.#budget.admit(bytes, () => {
+    const onAdmitted = (): void => {
       this.#deadline.begin(performance.now())
       this.#readInTurn()
       this.#readOrPause()
-    })
+    }
+    const frame = this.#budget.admit(bytes, onAdmitted, this.#assembler.apiKey)
     if (frame.state === 'refused') throw new RequestRefusedError(bytes)
     this.#incoming = frame
     this.#deadline.begin(performance.now())

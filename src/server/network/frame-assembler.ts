@@ -59,7 +59,7 @@ export class FrameAssembler {
     return this.#joined?.size ?? (this.#uint16(0) << 16) | this.#uint16(2)
   }
 
-  /** Of the frame that {@link isComplete}. */
+  /** Of the frame that has begun to arrive; 0 before its sixth byte. */
   get apiKey(): number {
     const frame = this.#joined?.frame
     return frame === undefined ? this.#uint16(SIZE_BYTES) : ((frame[0] ?? 0) << 8) | (frame[1] ?? 0)

@@ -9,6 +9,8 @@ export interface Admission {
 
 class Frame implements Admission {
   readonly bytes: number
+  /** Only of a frame that may have its api's reserve. */
+  apiKey: number | undefined
   state: 'admitted' | 'waiting' | 'refused' = 'refused'
   /** Called when a waiting frame is admitted. */
   readonly onAdmitted: () => void
@@ -30,6 +32,9 @@ const LEFT_FREE = [
   { aboveBytes: 2 * 1024 * 1024, part: 1 / 4 },
   { aboveBytes: 65_536, part: 1 / 8 },
 ] as const
+/** So many apis have a small reserve at a time, each of this part of the limit. */
+const API_RESERVES = 8
+const API_RESERVE_PART = 1 / 128
 
 /**
  * How many bytes of requests the broker holds at once, over all connections. A frame that does not arrive in one piece is
@@ -39,18 +44,25 @@ const LEFT_FREE = [
  * A frame may take at most half of what is free. Large frames that arrive slowly therefore cannot keep smaller ones
  * out. The oldest frame that does not fit gets the reserve, which holds one frame at a time, of any size.
  *
+ * Requests of one api may keep all of that for long, as producers do that wait for the fetch of a follower. So each api gets a
+ * small reserve for one more frame.
+ *
  * Kafka: queued.max.request.bytes; network/Processor mutes the selector while its memory pool is empty
  */
 export class RequestBudget {
   readonly #sharedBytes: number
   readonly #maxWaiting: number
+  readonly #apiReserveBytes: number
   #bytes = 0
-  /** The part of `#bytes` that is not in the reserve. */
+  /** The part of `#bytes` that is in no reserve. */
   #inShared = 0
   #reserve: Frame | undefined
   /** In the order of arrival. */
   readonly #waiting = new Set<Frame>()
-  /** None of those is smaller. */
+  readonly #apiReserves = new Map<number, Frame>()
+  /** Without empty sets. The api that has waited longest for a reserve comes first. */
+  readonly #waitingByApi = new Map<number, Set<Frame>>()
+  /** No waiting frame is smaller. */
   #leastWaitingBytes = Infinity
 
   /**
@@ -60,10 +72,15 @@ export class RequestBudget {
    */
   constructor(
     limitBytes: number,
-    options: { readonly reserveBytes?: number; readonly maxWaiting?: number } = {},
+    options: {
+      readonly reserveBytes?: number
+      readonly maxWaiting?: number
+      readonly hasApiReserves?: boolean
+    } = {},
   ) {
     const reserveBytes = Math.min(options.reserveBytes ?? Infinity, limitBytes / 2)
-    this.#sharedBytes = limitBytes - reserveBytes
+    this.#apiReserveBytes = options.hasApiReserves === true ? limitBytes * API_RESERVE_PART : 0
+    this.#sharedBytes = limitBytes - reserveBytes - API_RESERVES * this.#apiReserveBytes
     this.#maxWaiting = options.maxWaiting ?? Infinity
   }
 
@@ -77,12 +94,18 @@ export class RequestBudget {
   }
 
   /** Admits a frame before it has arrived. @param onAdmitted called if it has to wait first, when it is admitted */
-  admit(bytes: number, onAdmitted: () => void): Admission {
+  admit(bytes: number, onAdmitted: () => void, apiKey = 0): Admission {
     const frame = new Frame(bytes, this.#release, onAdmitted)
-    if (this.#take(frame)) return frame
+    if (bytes <= this.#apiReserveBytes) frame.apiKey = apiKey
+    if (this.#take(frame) || this.#takeApiReserve(frame)) return frame
     if (this.#waiting.size < this.#maxWaiting) {
       frame.state = 'waiting'
       this.#waiting.add(frame)
+      if (frame.apiKey !== undefined)
+        this.#waitingByApi.set(
+          apiKey,
+          (this.#waitingByApi.get(apiKey) ?? new Set<Frame>()).add(frame),
+        )
       this.#leastWaitingBytes = Math.min(this.#leastWaitingBytes, bytes)
     }
     return frame
@@ -112,6 +135,36 @@ export class RequestBudget {
     return true
   }
 
+  #takeApiReserve(frame: Frame): boolean {
+    const { apiKey } = frame
+    const reserves = this.#apiReserves
+    if (apiKey === undefined || reserves.has(apiKey) || reserves.size === API_RESERVES) return false
+    reserves.set(apiKey, frame)
+    this.#bytes += frame.bytes
+    frame.state = 'admitted'
+    return true
+  }
+
+  #passOnApiReserve(from: number): void {
+    this.#apiReserves.delete(from)
+    for (const [apiKey, frames] of this.#waitingByApi) {
+      const [first] = frames
+      if (first === undefined || !this.#takeApiReserve(first)) continue
+      this.#waitingByApi.delete(apiKey)
+      this.#waitingByApi.set(apiKey, frames)
+      this.#endWaiting(first)
+      first.onAdmitted()
+      return
+    }
+  }
+
+  #endWaiting(frame: Frame): void {
+    this.#waiting.delete(frame)
+    const { apiKey = -1 } = frame
+    const frames = this.#waitingByApi.get(apiKey)
+    if (frames?.delete(frame) === true && frames.size === 0) this.#waitingByApi.delete(apiKey)
+  }
+
   #admitted(frame: Frame): void {
     frame.state = 'admitted'
     this.#bytes += frame.bytes
@@ -119,19 +172,20 @@ export class RequestBudget {
   }
 
   readonly #release = (frame: Frame): void => {
-    const { state } = frame
+    const { state, apiKey = -1 } = frame
     frame.state = 'refused'
-    if (state === 'waiting') this.#waiting.delete(frame)
+    if (state === 'waiting') this.#endWaiting(frame)
     if (state !== 'admitted') return
     this.#bytes -= frame.bytes
     if (this.#reserve === frame) this.#reserve = undefined
+    else if (this.#apiReserves.get(apiKey) === frame) this.#passOnApiReserve(apiKey)
     else this.#inShared -= frame.bytes
     let leastBytes = Infinity
     for (const waiting of this.#waiting) {
       // Thousands may wait, and every request ends here.
       if (this.#reserve !== undefined && !this.#fits(this.#leastWaitingBytes)) return
       if (this.#take(waiting)) {
-        this.#waiting.delete(waiting)
+        this.#endWaiting(waiting)
         waiting.onAdmitted()
       } else leastBytes = Math.min(leastBytes, waiting.bytes)
     }

@@ -74,3 +74,32 @@ it.each([
   }
   for (let i = 0; i < 15; i++) expect(budget.admit(small, () => undefined).state).toBe('admitted')
 })
+
+it('a small frame waits only for its own api, or for eight others', () => {
+  const step = fc.record({ bytes: fc.constantFrom(0, 5, 10, 400), choice: fc.nat(11) })
+  const property = fc.property(fc.array(step, { minLength: 50, maxLength: 200 }), (steps) => {
+    const budget = new RequestBudget(1280, { reserveBytes: RESERVE, hasApiReserves: true })
+    const stuck = [budget.hold(800), budget.admit(RESERVE, () => undefined)]
+    const apis = new Map<Admission, number>()
+    const told = new Set<Admission>()
+    const smallOnes = (state: string): number[] =>
+      [...apis].flatMap(([each, api]) => (each.state === state && each.bytes <= 10 ? [api] : []))
+    for (const { bytes, choice } of steps) {
+      if (bytes > 0) {
+        const frame: Admission = budget.admit(bytes, () => told.add(frame), choice)
+        apis.set(frame, choice)
+        if (frame.state === 'admitted') told.add(frame)
+      } else [...apis.keys()].filter(({ state }) => state !== 'refused')[choice]?.release()
+      const admitted = smallOnes('admitted')
+      expect(new Set(admitted).size).toBe(admitted.length)
+      if (admitted.length < 8)
+        expect(admitted).toEqual(expect.arrayContaining(smallOnes('waiting')))
+      expect(budget.bytes).toBeLessThanOrEqual(1280)
+    }
+    const left = [...apis.keys()].filter(({ state }) => state !== 'refused')
+    for (const frame of left) expect(told.has(frame)).toBe(frame.state === 'admitted')
+    for (const frame of [...stuck, ...left]) frame.release()
+    expect([budget.bytes, budget.waitingCount]).toEqual([0, 0])
+  })
+  fc.assert(property, { numRuns: 30 })
+})
