@@ -4,7 +4,7 @@ import type { Message } from '../../protocol/message.ts'
 import type { ProtocolReader } from '../../protocol/reader.ts'
 import type { Records } from '../../protocol/writer.ts'
 import type { OpenFile, Steps } from '../../storage/index.ts'
-import type { Answer } from './connection.ts'
+import type { Answer, Connection } from './connection.ts'
 import { FileRecords } from './file-records.ts'
 import type { RequestContext } from './request-context.ts'
 import { holdFiles } from './response.ts'
@@ -21,7 +21,7 @@ export type Reply<Response> = Response | typeof NO_RESPONSE | typeof CLOSE_CONNE
 
 /** Enough for apis that name groups, members, transactions or settings. */
 const DEFAULT_MAX_ELEMENTS = 10_000
-/** Requests of an api with more than a thousand elements. Each keeps what was decoded until it is answered. */
+/** Requests of an api with more than a thousand elements. Those that wait for others count only above {@link ELEMENTS_AT_ONCE}. */
 const LARGE_AT_ONCE = 8
 /** Of the requests of an api that are not answered yet. One that adds more stops its lane. */
 const ELEMENTS_AT_ONCE = 200_000
@@ -159,18 +159,30 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     }
     const body = reader.readSome(request.read, apiVersion)
     if (body !== undefined) return goOn(body)
-    const hasToWait = large.isFull
-    if (hasToWait) reader.forgetSome()
-    return large
-      .take()
-      .then(() =>
-        hasToWait && connection.isClosed
-          ? CLOSE_CONNECTION
-          : inLaterTurn(connection, () => inSlices(connection, readRest(reader, apiVersion))).then(
-              goOn,
-            ),
-      )
-      .finally(large.release)
+    if (large.isFull) reader.forgetSome()
+    return asLarge(connection, () =>
+      inLaterTurn(connection, () => inSlices(connection, readRest(reader, apiVersion))).then(goOn),
+    )
+  }
+  const asLarge = async (
+    connection: Connection,
+    work: () => Promise<Reply<Response>>,
+  ): Promise<Reply<Response>> => {
+    try {
+      await large.take(false, connection.signal)
+    } catch {
+      return CLOSE_CONNECTION
+    }
+    let hasPlace = true
+    const leave = (): void => {
+      if (hasPlace) large.release()
+      hasPlace = false
+    }
+    // From then on it waits for others, perhaps for minutes.
+    connection.onRelease(() => {
+      if (keptElements <= ELEMENTS_AT_ONCE) leave()
+    })
+    return work().finally(leave)
   }
   const begin = (
     body: Request,

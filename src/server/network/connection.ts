@@ -118,7 +118,7 @@ export class Connection {
   /** Its handler has that frame. Then it counts, and so does the connection, even after a close. */
   #isInUse = false
   #onUnused: (() => void) | undefined
-  #onRelease: (() => void) | undefined
+  readonly #onRelease: (() => void)[] = []
   #lastProgress = performance.now()
   #sentBefore = 0
   /** The size of its last response of each api, by key; an unknown key ends the connection. */
@@ -200,8 +200,7 @@ export class Connection {
    * @param keptBytes memory that the request still needs until it is answered
    */
   releaseFrame(keptBytes = 0): void {
-    this.#onRelease?.()
-    this.#onRelease = undefined
+    while (this.#onRelease.length > 0) this.#onRelease.pop()?.()
     this.#held?.release()
     this.#held = keptBytes > 0 && !this.#closed ? this.#budget.hold(keptBytes) : undefined
     this.#isInUse = false
@@ -216,7 +215,7 @@ export class Connection {
 
   /** Calls back with {@link releaseFrame} of the request in progress, unless that fails. */
   onRelease(callback: () => void): void {
-    this.#onRelease = callback
+    this.#onRelease.push(callback)
   }
 
   /** Calls back once no handler has a frame of this closed connection, and no lane keeps it. */
@@ -532,7 +531,7 @@ export class Connection {
   #fail(error: unknown): void {
     if (!this.#closed) this.#options.onFailure?.(error, this)
     // Some work on a request that has failed may go on.
-    this.#onRelease = undefined
+    this.#onRelease.length = 0
     this.releaseFrame()
     this.close()
   }

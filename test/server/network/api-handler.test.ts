@@ -49,6 +49,7 @@ it('a file that is closed while a long answer is written is sent all the same', 
 
 it.each([
   { elements: 9000, count: 40, atOnce: 8 },
+  { elements: 1100, count: 40, atOnce: 40, waitsForOthers: true },
   { elements: 990, count: 406, atOnce: 203 },
 ])('$atOnce requests of $elements elements are handled at a time', async (each) => {
   const apiVersion = 4
@@ -58,12 +59,19 @@ it.each([
   const waiting: (() => void)[] = []
   const handler = serveApi({
     ...{ api: APIS.ListGroups, request: LIST_GROUPS_REQUEST, response: FETCH_RESPONSE },
-    handle: () =>
-      new Promise<{ responses: [] }>((done) => waiting.push(() => done({ responses: [] }))),
+    handle: (_, { connection }) => {
+      if (each.waitsForOthers === true) connection.releaseFrame()
+      return new Promise<{ responses: [] }>((done) => waiting.push(() => done({ responses: [] })))
+    },
   })
   const lane = TURNS.lane('elements')
-  const context = { apiVersion, connection: { lane } } as RequestContext
   const answers = Array.from({ length: each.count }, async () => {
+    const connection = {
+      lane,
+      releaseFrame: (): void => undefined,
+      onRelease: (callback: () => void): void => void (connection.releaseFrame = callback),
+    }
+    const context = { apiVersion, connection } as RequestContext
     const { reader } = readRequestStart(frame.subarray(4))
     reader.limitElements(handler.maxElements)
     return new Promise((done) => lane.enter(() => done(handler.handle(reader, context, 1))))
@@ -112,3 +120,27 @@ it.each([
   await expectEnd(Promise.resolve(answer))
   await next
 })
+
+it('a large request whose client leaves waits for its place no longer', async () => {
+  const header = { apiVersion: 4, correlationId: 1, clientId: null }
+  const statesFilter = Array.from({ length: 1100 }, () => 'Empty')
+  const frame = writeRequest(LIST_GROUPS_REQUEST, header, { statesFilter, typesFilter: [] })
+  const handler = serveApi({
+    ...{ api: APIS.ListGroups, request: LIST_GROUPS_REQUEST, response: FETCH_RESPONSE },
+    handle: () => new Promise<never>(() => undefined),
+  })
+  const left = new AbortController()
+  const connection = {
+    lane: TURNS.lane('leaving'),
+    signal: left.signal,
+    onRelease: () => undefined,
+  }
+  const context = { ...header, connection } as unknown as RequestContext
+  const answers = Array.from({ length: 9 }, async () => {
+    const { reader } = readRequestStart(frame.subarray(4))
+    reader.limitElements(handler.maxElements)
+    return handler.handle(reader, context, 1)
+  })
+  left.abort()
+  expect(await answers[8]).toBe('close')
+}, 10_000)
