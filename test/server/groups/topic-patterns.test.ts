@@ -123,3 +123,9 @@ it('many names reach the thread in pieces, and count for one question only', asy
   const sizes = post.mock.calls.map(([message]) => JSON.stringify(message).length)
   expect(Math.max(...sizes)).toBeLessThan(15_000)
 })
+
+it('checks of plain expressions leave room for a search', async () => {
+  const checks = Array.from({ length: 25 }, () => matcher.check('orders-('))
+  expect(await matcher.match(['ord.*'], ['orders'])).toEqual([{ topics: ['orders'] }])
+  await Promise.all(checks)
+})

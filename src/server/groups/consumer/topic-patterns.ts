@@ -113,10 +113,11 @@ export class TopicPatterns {
     const question = { patterns, topics, most }
     const isPlain = patterns.every((pattern) => PLAIN.test(pattern))
     const thread = isPlain ? this.#plain : this.#quick
-    // A connection waits for one check at a time.
-    ensureRoom(thread.waiting < MAX_WAITING || (isPlain && topics.length === 0))
+    // Plain checks take no place: a connection waits for one at a time.
+    const places = isPlain && topics.length === 0 ? 0 : 1
+    ensureRoom(thread.waiting + places <= MAX_WAITING)
     const limits = { limitMs: this.#limitMs, workMs: QUICK_MS }
-    const answer = await thread.ask(question, limits)
+    const answer = await thread.ask(question, limits, places)
     if (typeof answer !== 'string') return answer
     ensureRoom(this.#slow.waiting < MAX_SLOW)
     const late = await this.#slow.ask(question, { limitMs: this.#limitMs })
@@ -161,11 +162,11 @@ class PatternThread {
   }
 
   /** @returns why there is no answer, if it is text */
-  ask(question: Question, limits: Limits): Promise<PatternAnswer[] | string> {
-    this.#waiting++
+  ask(question: Question, limits: Limits, places = 1): Promise<PatternAnswer[] | string> {
+    this.#waiting += places
     const answer = this.#last
       .then(() => this.#answer(question, limits))
-      .finally(() => this.#waiting--)
+      .finally(() => (this.#waiting -= places))
     // If no thread can be started, the next question tries again.
     this.#last = answer.catch(() => undefined)
     return answer
