@@ -13,6 +13,8 @@ import { failedRead, type ReadResult, type ReplicaManager } from './manager.ts'
 const REREAD_MS = 10
 /** Aborted transactions that each of a crowd of fetches may keep. A single batch can come with 10,000, which take 1 MB. */
 const FEW_ABORTED = 100
+/** An answer with more is full, however few its bytes of records are. */
+const MOST_ABORTED = 20_000
 /** In the place of a result that is read again before the answer. */
 const DROPPED = failedRead('UNKNOWN_SERVER_ERROR')
 
@@ -151,10 +153,13 @@ class FetchReader {
       return partition
     }
     const { maxBytes, isolation, rackId } = this.#limits
+    const isFull = this.#aborted > MOST_ABORTED && this.#bytes > 0
+    this.#isSettled ||= isFull
+    const leftBytes = isFull ? 0 : maxBytes - this.#bytes
     const result = this.#replicas.read({
       partition,
       fetchOffset: target.fetchOffset,
-      maxBytes: Math.max(0, Math.min(target.partitionMaxBytes, maxBytes - this.#bytes)),
+      maxBytes: Math.max(0, Math.min(target.partitionMaxBytes, leftBytes)),
       minOneMessage: this.#bytes === 0,
       isolation,
       currentLeaderEpoch: target.currentLeaderEpoch,

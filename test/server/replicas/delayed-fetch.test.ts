@@ -181,3 +181,30 @@ it.each([0, 1_000_000])(
     expect(lists.map((list) => list.deref()?.constructor)).toEqual([undefined])
   },
 )
+
+it('an answer is full with 20,000 aborted transactions', async () => {
+  const { replicas, parts, partitionOf } = await servedParts(5)
+  for (const index of parts.keys()) replicas.append(partitionOf(index), batch(50))
+  const abortedTransactions = Array.from({ length: 9000 }, () => ({
+    producerId: 1n,
+    firstOffset: 0n,
+  }))
+  const read = replicas.read.bind(replicas)
+  replicas.read = (request) => {
+    const { data, ...result } = read(request)
+    return { ...result, data: data && { ...data, abortedTransactions } }
+  }
+  const limits = { minBytes: 1e6, maxBytes: 1e6, isolation: 'read_committed' } as const
+  const connection = { lane: TURNS.lane('test') }
+  const { results, isComplete } = await readFetch(
+    { replicas, connection },
+    parts,
+    limits,
+    (all) => all,
+  )
+  expect(results.map(({ data }) => data?.abortedTransactions?.length)).toEqual([
+    9000, 9000, 9000, 0, 0,
+  ])
+  expect(results.map(({ data }) => data?.slice?.length ?? 0).slice(3)).toEqual([0, 0])
+  expect(isComplete).toBe(true)
+})
