@@ -66,7 +66,7 @@ class Replica extends PartitionCopy {
       const steps = options.log.prepareTruncation(offset, isWanted)
       return steps.next().done === true ? undefined : stepsInTurns(steps, () => false)
     }
-    super({ ...options, prepareCut })
+    super({ ...options, prepareCut, endsAtSync: true })
     this.#onFatal = options.onFatal
     this.#onHighWatermark = options.onHighWatermark
   }

@@ -227,7 +227,7 @@ export class Following {
   async #takeInPieces(followed: Followed, answer: PartitionData, asked: CopyEnd): Promise<number> {
     let end = asked
     let bytes = 0
-    for (const piece of piecesOf(answer)) {
+    for (let piece = pieceOf(answer, 0); piece !== undefined; piece = pieceOf(answer, bytes)) {
       const paused = this.#options.pause?.()
       if (paused !== undefined) await paused
       if (this.#isStopped || !this.#isAt(followed, end)) break
@@ -336,28 +336,22 @@ export class Following {
   }
 }
 
-/** The answers that a leader would have given to fetches of few batches each. */
-function* piecesOf(answer: PartitionData): Generator<PartitionData, void, void> {
-  const { records } = answer
-  if (!Buffer.isBuffer(records)) {
-    yield answer
-    return
-  }
-  let [from, to, count] = [0, 0, 0]
+/** The answer that a leader would have given to a fetch of few batches, after those that are taken; undefined if none is left. */
+function pieceOf(answer: PartitionData, takenBytes: number): PartitionData | undefined {
+  if (!Buffer.isBuffer(answer.records)) return answer
+  const records = answer.records.subarray(takenBytes)
+  let [bytes, count] = [0, 0]
   try {
     for (const { sizeInBytes } of batchesIn(records)) {
-      if (count > 0 && count % BATCHES_AT_ONCE === 0) {
-        yield { ...answer, records: records.subarray(from, to) }
-        from = to
-      }
-      to += sizeInBytes
-      count++
+      if (count++ === BATCHES_AT_ONCE) return { ...answer, records: records.subarray(0, bytes) }
+      bytes += sizeInBytes
     }
+    if (takenBytes > 0 && count === 0) return undefined
   } catch (error) {
-    // The copy refuses the last piece.
+    // The copy refuses the piece.
     if (!(error instanceof CorruptBatchError)) throw error
   }
-  yield from === 0 ? answer : { ...answer, records: records.subarray(from) }
+  return takenBytes === 0 ? answer : { ...answer, records }
 }
 
 /** Whether a broker refused, or did not answer. That may pass, and what is in the copy is right. */

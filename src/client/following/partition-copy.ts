@@ -16,6 +16,8 @@ export interface CopyOptions {
   readonly partition: number
   readonly topicId: string
   readonly log: Log
+  /** See `Log.appendEachAsFollower`. */
+  readonly endsAtSync?: boolean
   /** Does what a cut at an offset would take long for. Returns what to wait for. */
   readonly prepareCut?:
     ((offset: bigint, isWanted: () => boolean) => Promise<void> | undefined) | undefined
@@ -37,6 +39,7 @@ export class PartitionCopy {
   readonly partition: number
   readonly topicId: string
   readonly log: Log
+  readonly #endsAtSync: boolean
   readonly #prepareCut: CopyOptions['prepareCut']
   readonly #beforeCut: (offset: bigint) => void
   readonly #onMissed: (offset: bigint, logStartOffset: bigint) => void
@@ -52,6 +55,7 @@ export class PartitionCopy {
     this.topicId = options.topicId
     this.log = options.log
     this.name = `${options.topic}-${options.partition}`
+    this.#endsAtSync = options.endsAtSync ?? false
     this.#prepareCut = options.prepareCut
     this.#beforeCut = options.beforeCut ?? (() => undefined)
     this.#onMissed = options.onMissed ?? (() => undefined)
@@ -103,7 +107,10 @@ export class PartitionCopy {
 
   #append(records: Buffer): number {
     try {
-      return this.log.appendEachAsFollower(records, { leaderEpoch: this.leaderEpoch })
+      return this.log.appendEachAsFollower(records, {
+        leaderEpoch: this.leaderEpoch,
+        endsAtSync: this.#endsAtSync,
+      })
     } catch (error) {
       if (!(error instanceof CorruptBatchError)) throw error
       const { offset, message } = error

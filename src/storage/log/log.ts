@@ -329,16 +329,25 @@ export class Log {
   /**
    * {@link appendAsFollower} for each batch by itself, in as few writes as segments allow. A leader appends one batch at a
    * time, so segments end where its segments end, if only their size decides.
+   * @param options.endsAtSync leaves out what follows a new segment or leader epoch: each may wait for the disk
    * @returns how many bytes were appended; an incomplete last batch is left out
    * @throws the first refusal; the batches before it stay
    */
-  appendEachAsFollower(bytes: Buffer, options: { readonly leaderEpoch?: number } = {}): number {
+  appendEachAsFollower(
+    bytes: Buffer,
+    options: { readonly leaderEpoch?: number; readonly endsAtSync?: boolean } = {},
+  ): number {
     this.#state.ensureWritable()
-    const { leaderEpoch = MAX_INT32 } = options
+    const { leaderEpoch = MAX_INT32, endsAtSync = false } = options
+    const { local, leaderEpochs } = this.#state
+    const [segment, epoch] = [local.activeSegment, leaderEpochs.latest]
+    const isOver = (): boolean =>
+      endsAtSync && (local.activeSegment !== segment || leaderEpochs.latest !== epoch)
     const outcomes = appendAll(
       this.#state,
       [...batchesIn(bytes)],
-      (batch, logEndOffset) => planFollowerAppend(batch.buffer, { leaderEpoch, logEndOffset }),
+      (batch, logEndOffset) =>
+        isOver() ? undefined : planFollowerAppend(batch.buffer, { leaderEpoch, logEndOffset }),
       { stopAtRefusal: true },
     )
     let appended = 0
