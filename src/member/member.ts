@@ -107,6 +107,8 @@ const RACK_AWARE = 'org.apache.kafka.common.replica.RackAwareReplicaSelector'
 
 /** Leaders wait 30 s for their replicas before they answer. */
 const MARKERS_MS = 60_000
+/** Of `__consumer_offsets`, read for the deletion of a topic while the next change of the metadata waits. */
+const DELETION_SLICES = 100
 
 /**
  * Starts a broker of a cluster whose controllers are Kafka's: it registers, leads and follows partitions as they decide, and passes
@@ -318,7 +320,7 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
       const deletions = new Map<string, Iterable<void>>()
       for (const { name, topicId } of before?.image.topics.values() ?? []) {
         if (now.image.topicsById.has(topicId)) continue
-        deletions.set(name, services.groups.topicDeleted(name))
+        deletions.set(name, services.groups.topicDeleted(name, DELETION_SLICES))
       }
       return takeOver(now, deletions)
     })

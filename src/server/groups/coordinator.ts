@@ -481,9 +481,9 @@ export class GroupCoordinator {
     return undisturbed<Result | ErrorName>(stateOf, work, () => 'COORDINATOR_LOAD_IN_PROGRESS')
   }
 
-  /** The topic was removed from the metadata: takes its offsets away, in steps; during a stop, too. */
-  topicDeleted(topic: string): Iterable<void> {
-    return topic === OFFSETS_TOPIC ? this.#unloadAll() : this.#deleted.remove(topic)
+  /** The topic was removed from the metadata: takes its offsets away, in steps; during a stop, too. {@link DeletedTopics.remove} */
+  topicDeleted(topic: string, mostSlices?: number): Iterable<void> {
+    return topic === OFFSETS_TOPIC ? this.#unloadAll() : this.#deleted.remove(topic, mostSlices)
   }
 
   *#unloadAll(): Generator<void, void, void> {

@@ -43,10 +43,14 @@ export class DeletedTopics {
       this.#hides((partition ??= this.#table.log.partitionFor(groupId)), topic)
   }
 
-  /** Hides the offsets at once. @returns steps that take them away; they wait for no other thread, so a stop can finish them */
-  remove(topic: string): Pass {
+  /**
+   * Hides the offsets at once.
+   * @param mostSlices that the steps read; partitions that need more are cleared in the background
+   * @returns steps that take the offsets away; they wait for no other thread, so a stop can finish them
+   */
+  remove(topic: string, mostSlices = Infinity): Pass {
     this.#add(topic)
-    return this.#removeUpTo(this.#lastNumber)
+    return this.#removeUpTo(this.#lastNumber, mostSlices)
   }
 
   /** {@link remove} in the background, for deletions that a crash may have interrupted. */
@@ -87,9 +91,16 @@ export class DeletedTopics {
     return all.filter((partition) => this.#isBehind(partition, number))
   }
 
-  *#removeUpTo(number: number): Pass {
+  *#removeUpTo(number: number, mostSlices: number): Pass {
     const isTried = (): boolean => number <= this.#triedUpTo
-    while (!isTried() && this.#table.loadNext() && !this.#table.isUnpacking) yield
+    let slices = 0
+    while (
+      !isTried() &&
+      slices++ < mostSlices &&
+      this.#table.loadNext() &&
+      !this.#table.isUnpacking
+    )
+      yield
     // One pass serves all topics that were deleted together.
     if (!isTried()) yield* this.#pass(this.#lastNumber, RETRY_MS)
   }

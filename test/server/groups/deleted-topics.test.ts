@@ -212,3 +212,18 @@ it('a start takes away what an interrupted deletion has left, and nothing else',
     await broker.close()
   }
 })
+
+it('a deletion that may read little leaves the other partitions to the background', () => {
+  const groups = new GroupHarness()
+  onTestFinished(() => groups.close())
+  for (const groupId of GROUPS) commit(groups.coordinator, groupId, 'orders')
+  groups.restart()
+  const append = vi.spyOn(groups.replicas, 'append')
+  Array.from(groups.coordinator.topicDeleted('orders', 1))
+  expect(append).toHaveBeenCalledOnce()
+  const found = (): unknown[] => GROUPS.map((id) => committed(groups.coordinator, id, 'orders'))
+  expect(found()).toEqual([-1n, -1n, -1n])
+  groups.clock.advance(10_000)
+  groups.restart()
+  expect(found()).toEqual([-1n, -1n, -1n])
+})
