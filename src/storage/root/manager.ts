@@ -29,6 +29,7 @@ import type {
   OfflineLog,
   TopicPartition,
 } from './managed-log.ts'
+import { OpenLogs } from './open-logs.ts'
 import type { LogOptions } from '../opening/options.ts'
 import { type ReopenedLogs, reopenFailed, reopenFrom, reopeningOf, Retries } from './retries.ts'
 import { crowding } from '../segments/crowding.ts'
@@ -68,7 +69,7 @@ export class LogManager {
   #lock: RootLock | undefined
   /** Of a root that is open and not locked yet. */
   #untouched: UntouchedFileSystem | undefined
-  readonly #logs = new Map<string, ManagedLog>()
+  readonly #logs = new OpenLogs()
   readonly #offline = new Map<string, OfflineLog>()
   /** As the last stop left them. */
   readonly #waiting = new WaitingLogs()
@@ -343,9 +344,7 @@ export class LogManager {
   updateConfig(topic: string, properties: ConfigProperties): void {
     const config = parseLogConfig(properties)
     this.#configChanges++
-    for (const managed of this.#logs.values()) {
-      if (managed.topic === topic) managed.log.updateConfig(config)
-    }
+    for (const { log } of this.#logs.ofTopic(topic)) log.updateConfig(config)
   }
 
   /** {@link DeletedFolders.removeDue} */

@@ -394,6 +394,20 @@ describe('settings that are altered while logs are open', () => {
     manager.close()
   })
 
+  it('change without a look at other topics, or at deleted logs', () => {
+    const manager = open(join(temporaryFolder(), 'data'))
+    const kept = manager.create({ topic: 'orders', partition: 0 }, TOPIC_ID)
+    const deleted = manager.create({ topic: 'orders', partition: 1 }, TOPIC_ID)
+    const other = manager.create({ topic: 'other', partition: 0 }, TOPIC_ID)
+    manager.delete([deleted])
+    const get = vi.fn(() => 'other')
+    Object.defineProperty(other, 'topic', { get })
+    manager.updateConfig('orders', { 'retention.bytes': '5' })
+    expect(get).not.toHaveBeenCalled()
+    expect([kept, deleted].map(({ log }) => log.config.retentionBytes)).toEqual([5n, -1n])
+    manager.close()
+  })
+
   it('stay unchanged if the new ones are invalid', () => {
     const manager = open(join(temporaryFolder(), 'data'))
     const { log } = manager.create({ topic: 'orders', partition: 0 }, TOPIC_ID)
