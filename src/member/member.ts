@@ -25,7 +25,8 @@ import { fetchSessionsOf } from '../server/replicas/fetch-session.ts'
 import { ReplicaManager } from '../server/replicas/manager.ts'
 import { ConfigDescriber } from '../server/topics/config-description.ts'
 import { ConfigManager } from '../server/topics/config-manager.ts'
-import { TopicManager, topicProperties } from '../server/topics/manager.ts'
+import { TopicManager } from '../server/topics/manager.ts'
+import { usableTopicProperties } from '../server/topics/usable-configs.ts'
 import { TransactionCoordinator } from '../server/transactions/coordinator.ts'
 import { TRANSACTIONS_TOPIC } from '../server/transactions/log.ts'
 import { TransactionVerification } from '../server/transactions/verification.ts'
@@ -209,7 +210,7 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
       onCrowded: failed('segments'),
       onLateFailure: (name: string, failure: unknown): void => replicas.failed(name, failure),
       configOf: (topic: string) =>
-        topicProperties(config, metadata.image.topicConfigs.get(topic), topic),
+        usableTopicProperties(config, metadata.image.topicConfigs.get(topic), topic),
       dedupeBufferBytes: config.number('log.cleaner.dedupe.buffer.size'),
       producerIdExpirationMs: () => BigInt(config.number('producer.id.expiration.ms')),
     }

@@ -10,11 +10,13 @@ import { InvalidArgumentError } from '../errors.ts'
 import { coordinatorPartition } from '../server/groups/coordinator-partition.ts'
 import { stepsInTurns } from '../server/start/turns.ts'
 import { mapInSteps } from '../server/steps.ts'
+import { UsableBrokerConfigs } from '../server/topics/usable-configs.ts'
 import { inOneGo, type Steps } from '../storage/index.ts'
 import type { RegisterBrokerRecord } from '../protocol/messages/register-broker-record.ts'
 
 /** Everything that the controllers have decided up to one moment. Never changed: each publication is a new one. */
 export interface ClusterImage {
+  /** Its `brokerConfigs` are only those that this broker takes. */
   readonly image: MetadataImage
   readonly brokers: ReadonlyMap<number, RegisterBrokerRecord>
   /** By topic id and partition. */
@@ -49,6 +51,7 @@ export class ObservedMetadata implements MetadataStore {
   readonly #observer: MetadataObserver
   readonly #nodeId: number
   readonly #onFailure: (error: unknown) => void
+  readonly #usable: UsableBrokerConfigs
   /** The partitions of a topic are listed once for each of its images. */
   readonly #listed = new WeakMap<TopicImage, readonly PartitionState[]>()
   #published: ClusterImage
@@ -69,6 +72,7 @@ export class ObservedMetadata implements MetadataStore {
     this.#observer = observer
     this.#nodeId = nodeId
     this.#onFailure = onFailure
+    this.#usable = new UsableBrokerConfigs(onFailure)
     this.#state = observer.log.state
     this.#changes = this.#state.changes
     this.#lastOffset = observer.log.committed.offset - 1n
@@ -182,7 +186,8 @@ export class ObservedMetadata implements MetadataStore {
 
   *#imageNow(): Steps<ClusterImage> {
     const { state } = this.#observer.log
-    const image = yield* state.imageInSteps(this.#observer.clusterId, this.#nodeId)
+    const stored = yield* state.imageInSteps(this.#observer.clusterId, this.#nodeId)
+    const image = { ...stored, brokerConfigs: yield* this.#usable.of(stored) }
     const partitions = new Map<string, readonly PartitionState[]>()
     for (const [topicId, topic] of image.topicsById) {
       let listed = this.#listed.get(topic)

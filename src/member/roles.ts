@@ -15,7 +15,7 @@ import type { ReplicaManager } from '../server/replicas/manager.ts'
 import { partitionKey } from '../server/replicas/partition.ts'
 import { minInsyncReplicas } from '../server/replicas/min-insync-replicas.ts'
 import { stepsInTurns } from '../server/start/turns.ts'
-import { topicProperties } from '../server/topics/manager.ts'
+import { usableTopicProperties } from '../server/topics/usable-configs.ts'
 import type { LogDirectories, ManagedLog, Steps, TopicPartition } from '../storage/index.ts'
 import type { DirectoryAssignment } from './directory-assignments.ts'
 import type { Fetchers } from './fetchers.ts'
@@ -337,13 +337,15 @@ export class Roles {
     before: ClusterImage | undefined,
     { image }: ClusterImage,
   ): Generator<void, void, void> {
-    const { logs, config } = this.#options
+    const { logs, config, onFailure } = this.#options
     const isForAll = !isDeepStrictEqual(before?.image.brokerConfigs, image.brokerConfigs)
     for (const topic of image.topics.keys()) {
       if (this.#isStepOver()) yield
       const own = image.topicConfigs.get(topic)
-      if (!isForAll && own === before?.image.topicConfigs.get(topic)) continue
-      logs.updateConfig(topic, topicProperties(config, own, topic))
+      const isChanged = own !== before?.image.topicConfigs.get(topic)
+      if (!isForAll && !isChanged) continue
+      const report = isChanged ? (error: unknown): void => onFailure(topic, error) : undefined
+      logs.updateConfig(topic, usableTopicProperties(config, own, topic, report))
       yield
     }
   }

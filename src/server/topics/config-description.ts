@@ -92,8 +92,12 @@ export class ConfigDescriber {
 
   /** All settings of this node. */
   node(facts: BrokerFacts): ConfigDescription[] {
-    const { brokerConfigs } = this.#image()
-    const names = new Set([...this.#settings.keys(), ...brokerConfigs.keys()])
+    const { clusterConfigs, nodeConfigs } = this.#image()
+    const names = new Set([
+      ...this.#settings.keys(),
+      ...clusterConfigs.keys(),
+      ...nodeConfigs.keys(),
+    ])
     return [...names].sort().map((name) => this.#broker(name, this.#synonyms(name, facts)))
   }
 

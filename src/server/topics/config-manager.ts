@@ -1,5 +1,5 @@
 import { InvalidConfigError } from '../../errors.ts'
-import { type BrokerLogs, parseLogConfig, type Steps } from '../../storage/index.ts'
+import { type BrokerLogs, type Steps } from '../../storage/index.ts'
 import {
   apiError,
   attemptedInSteps,
@@ -7,17 +7,9 @@ import {
   NO_ERROR,
   type ApiError,
 } from '../replicas/api-error.ts'
-import { BROKER_CONFIGS } from '../config/broker-config-table.ts'
-import { BrokerConfig, isBrokerSetting } from '../config/broker-config.ts'
+import { type BrokerConfig, isBrokerSetting } from '../config/broker-config.ts'
 import { clientMetricsConfigFault } from '../config/client-metrics-config-table.ts'
-import {
-  alterationFault,
-  baseName,
-  brokerSettingsAt,
-  perBrokerFault,
-} from '../config/kafka-broker-settings.ts'
 import { groupConfigFault } from '../config/group-config-table.ts'
-import { parseConfigValue } from '../config/type.ts'
 import type {
   ConfiguredResource,
   ConfigValues,
@@ -25,6 +17,7 @@ import type {
 } from '../../cluster/metadata/image.ts'
 import { checkTopicConfigs } from '../config/topic-config-table.ts'
 import { ELR_FEATURE, metadataLevel } from '../../cluster/metadata/releases.ts'
+import { checkBroker } from './config-checks.ts'
 import { topicProperties } from './manager.ts'
 import { topicNameFault } from './names.ts'
 
@@ -191,45 +184,5 @@ export class ConfigManager {
   #follow(topic: string): void {
     const own = this.#metadata.image.topicConfigs.get(topic)
     this.#logs.updateConfig(topic, topicProperties(this.#config, own, topic))
-  }
-}
-
-/** Checks the settings of a broker. @param node '' for those of all brokers */
-function checkBroker(node: string, next: ConfigValues, level: number): ApiError | undefined {
-  const settings = brokerSettingsAt(level)
-  const isFixed = (name: string): boolean | undefined => {
-    const known = BROKER_CONFIGS.get(name)
-    return known && !known.isDynamic
-  }
-  const fault = alterationFault(settings, next.keys(), isFixed)
-  if (fault !== undefined) return invalid(fault)
-  for (const [name, text] of next) {
-    const base = baseName(name)
-    const kafka = settings.get(base)
-    const key = BROKER_CONFIGS.get(name) ?? (kafka && { ...kafka, documentation: '' })
-    // Any text is a list. With the prefixes of listeners one request can have millions of words.
-    if (key === undefined || (key.type === 'LIST' && !('check' in key))) continue
-    const parsed = parseConfigValue(base, key, text)
-    if ('error' in parsed) return invalid(parsed.error)
-  }
-  const own = node === '' ? perBrokerFault(settings, next.keys()) : undefined
-  const reason = own ?? topicDefaultsFault(next)
-  return reason === undefined ? undefined : invalid(reason)
-
-  function invalid(message: string): ApiError {
-    return apiError('INVALID_REQUEST', message)
-  }
-}
-
-/** No log could be opened with such defaults. */
-function topicDefaultsFault(settings: ConfigValues): string | undefined {
-  const config = new BrokerConfig()
-  config.useDynamic(() => settings)
-  try {
-    parseLogConfig(topicProperties(config, undefined, 'any'))
-    return undefined
-  } catch (error) {
-    if (error instanceof InvalidConfigError) return error.message
-    throw error
   }
 }

@@ -1,0 +1,112 @@
+import type { ConfigValues } from '../../cluster/metadata/image.ts'
+import { InvalidConfigError } from '../../errors.ts'
+import { type ConfigProperties, parseLogConfig } from '../../storage/index.ts'
+import { BROKER_CONFIGS } from '../config/broker-config-table.ts'
+import { BrokerConfig } from '../config/broker-config.ts'
+import {
+  alterationFault,
+  baseName,
+  brokerSettingsAt,
+  perBrokerFault,
+} from '../config/kafka-broker-settings.ts'
+import { atLeast, parseConfigValue } from '../config/type.ts'
+import { apiError, type ApiError } from '../replicas/api-error.ts'
+import { topicProperties } from './manager.ts'
+
+const RETENTION = 'log.retention.ms'
+
+/** The least values that Kafka's brokers take, where the tables have none. */
+const LEAST: Readonly<Record<string, number>> = {
+  'background.threads': 1,
+  'follower.replication.throttled.rate': 0,
+  'leader.replication.throttled.rate': 0,
+  'log.cleaner.backoff.ms': 0,
+  'log.cleaner.dedupe.buffer.size': 1024 * 1024 + 1,
+  'max.connection.creation.rate': 0,
+  'max.connections': 0,
+  'max.connections.per.ip': 0,
+  'num.io.threads': 1,
+  'num.network.threads': 1,
+  'num.recovery.threads.per.data.dir': 1,
+  'num.replica.fetchers': 1,
+  'replica.alter.log.dirs.io.max.bytes.per.second': 0,
+}
+
+/** Checks the settings of a single node. @param node '' for those of all brokers */
+export function checkBroker(node: string, next: ConfigValues, level: number): ApiError | undefined {
+  const fault = brokerFault(node, next, level, (name) => {
+    const known = BROKER_CONFIGS.get(name)
+    return known && !known.isDynamic
+  })
+  return fault === undefined ? undefined : apiError('INVALID_REQUEST', fault)
+}
+
+/**
+ * Why a broker of Kafka would refuse settings. Those of a cluster are not for kafkats alone.
+ *
+ * Kafka: core/server/DynamicBrokerConfig.scala, validate; KafkaConfig.scala, validateValues
+ * @param node '' for those of all brokers
+ */
+export function kafkaBrokerFault(
+  node: string,
+  values: ConfigValues,
+  level: number,
+): string | undefined {
+  const meant = new Map(values)
+  const retention = values.get(RETENTION)
+  if (retention !== undefined) meant.set(RETENTION, meantValue(RETENTION, retention))
+  return brokerFault(node, meant, level, () => undefined) ?? rangeFault(meant)
+}
+
+/** To Kafka's brokers any negative retention is unlimited. */
+export function meantValue(name: string, text: string): string {
+  return name === RETENTION && /^-0*[1-9]\d{0,18}$/.test(text.trim()) ? '-1' : text
+}
+
+/** Why no log could be opened with such settings. */
+export function logFault(properties: ConfigProperties): string | undefined {
+  try {
+    parseLogConfig(properties)
+    return undefined
+  } catch (error) {
+    if (error instanceof InvalidConfigError) return error.message
+    throw error
+  }
+}
+
+/** @param isFixed as for {@link alterationFault} */
+function brokerFault(
+  node: string,
+  values: ConfigValues,
+  level: number,
+  isFixed: (name: string) => boolean | undefined,
+): string | undefined {
+  const settings = brokerSettingsAt(level)
+  const fault = alterationFault(settings, values.keys(), isFixed)
+  if (fault !== undefined) return fault
+  for (const [name, text] of values) {
+    const base = baseName(name)
+    const kafka = settings.get(base)
+    const key = BROKER_CONFIGS.get(name) ?? (kafka && { ...kafka, documentation: '' })
+    // Any text is a list. With the prefixes of listeners one request can have millions of words.
+    if (key === undefined || (key.type === 'LIST' && !('check' in key))) continue
+    const parsed = parseConfigValue(base, key, text)
+    if ('error' in parsed) return parsed.error
+  }
+  const own = node === '' ? perBrokerFault(settings, values.keys()) : undefined
+  const config = new BrokerConfig()
+  config.useDynamic(() => values)
+  return own ?? logFault(topicProperties(config, undefined, 'any'))
+}
+
+function rangeFault(values: ConfigValues): string | undefined {
+  for (const [name, least] of Object.entries(LEAST)) {
+    const text = values.get(name)
+    if (text === undefined) continue
+    const key = { type: 'LONG', fallback: null, documentation: '', check: atLeast(least) } as const
+    const parsed = parseConfigValue(name, key, text)
+    if ('error' in parsed) return parsed.error
+  }
+  if (Number(values.get(RETENTION)) !== 0) return undefined
+  return `requirement failed: ${RETENTION} must be unlimited (-1) or, greater than or equal to 1`
+}

@@ -1,0 +1,76 @@
+import type { ConfigValues, MetadataImage } from '../../cluster/metadata/image.ts'
+import { metadataLevel } from '../../cluster/metadata/releases.ts'
+import { InvalidConfigError } from '../../errors.ts'
+import type { ConfigProperties, Steps } from '../../storage/index.ts'
+import { BROKER_CONFIGS } from '../config/broker-config-table.ts'
+import { type BrokerConfig, isServed } from '../config/broker-config.ts'
+import { eachInSteps } from '../steps.ts'
+import { kafkaBrokerFault, logFault, meantValue } from './config-checks.ts'
+import { topicProperties } from './manager.ts'
+
+type Report = (error: InvalidConfigError) => void
+
+/** For a topic's values that cannot be read: the broker's default might remove records that were to stay. */
+const KEEPING: ConfigValues = new Map([
+  ['cleanup.policy', ''],
+  ['retention.bytes', '-1'],
+  ['retention.ms', '-1'],
+])
+
+/**
+ * The settings in a cluster's metadata that this broker takes. Controllers store any name and value for brokers.
+ *
+ * Kafka: core/server/DynamicBrokerConfig.scala, fromPersistentProps
+ */
+export class UsableBrokerConfigs {
+  readonly #onIgnored: Report
+  #reported: ReadonlySet<string> = new Set()
+
+  /** @param onIgnored called once for a fault, as long as that stays */
+  constructor(onIgnored: Report) {
+    this.#onIgnored = onIgnored
+  }
+
+  /** The node's own before those of all brokers. */
+  *of({ clusterConfigs, nodeConfigs, nodeId, features }: MetadataImage): Steps<ConfigValues> {
+    const usable = new Map<string, string>()
+    const faults = new Set<string>()
+    const take = (node: string, values: ConfigValues): Steps<void> =>
+      eachInSteps(values, ([name, text]) => {
+        if (!isServed(name)) return
+        const fault =
+          BROKER_CONFIGS.get(name)?.isDynamic === true
+            ? kafkaBrokerFault(node, new Map([[name, text]]), metadataLevel(features))
+            : 'it cannot be altered while a broker runs'
+        const whose = node === '' ? 'all brokers' : `broker ${node}`
+        if (fault === undefined) usable.set(name, meantValue(name, text))
+        else faults.add(`${name} of ${whose} is ignored: ${fault}`)
+      })
+    yield* take('', clusterConfigs)
+    yield* take(String(nodeId), nodeConfigs)
+    for (const fault of faults) {
+      if (!this.#reported.has(fault)) this.#onIgnored(new InvalidConfigError(fault))
+    }
+    this.#reported = faults
+    return usable
+  }
+}
+
+/** {@link topicProperties} without those of the topic's own that no log takes. */
+export function usableTopicProperties(
+  config: BrokerConfig,
+  own: ConfigValues | undefined,
+  topic: string,
+  onIgnored?: Report,
+): ConfigProperties {
+  const all = topicProperties(config, own, topic)
+  if (own === undefined || logFault(all) === undefined) return all
+  const usable = new Map<string, string>()
+  for (const [name, text] of own) {
+    const fault = logFault(topicProperties(config, new Map(usable).set(name, text), topic))
+    if (fault !== undefined) onIgnored?.(new InvalidConfigError(`${name} is ignored: ${fault}`))
+    const value = fault === undefined ? text : KEEPING.get(name)
+    if (value !== undefined) usable.set(name, value)
+  }
+  return topicProperties(config, usable, topic)
+}
