@@ -5,23 +5,26 @@ import type { EnvelopeRequest } from '../protocol/messages/envelope-request.ts'
 import { writeRequestHeader } from '../protocol/messages/request-header.ts'
 import { ProtocolWriter } from '../protocol/writer.ts'
 import { refusal } from '../client/refusal.ts'
+import type { MetadataImage } from '../cluster/metadata/image.ts'
 import { ERROR_CODES, errorName } from '../error-codes.ts'
 import { KafkatsError } from '../errors.ts'
+import {
+  type Forward,
+  forwardedAlterationHandlers,
+} from '../server/handlers/forwarded-alterations.ts'
 import type { ApiHandler } from '../server/network/api-handler.ts'
 import type { Answer } from '../server/network/connection.ts'
 import type { RequestContext } from '../server/network/request-context.ts'
 import { type ControllerLink, isNotController } from './controller-link.ts'
 import { ENVELOPE } from './exchanges.ts'
 
-/** What controllers decide. */
+/** What controllers decide alone. */
 const FORWARDED: readonly Api[] = [
   APIS.CreateTopics,
   APIS.DeleteTopics,
   APIS.CreatePartitions,
   APIS.CreateAcls,
   APIS.DeleteAcls,
-  APIS.AlterConfigs,
-  APIS.IncrementalAlterConfigs,
   APIS.ElectLeaders,
   APIS.AlterPartitionReassignments,
   APIS.ListPartitionReassignments,
@@ -39,25 +42,25 @@ const MAX_WAITING_BYTES = 4 * MAX_FORWARDED_BYTES
 const PRINCIPAL_TYPE = 'User'
 
 /**
- * Handlers that pass requests on to the controller that leads, and its answers back, byte for byte.
+ * Handlers that pass requests on to the controller that leads, and its answers back.
  *
  * Kafka: core/server/ForwardingManager.scala, common/requests/EnvelopeRequest.java
  */
-export function forwardingHandlers(link: ControllerLink): ApiHandler[] {
+export function forwardingHandlers(link: ControllerLink, image: () => MetadataImage): ApiHandler[] {
   // What the controllers do not know would come back unanswered.
   const lastVersion = (api: Api): number =>
     Math.min(api.advertised[1], link.lastVersionOf(api.key) ?? api.advertised[1])
   let waitingBytes = 0
-  return FORWARDED.map((api) => ({
-    api,
-    writes: false,
-    maxElements: 0,
-    namesPartitions: false,
-    keepsNoBytes: true,
-    versions: [api.advertised[0], lastVersion(api)],
-    read: () => undefined,
-    handle: async (reader, context, correlationId): Promise<Answer> => {
-      const { connection, requestBytes } = context
+  const forward: Forward = (context, frame) => askControllers(link, context, frame)
+  const handlers = [
+    ...FORWARDED.map((api) => unreadHandler(api, forward)),
+    ...forwardedAlterationHandlers(image, forward),
+  ]
+  return handlers.map((handler) => ({
+    ...handler,
+    versions: [handler.api.advertised[0], lastVersion(handler.api)],
+    handle: async (reader, context, ...rest): Promise<Answer> => {
+      const { api, requestBytes } = context
       if (requestBytes > MAX_FORWARDED_BYTES) {
         throw new KafkatsError(
           'KAFKATS_INVALID_REQUEST',
@@ -71,27 +74,58 @@ export function forwardingHandlers(link: ControllerLink): ApiHandler[] {
           `no room for ${api.name}: requests of ${waitingBytes} bytes wait for the controllers`,
         )
       }
-      const frame = frameOf(context, correlationId, reader.bytes(reader.remaining))
-      // From here on a client that leaves gives its connection and its memory back.
-      connection.releaseFrame(requestBytes)
       waitingBytes += requestBytes
-      const { errorCode, responseData } = await link
-        .ask(ENVELOPE, envelopeOf(context, frame), {
-          isElsewhere: isNotController,
-          giveUpMs: FORWARDING_MS,
-          signal: connection.signal,
-        })
-        .finally(() => (waitingBytes -= requestBytes))
-      // The client asks for the versions anew, as after UNSUPPORTED_VERSION from Kafka.
-      if (errorCode === ERROR_CODES.UNSUPPORTED_VERSION) return 'close'
-      if (errorCode !== ERROR_CODES.NONE || !Buffer.isBuffer(responseData)) {
-        throw refusal(errorName(errorCode), 'the controllers take no requests from this broker')
+      try {
+        return await handler.handle(reader, context, ...rest)
+      } finally {
+        waitingBytes -= requestBytes
       }
-      const size = Buffer.alloc(4)
-      size.writeInt32BE(responseData.length)
-      return { parts: [size, responseData] }
     },
   }))
+}
+
+/** Passes requests on, and their answers back, byte for byte. */
+function unreadHandler(api: Api, forward: Forward): ApiHandler {
+  return {
+    api,
+    writes: false,
+    maxElements: 0,
+    namesPartitions: false,
+    keepsNoBytes: true,
+    versions: api.advertised,
+    read: () => undefined,
+    handle: async (reader, context, correlationId): Promise<Answer> => {
+      const frame = frameOf(context, correlationId, reader.bytes(reader.remaining))
+      const answer = await forward(context, frame)
+      if (answer === undefined) return 'close'
+      const size = Buffer.alloc(4)
+      size.writeInt32BE(answer.length)
+      return { parts: [size, answer] }
+    },
+  }
+}
+
+async function askControllers(
+  link: ControllerLink,
+  context: RequestContext,
+  frame: Buffer,
+): ReturnType<Forward> {
+  const { connection, requestBytes } = context
+  // It may have ended while its request was checked.
+  if (connection.isClosed) return undefined
+  // From here on a client that leaves gives its connection and its memory back.
+  connection.releaseFrame(requestBytes)
+  const { errorCode, responseData } = await link.ask(ENVELOPE, envelopeOf(context, frame), {
+    isElsewhere: isNotController,
+    giveUpMs: FORWARDING_MS,
+    signal: connection.signal,
+  })
+  // The client asks for the versions anew, as after UNSUPPORTED_VERSION from Kafka.
+  if (errorCode === ERROR_CODES.UNSUPPORTED_VERSION) return undefined
+  if (errorCode !== ERROR_CODES.NONE || !Buffer.isBuffer(responseData)) {
+    throw refusal(errorName(errorCode), 'the controllers take no requests from this broker')
+  }
+  return responseData
 }
 
 /** A request for the controllers, in the name of a client. @param requestData without its size */

@@ -329,7 +329,7 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
     const dispatcherOf = ({ options: own }: WaitingEntrance): RequestDispatcher => {
       const { name } = own
       const others = [
-        ...forwardingHandlers(link),
+        ...forwardingHandlers(link, () => metadata.image),
         coordinatorsHandler({ now, listenerName: name, missing }),
       ]
       const gate = authenticationOf(

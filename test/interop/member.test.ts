@@ -3,6 +3,7 @@ import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { ERROR_CODES } from '../../src/error-codes.ts'
 import { coordinatorPartition } from '../../src/server/groups/coordinator-partition.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { KafkaCluster } from '../support/kafka/cluster.ts'
@@ -10,6 +11,9 @@ import { Member } from '../support/kafka/member.ts'
 import { KafkaNode } from '../support/kafka/node.ts'
 import { classPath, KafkaOracle } from '../support/kafka/oracle.ts'
 import { logDifference } from '../support/folders/log-difference.ts'
+import { BROKER_ALTERATIONS } from '../support/kafka/broker-alterations.ts'
+import { callJson } from '../support/protocol/json-requests.ts'
+import { RawClient } from '../support/server/raw-client.ts'
 
 /** A broker of kafkats beside one of Kafka, under Kafka's controller. `npm run test:cluster` makes both of them fail. */
 const [KAFKA, KAFKATS] = [1, 2]
@@ -93,6 +97,24 @@ test.each([
   },
   120_000,
 )
+
+test('both take and refuse the same settings for brokers', async () => {
+  for (const address of [cluster.bootstrap, member.address]) {
+    const client = await RawClient.connect(Number(address.split(':')[1]))
+    for (const [configOperation, name, value, error] of BROKER_ALTERATIONS) {
+      const resources = [
+        { resourceType: 2, resourceName: 'missing', configs: [] },
+        { resourceType: 4, resourceName: '', configs: [{ name, configOperation, value }] },
+      ]
+      const request = { resources, validateOnly: true }
+      const answer = await callJson(client, 'IncrementalAlterConfigs', 1, request)
+      const codes = [ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION, ERROR_CODES[error]]
+      const responses = codes.map((errorCode) => ({ errorCode }))
+      expect.soft(answer, `${address}: ${name}=${value}`).toMatchObject({ responses })
+    }
+    client.close()
+  }
+}, 120_000)
 
 test('clients that know only kafkats create, describe, alter and delete topics, and read in groups', async () => {
   const admin = kafka().admin()

@@ -14,7 +14,7 @@ const CHARS_AT_ONCE = 32_768
 /** Of the settings of one resource, which are checked in one step. No resource can have as many. */
 const MAX_NAME_CHARS = 1024 * 1024
 
-interface Resource<Config> {
+export interface Resource<Config> {
   readonly resourceType: number
   readonly resourceName: string
   readonly configs: readonly Config[]
@@ -25,7 +25,7 @@ interface ResourceResponse extends ApiError {
   readonly resourceName: string
 }
 
-interface AlteredResources {
+export interface AlteredResources {
   readonly throttleTimeMs: number
   readonly responses: readonly ResourceResponse[]
 }
@@ -47,22 +47,16 @@ export function alterResources<
   changesOf: (target: AlterableResource, resource: Resource<Config>) => ConfigChanges | ApiError,
   needsValue: (config: Config) => boolean = () => true,
 ): AlteredResources | Promise<AlteredResources> {
-  const counts = new Map<string, number>()
-  const keyOf = (resource: Resource<Config>): string =>
-    `${resource.resourceType} ${resource.resourceName}`
   return inSlices(connection, alterAll())
 
   function* alterAll(): Steps<AlteredResources> {
-    yield* eachInSteps(resources, (resource) => {
-      const key = keyOf(resource)
-      counts.set(key, (counts.get(key) ?? 0) + 1)
-    })
+    const find = yield* targetsOf(resources, services.metadata.image.nodeId, needsValue)
     const responses: ResourceResponse[] = []
     while (responses.length < resources.length) {
       let some: { resource: Resource<Config>; decision: Alteration | ApiError }[] = []
       const written = yield* services.configs.alter(() => {
         some = nextOf(services, resources, responses.length).map((resource) => {
-          return { resource, decision: decide(resource) }
+          return { resource, decision: decide(resource, find(resource)) }
         })
         return some.flatMap(({ decision }) => ('changes' in decision ? [decision] : []))
       })
@@ -76,7 +70,40 @@ export function alterResources<
     return { throttleTimeMs: 0, responses }
   }
 
-  function decide(resource: Resource<Config>): Alteration | ApiError {
+  function decide(
+    resource: Resource<Config>,
+    target: AlterableResource | ApiError,
+  ): Alteration | ApiError {
+    if ('errorCode' in target) return target
+    const changes = changesOf(target, resource)
+    if ('errorCode' in changes) return changes
+    const checked = services.configs.check(target, changes)
+    if (isRefusal(checked) || validateOnly) return checked
+    // As in Kafka, only a broker gets records of values that stay.
+    const own = services.configs.own(target)
+    const written = new Map(
+      [...changes].filter(([name, value]) => target.type === 'broker' || own.get(name) !== value),
+    )
+    return written.size === 0 ? checked : { resource: target, changes: written }
+  }
+}
+
+export function keyOf({ resourceType, resourceName }: Omit<Resource<never>, 'configs'>): string {
+  return `${resourceType} ${resourceName}`
+}
+
+/** @returns what one of a request's resources names, or what is wrong with its form */
+export function* targetsOf<Config extends { readonly name: string; readonly value: string | null }>(
+  resources: readonly Resource<Config>[],
+  nodeId: number,
+  needsValue: (config: Config) => boolean,
+): Steps<(resource: Resource<Config>) => AlterableResource | ApiError> {
+  const counts = new Map<string, number>()
+  yield* eachInSteps(resources, (resource) => {
+    const key = keyOf(resource)
+    counts.set(key, (counts.get(key) ?? 0) + 1)
+  })
+  return (resource) => {
     if ((counts.get(keyOf(resource)) ?? 0) > 1) {
       return apiError('INVALID_REQUEST', 'Each resource must appear at most once.')
     }
@@ -93,18 +120,7 @@ export function alterResources<
       const names = missing.map(({ name }) => name).join(', ')
       return apiError('INVALID_REQUEST', `Null value not supported for : ${names}`)
     }
-    const target = targetOf(resource, services.metadata.image.nodeId)
-    if ('errorCode' in target) return target
-    const changes = changesOf(target, resource)
-    if ('errorCode' in changes) return changes
-    const checked = services.configs.check(target, changes)
-    if (isRefusal(checked) || validateOnly) return checked
-    // As in Kafka, only a broker gets records of values that stay.
-    const own = services.configs.own(target)
-    const written = new Map(
-      [...changes].filter(([name, value]) => target.type === 'broker' || own.get(name) !== value),
-    )
-    return written.size === 0 ? checked : { resource: target, changes: written }
+    return targetOf(resource, nodeId)
   }
 }
 

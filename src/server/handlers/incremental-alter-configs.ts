@@ -14,7 +14,7 @@ import type { AlterableResource, ConfigChanges } from '../topics/config-manager.
 import { TOPIC_CONFIGS } from '../config/topic-config-table.ts'
 
 /** Kafka: clients/admin/AlterConfigOp.java */
-const OPERATIONS = { set: 0, delete: 1, append: 2, subtract: 3 } as const
+export const OPERATIONS = { set: 0, delete: 1, append: 2, subtract: 3 } as const
 
 /**
  * Sets and removes settings, or changes lists. Settings that a request does not name stay.

@@ -28,6 +28,16 @@ import { DESCRIBE_ACLS_RESPONSE } from '../../../src/protocol/messages/describe-
 import { DESCRIBE_QUORUM_RESPONSE } from '../../../src/protocol/messages/describe-quorum-response.ts'
 import { ENVELOPE_REQUEST } from '../../../src/protocol/messages/envelope-request.ts'
 import { ENVELOPE_RESPONSE } from '../../../src/protocol/messages/envelope-response.ts'
+import {
+  ALTER_CONFIGS_REQUEST,
+  type AlterConfigsRequest,
+} from '../../../src/protocol/messages/alter-configs-request.ts'
+import {
+  ALTER_CONFIGS_RESPONSE,
+  type AlterConfigsResponse,
+} from '../../../src/protocol/messages/alter-configs-response.ts'
+import { INCREMENTAL_ALTER_CONFIGS_REQUEST } from '../../../src/protocol/messages/incremental-alter-configs-request.ts'
+import { INCREMENTAL_ALTER_CONFIGS_RESPONSE } from '../../../src/protocol/messages/incremental-alter-configs-response.ts'
 import type { MetadataRecord } from '../../../src/protocol/messages/metadata-records.ts'
 import { NO_BYTES } from '../../../src/protocol/reader.ts'
 import type { PartitionRecord } from '../../../src/protocol/messages/partition-record.ts'
@@ -37,6 +47,10 @@ import { fakeController } from './fake-controller.ts'
 const LEVEL = 27
 const EPOCH = 1
 export const CONTROLLER = 100
+const ALTERING = [
+  [ALTER_CONFIGS_REQUEST, ALTER_CONFIGS_RESPONSE],
+  [INCREMENTAL_ALTER_CONFIGS_REQUEST, INCREMENTAL_ALTER_CONFIGS_RESPONSE],
+] as const
 const LEADER = { leaderId: CONTROLLER, leaderEpoch: EPOCH }
 
 /**
@@ -58,6 +72,8 @@ export class MiniController {
   offlineLogDirs: readonly string[] = []
   /** In-sync replicas that leaders have asked for. */
   readonly proposals: (readonly number[])[] = []
+  /** Requests to alter settings; they change nothing. */
+  readonly alterations: AlterConfigsRequest[] = []
   /** Topics that were asked for, and the client for whom that was. */
   readonly creations: (CreatableTopic & { readonly principal: string | undefined })[] = []
   /** Whether it has access control. */
@@ -293,16 +309,21 @@ export class MiniController {
       Envelope: ({ reader, apiVersion, respond }) => {
         if (this.isSilent) return NO_BYTES
         const { requestData, requestPrincipal } = ENVELOPE_REQUEST.read(reader, apiVersion)
-        const { header, reader: inner } = readRequestStart(requestData)
-        const { requestApiVersion, correlationId } = header
-        const answer = writeResponse(
-          CREATE_TOPICS_RESPONSE,
-          { apiVersion: requestApiVersion, correlationId },
-          this.#create(
-            CREATE_TOPICS_REQUEST.read(inner, requestApiVersion),
-            requestPrincipal ?? NO_BYTES,
-          ),
-        )
+        const { api, header, reader: inner } = readRequestStart(requestData)
+        const { requestApiVersion: version, correlationId } = header
+        const to = { apiVersion: version, correlationId }
+        const altering = ALTERING.find(([{ apiKey }]) => apiKey === api.key)
+        const answer =
+          altering === undefined
+            ? writeResponse(
+                CREATE_TOPICS_RESPONSE,
+                to,
+                this.#create(
+                  CREATE_TOPICS_REQUEST.read(inner, version),
+                  requestPrincipal ?? NO_BYTES,
+                ),
+              )
+            : writeResponse(altering[1], to, this.#alter(altering[0].read(inner, version)))
         const responseData = Buffer.concat(answer.chunks as readonly Buffer[]).subarray(4)
         return respond(ENVELOPE_RESPONSE, { responseData, errorCode: 0 })
       },
@@ -310,6 +331,17 @@ export class MiniController {
   }
 
   readonly #inService = new Set<bigint>()
+
+  /** As Kafka, it does not keep the order. */
+  #alter(request: AlterConfigsRequest): AlterConfigsResponse {
+    this.alterations.push(request)
+    const responses = request.resources.toReversed().map(({ resourceType, resourceName }) => {
+      const isMissing = resourceType === 2 && !this.#topicNames.has(resourceName)
+      const errorCode = isMissing ? ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION : 0
+      return { resourceType, resourceName, errorCode, errorMessage: null }
+    })
+    return { throttleTimeMs: 0, responses }
+  }
 
   /** @param principal of a client */
   #create({ topics }: CreateTopicsRequest, principal?: Buffer): CreateTopicsResponse {

@@ -1,0 +1,162 @@
+import type { MetadataImage } from '../../cluster/metadata/image.ts'
+import { metadataLevel } from '../../cluster/metadata/releases.ts'
+import { type Api, APIS } from '../../protocol/api-keys.ts'
+import { FRAME_SIZE_BYTES, readResponse, writeRequest } from '../../protocol/frame.ts'
+import type { Message } from '../../protocol/message.ts'
+import { ALTER_CONFIGS_REQUEST } from '../../protocol/messages/alter-configs-request.ts'
+import { ALTER_CONFIGS_RESPONSE } from '../../protocol/messages/alter-configs-response.ts'
+import { INCREMENTAL_ALTER_CONFIGS_REQUEST } from '../../protocol/messages/incremental-alter-configs-request.ts'
+import { INCREMENTAL_ALTER_CONFIGS_RESPONSE } from '../../protocol/messages/incremental-alter-configs-response.ts'
+import type { Steps } from '../../storage/index.ts'
+import { brokerSettingsAt } from '../config/kafka-broker-settings.ts'
+import { type ApiHandler, CLOSE_CONNECTION, serveApi } from '../network/api-handler.ts'
+import type { RequestContext } from '../network/request-context.ts'
+import { inLaterTurn, inSlices } from '../network/slices.ts'
+import { apiError, type ApiError } from '../replicas/api-error.ts'
+import { eachInSteps, mapInSteps } from '../steps.ts'
+import { kafkaBrokerFault } from '../topics/config-checks.ts'
+import { type AlteredResources, keyOf, type Resource, targetsOf } from './alter-resources.ts'
+import { OPERATIONS } from './incremental-alter-configs.ts'
+
+interface Config {
+  readonly name: string
+  readonly value: string | null
+  /** AlterConfigs has none: it sets. */
+  readonly configOperation?: number
+}
+
+type Resources = readonly Resource<Config>[]
+type Refusals = ReadonlyMap<Resource<Config>, ApiError>
+
+/** Asks the controllers; both frames are without their sizes. @returns undefined if the connection has to end */
+export type Forward = (context: RequestContext, frame: Buffer) => Promise<Buffer | undefined>
+
+/** A message may quote the longest string, and has to fit one. */
+const MAX_MESSAGE_CHARS = 10_000
+const NOTHING_ASKED: AlteredResources = { throttleTimeMs: 0, responses: [] }
+
+/**
+ * Both apis that alter settings, in a cluster. Controllers do not check the settings of brokers, so they get only the resources
+ * that are not refused here.
+ *
+ * Kafka: core/server/ConfigAdminManager.scala, preprocess; KafkaApis.scala
+ */
+export function forwardedAlterationHandlers(
+  image: () => MetadataImage,
+  forward: Forward,
+): ApiHandler[] {
+  return [
+    handlerOf(APIS.AlterConfigs, ALTER_CONFIGS_REQUEST, ALTER_CONFIGS_RESPONSE),
+    handlerOf(
+      APIS.IncrementalAlterConfigs,
+      INCREMENTAL_ALTER_CONFIGS_REQUEST,
+      INCREMENTAL_ALTER_CONFIGS_RESPONSE,
+    ),
+  ]
+
+  function handlerOf<Request extends { readonly resources: Resources }>(
+    api: Api,
+    request: Message<Request>,
+    response: Message<AlteredResources>,
+  ): ApiHandler {
+    const ask = async (
+      body: Request,
+      context: RequestContext,
+    ): Promise<AlteredResources | undefined> => {
+      if (body.resources.length === 0) return NOTHING_ASKED
+      const { apiVersion, clientId, connection } = context
+      const frame = await inLaterTurn(connection, () =>
+        writeRequest(request, { apiVersion, clientId, correlationId: 0 }, body),
+      )
+      const answer = await forward(context, frame.subarray(FRAME_SIZE_BYTES))
+      return (
+        answer && inLaterTurn(connection, () => readResponse(response, answer, apiVersion).value)
+      )
+    }
+    return serveApi({
+      ...{ api, request, response },
+      // A reassignment throttles all its topics in one request.
+      namesPartitions: true,
+      handle: async (body, context) => {
+        const refusals = await inSlices(context.connection, refusalsOf(body.resources, image()))
+        const resources = body.resources.filter((resource) => !refusals.has(resource))
+        const answer = await ask({ ...body, resources }, context)
+        if (answer === undefined) return CLOSE_CONNECTION
+        return inSlices(context.connection, inOrder(body.resources, refusals, answer))
+      },
+    })
+  }
+}
+
+function* refusalsOf(resources: Resources, { nodeId, features }: MetadataImage): Steps<Refusals> {
+  const needsValue = ({ configOperation }: Config): boolean => configOperation !== OPERATIONS.delete
+  const find = yield* targetsOf(resources, nodeId, needsValue)
+  const refusals = new Map<Resource<Config>, ApiError>()
+  for (const resource of resources) {
+    const target = find(resource)
+    yield
+    if ('errorCode' in target) refusals.set(resource, target)
+    else if (target.type === 'broker') {
+      const refusal = checkChanges(target.name, resource.configs, metadataLevel(features))
+      if (refusal !== undefined) refusals.set(resource, refusal)
+    }
+  }
+  return refusals
+}
+
+/** What a broker has already is not checked, so bad values can be repaired one by one. */
+function checkChanges(
+  node: string,
+  configs: readonly Config[],
+  level: number,
+): ApiError | undefined {
+  const added = new Map<string, string>()
+  for (const { name, value, configOperation = OPERATIONS.set } of configs) {
+    switch (configOperation) {
+      case OPERATIONS.set:
+        added.set(name, value ?? '')
+        break
+      case OPERATIONS.delete:
+        break
+      case OPERATIONS.append:
+      case OPERATIONS.subtract: {
+        const isAppend = configOperation === OPERATIONS.append
+        if (brokerSettingsAt(level).get(name)?.type !== 'LIST') {
+          const operation = isAppend ? 'append' : 'subtract'
+          return apiError(
+            'INVALID_CONFIG',
+            `Config value ${operation} is not allowed for config key: ${name}`,
+          )
+        }
+        added.set(name, isAppend ? (value ?? '') : '')
+        break
+      }
+      default:
+        return apiError('INVALID_REQUEST', `Unknown operations type ${configOperation}`)
+    }
+  }
+  const fault = kafkaBrokerFault(node, added, level)
+  return fault === undefined ? undefined : apiError('INVALID_REQUEST', fault)
+}
+
+/** The controllers answer in an order of their own. */
+function* inOrder(
+  resources: Resources,
+  refusals: Refusals,
+  answer: AlteredResources,
+): Steps<AlteredResources> {
+  const decided = new Map<string, ApiError>()
+  yield* eachInSteps(answer.responses, (response) => decided.set(keyOf(response), response))
+  const responses = yield* mapInSteps(resources, (resource) => {
+    const { resourceType, resourceName } = resource
+    const { errorCode, errorMessage } =
+      refusals.get(resource) ?? decided.get(keyOf(resource)) ?? apiError('UNKNOWN_SERVER_ERROR')
+    return {
+      errorCode,
+      errorMessage: errorMessage?.slice(0, MAX_MESSAGE_CHARS) ?? null,
+      resourceType,
+      resourceName,
+    }
+  })
+  return { ...answer, responses }
+}
