@@ -1,4 +1,4 @@
-import { isOfCluster } from '../client/following/following.ts'
+import { Outboxes } from '../client/outboxes.ts'
 import { errorName, type ErrorName } from '../error-codes.ts'
 import type { WritableTxnMarker } from '../protocol/messages/write-txn-markers-request.ts'
 import type { WritableTxnMarkerResult } from '../protocol/messages/write-txn-markers-response.ts'
@@ -35,25 +35,32 @@ export function markersToLeaders(options: {
   readonly replicas: ReplicaManager
 }): WriteMarkers {
   const { now, links, replicas } = options
-  const outboxes = new Map<number, Outbox>()
+  const outboxes = new Outboxes({
+    ...MARKING,
+    ask: async (leader, markers: readonly WritableTxnMarker[]) => {
+      const answer = await links.ask(leader, WRITE_MARKERS, { markers })
+      return new Map(answer.markers.map((each) => [each.producerId, errorsOf(each)]))
+    },
+    keyOf: ({ producerId }) => producerId,
+    sizeOf: ({ topics }) => topics.length,
+    maxSize: PARTITIONS_AT_ONCE,
+  })
   const ask = async (
     leader: number,
     places: Places,
     marker: Marker,
     errors: Map<string, ErrorName>,
   ): Promise<void> => {
-    let outbox = outboxes.get(leader)
-    if (outbox === undefined) outboxes.set(leader, (outbox = new Outbox(links, leader)))
     // One piece after the other: an answer names a producer once.
     for (let from = 0; from < places.length; from += PARTITIONS_AT_ONCE) {
       const piece = places.slice(from, from + PARTITIONS_AT_ONCE)
       const topics = piece.map(({ topic, partition }) => {
         return { name: topic, partitionIndexes: [partition] }
       })
-      const answered = await outbox.send({ ...marker, topics })
+      const answered = await outboxes.send(leader, { ...marker, topics })
       for (const { topic, partition } of piece) {
         const key = partitionKey(topic, partition)
-        const error = answered.get(key) ?? 'LEADER_NOT_AVAILABLE'
+        const error = answered?.get(marker.producerId)?.get(key) ?? 'LEADER_NOT_AVAILABLE'
         // Not a deleted topic: the replica has moved, or its disk has failed.
         const isMoved = error === 'UNKNOWN_TOPIC_OR_PARTITION'
         errors.set(key, isMoved ? 'NOT_LEADER_OR_FOLLOWER' : error)
@@ -93,56 +100,6 @@ export function markersToLeaders(options: {
 }
 
 type Marker = Omit<WritableTxnMarker, 'topics'>
-
-interface Waiting {
-  readonly marker: WritableTxnMarker
-  readonly answer: (errors: Errors) => void
-  readonly fail: (error: unknown) => void
-}
-
-/** The markers for one broker. While a request is on its way, others gather for the next one. */
-class Outbox {
-  readonly #links: LeaderLinks
-  readonly #brokerId: number
-  readonly #waiting: Waiting[] = []
-  #isAsking = false
-
-  constructor(links: LeaderLinks, brokerId: number) {
-    this.#links = links
-    this.#brokerId = brokerId
-  }
-
-  /** @returns nothing for a partition without an answer */
-  send(marker: WritableTxnMarker): Promise<Errors> {
-    return new Promise((answer, fail) => {
-      this.#waiting.push({ marker, answer, fail })
-      if (!this.#isAsking) void this.#askForAll()
-    })
-  }
-
-  async #askForAll(): Promise<void> {
-    this.#isAsking = true
-    while (this.#waiting.length > 0) {
-      let count = 0
-      const firstLeft = this.#waiting.findIndex(
-        ({ marker }) => (count += marker.topics.length) > PARTITIONS_AT_ONCE,
-      )
-      const sent = this.#waiting.splice(0, firstLeft === -1 ? Infinity : firstLeft)
-      const markers = sent.map(({ marker }) => marker)
-      try {
-        const answer = await this.#links.ask(this.#brokerId, WRITE_MARKERS, { markers })
-        const errors = new Map(answer.markers.map((each) => [each.producerId, errorsOf(each)]))
-        for (const each of sent) each.answer(errors.get(each.marker.producerId) ?? new Map())
-      } catch (error) {
-        for (const each of sent) {
-          if (isOfCluster(error)) each.answer(new Map())
-          else each.fail(error)
-        }
-      }
-    }
-    this.#isAsking = false
-  }
-}
 
 function errorsOf({ topics }: WritableTxnMarkerResult): Errors {
   return new Map(

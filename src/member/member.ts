@@ -62,7 +62,7 @@ import { Registration } from './registration.ts'
 import { replicationMetrics } from './replication-metrics.ts'
 import { Roles } from './roles.ts'
 import { protectionOf } from './security-protocol.ts'
-import { remoteCoordinator } from './verification.ts'
+import { clusterCoordinator } from './verification.ts'
 
 export interface MemberOptions extends Pick<
   BrokerOptions,
@@ -450,7 +450,7 @@ function servicesOf(parts: {
     }),
     node: { roles: 'broker', listenerName: parts.listenerName },
     verification: new TransactionVerification(
-      remoteCoordinator(() => metadata.now, questions),
+      clusterCoordinator(() => metadata.now, questions),
       config,
     ),
     readOnly: false,

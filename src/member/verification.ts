@@ -1,6 +1,7 @@
-import { isOfCluster } from '../client/following/following.ts'
+import { Outboxes } from '../client/outboxes.ts'
 import { ERROR_CODES, errorName, type ErrorName } from '../error-codes.ts'
-import { inLaterTurn } from '../server/network/slices.ts'
+import type { AddPartitionsToTxnTransaction } from '../protocol/messages/add-partitions-to-txn-request.ts'
+import type { AddPartitionsToTxnResult } from '../protocol/messages/add-partitions-to-txn-response.ts'
 import { TURNS } from '../server/network/turns.ts'
 import { partitionKey } from '../server/replicas/partition.ts'
 import { TRANSACTIONS_TOPIC } from '../server/transactions/log.ts'
@@ -11,64 +12,87 @@ import { type ClusterImage, coordinatorOf } from './metadata.ts'
 
 /** Of the requests that wait for one coordinator: they take the memory for requests, which other producers need, too. */
 const MAX_WAITING_BYTES = 32 * 1024 * 1024
-/** All who wait for a coordinator hear at the same moment that it is gone. */
-const REFUSING = { lane: TURNS.lane('verification') }
+/** Of one request. A broker closes the connection above `kafkats.max.request.partitions`, which counts transactions and topics, too. */
+const PARTITIONS_AT_ONCE = 2000
+/** So much of a transactional id counts as a partition: a broker takes only 32 strings above 8,000 bytes in a request. */
+const ID_BYTES_A_PARTITION = 100
+/** Many who wait for a coordinator hear of it at the same moment. */
+const ANSWERING = { lane: TURNS.lane('verification') }
 
-/**
- * Asks the broker that coordinates a transactional id.
- *
- * Kafka: core/server/AddPartitionsToTxnManager.java
- */
-export function remoteCoordinator(
+/** Asks the coordinator of a transactional id, unless too much waits for it. */
+export function clusterCoordinator(
   now: () => ClusterImage,
   links: LeaderLinks,
 ): CoordinatorQuestion {
+  const remote = remoteCoordinator(links)
   const waitingBytes = new Map<number, number>()
-  return async (
-    { transactionalId, producerId, producerEpoch, requestBytes = 0 },
-    partitions,
-    adds,
-  ) => {
+  return async (producer, partitions, adds) => {
+    const { transactionalId, requestBytes = 0 } = producer
     const coordinator = coordinatorOf(now(), TRANSACTIONS_TOPIC, transactionalId)
     const before = waitingBytes.get(coordinator) ?? 0
     if (before > 0 && before + requestBytes > MAX_WAITING_BYTES) return unavailable(partitions)
     waitingBytes.set(coordinator, before + requestBytes)
-    const transaction = {
-      transactionalId,
-      producerId,
-      producerEpoch,
-      verifyOnly: !adds,
-      topics: Array.from(byTopic(partitions), ([name, own]) => ({ name, partitions: [...own] })),
-    }
     try {
-      const { errorCode = ERROR_CODES.NONE, resultsByTransaction } = await links.ask(
-        coordinator,
-        ADD_PARTITIONS,
-        {
-          transactions: [transaction],
-          v3AndBelowTransactionalId: '',
-          v3AndBelowProducerId: 0n,
-          v3AndBelowProducerEpoch: 0,
-          v3AndBelowTopics: [],
-        },
-      )
-      if (errorCode !== ERROR_CODES.NONE) return partitions.map(() => errorName(errorCode))
-      const codes = new Map<string, number>()
-      for (const { name, resultsByPartition } of resultsByTransaction[0]?.topicResults ?? []) {
-        for (const { partitionIndex, partitionErrorCode } of resultsByPartition) {
-          codes.set(partitionKey(name, partitionIndex), partitionErrorCode)
-        }
-      }
-      return partitions.map(({ key }) =>
-        errorName(codes.get(key) ?? ERROR_CODES.UNKNOWN_SERVER_ERROR),
-      )
-    } catch (error) {
-      if (!isOfCluster(error)) throw error
-      return await inLaterTurn(REFUSING, () => unavailable(partitions))
+      return await remote(coordinator, producer, partitions, adds)
     } finally {
       waitingBytes.set(coordinator, (waitingBytes.get(coordinator) ?? 0) - requestBytes)
     }
   }
+}
+
+/**
+ * Asks a broker about many transactions in one request.
+ *
+ * Kafka: core/server/AddPartitionsToTxnManager.java
+ */
+function remoteCoordinator(
+  links: LeaderLinks,
+): (brokerId: number, ...question: Parameters<CoordinatorQuestion>) => Promise<ErrorName[]> {
+  const outboxes = new Outboxes({
+    ...ANSWERING,
+    ask: async (brokerId, transactions: readonly AddPartitionsToTxnTransaction[]) => {
+      const answer = await links.ask(brokerId, ADD_PARTITIONS, {
+        transactions,
+        v3AndBelowTransactionalId: '',
+        v3AndBelowProducerId: 0n,
+        v3AndBelowProducerEpoch: 0,
+        v3AndBelowTopics: [],
+      })
+      const { errorCode = ERROR_CODES.NONE, resultsByTransaction } = answer
+      if (errorCode !== ERROR_CODES.NONE) return errorName(errorCode)
+      return new Map(resultsByTransaction.map((each) => [each.transactionalId, each]))
+    },
+    keyOf: ({ transactionalId }) => transactionalId,
+    sizeOf: ({ transactionalId, topics }) =>
+      Math.floor(Buffer.byteLength(transactionalId) / ID_BYTES_A_PARTITION) +
+      topics.reduce((count, { partitions }) => count + partitions.length, 0),
+    maxSize: PARTITIONS_AT_ONCE,
+  })
+  return async (brokerId, { transactionalId, producerId, producerEpoch }, partitions, adds) => {
+    const transaction = { transactionalId, producerId, producerEpoch, verifyOnly: !adds }
+    const errors: ErrorName[] = []
+    for (let from = 0; from < partitions.length; from += PARTITIONS_AT_ONCE) {
+      const piece = partitions.slice(from, from + PARTITIONS_AT_ONCE)
+      const topics = Array.from(byTopic(piece), ([name, own]) => ({ name, partitions: [...own] }))
+      const answer = await outboxes.send(brokerId, { ...transaction, topics })
+      if (answer === undefined) return unavailable(partitions)
+      if (typeof answer === 'string') return partitions.map(() => answer)
+      const answered = errorsOf(answer.get(transactionalId))
+      for (const { key } of piece) errors.push(answered.get(key) ?? 'UNKNOWN_SERVER_ERROR')
+    }
+    return errors
+  }
+}
+
+/** By partition. */
+function errorsOf(result: AddPartitionsToTxnResult | undefined): ReadonlyMap<string, ErrorName> {
+  const errors = new Map<string, ErrorName>()
+  for (const { name, resultsByPartition } of result?.topicResults ?? []) {
+    for (const { partitionIndex, partitionErrorCode } of resultsByPartition) {
+      errors.set(partitionKey(name, partitionIndex), errorName(partitionErrorCode))
+    }
+  }
+  return errors
 }
 
 /** Clients ask again, perhaps when another broker coordinates. */

@@ -1,0 +1,77 @@
+import { isOfCluster } from './following/following.ts'
+
+/** How items become a request. */
+export interface OutboxRules<Item, Answer> {
+  /** Sends one request. */
+  readonly ask: (brokerId: number, items: readonly Item[]) => Promise<Answer>
+  /** What an answer names an item by. A request has each key once. */
+  readonly keyOf: (item: Item) => string | bigint
+  readonly sizeOf: (item: Item) => number
+  /** Of one request. A larger item goes alone. */
+  readonly maxSize: number
+  /** An answer wakes many senders: each goes on when it is its turn. */
+  readonly lane: { readonly wait: (work: () => void) => void }
+}
+
+interface Waiting<Item, Answer> {
+  readonly item: Item
+  readonly size: number
+  readonly resolve: (answer: Answer | undefined) => void
+  readonly reject: (error: unknown) => void
+}
+
+/** What is to be sent to each broker. While a request is on its way, items gather for the next one. Those of one key keep their order. */
+export class Outboxes<Item, Answer> {
+  readonly #rules: OutboxRules<Item, Answer>
+  /** By the brokers that are being asked. */
+  readonly #waiting = new Map<number, Waiting<Item, Answer>[]>()
+
+  constructor(rules: OutboxRules<Item, Answer>) {
+    this.#rules = rules
+  }
+
+  /**
+   * @returns the answer to the whole request that had the item; undefined if that has none, or one that it waited for. So nobody
+   * waits twice for a silent broker.
+   */
+  send(brokerId: number, item: Item): Promise<Answer | undefined> {
+    return new Promise((resolve, reject) => {
+      const own = { item, size: this.#rules.sizeOf(item), resolve, reject }
+      const waiting = this.#waiting.get(brokerId)
+      if (waiting === undefined) void this.#askForAll(brokerId, [own])
+      else waiting.push(own)
+    })
+  }
+
+  async #askForAll(brokerId: number, waiting: Waiting<Item, Answer>[]): Promise<void> {
+    const { ask, lane } = this.#rules
+    this.#waiting.set(brokerId, waiting)
+    while (waiting.length > 0) {
+      const sent = this.#takeNext(waiting)
+      const items = sent.map(({ item }) => item)
+      try {
+        const answer = await ask(brokerId, items)
+        for (const { resolve } of sent) lane.wait(() => resolve(answer))
+      } catch (error) {
+        for (const { resolve, reject } of sent.concat(waiting.splice(0))) {
+          lane.wait(() => (isOfCluster(error) ? resolve(undefined) : reject(error)))
+        }
+      }
+    }
+    this.#waiting.delete(brokerId)
+  }
+
+  #takeNext(waiting: Waiting<Item, Answer>[]): Waiting<Item, Answer>[] {
+    const { keyOf, maxSize } = this.#rules
+    const taken = new Map<string | bigint, Waiting<Item, Answer>>()
+    let size = 0
+    for (const each of waiting.splice(0)) {
+      const key = keyOf(each.item)
+      const isNext = size <= maxSize && !taken.has(key)
+      if (isNext) size += each.size
+      if (isNext && (size <= maxSize || taken.size === 0)) taken.set(key, each)
+      else waiting.push(each)
+    }
+    return [...taken.values()]
+  }
+}
