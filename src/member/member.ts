@@ -429,6 +429,10 @@ function servicesOf(parts: {
   const metadataOffset = (): bigint => metadata.lastOffset
   const common = { config, replicas, image, metadataOffset, readOnly: false, onFailure }
   const groups = new GroupCoordinator(common)
+  const transactions = new TransactionCoordinator({
+    ...{ ...common, producerIds, groups },
+    writeMarkers: markersToLeaders({ now: () => metadata.now, links: markerLinks, replicas }),
+  })
   return {
     authorizer: parts.authorizer,
     config,
@@ -444,13 +448,10 @@ function servicesOf(parts: {
     quotas: clientQuotas(config, image),
     producerIds,
     groups,
-    transactions: new TransactionCoordinator({
-      ...{ ...common, producerIds, groups },
-      writeMarkers: markersToLeaders({ now: () => metadata.now, links: markerLinks, replicas }),
-    }),
+    transactions,
     node: { roles: 'broker', listenerName: parts.listenerName },
     verification: new TransactionVerification(
-      clusterCoordinator(() => metadata.now, questions),
+      clusterCoordinator(() => metadata.now, questions, { replicas, transactions }),
       config,
     ),
     readOnly: false,

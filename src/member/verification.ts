@@ -2,10 +2,17 @@ import { Outboxes } from '../client/outboxes.ts'
 import { ERROR_CODES, errorName, type ErrorName } from '../error-codes.ts'
 import type { AddPartitionsToTxnTransaction } from '../protocol/messages/add-partitions-to-txn-request.ts'
 import type { AddPartitionsToTxnResult } from '../protocol/messages/add-partitions-to-txn-response.ts'
+import type { BrokerServices } from '../server/handlers/broker-services.ts'
+import { inLaterTurn } from '../server/network/slices.ts'
 import { TURNS } from '../server/network/turns.ts'
 import { partitionKey } from '../server/replicas/partition.ts'
 import { TRANSACTIONS_TOPIC } from '../server/transactions/log.ts'
-import { byTopic, type CoordinatorQuestion } from '../server/transactions/verification.ts'
+import {
+  byTopic,
+  type CoordinatorQuestion,
+  ownCoordinator,
+} from '../server/transactions/verification.ts'
+import { areReplicated } from './coordinator-answers.ts'
 import { ADD_PARTITIONS } from './exchanges.ts'
 import type { LeaderLinks } from './leader-links.ts'
 import { type ClusterImage, coordinatorOf } from './metadata.ts'
@@ -19,11 +26,16 @@ const ID_BYTES_A_PARTITION = 100
 /** Many who wait for a coordinator hear of it at the same moment. */
 const ANSWERING = { lane: TURNS.lane('verification') }
 
-/** Asks the coordinator of a transactional id, unless too much waits for it. */
+/**
+ * Asks the coordinator of a transactional id, unless too much waits for it. That of this broker is asked without a request, so each
+ * question waits only for the replicas of its own partition.
+ */
 export function clusterCoordinator(
   now: () => ClusterImage,
   links: LeaderLinks,
+  { replicas, transactions }: Pick<BrokerServices, 'replicas' | 'transactions'>,
 ): CoordinatorQuestion {
+  const own = ownCoordinator(transactions)
   const remote = remoteCoordinator(links)
   const waitingBytes = new Map<number, number>()
   return async (producer, partitions, adds) => {
@@ -33,7 +45,13 @@ export function clusterCoordinator(
     if (before > 0 && before + requestBytes > MAX_WAITING_BYTES) return unavailable(partitions)
     waitingBytes.set(coordinator, before + requestBytes)
     try {
-      return await remote(coordinator, producer, partitions, adds)
+      const index = transactions.partitionFor(transactionalId) ?? -1
+      const led = replicas.partition(TRANSACTIONS_TOPIC, index)
+      if (typeof led === 'string') return await remote(coordinator, producer, partitions, adds)
+      // No pause between these two: the wait is for the leader epoch in which the coordinator has decided.
+      const errors = own(producer, partitions, adds)
+      const isReplicated = await areReplicated(replicas, [led])
+      return await inLaterTurn(ANSWERING, () => (isReplicated ? errors : unavailable(partitions)))
     } finally {
       waitingBytes.set(coordinator, (waitingBytes.get(coordinator) ?? 0) - requestBytes)
     }

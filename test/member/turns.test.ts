@@ -308,7 +308,7 @@ test('tells producers in turns that their coordinator is gone', async () => {
   const metadata = broker.services.metadata as ObservedMetadata
   const links = new LeaderLinks(() => metadata.now, 'PLAINTEXT', {})
   vi.spyOn(links, 'ask').mockRejectedValue(new BrokerUnreachableError('gone'))
-  const ask = clusterCoordinator(() => metadata.now, links)
+  const ask = clusterCoordinator(() => metadata.now, links, broker.services)
   const producer = { transactionalId: 't', producerId: 1n, producerEpoch: 0 }
   const partitions = [{ topic: 'orders', partition: 0 } as Partition]
   const work = meter()
@@ -330,7 +330,7 @@ test('refuses producers while 32 MiB wait for their coordinator, and takes them 
   vi.spyOn(links, 'ask').mockReturnValue(
     answered.then(() => ({ errorCode: ERROR_CODES.NOT_COORDINATOR })),
   )
-  const coordinator = clusterCoordinator(() => metadata.now, links)
+  const coordinator = clusterCoordinator(() => metadata.now, links, broker.services)
   const ask = async (mib: number): Promise<string[]> => {
     const producer = { transactionalId: 't', producerId: 1n, producerEpoch: 0 }
     const partitions = [{ topic: 'orders', partition: 0 } as Partition]

@@ -6,7 +6,9 @@ import type { ObservedMetadata } from '../../src/member/metadata.ts'
 import { clusterCoordinator } from '../../src/member/verification.ts'
 import type { AddPartitionsToTxnRequest } from '../../src/protocol/messages/add-partitions-to-txn-request.ts'
 import { type Partition, partitionKey } from '../../src/server/replicas/partition.ts'
-import { started } from '../support/kafka/mini-cluster.ts'
+import { TRANSACTIONS_TOPIC } from '../../src/server/transactions/log.ts'
+import type { Verdict } from '../../src/server/transactions/verification.ts'
+import { followerOf, NODE, started } from '../support/kafka/mini-cluster.ts'
 import { MiniController } from '../support/kafka/mini-controller.ts'
 
 /** Another broker coordinates. It fences epoch 0, and answers in the reverse order. */
@@ -39,7 +41,7 @@ async function withRemote(failure?: Error): Promise<{
     })
     return Promise.resolve({ resultsByTransaction: results.reverse() })
   })
-  const coordinator = clusterCoordinator(() => metadata.now, links)
+  const coordinator = clusterCoordinator(() => metadata.now, links, services)
   return {
     requests,
     ask: async (transactionalId, producerEpoch = 1, length = 1) => {
@@ -78,3 +80,60 @@ test('questions fail with the request that they wait for, and later ones are sen
   expect(answers.flat()).toEqual(Array(3).fill('COORDINATOR_NOT_AVAILABLE'))
   expect(requests).toEqual([['a'], ['c']])
 })
+
+test.each([
+  { end: 'its follower has the record', isMoved: false },
+  { end: 'another broker coordinates', isMoved: true },
+])(
+  'a transaction waits until $end, and holds up none of another partition',
+  async ({ isMoved }) => {
+    const controller = await MiniController.start()
+    controller.addBroker(3, 1)
+    controller.write({
+      type: 'FeatureLevelRecord',
+      value: { name: 'transaction.version', featureLevel: 2 },
+    })
+    controller.createTopic('orders', [NODE])
+    const topicId = controller.createTopic(TRANSACTIONS_TOPIC, [NODE, 3], undefined, 2)
+    const value = {
+      ...{ topicId, partitionId: 1, leader: -2, isr: [NODE], replicas: null, directories: null },
+      ...{ removingReplicas: null, addingReplicas: null, leaderRecoveryState: -1 },
+      ...{ eligibleLeaderReplicas: null, lastKnownElr: null },
+    }
+    controller.write({ type: 'PartitionChangeRecord', value })
+    const broker = await started(controller, {
+      brokerConfig: { 'broker.heartbeat.interval.ms': '50' },
+    })
+    const { replicas, transactions, verification } = broker.services
+    const fetch = await followerOf(broker, topicId)
+    const begin = async (transactionalId: string): Promise<Verdict[]> => {
+      const producer = await vi.waitUntil(() => {
+        const answer = transactions.initProducerId({
+          transactionalId,
+          timeoutMs: 60_000,
+          expected: undefined,
+        })
+        return 'producerId' in answer && answer
+      }, 60_000)
+      const partition = replicas.partition('orders', 0) as Partition
+      return verification.verify(
+        { ...producer, transactionalId },
+        [{ partition, baseSequence: 0 }],
+        true,
+      )
+    }
+    expect(['b', 'a'].map((id) => transactions.partitionFor(id))).toEqual([0, 1])
+    const answered = vi.fn()
+    const stalled = begin('b').finally(answered)
+    await expect.poll(() => transactions.describe('b')).toMatchObject({ state: 'Ongoing' })
+    expect(await begin('a')).toHaveProperty('0.entry')
+    expect(answered).not.toHaveBeenCalled()
+    if (isMoved) {
+      controller.moveLeader(topicId, 3)
+      expect(await stalled).toEqual(['COORDINATOR_NOT_AVAILABLE'])
+    } else {
+      await fetch(2n)
+      expect(await stalled).toHaveProperty('0.entry')
+    }
+  },
+)
