@@ -267,8 +267,10 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
     await link.connect()
     const missing = new MissingTopics({ link, config, onFailure: failed('missing topics') })
     const services = servicesOf({
-      ...{ config, metadata, logs, replicas, questions, markerLinks, link, missing },
+      ...{ config, metadata, logs, replicas, questions, markerLinks, missing },
       ...{ options, listenerName },
+      // Producer ids must not wait behind the requests of clients.
+      producerIdLink: linkFor(FORWARDING_MS),
       authorizer,
     })
     toClose.push(() => {
@@ -412,17 +414,17 @@ function servicesOf(parts: {
   readonly replicas: ReplicaManager
   readonly questions: LeaderLinks
   readonly markerLinks: LeaderLinks
-  readonly link: ControllerLink
+  readonly producerIdLink: ControllerLink
   readonly missing: MissingTopics
   readonly options: MemberOptions
   readonly listenerName: string
   readonly authorizer: Authorizer | undefined
 }): BrokerServices {
-  const { config, metadata, logs, replicas, questions, markerLinks, link, options } = parts
+  const { config, metadata, logs, replicas, questions, markerLinks, options } = parts
   const image = (): ObservedMetadata['image'] => metadata.image
   const onFailure = (error: unknown): void => options.onTaskFailure?.('coordinators', error)
   const producerIds = new ProducerIds(
-    link,
+    parts.producerIdLink,
     () => ({ brokerId: options.nodeId, brokerEpoch: metadata.brokerEpoch }),
     onFailure,
   )
