@@ -31,8 +31,6 @@ type Refusals = ReadonlyMap<Resource<Config>, ApiError>
 /** Asks the controllers; both frames are without their sizes. @returns undefined if the connection has to end */
 export type Forward = (context: RequestContext, frame: Buffer) => Promise<Buffer | undefined>
 
-/** A message may quote the longest string, and has to fit one. */
-const MAX_MESSAGE_CHARS = 10_000
 const NOTHING_ASKED: AlteredResources = { throttleTimeMs: 0, responses: [] }
 
 /**
@@ -151,12 +149,7 @@ function* inOrder(
     const { resourceType, resourceName } = resource
     const { errorCode, errorMessage } =
       refusals.get(resource) ?? decided.get(keyOf(resource)) ?? apiError('UNKNOWN_SERVER_ERROR')
-    return {
-      errorCode,
-      errorMessage: errorMessage?.slice(0, MAX_MESSAGE_CHARS) ?? null,
-      resourceType,
-      resourceName,
-    }
+    return { errorCode, errorMessage, resourceType, resourceName }
   })
   return { ...answer, responses }
 }

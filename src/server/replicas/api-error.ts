@@ -9,11 +9,17 @@ export interface ApiError {
   readonly errorMessage: string | null
 }
 
+/** A message may quote the longest string, and has to fit one. */
+const MAX_MESSAGE_CHARS = 10_000
+
 export const NO_ERROR: ApiError = { errorCode: ERROR_CODES.NONE, errorMessage: null }
 
 /** @param message Kafka's own message if Kafka has one, because clients print it */
 export function apiError(name: ErrorName, message: string | null = null): ApiError {
-  return { errorCode: ERROR_CODES[name], errorMessage: message }
+  return {
+    errorCode: ERROR_CODES[name],
+    errorMessage: message?.slice(0, MAX_MESSAGE_CHARS) ?? null,
+  }
 }
 
 /**

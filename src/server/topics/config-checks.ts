@@ -13,6 +13,8 @@ import { atLeast, parseConfigValue } from '../config/type.ts'
 import { apiError, type ApiError } from '../replicas/api-error.ts'
 import { topicProperties } from './manager.ts'
 
+type Changes = ReadonlyMap<string, string | undefined>
+
 const RETENTION = 'log.retention.ms'
 
 /** The least values that Kafka's brokers take, where the tables have none. */
@@ -33,11 +35,17 @@ const LEAST: Readonly<Record<string, number>> = {
 }
 
 /** Checks the settings of a single node. @param node '' for those of all brokers */
-export function checkBroker(node: string, next: ConfigValues, level: number): ApiError | undefined {
-  const fault = brokerFault(node, next, level, (name) => {
-    const known = BROKER_CONFIGS.get(name)
-    return known && !known.isDynamic
-  })
+export function checkBroker(
+  node: string,
+  next: ConfigValues,
+  changes: Changes,
+  level: number,
+): ApiError | undefined {
+  const fault =
+    brokerFault(node, next, level, (name) => {
+      const known = BROKER_CONFIGS.get(name)
+      return known && !known.isDynamic
+    }) ?? rangeFault(changes)
   return fault === undefined ? undefined : apiError('INVALID_REQUEST', fault)
 }
 
@@ -99,7 +107,7 @@ function brokerFault(
   return own ?? logFault(topicProperties(config, undefined, 'any'))
 }
 
-function rangeFault(values: ConfigValues): string | undefined {
+function rangeFault(values: Changes): string | undefined {
   for (const [name, least] of Object.entries(LEAST)) {
     const text = values.get(name)
     if (text === undefined) continue

@@ -136,7 +136,10 @@ export class ConfigManager {
       case 'topic':
         return this.#checkTopic(name, next)
       case 'broker':
-        return checkBroker(name, next, this.#level) ?? this.#checkMinInsyncReplicas(name, changes)
+        return (
+          checkBroker(name, next, changes, this.#level) ??
+          this.#checkMinInsyncReplicas(name, changes)
+        )
       case 'group':
         return groupConfigFault(name, next, {
           level: this.#level,
