@@ -12,6 +12,8 @@ import { ATTACKS_ON_GROUPS } from './groups.ts'
 import { ATTACKS_BY_HOLDING } from './holding.ts'
 import { ATTACKS_AT_LIMITS } from './limits.ts'
 import { ATTACKS_BY_NUMBER } from './many.ts'
+import { ATTACKS_ON_REPLICAS } from './member/replicas.ts'
+import { ATTACKS_ON_VERIFICATION } from './member/transactions.ts'
 import { ATTACKS_ON_A_MOUNT } from './read-only.ts'
 import { ATTACKS_BY_PIECES, ATTACKS_BY_REQUESTS } from './requests.ts'
 import { ATTACKS_BY_SCALE } from './scale.ts'
@@ -41,6 +43,8 @@ export const ALL_ATTACKS = [
   ...ATTACKS_ON_A_MOUNT,
   ...ATTACKS_BY_PIECES,
   ...ATTACKS_ON_ENDINGS,
+  ...ATTACKS_ON_VERIFICATION,
+  ...ATTACKS_ON_REPLICAS,
   ...ATTACKS_BY_DELETIONS,
   ...ATTACKS_BY_SCALE,
 ]
