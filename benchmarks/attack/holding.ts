@@ -99,16 +99,20 @@ async function withTaggedJoins(port: number): Promise<AttackClient> {
   return client
 }
 
+function longOffsetsOf(partitions: readonly number[]): ReturnType<typeof offsetsOf> {
+  const committedMetadata = 'x'.repeat(4000)
+  return offsetsOf(partitions).map((topic) => ({
+    ...topic,
+    partitions: topic.partitions.map((each) => ({ ...each, committedMetadata })),
+  }))
+}
+
 /** The group `g` has 36 MB of offsets. */
 async function withLongOffsets(port: number): Promise<AttackClient> {
   await createWide(port, 9000)
   const client = await connectToCoordinators(port)
-  const committedMetadata = 'x'.repeat(4000)
   for (const part of range(45)) {
-    const topics = offsetsOf(range(200).map((i) => 200 * part + i)).map((topic) => ({
-      ...topic,
-      partitions: topic.partitions.map((each) => ({ ...each, committedMetadata })),
-    }))
+    const topics = longOffsetsOf(range(200).map((i) => 200 * part + i))
     const commit = { ...OUTSIDER, retentionTimeMs: -1n, groupId: 'g', topics }
     await client.call(OFFSET_COMMIT, 8, commit)
   }
@@ -321,4 +325,50 @@ export const ATTACKS_BY_HOLDING: readonly Attack[] = [
       return answerTo(`${before}; the wish for a partition`, assigned('beside'))
     },
   },
+  {
+    name: '1000 clients that send six bytes of a frame of 1 MB, and a batch of 1 MB',
+    run: async (port) => {
+      await createTopics(port, ['t'])
+      const start = Buffer.alloc(6)
+      start.writeInt32BE(990_000)
+      for (const { socket } of await connectAll(port, 1000)) socket.write(start)
+      await sleep(1000)
+      return answerToBatch(await AttackClient.connect(port), 't')
+    },
+  },
+  ...[100, 101].map((count): Attack => ({
+    name: `30 slow readers of 36 MB of offsets of ${count} groups, and a new consumer of 80 partitions`,
+    run: async (port) => {
+      await createWide(port, 90)
+      const client = await connectToCoordinators(port)
+      const groups = range(count).map((i) => ({
+        groupId: `${i}`,
+        memberId: null,
+        memberEpoch: -1,
+        topics: null,
+      }))
+      const offsets = longOffsetsOf(range(90))
+      for (const { groupId } of groups)
+        await client.call(OFFSET_COMMIT, 8, {
+          ...OUTSIDER,
+          retentionTimeMs: -1n,
+          groupId,
+          topics: offsets,
+        })
+      const all = { groupId: '', topics: [], groups, requireStable: false }
+      for (const { socket } of await connectAll(port, 30)) {
+        socket
+          .pause()
+          .removeAllListeners('data')
+          .write(frameOf(OFFSET_FETCH.request, 8, all))
+        setInterval(() => void socket.read(Math.min(socket.readableLength, 65_536) || 1), 30)
+      }
+      await sleep(1500)
+      const topics = [{ name: 'wide', partitionIndexes: range(80) }]
+      return answerTo(
+        'the consumer',
+        client.call(OFFSET_FETCH, 7, { ...all, groupId: 'other', groups: [], topics }),
+      )
+    },
+  })),
 ]

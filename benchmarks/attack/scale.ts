@@ -1,4 +1,5 @@
 import { strict as assert } from 'node:assert'
+import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ADD_OFFSETS_TO_TXN_REQUEST } from '../../src/protocol/messages/add-offsets-to-txn-request.ts'
 import { ADD_OFFSETS_TO_TXN_RESPONSE } from '../../src/protocol/messages/add-offsets-to-txn-response.ts'
@@ -17,12 +18,15 @@ import {
   TXN_OFFSET_COMMIT,
 } from './exchanges.ts'
 import { heartbeat } from './groups.ts'
+import { soon } from './member/replicas.ts'
 
 const OFFSETS = '__consumer_offsets'
 const LONG_ID = '€'.repeat(1024)
 const ADD_OFFSETS = { request: ADD_OFFSETS_TO_TXN_REQUEST, response: ADD_OFFSETS_TO_TXN_RESPONSE }
 /** Short and without `{` or `\p`, but each range has 125,000 characters whose cases are looked up. */
 const FOLDED = `(?i)[${'B-\u{1e942}'.repeat(60)}]`
+/** It counts as plain, and takes milliseconds to compile. */
+const SLOW_PLAIN = `(?i)[${'A-\\777'.repeat(41)}]`
 
 const namesOf = (count: number, length = 0): string[] =>
   range(count).map((i) => `topic-${i}`.padStart(length, 'x'))
@@ -203,6 +207,72 @@ export const ATTACKS_BY_SCALE: readonly Attack[] = [
       const offset = answer?.topics[0]?.partitions[0]?.committedOffset
       assert(offset === -1n, `the new topic has the committed offset ${offset}`)
       return 'the new topic has no offset'
+    },
+  },
+  {
+    name: '8000 clients that leave a slow plain expression behind, and a consumer with another',
+    run: async (port) => {
+      const honest = await connectToCoordinators(port)
+      const clients = await connectAll(port, 8000)
+      for (const client of clients)
+        void heartbeat(client, { subscribedTopicRegex: `${SLOW_PLAIN}(` })
+      await sleep(3000)
+      for (const { socket } of clients) socket.resetAndDestroy()
+      return soon('it is answered', () =>
+        heartbeat(honest, { groupId: 'other', subscribedTopicRegex: 'li.*' }),
+      )
+    },
+  },
+  {
+    name: 'an expression that matches 80,000 topics whose names fit a batch',
+    cluster: withTopics(80_000),
+    run: async (port) => {
+      const client = await connectToCoordinators(port)
+      await heartbeat(client, { subscribedTopicRegex: '.*' })
+      await sleep(8000)
+      const answer = await heartbeat(client, { subscribedTopicRegex: '.*', memberEpoch: 1 })
+      return `error code ${answer?.errorCode}`
+    },
+  },
+  {
+    name: 'one client with 400 groups whose plain expression is slow to match, and a consumer with another',
+    run: async (port) => {
+      await createTopics(
+        port,
+        range(200).map(() => randomBytes(120).toString('hex')),
+      )
+      await createTopics(port, ['orders'])
+      const [client, honest] = [
+        await connectToCoordinators(port),
+        await connectToCoordinators(port),
+      ]
+      const assigned = async (groupId: string): Promise<void> => {
+        const end = performance.now() + 20_000
+        for (let memberEpoch = 0; ; await sleep(1000)) {
+          const answer = await heartbeat(honest, {
+            groupId,
+            memberEpoch,
+            subscribedTopicRegex: 'ord.*',
+          })
+          if (answer?.assignment?.topicPartitions.length === 1) return
+          assert(performance.now() < end, `${groupId} it has no partition after 20 s`)
+          memberEpoch = answer?.memberEpoch ?? 0
+        }
+      }
+      await assigned('alone')
+      const subscribedTopicRegex = `.*[0-7]${'.'.repeat(40)}${'.?'.repeat(100)}\\W`
+      const groups = range(400).map((i) => ({ groupId: `a${i}`, subscribedTopicRegex }))
+      const joiners = await connectAll(port, groups.length)
+      await Promise.all(
+        joiners.map((each, i) => heartbeat(each, { ...groups[i] }).then(() => each.close())),
+      )
+      void (async () => {
+        while (!client.isClosed) for (const group of groups) await heartbeat(client, group)
+      })()
+      await sleep(1000)
+      const startedAt = performance.now()
+      await assigned('beside them')
+      return `it has its partition after ${Math.round(performance.now() - startedAt)} ms`
     },
   },
 ]
