@@ -14,6 +14,7 @@ import { ATTACKS_AT_LIMITS } from './limits.ts'
 import { ATTACKS_BY_NUMBER } from './many.ts'
 import { ATTACKS_ON_REPLICAS } from './member/replicas.ts'
 import { ATTACKS_ON_VERIFICATION } from './member/transactions.ts'
+import { ATTACKS_BY_EVENTS } from './member/events.ts'
 import { ATTACKS_ON_A_MOUNT } from './read-only.ts'
 import { ATTACKS_BY_PIECES, ATTACKS_BY_REQUESTS } from './requests.ts'
 import { ATTACKS_BY_SCALE } from './scale.ts'
@@ -47,4 +48,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_ON_REPLICAS,
   ...ATTACKS_BY_DELETIONS,
   ...ATTACKS_BY_SCALE,
+  ...ATTACKS_BY_EVENTS,
 ]
