@@ -428,15 +428,16 @@ export class Connection {
   #admitIncoming(): void {
     const bytes = this.#assembler.frameBytes
     if (bytes === undefined || this.#incoming !== undefined) return
+    const since = performance.now()
     const onAdmitted = (): void => {
-      this.#deadline.begin(performance.now())
+      this.#deadline.begin(performance.now(), since)
       this.#readInTurn()
       this.#readOrPause()
     }
     const frame = this.#budget.admit(bytes, onAdmitted, this.#assembler.apiKey)
     if (frame.state === 'refused') throw new RequestRefusedError(bytes)
     this.#incoming = frame
-    this.#deadline.begin(performance.now())
+    this.#deadline.begin(since)
   }
 
   #handle(frame: Buffer): void {

@@ -1,6 +1,8 @@
 const SLOWEST_BYTES_PER_MS = 8
 /** How far a frame may fall behind that rate. */
 const GRACE_MS = 10_000
+/** What a client has sent while its frame waited is there at once. */
+const LEAST_GRACE_MS = 1000
 /** For a whole frame. By default no client waits longer for its answer. */
 const MOST_MS = 60_000
 
@@ -12,9 +14,9 @@ export class FrameDeadline {
   #nextBytesAt = 0
   #endAt = 0
 
-  /** A frame was admitted. */
-  begin(now: number): void {
-    this.#nextBytesAt = now + GRACE_MS
+  /** A frame was admitted. @param since when it began to wait for that */
+  begin(now: number, since = now): void {
+    this.#nextBytesAt = Math.max(since + GRACE_MS, now + LEAST_GRACE_MS)
     this.#endAt = now + MOST_MS
   }
 

@@ -15,3 +15,13 @@ it.each([
   while (!deadline.hasPassed(now) && now < 100_000) deadline.received(eachSecond, (now += 1000))
   expect(now / 1000).toBe(seconds)
 })
+
+it.each([
+  [0, 31_000],
+  [64_000, 39_000],
+])('a frame that has waited long, and has %i bytes ready, may rest until %i ms', (bytes, endMs) => {
+  const deadline = new FrameDeadline()
+  deadline.begin(30_000, 0)
+  deadline.received(bytes, 30_000)
+  expect([endMs, endMs + 1].map((now) => deadline.hasPassed(now))).toEqual([false, true])
+})
