@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { Worker } from 'node:worker_threads'
 import { gunzipSync } from 'node:zlib'
 import { afterAll, expect, it, onTestFinished, vi } from 'vitest'
+import { PatternQueue } from '../../../src/server/groups/consumer/pattern-queue.ts'
 import {
   TOO_MANY_MATCHES,
   TopicPatterns,
@@ -75,7 +76,7 @@ it('an expression is not called invalid because many others wait', async () => {
 it('costly expressions that take all places leave plain ones theirs', async () => {
   const busy = new TopicPatterns()
   const waiting = Array.from({ length: 20 }, () => busy.check('a{2}'))
-  for (const costly of ['\\pL', '(?i)[B-\u{1e942}]'])
+  for (const costly of ['\\pL+', '(?i)[B-\u{1e942}]'])
     await expect(busy.check(costly)).rejects.toMatchObject({ code: 'COORDINATOR_LOAD_IN_PROGRESS' })
   const plain = Array.from({ length: 25 }, () => busy.check('orders-.*'))
   expect(new Set(await Promise.all([...plain, ...waiting]))).toEqual(new Set([undefined]))
@@ -128,4 +129,19 @@ it('checks of plain expressions leave room for a search', async () => {
   const checks = Array.from({ length: 25 }, () => matcher.check('orders-('))
   expect(await matcher.match(['ord.*'], ['orders'])).toEqual([{ topics: ['orders'] }])
   await Promise.all(checks)
+})
+
+it('a short expression takes the place of the longest, and every second turn', async () => {
+  const ended: string[] = []
+  const queue = new PatternQueue(20)
+  const search = (pattern: string): Promise<unknown> =>
+    queue
+      .run({ chars: pattern.length, needsPlace: true }, () => Promise.resolve())
+      .then(
+        () => ended.push(pattern),
+        () => ended.push(`not ${pattern}`),
+      )
+  const long = Array.from({ length: 18 }, () => 'long')
+  await Promise.all(['the-running', 'longest', ...long, 'a', 'b'].map(search))
+  expect(ended.slice(0, 6)).toEqual(['not longest', 'not long', 'the-running', 'a', 'long', 'b'])
 })

@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module'
 import { Worker } from 'node:worker_threads'
 import { TURNS } from '../../network/turns.ts'
-import { GroupRefusal } from './refusal.ts'
+import { PatternQueue } from './pattern-queue.ts'
 
 /** What the thread is asked: whether expressions are valid, and which of the topics each matches as a whole. */
 interface Question {
@@ -85,9 +85,9 @@ const PLAIN = /^(?![^]*(?:\{|\\[pP]))[ -~]{0,256}$/
 export class TopicPatterns {
   readonly #limitMs: number
   /** Costly expressions do not keep those that people write from being checked. */
-  readonly #plain = new PatternThread()
-  readonly #quick = new PatternThread()
-  readonly #slow = new PatternThread()
+  readonly #plain = new PatternThread(MAX_WAITING)
+  readonly #quick = new PatternThread(MAX_WAITING)
+  readonly #slow = new PatternThread(MAX_SLOW)
 
   /** @param limitMs time for one question */
   constructor(limitMs = LIMIT_MS) {
@@ -114,12 +114,10 @@ export class TopicPatterns {
     const isPlain = patterns.every((pattern) => PLAIN.test(pattern))
     const thread = isPlain ? this.#plain : this.#quick
     // Plain checks take no place: a connection waits for one at a time.
-    const places = isPlain && topics.length === 0 ? 0 : 1
-    ensureRoom(thread.waiting + places <= MAX_WAITING)
+    const needsPlace = !isPlain || topics.length > 0
     const limits = { limitMs: this.#limitMs, workMs: QUICK_MS }
-    const answer = await thread.ask(question, limits, places)
+    const answer = await thread.ask(question, limits, needsPlace)
     if (typeof answer !== 'string') return answer
-    ensureRoom(this.#slow.waiting < MAX_SLOW)
     const late = await this.#slow.ask(question, { limitMs: this.#limitMs })
     return typeof late === 'string' ? patterns.map(() => ({ fault: late })) : late
   }
@@ -130,12 +128,6 @@ export class TopicPatterns {
     this.#quick.close()
     this.#slow.close()
   }
-}
-
-function ensureRoom(hasRoom: boolean): void {
-  if (hasRoom) return
-  const reason = 'Too many regular expressions are being checked.'
-  throw new GroupRefusal('COORDINATOR_LOAD_IN_PROGRESS', reason)
 }
 
 function withNames(answer: ThreadAnswer, topics: readonly string[]): PatternAnswer {
@@ -154,22 +146,16 @@ interface Limits {
 class PatternThread {
   #worker: Worker | undefined
   #isReady = false
-  #last: Promise<unknown> = Promise.resolve()
-  #waiting = 0
+  readonly #queue: PatternQueue
 
-  get waiting(): number {
-    return this.#waiting
+  constructor(places: number) {
+    this.#queue = new PatternQueue(places)
   }
 
   /** @returns why there is no answer, if it is text */
-  ask(question: Question, limits: Limits, places = 1): Promise<PatternAnswer[] | string> {
-    this.#waiting += places
-    const answer = this.#last
-      .then(() => this.#answer(question, limits))
-      .finally(() => (this.#waiting -= places))
-    // If no thread can be started, the next question tries again.
-    this.#last = answer.catch(() => undefined)
-    return answer
+  ask(question: Question, limits: Limits, needsPlace = true): Promise<PatternAnswer[] | string> {
+    const chars = question.patterns.reduce((sum, { length }) => sum + length, 0)
+    return this.#queue.run({ chars, needsPlace }, () => this.#answer(question, limits))
   }
 
   #answer(question: Question, { limitMs, workMs }: Limits): Promise<PatternAnswer[] | string> {
