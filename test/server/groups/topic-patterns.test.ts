@@ -56,7 +56,7 @@ it('expressions after the first match no more than they may together', async () 
   const all = { topics: ['a', 'b'] }
   const none = { fault: TOO_MANY_MATCHES }
   const match = (topics: number, chars: number): Promise<unknown> =>
-    matcher.match(['.', '[ab]', 'a|b'], ['a', 'b'], { topics, chars, firstChars: 2 })
+    matcher.match(['.', '[ab]', 'a|b'], ['a', 'b'], { topics, chars })
   expect(await match(6, 6)).toEqual([all, all, all])
   expect(await match(5, 6)).toEqual([all, all, none])
   expect(await match(6, 1)).toEqual([all, none, none])
@@ -103,12 +103,11 @@ it('an expression that takes long does not hold up others', async () => {
   await slow
 })
 
-it('an expression that matches too much alone leaves the others their topics', async () => {
-  const answers = await matcher.match(['.', 'b'], ['a', 'b'], {
-    topics: 9,
-    chars: 9,
-    firstChars: 1,
-  })
+it.each([
+  { topics: 9, chars: 1 },
+  { topics: 1, chars: 9 },
+])('an expression that matches more than %o leaves the others their topics', async (alone) => {
+  const answers = await matcher.match(['.', 'b'], ['a', 'b'], { topics: 9, chars: 9, alone })
   expect(answers).toEqual([{ fault: TOO_MANY_MATCHES }, { topics: ['b'] }])
 })
 

@@ -20,7 +20,7 @@ const REFRESH_INTERVAL_MS = 600_000
 /** What the expressions of a group match is written in one batch, and taken over in one step. */
 const MOST_MATCHED = { topics: 20_000, chars: 1_000_000 }
 /** Of one expression, if a batch has room for them: they are one record. */
-const MOST_FIRST_CHARS = 2_000_000
+const MOST_ALONE = { topics: 25_000, chars: 2_000_000 }
 /** Of a group's expressions together. They are copied to a thread in one step, and no batch of a group has room for more. */
 const MOST_PATTERN_CHARS = 8 * 1024 * 1024
 const BACKGROUND = { lane: TURNS.lane('background') }
@@ -152,10 +152,13 @@ export class PatternResolver {
     }
     const found = { version: this.#metadataOffset(), timestamp: BigInt(this.#clock.now()) }
     const { log } = this.#table
-    const firstChars = Math.min(MOST_FIRST_CHARS, log.maxBatchBytes(log.partitionFor(groupId)))
+    const chars = Math.min(MOST_ALONE.chars, log.maxBatchBytes(log.partitionFor(groupId)))
     this.#resolving.add(groupId)
     this.#matcher
-      .match(patterns, [...this.#image().topics.keys()], { ...MOST_MATCHED, firstChars })
+      .match(patterns, [...this.#image().topics.keys()], {
+        ...MOST_MATCHED,
+        alone: { ...MOST_ALONE, chars },
+      })
       .then(async (answers) => {
         if (answers.some((answer) => 'fault' in answer && answer.fault === TOO_MANY_MATCHES)) {
           const limit = 'the regular expressions of a group match too many topics together'

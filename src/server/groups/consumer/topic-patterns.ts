@@ -14,8 +14,8 @@ interface Question {
 export interface MostMatched {
   readonly topics: number
   readonly chars: number
-  /** The only limit of the first that matches anything. */
-  readonly firstChars: number
+  /** Of each by itself: the only limit of the first that matches anything. */
+  readonly alone?: { readonly topics: number; readonly chars: number }
 }
 
 /** The fault of an expression that would exceed {@link MostMatched}. */
@@ -51,7 +51,7 @@ parentPort.on('message', ({ someTopics, patterns, most }) => {
       const compiled = RE2JS.compile(pattern)
       const matched = indexes.filter((i) => compiled.matches(topics[i]))
       const ownChars = matched.reduce((sum, i) => sum + topics[i].length, 0)
-      if (ownChars > most.firstChars) return '${TOO_MANY_MATCHES}'
+      if (matched.length > most.alone?.topics || ownChars > most.alone?.chars) return '${TOO_MANY_MATCHES}'
       const isFirst = count === 0
       count += matched.length
       chars += ownChars
@@ -108,7 +108,7 @@ export class TopicPatterns {
   async match(
     patterns: readonly string[],
     topics: readonly string[],
-    most: MostMatched = { topics: Infinity, chars: Infinity, firstChars: Infinity },
+    most: MostMatched = { topics: Infinity, chars: Infinity },
   ): Promise<PatternAnswer[]> {
     const question = { patterns, topics, most }
     const isPlain = patterns.every((pattern) => PLAIN.test(pattern))
