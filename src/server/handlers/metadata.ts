@@ -2,6 +2,7 @@ import { APIS } from '../../protocol/api-keys.ts'
 import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
 import {
   METADATA_REQUEST,
+  type MetadataRequest,
   type MetadataRequestTopic,
 } from '../../protocol/messages/metadata-request.ts'
 import {
@@ -42,7 +43,8 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
     request: METADATA_REQUEST,
     response: METADATA_RESPONSE,
     namesPartitions: true,
-    responseBytes: ({ topics: wanted }) => {
+    responseBytes: (request, apiVersion) => {
+      const wanted = asksForAll(request, apiVersion) ? null : request.topics
       const { image } = metadata
       const found = wanted?.map(({ name, topicId }) =>
         name === null ? image.topicsById.get(topicId) : image.topics.get(name),
@@ -58,9 +60,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
         !readOnly &&
         config.boolean('auto.create.topics.enable') &&
         (apiVersion < AUTO_CREATE_VERSION || request.allowAutoTopicCreation)
-      const isAll =
-        request.topics === null ||
-        (apiVersion < NULL_FOR_ALL_VERSION && request.topics.length === 0)
+      const isAll = asksForAll(request, apiVersion)
       const asksTopicOperations =
         apiVersion >= OPERATIONS_VERSION && request.includeTopicAuthorizedOperations
       const asksClusterOperations =
@@ -242,4 +242,8 @@ function refused(
     isInternal: name !== null && isInternalTopic(name),
     partitions: [],
   }
+}
+
+function asksForAll({ topics }: MetadataRequest, apiVersion: number): boolean {
+  return topics === null || (apiVersion < NULL_FOR_ALL_VERSION && topics.length === 0)
 }

@@ -30,6 +30,8 @@ const LEADER_EPOCH_VERSION = 5
 const BATCH_VERSION = 8
 /** First version in which topics have ids instead of names. */
 const TOPIC_ID_VERSION = 10
+/** Offsets, for the size of an answer: no request has as many elements by default. */
+const MOST_COUNTED = 50_000
 
 interface WantedTopic {
   readonly name: string
@@ -125,9 +127,10 @@ export function offsetFetchHandler({ groups, metadata }: BrokerServices): ApiHan
     namesPartitions: true,
     responseBytes: (request) => {
       const asked = [request, ...request.groups].filter(({ topics }) => topics === null)
-      return (
-        asked.reduce((sum, { groupId }) => sum + groups.offsetCount(groupId), 0) * ELEMENT_BYTES
-      )
+      let count = 0
+      for (const { groupId } of asked)
+        if (count < MOST_COUNTED) count += groups.offsetCount(groupId)
+      return count * ELEMENT_BYTES
     },
     handle: (request, context) => inSlices(context.connection, answer(request, context)),
   })

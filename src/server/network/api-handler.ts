@@ -9,7 +9,7 @@ import { FileRecords } from './file-records.ts'
 import type { RequestContext } from './request-context.ts'
 import { holdFiles } from './response.ts'
 import { inLaterTurn, inOwnTurn, inSlices } from './slices.ts'
-import { requestLane } from './turns.ts'
+import { type Lane, requestLane, TURNS } from './turns.ts'
 import type { ResponsePart } from './whole-response.ts'
 import { Lock } from '../lock.ts'
 
@@ -46,7 +46,7 @@ export interface ApiSpec<Request, Response> {
   /** Its requests have fields of bytes, and neither the broker nor the response keeps them. */
   readonly keepsNoBytes?: boolean
   /** About the size of the answer, if the request does not show it. Not with {@link listsAll}, which would stop the lane that it moves to. */
-  readonly responseBytes?: (request: Request) => number
+  readonly responseBytes?: (request: Request, apiVersion: number) => number
   /** The files from which a response is sent. */
   readonly filesOf?: (response: Response) => Iterable<OpenFile>
   /** Answers a request, synchronously if possible. */
@@ -131,10 +131,10 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
   const counted = (
     reply: Promise<Reply<Response>>,
     elements: number,
-    { connection }: RequestContext,
+    lane: Lane,
   ): Promise<Reply<Response>> => {
     keptElements += elements
-    const goOn = keptElements > ELEMENTS_AT_ONCE ? connection.lane.stop() : undefined
+    const goOn = keptElements > ELEMENTS_AT_ONCE ? lane.stop() : undefined
     return reply.finally(() => {
       keptElements -= elements
       goOn?.()
@@ -146,6 +146,7 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     onRequest: RequestHook | undefined,
   ): Reply<Response> | Promise<Reply<Response>> => {
     const { apiVersion, connection } = context
+    const { lane } = connection
     const allowed = reader.elementsLeft
     const goOn = (body: Request): Reply<Response> | Promise<Reply<Response>> => {
       const elements = allowed - reader.elementsLeft
@@ -155,7 +156,7 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
           ? begin(body, elements, context)
           : before.then(() => inLaterTurn(connection, () => begin(body, elements, context)))
       const keepsMany = elements > FEW_ELEMENTS && spec.waitsForOthers !== true
-      return keepsMany && reply instanceof Promise ? counted(reply, elements, context) : reply
+      return keepsMany && reply instanceof Promise ? counted(reply, elements, lane) : reply
     }
     const body = reader.readSome(request.read, apiVersion)
     if (body !== undefined) return goOn(body)
@@ -189,12 +190,17 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     elements: number,
     context: RequestContext,
   ): Reply<Response> | Promise<Reply<Response>> => {
-    const { connection } = context
-    const bytes = elements > FEW_ELEMENTS ? 0 : (spec.responseBytes?.(body) ?? 0)
-    if (bytes <= FEW_ELEMENTS * ELEMENT_BYTES || bytes <= context.requestBytes)
+    const { connection, apiVersion, requestBytes } = context
+    const hasMany = elements > FEW_ELEMENTS
+    // Only those that are counted may wait decoded with many elements.
+    const mayMove = !hasMany || spec.waitsForOthers !== true
+    const bytes = mayMove ? (spec.responseBytes?.(body, apiVersion) ?? 0) : 0
+    if (bytes <= (hasMany ? elements : FEW_ELEMENTS) * ELEMENT_BYTES || bytes <= requestBytes)
       return inOwnTurn(connection, elements, () => handle(body, context))
-    // It looks small and is not, so it waits among those that name all they ask for.
-    const lane = (connection.lane = requestLane(api.key, bytes))
+    // It looks small and is not, so it waits among those that name all they ask for. One that is counted may stop the lane that it
+    // came by, so it waits in one by which none comes.
+    const lane = hasMany ? TURNS.lane(`long ${api.name}`) : requestLane(api.key, bytes)
+    connection.lane = lane
     return new Promise<void>((goOn) => lane.enter(goOn)).then(() =>
       connection.isClosed ? CLOSE_CONNECTION : handle(body, context),
     )

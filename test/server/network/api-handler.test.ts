@@ -51,6 +51,7 @@ it.each([
   { elements: 9000, count: 40, atOnce: 8 },
   { elements: 1100, count: 40, atOnce: 40, waitsForOthers: true },
   { elements: 990, count: 406, atOnce: 203 },
+  { elements: 990, count: 406, atOnce: 203, responseBytes: 1e6 },
 ])('$atOnce requests of $elements elements are handled at a time', async (each) => {
   const apiVersion = 4
   const header = { apiVersion, correlationId: 1, clientId: null }
@@ -59,12 +60,14 @@ it.each([
   const waiting: (() => void)[] = []
   const handler = serveApi({
     ...{ api: APIS.ListGroups, request: LIST_GROUPS_REQUEST, response: FETCH_RESPONSE },
+    responseBytes: () => each.responseBytes ?? 0,
     handle: (_, { connection }) => {
+      expect(connection.lane).toBe(each.responseBytes === undefined ? lane : long)
       if (each.waitsForOthers === true) connection.releaseFrame()
       return new Promise<{ responses: [] }>((done) => waiting.push(() => done({ responses: [] })))
     },
   })
-  const lane = TURNS.lane('elements')
+  const [lane, long] = [TURNS.lane('elements'), TURNS.lane('long ListGroups')]
   const answers = Array.from({ length: each.count }, async () => {
     const connection = {
       lane,
@@ -78,7 +81,7 @@ it.each([
   })
   const idle = async (): Promise<void> => {
     do await nextTurn()
-    while (lane.isReady)
+    while (lane.isReady || long.isReady)
   }
   let answered = 0
   while (answered < answers.length) {
