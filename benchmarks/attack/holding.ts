@@ -325,17 +325,19 @@ export const ATTACKS_BY_HOLDING: readonly Attack[] = [
       return answerTo(`${before}; the wish for a partition`, assigned('beside'))
     },
   },
-  {
-    name: '1000 clients that send six bytes of a frame of 1 MB, and a batch of 1 MB',
+  ...[false, true].map((isAtWork): Attack => ({
+    name: `1000 clients that send six bytes of a frame of 1 MB, and a ${isAtWork ? 'second' : 'first'} batch of 1 MB`,
     run: async (port) => {
       await createTopics(port, ['t'])
+      const client = await AttackClient.connect(port)
+      if (isAtWork) await answerToBatch(client, 't')
       const start = Buffer.alloc(6)
       start.writeInt32BE(990_000)
       for (const { socket } of await connectAll(port, 1000)) socket.write(start)
       await sleep(1000)
-      return answerToBatch(await AttackClient.connect(port), 't')
+      return answerToBatch(client, 't')
     },
-  },
+  })),
   ...[100, 101].map((count): Attack => ({
     name: `30 slow readers of 36 MB of offsets of ${count} groups, and a new consumer of 80 partitions`,
     run: async (port) => {

@@ -434,7 +434,8 @@ export class Connection {
       this.#readInTurn()
       this.#readOrPause()
     }
-    const frame = this.#budget.admit(bytes, onAdmitted, this.#assembler.apiKey)
+    const { apiKey } = this.#assembler
+    const frame = this.#budget.admit(bytes, onAdmitted, apiKey, !this.#responseBytes.has(apiKey))
     if (frame.state === 'refused') throw new RequestRefusedError(bytes)
     this.#incoming = frame
     this.#deadline.begin(since)

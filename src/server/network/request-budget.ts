@@ -35,6 +35,8 @@ const LEFT_FREE = [
 /** So many apis have a small reserve at a time, each of this part of the limit. */
 const API_RESERVES = 8
 const API_RESERVE_PART = 1 / 128
+/** A connection's first frame of an api counts as one of three more: Produce, Fetch, or any other. So newcomers never have all reserves. */
+const FIRST_KEYS = 0x10000
 
 /**
  * How many bytes of requests the broker holds at once, over all connections. A frame that does not arrive in one piece is
@@ -93,8 +95,14 @@ export class RequestBudget {
     return this.#waiting.size
   }
 
-  /** Admits a frame before it has arrived. @param onAdmitted called if it has to wait first, when it is admitted */
-  admit(bytes: number, onAdmitted: () => void, apiKey = 0): Admission {
+  /**
+   * Admits a frame before it has arrived.
+   * @param onAdmitted called if it has to wait first, when it is admitted
+   * @param ownKey of its api
+   * @param isFirst of that api on its connection
+   */
+  admit(bytes: number, onAdmitted: () => void, ownKey = 0, isFirst = false): Admission {
+    const apiKey = isFirst ? FIRST_KEYS + Math.min(ownKey, 2) : ownKey
     const frame = new Frame(bytes, this.#release, onAdmitted)
     if (bytes <= this.#apiReserveBytes) frame.apiKey = apiKey
     if (this.#take(frame) || this.#takeApiReserve(frame)) return frame

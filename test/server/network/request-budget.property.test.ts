@@ -103,3 +103,9 @@ it('a small frame waits only for its own api, or for eight others', () => {
   })
   fc.assert(property, { numRuns: 30 })
 })
+
+it('newcomers of any apis leave a producer that is at work its reserve', () => {
+  const budget = new RequestBudget(1280, { hasApiReserves: true })
+  for (let i = 0; i < 1000; i++) budget.admit(10, () => undefined, i % 100, true)
+  expect(budget.admit(10, () => undefined, 0).state).toBe('admitted')
+})
