@@ -374,6 +374,12 @@ export class OffsetStore {
     return this.#transactions.get(key) !== undefined
   }
 
+  /** What open transactions have written for a key. */
+  pendingOver(key: OffsetKey): CommittedOffset[] {
+    this.#settleKey(key)
+    return [...this.#transactionsOver(key)].flatMap((offsets) => offsets.get(key) ?? [])
+  }
+
   hasPending(group: string): boolean {
     this.#settle(group)
     return this.#transactions.groups.has(group)
@@ -383,25 +389,30 @@ export class OffsetStore {
    * What a group has committed, in three lists of the same length. It may be a million, so no object is made for each.
    * @param isStable leaves the value undefined if an open transaction may change it
    */
-  copyOf(group: string, isLeftOut: (topic: string) => boolean, isStable: boolean): CopiedOffsets {
+  copyOf(
+    group: string,
+    isLeftOut: (topic: string, value: CommittedOffset) => boolean,
+    isStable: boolean,
+  ): CopiedOffsets {
     const all = this.ofGroup(group)
     const pending = isStable ? this.#transactions.groups.get(group) : undefined
     let count = 0
-    all.forEach(({ size }, topic) => (count += isLeftOut(topic) ? 0 : size))
+    all.forEach(({ size }) => (count += size))
     const topics = new Array<string>(count)
     const partitions = new Int32Array(count)
     const values = new Array<CommittedOffset | undefined>(count)
     let i = 0
     all.forEach((byPartition, topic) => {
-      if (isLeftOut(topic)) return
       const unstable = pending?.get(topic)
       byPartition.forEach((value, partition) => {
+        if (isLeftOut(topic, value)) return
         topics[i] = topic
         partitions[i] = partition
         values[i++] = unstable?.get(partition) === undefined ? value : undefined
       })
     })
-    return { topics, partitions, values }
+    topics.length = values.length = i
+    return { topics, partitions: partitions.subarray(0, i), values }
   }
 
   /** All that a group has, committed or pending. */

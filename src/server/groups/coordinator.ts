@@ -154,7 +154,7 @@ export class GroupCoordinator {
       },
     })
     this.#classicMembers = new ClassicMembers(this.#consumers)
-    this.#deleted = new DeletedTopics(this.#table)
+    this.#deleted = new DeletedTopics(this.#table, image)
     this.#offsets = new GroupOffsets({
       deleted: this.#deleted,
       table: this.#table,

@@ -1,4 +1,5 @@
-import type { OffsetKey } from '../../cluster/groups/offset-store.ts'
+import type { CommittedOffset, OffsetKey } from '../../cluster/groups/offset-store.ts'
+import type { MetadataImage } from '../../cluster/metadata/image.ts'
 import { REMEMBERED_REMOVALS } from '../../cluster/metadata/state.ts'
 import { RestartableTimer } from '../clock.ts'
 import { bury, OFFSETS_AT_ONCE } from './bury.ts'
@@ -17,10 +18,13 @@ type Pass = Generator<void, void, void>
  * Deletions have rising numbers, and each partition of `__consumer_offsets` is cleared up to one of them. A partition that is
  * behind hides the names of the later ones, and is tried again. Kafka tries once.
  *
+ * Offsets with the id of the topic that has the name now stay: an earlier leader took them while the metadata lagged here.
+ *
  * Kafka: coordinator/group/OffsetMetadataManager.java, onPartitionsDeleted
  */
 export class DeletedTopics {
   readonly #table: GroupTable
+  readonly #image: () => MetadataImage
   readonly #retry: RestartableTimer
   /** The number of the last deletion of each name, in rising order. A name stays until all partitions are cleared of it. */
   readonly #numbers = new Map<string, number>()
@@ -30,17 +34,19 @@ export class DeletedTopics {
   /** The deletions up to this one are left to {@link #retry}. */
   #triedUpTo = 0
 
-  constructor(table: GroupTable) {
+  constructor(table: GroupTable, image: () => MetadataImage) {
     this.#table = table
+    this.#image = image
     this.#retry = new RestartableTimer(table.clock)
   }
 
-  /** @returns whether the group's offsets of a name are those of a deleted topic. It takes no new ones then. */
-  hiddenFrom(groupId: string): (topic: string) => boolean {
+  /** @returns whether an offset of the group is a deleted topic's. Without one, whether any of the name may be: it takes no new ones then. */
+  hiddenFrom(groupId: string): (topic: string, offset?: CommittedOffset) => boolean {
     let partition: number | undefined
-    return (topic) =>
+    return (topic, offset) =>
       this.#numbers.has(topic) &&
-      this.#hides((partition ??= this.#table.log.partitionFor(groupId)), topic)
+      this.#hides((partition ??= this.#table.log.partitionFor(groupId)), topic) &&
+      (offset === undefined || !this.#isCurrent(topic, offset))
   }
 
   /**
@@ -76,6 +82,19 @@ export class DeletedTopics {
 
   #hides(partition: number, topic: string): boolean {
     return this.#isBehind(partition, this.#numbers.get(topic) ?? 0)
+  }
+
+  #isCurrent(topic: string, { topicId }: CommittedOffset): boolean {
+    return topicId === this.#image().topics.get(topic)?.topicId
+  }
+
+  /** A tombstone takes all offsets of a key. The committed one decides: pending ones count only if they are later. */
+  #isSpared(key: OffsetKey): boolean {
+    if (!this.#image().topics.has(key.topic)) return false
+    const { offsets } = this.#table
+    const committed = offsets.get(key)
+    const deciding = committed === undefined ? offsets.pendingOver(key) : [committed]
+    return deciding.length > 0 && deciding.every((offset) => this.#isCurrent(key.topic, offset))
   }
 
   #isBehind(partition: number, number: number): boolean {
@@ -157,8 +176,9 @@ export class DeletedTopics {
     for (const [i, [partition, all]] of [...byPartition].entries()) {
       if (i > 0) yield
       // Another pass may have ended, and a new topic have offsets by now.
-      const isHidden = ({ topic }: OffsetKey): boolean => this.#hides(partition, topic)
-      if (!(yield* bury(this.#table, partition, all, isHidden))) partitions.delete(partition)
+      const isDoomed = (key: OffsetKey): boolean =>
+        this.#hides(partition, key.topic) && !this.#isSpared(key)
+      if (!(yield* bury(this.#table, partition, all, isDoomed))) partitions.delete(partition)
     }
   }
 

@@ -305,8 +305,9 @@ export class GroupOffsets {
       if (isKnown && requireStable && offsets.isPending(key)) {
         return fetched(topic, partition, undefined, 'UNSTABLE_OFFSET_COMMIT')
       }
-      const found = isKnown && !isHidden(topic) ? offsets.get(key) : undefined
-      return fetched(topic, partition, isOfAnother(found?.topicId, topicId) ? undefined : found)
+      const found = isKnown ? offsets.get(key) : undefined
+      const isGone = isHidden(topic, found) || isOfAnother(found?.topicId, topicId)
+      return fetched(topic, partition, isGone ? undefined : found)
     }
     if (wanted !== undefined)
       return wanted.map((each) => one(each.topic, each.partition, each.topicId))
@@ -330,8 +331,9 @@ export class GroupOffsets {
     const topics = this.#table.offsets.ofGroup(groupId)
     for (const topic of [...topics.keys()]) {
       for (const partition of [...(topics.get(topic)?.keys() ?? [])]) {
-        const committed = isHidden(topic) ? undefined : topics.get(topic)?.get(partition)
-        if (committed !== undefined) yield fetched(topic, partition, committed)
+        const committed = topics.get(topic)?.get(partition)
+        if (committed === undefined || isHidden(topic, committed)) continue
+        yield fetched(topic, partition, committed)
       }
     }
   }

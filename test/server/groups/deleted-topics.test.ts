@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { ZERO_UUID } from '../../../src/bytes/uuid.ts'
+import { randomUuid, ZERO_UUID } from '../../../src/bytes/uuid.ts'
 import { ERROR_CODES } from '../../../src/error-codes.ts'
 import type { GroupCoordinator } from '../../../src/server/groups/coordinator.ts'
 import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
@@ -226,4 +226,29 @@ it('a deletion that may read little leaves the other partitions to the backgroun
   groups.clock.advance(10_000)
   groups.restart()
   expect(found()).toEqual([-1n, -1n, -1n])
+})
+
+it('offsets with the id of the topic that has the name now are neither hidden nor removed', () => {
+  const groups = new GroupHarness()
+  onTestFinished(() => groups.close())
+  const newId = randomUuid()
+  const offsets = [randomUuid(), newId, ZERO_UUID].map((topicId, partition) => {
+    return { topic: 'orders', partition, offset: 7n, leaderEpoch: -1, metadata: '', topicId }
+  })
+  const committer = { groupId: 'a', memberId: '', groupInstanceId: null, generation: -1 }
+  inOneGo(
+    groups.coordinator.commitOffsets({ ...committer, retentionMs: -1n, apiVersion: 8, offsets }),
+  )
+  groups.createTopic('orders', newId, 3)
+  const wanted = offsets.map(({ topic, partition }) => ({ topic, partition }))
+  const found = (): unknown[] =>
+    [wanted, undefined].map((each) => groups.coordinator.fetchOffsets('a', each, false))
+  const kept = { partition: 1, offset: 7n }
+  const expected = [[{ offset: -1n }, kept, { offset: -1n }], [kept]]
+  const steps = groups.coordinator.topicDeleted('orders')
+  expect(found()).toMatchObject(expected)
+  Array.from(steps)
+  expect(found()).toMatchObject(expected)
+  groups.restart()
+  expect(found()).toMatchObject(expected)
 })
