@@ -59,6 +59,8 @@ export class MetadataState {
   readonly delegationTokens = new Map<string, DelegationTokenRecord>()
   /** Of topics whose partitions have not changed since: a cluster may have 300,000, and a change mostly concerns a few. */
   readonly #images = new WeakMap<TopicState, TopicImage>()
+  /** Settings that no image has yet, and that may so be changed in place. */
+  #unpublished = new WeakSet<ConfigValues>()
   nextProducerId = 0n
   /** How many records have said something; idle controllers write others that say nothing. */
   changes = 0
@@ -91,7 +93,7 @@ export class MetadataState {
       case 'ConfigRecord': {
         const { resourceType, resourceName, name, value } = record.value
         const configs = this.#configsOf(resourceType)
-        if (configs !== undefined) setConfig(configs, resourceName, name, value)
+        if (configs !== undefined) this.#setConfig(configs, resourceName, name, value)
         return
       }
       case 'FeatureLevelRecord': {
@@ -214,6 +216,23 @@ export class MetadataState {
     }
   }
 
+  #setConfig(
+    configs: Map<string, Map<string, string>>,
+    resource: string,
+    name: string,
+    value: string | null,
+  ): void {
+    let own = configs.get(resource)
+    if (own === undefined || !this.#unpublished.has(own)) {
+      own = new Map(own)
+      this.#unpublished.add(own)
+    }
+    if (value === null) own.delete(name)
+    else own.set(name, value)
+    if (own.size === 0) configs.delete(resource)
+    else configs.set(resource, own)
+  }
+
   #setQuota({ entity, key: name, value, remove }: ClientQuotaRecord): void {
     const names = new Map(entity.map(({ entityType, entityName }) => [entityType, entityName]))
     const key = quotaKey(names)
@@ -278,6 +297,7 @@ export class MetadataState {
       topicsById.set(topicId, topic)
       yield
     }
+    this.#unpublished = new WeakSet()
     return {
       clusterId,
       nodeId,
@@ -312,19 +332,6 @@ export function effectiveBrokerConfigs(
   nodeId: number,
 ): ConfigValues {
   return new Map([...(configs.get('') ?? []), ...(configs.get(String(nodeId)) ?? [])])
-}
-
-export function setConfig(
-  configs: Map<string, Map<string, string>>,
-  resource: string,
-  name: string,
-  value: string | null,
-): void {
-  const own = new Map(configs.get(resource))
-  if (value === null) own.delete(name)
-  else own.set(name, value)
-  if (own.size === 0) configs.delete(resource)
-  else configs.set(resource, own)
 }
 
 function* partitionImages(

@@ -201,3 +201,20 @@ it('the image of a topic is made again only if its partitions have changed', () 
     before = after
   }
 })
+
+it('copies the settings of a resource once for each image', () => {
+  const state = stateAfter(topic)
+  const set = (name: string, value: string | null): unknown => {
+    state.replay({
+      type: 'ConfigRecord',
+      value: { resourceType: 2, resourceName: 'orders', name, value },
+    })
+    return state.topicConfigs.get('orders')
+  }
+  const published = (): unknown => state.image(NEAR, 1).topicConfigs.get('orders')
+  set('a', '1')
+  const first = published()
+  expect(published()).toBe(first)
+  expect(set('b', '2')).toBe(set('a', null))
+  expect([first, published()]).toEqual([new Map([['a', '1']]), new Map([['b', '2']])])
+})
