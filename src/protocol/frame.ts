@@ -109,7 +109,7 @@ function* rest(writer: ProtocolWriter, keptBytes?: number): Generator<void, Resp
   return frameOf(writer, chunks, tail)
 }
 
-/** @param writer began the response */
+/** @param writer began the frame */
 function frameOf(writer: ProtocolWriter, chunks: readonly Records[], tail?: Tail): ResponseFrame {
   let totalBytes = tail?.sizeInBytes ?? 0
   for (const chunk of chunks) totalBytes += sizeOf(chunk)
@@ -139,9 +139,31 @@ export function writeRequest<T>(
   },
   value: T,
 ): Buffer {
+  const writer = new ProtocolWriter()
+  writeUnsizedRequest(writer, message, request, value)
+  writer.view().writeInt32BE(writer.length - FRAME_SIZE_BYTES)
+  return writer.view()
+}
+
+/** {@link writeRequest} in steps of some 64 KiB, for a request without slices of files. */
+export function* writeRequestInSteps<T>(
+  ...request: Parameters<typeof writeRequest<T>>
+): Generator<void, Buffer, void> {
+  const writer = new ProtocolWriter(undefined, PIECE_BYTES)
+  writeUnsizedRequest(writer, ...request)
+  const { chunks } = yield* rest(writer)
+  const frame = Buffer.concat(chunks as readonly Buffer[])
+  // Sending copies it again.
+  yield
+  return frame
+}
+
+function writeUnsizedRequest<T>(
+  writer: ProtocolWriter,
+  ...[message, request, value]: Parameters<typeof writeRequest<T>>
+): void {
   const api = apiOf(message)
   const { apiVersion, correlationId, clientId } = request
-  const writer = new ProtocolWriter()
   writer.int32(0)
   writeRequestHeader(
     writer,
@@ -149,8 +171,6 @@ export function writeRequest<T>(
     requestHeaderVersion(api, apiVersion),
   )
   message.write(writer, value, apiVersion)
-  writer.view().writeInt32BE(writer.length - FRAME_SIZE_BYTES)
-  return writer.view()
 }
 
 /** A response as a client reads it. @param frame the bytes after the size */
@@ -162,6 +182,21 @@ export function readResponse<T>(
   const reader = new ProtocolReader(frame)
   const header = readResponseHeader(reader, responseHeaderVersion(apiOf(message), apiVersion))
   return { correlationId: header.correlationId, value: message.read(reader, apiVersion) }
+}
+
+/** The value of {@link readResponse}, with pauses in its long arrays. */
+export function* readResponseInSteps<T>(
+  message: Message<T>,
+  frame: Buffer,
+  apiVersion: number,
+): Generator<void, T, void> {
+  const reader = new ProtocolReader(frame)
+  readResponseHeader(reader, responseHeaderVersion(apiOf(message), apiVersion))
+  for (;;) {
+    const value = reader.readSome(message.read, apiVersion)
+    if (value !== undefined) return value
+    yield
+  }
 }
 
 function apiOf(message: MessageShape): Api {

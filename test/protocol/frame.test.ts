@@ -5,13 +5,17 @@ import {
   FRAME_SIZE_BYTES,
   readRequestStart,
   readResponse,
+  readResponseInSteps,
   type ResponseFrame,
   responseHeaderVersion,
   writeRequest,
+  writeRequestInSteps,
   writeResponse,
   writeResponseInSteps,
 } from '../../src/protocol/frame.ts'
 import { MalformedMessageError } from '../../src/protocol/malformed-message-error.ts'
+import { ALTER_CONFIGS_REQUEST } from '../../src/protocol/messages/alter-configs-request.ts'
+import { ALTER_CONFIGS_RESPONSE } from '../../src/protocol/messages/alter-configs-response.ts'
 import { API_VERSIONS_RESPONSE } from '../../src/protocol/messages/api-versions-response.ts'
 import { DESCRIBE_GROUPS_RESPONSE } from '../../src/protocol/messages/describe-groups-response.ts'
 import { FETCH_RESPONSE } from '../../src/protocol/messages/fetch-response.ts'
@@ -236,3 +240,35 @@ it('refuses a count that the frame cannot hold, and more elements than allowed',
   const bounded = readRequestStart(many, { maxElements: 99 })
   expect(() => METADATA_REQUEST.read(bounded.reader, 12)).toThrow('too many elements')
 })
+
+it.each([0, 2])(
+  'writes a long request and reads its response in steps, version %i',
+  (apiVersion) => {
+    const afterPauses = <T>(steps: Generator<void, T, void>): T => {
+      for (let pauses = 0; ; pauses++) {
+        const step = steps.next()
+        if (step.done !== true) continue
+        expect(pauses).toBeGreaterThan(2)
+        return step.value
+      }
+    }
+    const header = { apiVersion, correlationId: 1, clientId: 'c' }
+    const named = Array.from({ length: 5000 }, (_, i) => ({
+      resourceType: 2,
+      resourceName: `${'é'.repeat(50)}${i}`,
+    }))
+    const request = {
+      resources: named.map((each) => ({ ...each, configs: [] })),
+      validateOnly: true,
+    }
+    const written = afterPauses(writeRequestInSteps(ALTER_CONFIGS_REQUEST, header, request))
+    expect(written.equals(writeRequest(ALTER_CONFIGS_REQUEST, header, request))).toBe(true)
+    const responses = named.map((each) => ({ ...each, errorCode: 0, errorMessage: null }))
+    const response = { throttleTimeMs: 0, responses }
+    const { chunks } = writeResponse(ALTER_CONFIGS_RESPONSE, header, response)
+    const frame = Buffer.concat(chunks as Buffer[]).subarray(FRAME_SIZE_BYTES)
+    expect(afterPauses(readResponseInSteps(ALTER_CONFIGS_RESPONSE, frame, apiVersion))).toEqual(
+      response,
+    )
+  },
+)

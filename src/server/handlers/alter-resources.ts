@@ -11,7 +11,7 @@ import { eachInSteps } from '../steps.ts'
 const ALTERED_AT_ONCE = 100
 /** Fewer, if their names and values are longer together. */
 const CHARS_AT_ONCE = 32_768
-/** Of the settings of one resource, which are checked in one step. No resource can have as many. */
+/** Of the settings of one resource, whose names are checked in one step. No resource can have as many. */
 const MAX_NAME_CHARS = 1024 * 1024
 
 export interface Resource<Config> {

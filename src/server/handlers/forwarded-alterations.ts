@@ -1,7 +1,7 @@
 import type { MetadataImage } from '../../cluster/metadata/image.ts'
 import { metadataLevel } from '../../cluster/metadata/releases.ts'
 import { type Api, APIS } from '../../protocol/api-keys.ts'
-import { FRAME_SIZE_BYTES, readResponse, writeRequest } from '../../protocol/frame.ts'
+import { FRAME_SIZE_BYTES, readResponseInSteps, writeRequestInSteps } from '../../protocol/frame.ts'
 import type { Message } from '../../protocol/message.ts'
 import { ALTER_CONFIGS_REQUEST } from '../../protocol/messages/alter-configs-request.ts'
 import { ALTER_CONFIGS_RESPONSE } from '../../protocol/messages/alter-configs-response.ts'
@@ -11,7 +11,7 @@ import type { Steps } from '../../storage/index.ts'
 import { brokerSettingsAt } from '../config/kafka-broker-settings.ts'
 import { type ApiHandler, CLOSE_CONNECTION, serveApi } from '../network/api-handler.ts'
 import type { RequestContext } from '../network/request-context.ts'
-import { inLaterTurn, inSlices } from '../network/slices.ts'
+import { inSlices } from '../network/slices.ts'
 import { apiError, type ApiError } from '../replicas/api-error.ts'
 import { eachInSteps, mapInSteps } from '../steps.ts'
 import { kafkaBrokerFault } from '../topics/config-checks.ts'
@@ -63,13 +63,10 @@ export function forwardedAlterationHandlers(
     ): Promise<AlteredResources | undefined> => {
       if (body.resources.length === 0) return NOTHING_ASKED
       const { apiVersion, clientId, connection } = context
-      const frame = await inLaterTurn(connection, () =>
-        writeRequest(request, { apiVersion, clientId, correlationId: 0 }, body),
-      )
+      const header = { apiVersion, clientId, correlationId: 0 }
+      const frame = await inSlices(connection, writeRequestInSteps(request, header, body))
       const answer = await forward(context, frame.subarray(FRAME_SIZE_BYTES))
-      return (
-        answer && inLaterTurn(connection, () => readResponse(response, answer, apiVersion).value)
-      )
+      return answer && inSlices(connection, readResponseInSteps(response, answer, apiVersion))
     }
     return serveApi({
       ...{ api, request, response },
@@ -95,7 +92,7 @@ function* refusalsOf(resources: Resources, { nodeId, features }: MetadataImage):
     yield
     if ('errorCode' in target) refusals.set(resource, target)
     else if (target.type === 'broker') {
-      const refusal = checkChanges(target.name, resource.configs, metadataLevel(features))
+      const refusal = yield* checkChanges(target.name, resource.configs, metadataLevel(features))
       if (refusal !== undefined) refusals.set(resource, refusal)
     }
   }
@@ -103,13 +100,14 @@ function* refusalsOf(resources: Resources, { nodeId, features }: MetadataImage):
 }
 
 /** What a broker has already is not checked, so bad values can be repaired one by one. */
-function checkChanges(
+function* checkChanges(
   node: string,
   configs: readonly Config[],
   level: number,
-): ApiError | undefined {
+): Steps<ApiError | undefined> {
   const added = new Map<string, string>()
   for (const { name, value, configOperation = OPERATIONS.set } of configs) {
+    yield
     switch (configOperation) {
       case OPERATIONS.set:
         added.set(name, value ?? '')
@@ -133,7 +131,7 @@ function checkChanges(
         return apiError('INVALID_REQUEST', `Unknown operations type ${configOperation}`)
     }
   }
-  const fault = kafkaBrokerFault(node, added, level)
+  const fault = yield* kafkaBrokerFault(node, added, level)
   return fault === undefined ? undefined : apiError('INVALID_REQUEST', fault)
 }
 

@@ -1,6 +1,6 @@
 import type { ConfigValues } from '../../cluster/metadata/image.ts'
 import { InvalidConfigError } from '../../errors.ts'
-import { type ConfigProperties, parseLogConfig } from '../../storage/index.ts'
+import { type ConfigProperties, inOneGo, parseLogConfig, type Steps } from '../../storage/index.ts'
 import { BROKER_CONFIGS } from '../config/broker-config-table.ts'
 import { BrokerConfig } from '../config/broker-config.ts'
 import {
@@ -11,6 +11,7 @@ import {
 } from '../config/kafka-broker-settings.ts'
 import { atLeast, parseConfigValue } from '../config/type.ts'
 import { apiError, type ApiError } from '../replicas/api-error.ts'
+import { eachInSteps } from '../steps.ts'
 import { topicProperties } from './manager.ts'
 
 type Changes = ReadonlyMap<string, string | undefined>
@@ -42,10 +43,12 @@ export function checkBroker(
   level: number,
 ): ApiError | undefined {
   const fault =
-    brokerFault(node, next, level, (name) => {
-      const known = BROKER_CONFIGS.get(name)
-      return known && !known.isDynamic
-    }) ?? rangeFault(changes)
+    inOneGo(
+      brokerFault(node, next, level, (name) => {
+        const known = BROKER_CONFIGS.get(name)
+        return known && !known.isDynamic
+      }),
+    ) ?? rangeFault(changes)
   return fault === undefined ? undefined : apiError('INVALID_REQUEST', fault)
 }
 
@@ -55,15 +58,14 @@ export function checkBroker(
  * Kafka: core/server/DynamicBrokerConfig.scala, validate; KafkaConfig.scala, validateValues
  * @param node '' for those of all brokers
  */
-export function kafkaBrokerFault(
+export function* kafkaBrokerFault(
   node: string,
   values: ConfigValues,
   level: number,
-): string | undefined {
-  const meant = new Map(values)
-  const retention = values.get(RETENTION)
-  if (retention !== undefined) meant.set(RETENTION, meantValue(RETENTION, retention))
-  return brokerFault(node, meant, level, () => undefined) ?? rangeFault(meant)
+): Steps<string | undefined> {
+  const meant = new Map<string, string>()
+  yield* eachInSteps(values, ([name, text]) => meant.set(name, meantValue(name, text)))
+  return (yield* brokerFault(node, meant, level, () => undefined)) ?? rangeFault(meant)
 }
 
 /** To Kafka's brokers any negative retention is unlimited. */
@@ -83,16 +85,17 @@ export function logFault(properties: ConfigProperties): string | undefined {
 }
 
 /** @param isFixed as for {@link alterationFault} */
-function brokerFault(
+function* brokerFault(
   node: string,
   values: ConfigValues,
   level: number,
   isFixed: (name: string) => boolean | undefined,
-): string | undefined {
+): Steps<string | undefined> {
   const settings = brokerSettingsAt(level)
   const fault = alterationFault(settings, values.keys(), isFixed)
   if (fault !== undefined) return fault
   for (const [name, text] of values) {
+    yield
     const base = baseName(name)
     const kafka = settings.get(base)
     const key = BROKER_CONFIGS.get(name) ?? (kafka && { ...kafka, documentation: '' })

@@ -1,7 +1,7 @@
 import type { ConfigValues, MetadataImage } from '../../cluster/metadata/image.ts'
 import { metadataLevel } from '../../cluster/metadata/releases.ts'
 import { InvalidConfigError } from '../../errors.ts'
-import type { ConfigProperties, Steps } from '../../storage/index.ts'
+import { type ConfigProperties, inOneGo, type Steps } from '../../storage/index.ts'
 import { BROKER_CONFIGS } from '../config/broker-config-table.ts'
 import { type BrokerConfig, isServed } from '../config/broker-config.ts'
 import { eachInSteps } from '../steps.ts'
@@ -40,7 +40,7 @@ export class UsableBrokerConfigs {
         if (!isServed(name)) return
         const fault =
           BROKER_CONFIGS.get(name)?.isDynamic === true
-            ? kafkaBrokerFault(node, new Map([[name, text]]), metadataLevel(features))
+            ? inOneGo(kafkaBrokerFault(node, new Map([[name, text]]), metadataLevel(features)))
             : 'it cannot be altered while a broker runs'
         const whose = node === '' ? 'all brokers' : `broker ${node}`
         if (fault === undefined) usable.set(name, meantValue(name, text))
