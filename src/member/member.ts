@@ -23,6 +23,7 @@ import { storedVerifiers } from '../server/security/stored-verifiers.ts'
 import { clientQuotas } from '../server/quotas/client-quotas.ts'
 import { fetchSessionsOf } from '../server/replicas/fetch-session.ts'
 import { ReplicaManager } from '../server/replicas/manager.ts'
+import { eachInSteps } from '../server/steps.ts'
 import { ConfigDescriber } from '../server/topics/config-description.ts'
 import { ConfigManager } from '../server/topics/config-manager.ts'
 import { TopicManager } from '../server/topics/manager.ts'
@@ -301,9 +302,16 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
     dropOffline = () => roles.dropOffline()
     replicas.followers = roles.led
     let before: ClusterImage | undefined
+    let deleted: string[] = []
+    const findDeleted = ({ image }: ClusterImage): Steps<void> => {
+      deleted = []
+      return eachInSteps(before?.image.topics.values() ?? [], ({ name, topicId }) => {
+        if (!image.topicsById.has(topicId)) deleted.push(name)
+      })
+    }
     const takeOver = function* (
       now: ClusterImage,
-      deletions: ReadonlyMap<string, Iterable<void>>,
+      deletions: readonly Iterable<void>[],
     ): Steps<void> {
       try {
         if (authorizer === undefined) refuseNewLists(now)
@@ -312,21 +320,15 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
       }
       yield* roles.apply(now, before === undefined)
       yield* roles.configure(before, now)
-      for (const [name, deletion] of deletions) {
-        replicas.traffic.removed(name)
-        yield* deletion
-      }
+      yield* eachInSteps(deleted, (name) => replicas.traffic.removed(name))
+      for (const deletion of deletions) yield* deletion
       before = now
     }
-    metadata.publishTo((now) => {
+    metadata.publishTo(
       // Before any client sees a topic that has got the name of a deleted one.
-      const deletions = new Map<string, Iterable<void>>()
-      for (const { name, topicId } of before?.image.topics.values() ?? []) {
-        if (now.image.topicsById.has(topicId)) continue
-        deletions.set(name, services.groups.topicDeleted(name, DELETION_SLICES))
-      }
-      return takeOver(now, deletions)
-    })
+      (now) => takeOver(now, services.groups.topicsDeleted(deleted, DELETION_SLICES)),
+      findDeleted,
+    )
     const interceptors = new Interceptors()
     const dispatcherOf = ({ options: own }: WaitingEntrance): RequestDispatcher => {
       const { name } = own

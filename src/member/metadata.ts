@@ -59,6 +59,7 @@ export class ObservedMetadata implements MetadataStore {
   #changes: number
   #lastOffset: bigint
   #onPublish: (now: ClusterImage) => Steps<void> | undefined = () => undefined
+  #prepare: ((next: ClusterImage) => Steps<void>) | undefined
   #following: Promise<void> | undefined
   #isClosed = false
   /** Of this node's registration. */
@@ -103,8 +104,13 @@ export class ObservedMetadata implements MetadataStore {
   /**
    * Publishes what there is now, and each change from now on.
    * @param onPublish what follows from a change; its steps are done before the next change is read
+   * @param prepare done before anybody sees a change; `onPublish` follows without a pause
    */
-  publishTo(onPublish: (now: ClusterImage) => Steps<void> | undefined): void {
+  publishTo(
+    onPublish: (now: ClusterImage) => Steps<void> | undefined,
+    prepare?: (next: ClusterImage) => Steps<void>,
+  ): void {
+    this.#prepare = prepare
     this.#onPublish = onPublish
     // The observer may be in the middle of a change.
     const steps = onPublish(this.#published)
@@ -178,7 +184,9 @@ export class ObservedMetadata implements MetadataStore {
   }
 
   *#publish(lastOffset: bigint): Steps<void> {
-    this.#published = yield* this.#imageNow()
+    const next = yield* this.#imageNow()
+    if (this.#prepare !== undefined) yield* this.#prepare(next)
+    this.#published = next
     this.#lastOffset = lastOffset
     const steps = this.#onPublish(this.#published)
     if (steps !== undefined) yield* steps

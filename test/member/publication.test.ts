@@ -48,6 +48,31 @@ test('forgets what groups have committed for a topic that is deleted', async () 
   await expect.poll(committed).toEqual([])
 })
 
+test('looks for deleted topics before it publishes, and hides them together when it does', async () => {
+  const controller = await MiniController.start()
+  const names = Array.from({ length: 500 }, (_, i) => `topic-${i}`)
+  controller.addBroker(3, 1)
+  const ids = names.map((name) => controller.createTopic(name, [3]))
+  const { metadata, groups } = (await started(controller)).services
+  const { topics } = metadata.image
+  const all = topics.values.bind(topics)
+  const events: string[] = []
+  vi.spyOn(topics, 'values').mockImplementation(() => {
+    events.push(`looks while ${metadata.image.topics.size} are seen`)
+    return all()
+  })
+  vi.spyOn(groups, 'topicsDeleted').mockImplementation(({ length }) => {
+    if (length > 0) events.push(`hides ${length} while ${metadata.image.topics.size} are seen`)
+    return []
+  })
+  controller.write(
+    ...ids.map((topicId) => ({ type: 'RemoveTopicRecord', value: { topicId } }) as const),
+  )
+  await expect
+    .poll(() => events)
+    .toEqual(['looks while 500 are seen', 'hides 500 while 0 are seen'])
+})
+
 test('topics follow their settings and those of the broker when these change', async () => {
   const controller = await MiniController.start()
   const { logs } = await started(controller)

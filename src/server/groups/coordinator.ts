@@ -483,7 +483,14 @@ export class GroupCoordinator {
 
   /** The topic was removed from the metadata: takes its offsets away, in steps; during a stop, too. {@link DeletedTopics.remove} */
   topicDeleted(topic: string, mostSlices?: number): Iterable<void> {
-    return topic === OFFSETS_TOPIC ? this.#unloadAll() : this.#deleted.remove(topic, mostSlices)
+    return topic === OFFSETS_TOPIC ? this.#unloadAll() : this.#deleted.remove([topic], mostSlices)
+  }
+
+  /** {@link topicDeleted} for many, in much less time. @returns steps to do one after the other */
+  topicsDeleted(topics: readonly string[], mostSlices?: number): Iterable<void>[] {
+    const others = topics.filter((topic) => topic !== OFFSETS_TOPIC)
+    const removal = this.#deleted.remove(others, mostSlices)
+    return others.length < topics.length ? [this.#unloadAll(), removal] : [removal]
   }
 
   *#unloadAll(): Generator<void, void, void> {

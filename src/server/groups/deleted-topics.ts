@@ -54,8 +54,8 @@ export class DeletedTopics {
    * @param mostSlices that the steps read; partitions that need more are cleared in the background
    * @returns steps that take the offsets away; they wait for no other thread, so a stop can finish them
    */
-  remove(topic: string, mostSlices = Infinity): Pass {
-    this.#add(topic)
+  remove(topics: Iterable<string>, mostSlices = Infinity): Pass {
+    for (const topic of topics) this.#add(topic)
     return this.#removeUpTo(this.#lastNumber, mostSlices)
   }
 
