@@ -1,11 +1,15 @@
 import { Outboxes } from '../client/outboxes.ts'
 import { errorName, type ErrorName } from '../error-codes.ts'
 import type { WritableTxnMarker } from '../protocol/messages/write-txn-markers-request.ts'
-import type { WritableTxnMarkerResult } from '../protocol/messages/write-txn-markers-response.ts'
+import type {
+  WritableTxnMarkerResult,
+  WriteTxnMarkersResponse,
+} from '../protocol/messages/write-txn-markers-response.ts'
 import { coordinatorPartition } from '../server/groups/coordinator-partition.ts'
-import { inSlices } from '../server/network/slices.ts'
+import type { BrokerServices } from '../server/handlers/broker-services.ts'
+import { writeAsLeader } from '../server/handlers/write-txn-markers.ts'
+import { inLaterTurn, inSlices } from '../server/network/slices.ts'
 import { TURNS } from '../server/network/turns.ts'
-import type { ReplicaManager } from '../server/replicas/manager.ts'
 import { partitionKey } from '../server/replicas/partition.ts'
 import { eachInSteps, mapInSteps } from '../server/steps.ts'
 import { TRANSACTIONS_TOPIC } from '../server/transactions/log.ts'
@@ -22,6 +26,8 @@ const MARKING = { lane: TURNS.lane('markers') }
 type Places = Parameters<WriteMarkers>[1]
 /** By partition. */
 type Errors = ReadonlyMap<string, ErrorName>
+/** By producer id. */
+type Answer = ReadonlyMap<bigint, Errors>
 
 /**
  * Has the markers of transactions written by the leaders of their partitions, this broker among them. The record that prepares the transaction
@@ -32,19 +38,24 @@ type Errors = ReadonlyMap<string, ErrorName>
 export function markersToLeaders(options: {
   readonly now: () => ClusterImage
   readonly links: LeaderLinks
-  readonly replicas: ReplicaManager
+  readonly nodeId: number
+  readonly own: () => Pick<BrokerServices, 'replicas' | 'transactions'>
 }): WriteMarkers {
-  const { now, links, replicas } = options
+  const { now, links, nodeId, own } = options
   const outboxes = new Outboxes({
     ...MARKING,
-    ask: async (leader, markers: readonly WritableTxnMarker[]) => {
-      const answer = await links.ask(leader, WRITE_MARKERS, { markers })
-      return new Map(answer.markers.map((each) => [each.producerId, errorsOf(each)]))
-    },
+    ask: async (leader, markers: readonly WritableTxnMarker[]) =>
+      byProducer(await links.ask(leader, WRITE_MARKERS, { markers })),
     keyOf: ({ producerId }) => producerId,
     sizeOf: ({ topics }) => topics.length,
     maxSize: PARTITIONS_AT_ONCE,
   })
+  const send = async (leader: number, marker: WritableTxnMarker): Promise<Answer | undefined> => {
+    if (leader !== nodeId) return outboxes.send(leader, marker)
+    // In a request it would wait for the replicas of other transactions, too.
+    const steps = writeAsLeader(own(), [marker])
+    return byProducer(await inLaterTurn(MARKING, () => inSlices(MARKING, steps)))
+  }
   const ask = async (
     leader: number,
     places: Places,
@@ -57,7 +68,7 @@ export function markersToLeaders(options: {
       const topics = piece.map(({ topic, partition }) => {
         return { name: topic, partitionIndexes: [partition] }
       })
-      const answered = await outboxes.send(leader, { ...marker, topics })
+      const answered = await send(leader, { ...marker, topics })
       for (const { topic, partition } of piece) {
         const key = partitionKey(topic, partition)
         const error = answered?.get(marker.producerId)?.get(key) ?? 'LEADER_NOT_AVAILABLE'
@@ -69,6 +80,7 @@ export function markersToLeaders(options: {
   }
 
   return async ({ transactionalId, clientVersion }, places, marker) => {
+    const { replicas } = own()
     const count = partitionsOf(now(), TRANSACTIONS_TOPIC).length
     const index = coordinatorPartition(transactionalId, Math.max(1, count))
     const partition = replicas.partition(TRANSACTIONS_TOPIC, index)
@@ -100,6 +112,10 @@ export function markersToLeaders(options: {
 }
 
 type Marker = Omit<WritableTxnMarker, 'topics'>
+
+function byProducer({ markers }: WriteTxnMarkersResponse): Answer {
+  return new Map(markers.map((each) => [each.producerId, errorsOf(each)]))
+}
 
 function errorsOf({ topics }: WritableTxnMarkerResult): Errors {
   return new Map(

@@ -30,6 +30,7 @@ import { TopicManager } from '../server/topics/manager.ts'
 import { usableTopicProperties } from '../server/topics/usable-configs.ts'
 import { TransactionCoordinator } from '../server/transactions/coordinator.ts'
 import { TRANSACTIONS_TOPIC } from '../server/transactions/log.ts'
+import type { WriteMarkers } from '../server/transactions/markers.ts'
 import { TransactionVerification } from '../server/transactions/verification.ts'
 import {
   diskFileSystem,
@@ -267,8 +268,9 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
     const link = linkFor(FORWARDING_MS)
     await link.connect()
     const missing = new MissingTopics({ link, config, onFailure: failed('missing topics') })
-    const services = servicesOf({
-      ...{ config, metadata, logs, replicas, questions, markerLinks, missing },
+    const writeMarkers = markersToLeaders({ now, links: markerLinks, nodeId, own: () => services })
+    const services: BrokerServices = servicesOf({
+      ...{ config, metadata, logs, replicas, questions, writeMarkers, missing },
       ...{ options, listenerName },
       // Producer ids must not wait behind the requests of clients.
       producerIdLink: linkFor(FORWARDING_MS),
@@ -415,14 +417,14 @@ function servicesOf(parts: {
   readonly logs: LogDirectories
   readonly replicas: ReplicaManager
   readonly questions: LeaderLinks
-  readonly markerLinks: LeaderLinks
+  readonly writeMarkers: WriteMarkers
   readonly producerIdLink: ControllerLink
   readonly missing: MissingTopics
   readonly options: MemberOptions
   readonly listenerName: string
   readonly authorizer: Authorizer | undefined
 }): BrokerServices {
-  const { config, metadata, logs, replicas, questions, markerLinks, options } = parts
+  const { config, metadata, logs, replicas, questions, writeMarkers, options } = parts
   const image = (): ObservedMetadata['image'] => metadata.image
   const onFailure = (error: unknown): void => options.onTaskFailure?.('coordinators', error)
   const producerIds = new ProducerIds(
@@ -433,10 +435,7 @@ function servicesOf(parts: {
   const metadataOffset = (): bigint => metadata.lastOffset
   const common = { config, replicas, image, metadataOffset, readOnly: false, onFailure }
   const groups = new GroupCoordinator(common)
-  const transactions = new TransactionCoordinator({
-    ...{ ...common, producerIds, groups },
-    writeMarkers: markersToLeaders({ now: () => metadata.now, links: markerLinks, replicas }),
-  })
+  const transactions = new TransactionCoordinator({ ...common, producerIds, groups, writeMarkers })
   return {
     authorizer: parts.authorizer,
     config,

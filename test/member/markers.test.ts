@@ -1,9 +1,51 @@
 import { expect, test, vi } from 'vitest'
 import { ERROR_CODES } from '../../src/error-codes.ts'
+import type { Broker } from '../../src/server/broker.ts'
 import { NODE, started } from '../support/kafka/mini-cluster.ts'
 import { MiniController } from '../support/kafka/mini-controller.ts'
 import { callJson, errorsOf } from '../support/protocol/json-requests.ts'
 import { connected } from '../support/server/served.ts'
+
+/** Beside broker 3, which stays in sync without fetching. */
+async function coordinator(controller: MiniController): Promise<Broker> {
+  controller.addBroker(3, 1)
+  controller.createTopic('__transaction_state', [NODE])
+  const brokerConfig = { 'broker.heartbeat.interval.ms': '50', 'replica.lag.time.max.ms': '600000' }
+  return started(controller, { brokerConfig })
+}
+
+/** Commits a transaction over the topic of its own name. */
+async function commit({ services: { transactions } }: Broker, id: string): Promise<void> {
+  const begin = { transactionalId: id, timeoutMs: 60_000, expected: undefined }
+  await expect.poll(() => transactions.initProducerId(begin)).toHaveProperty('producerId')
+  const known = transactions.describe(id)
+  if (typeof known !== 'object') throw new Error(known)
+  const partitions = new Map([[id, new Set([0])]])
+  expect(transactions.addPartitions(id, { ...known, partitions, clientVersion: 0 })).toBe('NONE')
+  transactions.endTransaction(id, { ...known, outcome: 'COMMIT', clientVersion: 0 })
+}
+
+function stateOf({ services }: Broker, id: string): string | undefined {
+  const known = services.transactions.describe(id)
+  return typeof known === 'object' ? known.state : known
+}
+
+test('a marker for this broker waits for its own followers, and for no others', async () => {
+  const controller = await MiniController.start()
+  controller.createTopic('stalled', [NODE, 3])
+  controller.createTopic('free', [NODE])
+  const broker = await coordinator(controller)
+  const stalled = broker.services.replicas.partition('stalled', 0)
+  if (typeof stalled === 'string') throw new Error(stalled)
+  await commit(broker, 'stalled')
+  await expect.poll(() => stalled.log.logEndOffset).toBe(1n)
+  await commit(broker, 'free')
+  // After 30 s the first marker would make way.
+  await expect.poll(() => stateOf(broker, 'free'), { timeout: 20_000 }).toBe('CompleteCommit')
+  expect(stateOf(broker, 'stalled')).toBe('PrepareCommit')
+  stalled.followers?.fetched({ brokerId: 3, brokerEpoch: -1n, fetchOffset: 1n, logStartOffset: 0n })
+  await expect.poll(() => stateOf(broker, 'stalled')).toBe('CompleteCommit')
+})
 
 test('a marker that no follower has is not acknowledged by a broker that has stopped leading after its flush', async () => {
   const controller = await MiniController.start()

@@ -142,7 +142,12 @@ test('asks a leader for the markers of large transactions in pieces', async () =
     sizes.push(markers.flatMap(({ topics }) => topics.flatMap((each) => each.partitions)).length)
     return Promise.resolve({ markers })
   })
-  const write = markersToLeaders({ now: () => metadata.now, links, replicas })
+  const write = markersToLeaders({
+    now: () => metadata.now,
+    links,
+    nodeId: NODE,
+    own: () => broker.services,
+  })
   const places = range(4500).map((partition) => ({ topic: 'orders', partition }))
   const prepared = { transactionalId: 't', clientVersion: 0 } as Transaction
   const marker = { producerEpoch: 0, coordinatorEpoch: 0, outcome: 'COMMIT' } as const

@@ -26,7 +26,7 @@ const REPLICATION_MS = 30_000
  *
  * Kafka: core/server/KafkaApis.scala, handleWriteTxnMarkersRequest
  */
-export function writeTxnMarkersHandler({ transactions, replicas }: BrokerServices): ApiHandler {
+export function writeTxnMarkersHandler(services: BrokerServices): ApiHandler {
   return serveApi({
     api: APIS.WriteTxnMarkers,
     request: WRITE_TXN_MARKERS_REQUEST,
@@ -35,55 +35,57 @@ export function writeTxnMarkersHandler({ transactions, replicas }: BrokerService
     writes: true,
     handle: ({ markers }, { connection, rights }) => {
       const isAllowed = rights.may('alter', 'cluster') || rights.may('clusterAction', 'cluster')
-      const followed: ReplicatedAppend[] = []
-      const places: { errorCode: number }[] = []
-      const write = function* (
-        marker: WritableTxnMarker,
-        topic: string,
-        partitionIndex: number,
-      ): Steps<WritableTxnMarkerPartitionResult> {
-        if (!isAllowed) {
-          return { partitionIndex, errorCode: ERROR_CODES.CLUSTER_AUTHORIZATION_FAILED }
-        }
-        const { transactionResult, ...ids } = marker
-        const outcome = transactionResult ? 'COMMIT' : 'ABORT'
-        // As it is led now: another broker may lead it when the marker is flushed.
-        const partition = replicas.partition(topic, partitionIndex)
-        const written = transactions.writeMarker(topic, partitionIndex, { ...ids, outcome })
-        const error = typeof written === 'string' ? written : yield* resultOf(written)
-        const answer = { partitionIndex, errorCode: ERROR_CODES[error] }
-        if (
-          error === 'NONE' &&
-          typeof partition !== 'string' &&
-          partition.followers !== undefined
-        ) {
-          followed.push({ partition, endOffset: partition.log.logEndOffset })
-          places.push(answer)
-        }
-        return answer
-      }
-      const answered = function* (): Steps<WriteTxnMarkersResponse> {
-        const results: WriteTxnMarkersResponse['markers'][number][] = []
-        for (const marker of markers) {
-          const topics: WritableTxnMarkerTopicResult[] = []
-          for (const { name, partitionIndexes } of marker.topics) {
-            const partitions: WritableTxnMarkerPartitionResult[] = []
-            for (const index of partitionIndexes) {
-              yield isAllowed ? replicas.prepareAppend(name, index, MARKER_BYTES) : undefined
-              partitions.push(yield* write(marker, name, index))
-            }
-            topics.push({ name, partitions })
-          }
-          results.push({ producerId: marker.producerId, topics })
-        }
-        if (followed.length > 0) {
-          const errors = yield* resultOf(whenReplicated(replicas, followed, REPLICATION_MS))
-          const codeOf = (error: ErrorName = 'UNKNOWN_SERVER_ERROR'): number => ERROR_CODES[error]
-          for (const [i, place] of places.entries()) place.errorCode = codeOf(errors[i])
-        }
-        return { markers: results }
-      }
-      return inSlices(connection, answered())
+      return inSlices(connection, writeAsLeader(services, markers, { isAllowed }))
     },
   })
+}
+
+/** Appends markers to partitions that this broker leads, and waits for their replicas. */
+export function* writeAsLeader(
+  { transactions, replicas }: Pick<BrokerServices, 'replicas' | 'transactions'>,
+  markers: readonly WritableTxnMarker[],
+  { isAllowed } = { isAllowed: true },
+): Steps<WriteTxnMarkersResponse> {
+  const followed: ReplicatedAppend[] = []
+  const places: { errorCode: number }[] = []
+  const write = function* (
+    marker: WritableTxnMarker,
+    topic: string,
+    partitionIndex: number,
+  ): Steps<WritableTxnMarkerPartitionResult> {
+    if (!isAllowed) {
+      return { partitionIndex, errorCode: ERROR_CODES.CLUSTER_AUTHORIZATION_FAILED }
+    }
+    const { transactionResult, ...ids } = marker
+    const outcome = transactionResult ? 'COMMIT' : 'ABORT'
+    // As it is led now: another broker may lead it when the marker is flushed.
+    const partition = replicas.partition(topic, partitionIndex)
+    const written = transactions.writeMarker(topic, partitionIndex, { ...ids, outcome })
+    const error = typeof written === 'string' ? written : yield* resultOf(written)
+    const answer = { partitionIndex, errorCode: ERROR_CODES[error] }
+    if (error === 'NONE' && typeof partition !== 'string' && partition.followers !== undefined) {
+      followed.push({ partition, endOffset: partition.log.logEndOffset })
+      places.push(answer)
+    }
+    return answer
+  }
+  const results: WriteTxnMarkersResponse['markers'][number][] = []
+  for (const marker of markers) {
+    const topics: WritableTxnMarkerTopicResult[] = []
+    for (const { name, partitionIndexes } of marker.topics) {
+      const partitions: WritableTxnMarkerPartitionResult[] = []
+      for (const index of partitionIndexes) {
+        yield isAllowed ? replicas.prepareAppend(name, index, MARKER_BYTES) : undefined
+        partitions.push(yield* write(marker, name, index))
+      }
+      topics.push({ name, partitions })
+    }
+    results.push({ producerId: marker.producerId, topics })
+  }
+  if (followed.length > 0) {
+    const errors = yield* resultOf(whenReplicated(replicas, followed, REPLICATION_MS))
+    const codeOf = (error: ErrorName = 'UNKNOWN_SERVER_ERROR'): number => ERROR_CODES[error]
+    for (const [i, place] of places.entries()) place.errorCode = codeOf(errors[i])
+  }
+  return { markers: results }
 }
