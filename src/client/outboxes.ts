@@ -1,3 +1,4 @@
+import type { Steps } from '../storage/index.ts'
 import { isOfCluster } from './following/following.ts'
 
 /** How items become a request. */
@@ -24,7 +25,7 @@ interface Waiting<Item, Answer> {
 export class Outboxes<Item, Answer> {
   readonly #rules: OutboxRules<Item, Answer>
   /** By the brokers that are being asked. */
-  readonly #waiting = new Map<number, Waiting<Item, Answer>[]>()
+  readonly #waiting = new Map<number, Set<Waiting<Item, Answer>>>()
 
   constructor(rules: OutboxRules<Item, Answer>) {
     this.#rules = rules
@@ -32,28 +33,43 @@ export class Outboxes<Item, Answer> {
 
   /**
    * @returns the answer to the whole request that had the item; undefined if that has none, or one that it waited for. So nobody
-   * waits twice for a silent broker.
+   * waits twice for a silent broker. Undefined also if it is withdrawn.
    */
   send(brokerId: number, item: Item): Promise<Answer | undefined> {
     return new Promise((resolve, reject) => {
       const own = { item, size: this.#rules.sizeOf(item), resolve, reject }
       const waiting = this.#waiting.get(brokerId)
-      if (waiting === undefined) void this.#askForAll(brokerId, [own])
-      else waiting.push(own)
+      if (waiting === undefined) void this.#askForAll(brokerId, new Set([own]))
+      else waiting.add(own)
     })
   }
 
-  async #askForAll(brokerId: number, waiting: Waiting<Item, Answer>[]): Promise<void> {
+  /** Takes back items that have not been sent. Those on their way still wait for their answer. */
+  *withdraw(isUnwanted: (brokerId: number, item: Item) => boolean): Steps<void> {
+    for (const [brokerId, waiting] of [...this.#waiting]) {
+      for (const each of [...waiting]) {
+        // It may have been sent since the last step.
+        if (isUnwanted(brokerId, each.item) && waiting.delete(each)) {
+          this.#rules.lane.wait(() => each.resolve(undefined))
+        }
+        yield
+      }
+    }
+  }
+
+  async #askForAll(brokerId: number, waiting: Set<Waiting<Item, Answer>>): Promise<void> {
     const { ask, lane } = this.#rules
     this.#waiting.set(brokerId, waiting)
-    while (waiting.length > 0) {
+    while (waiting.size > 0) {
       const sent = this.#takeNext(waiting)
       const items = sent.map(({ item }) => item)
       try {
         const answer = await ask(brokerId, items)
         for (const { resolve } of sent) lane.wait(() => resolve(answer))
       } catch (error) {
-        for (const { resolve, reject } of sent.concat(waiting.splice(0))) {
+        const failed = [...sent, ...waiting]
+        waiting.clear()
+        for (const { resolve, reject } of failed) {
           lane.wait(() => (isOfCluster(error) ? resolve(undefined) : reject(error)))
         }
       }
@@ -61,17 +77,17 @@ export class Outboxes<Item, Answer> {
     this.#waiting.delete(brokerId)
   }
 
-  #takeNext(waiting: Waiting<Item, Answer>[]): Waiting<Item, Answer>[] {
+  #takeNext(waiting: Set<Waiting<Item, Answer>>): Waiting<Item, Answer>[] {
     const { keyOf, maxSize } = this.#rules
     const taken = new Map<string | bigint, Waiting<Item, Answer>>()
     let size = 0
-    for (const each of waiting.splice(0)) {
+    for (const each of waiting) {
       const key = keyOf(each.item)
       const isNext = size <= maxSize && !taken.has(key)
       if (isNext) size += each.size
       if (isNext && (size <= maxSize || taken.size === 0)) taken.set(key, each)
-      else waiting.push(each)
     }
+    for (const each of taken.values()) waiting.delete(each)
     return [...taken.values()]
   }
 }

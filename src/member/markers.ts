@@ -14,6 +14,7 @@ import { partitionKey } from '../server/replicas/partition.ts'
 import { eachInSteps, mapInSteps } from '../server/steps.ts'
 import { TRANSACTIONS_TOPIC } from '../server/transactions/log.ts'
 import type { WriteMarkers } from '../server/transactions/markers.ts'
+import type { Steps } from '../storage/index.ts'
 import { areReplicated } from './coordinator-answers.ts'
 import { WRITE_MARKERS } from './exchanges.ts'
 import type { LeaderLinks } from './leader-links.ts'
@@ -29,6 +30,15 @@ type Errors = ReadonlyMap<string, ErrorName>
 /** By producer id. */
 type Answer = ReadonlyMap<bigint, Errors>
 
+export interface MarkersToLeaders {
+  readonly write: WriteMarkers
+  /**
+   * Markers that queue for a former leader fail, and so are tried again. One that has been sent is waited for: it names no leader
+   * epoch, and could end the producer's next transaction if that broker leads again.
+   */
+  readonly metadataChanged: () => Steps<void>
+}
+
 /**
  * Has the markers of transactions written by the leaders of their partitions, this broker among them. The record that prepares the transaction
  * is on all in-sync replicas before: another coordinator could decide otherwise.
@@ -40,7 +50,7 @@ export function markersToLeaders(options: {
   readonly links: LeaderLinks
   readonly nodeId: number
   readonly own: () => Pick<BrokerServices, 'replicas' | 'transactions'>
-}): WriteMarkers {
+}): MarkersToLeaders {
   const { now, links, nodeId, own } = options
   const outboxes = new Outboxes({
     ...MARKING,
@@ -50,7 +60,12 @@ export function markersToLeaders(options: {
     sizeOf: ({ topics }) => topics.length,
     maxSize: PARTITIONS_AT_ONCE,
   })
+  const isMisdirected = (leader: number, { topics }: WritableTxnMarker): boolean =>
+    topics.some(({ name, partitionIndexes }) =>
+      partitionIndexes.some((index) => partitionsOf(now(), name)[index]?.leader !== leader),
+    )
   const send = async (leader: number, marker: WritableTxnMarker): Promise<Answer | undefined> => {
+    if (isMisdirected(leader, marker)) return undefined
     if (leader !== nodeId) return outboxes.send(leader, marker)
     // In a request it would wait for the replicas of other transactions, too.
     const steps = writeAsLeader(own(), [marker])
@@ -79,7 +94,7 @@ export function markersToLeaders(options: {
     }
   }
 
-  return async ({ transactionalId, clientVersion }, places, marker) => {
+  const write: WriteMarkers = async ({ transactionalId, clientVersion }, places, marker) => {
     const { replicas } = own()
     const count = partitionsOf(now(), TRANSACTIONS_TOPIC).length
     const index = coordinatorPartition(transactionalId, Math.max(1, count))
@@ -109,6 +124,7 @@ export function markersToLeaders(options: {
       errors.get(partitionKey(topic, of)) ?? 'UNKNOWN_TOPIC_OR_PARTITION'
     return inSlices(MARKING, mapInSteps(places, errorOf))
   }
+  return { write, metadataChanged: () => outboxes.withdraw(isMisdirected) }
 }
 
 type Marker = Omit<WritableTxnMarker, 'topics'>

@@ -108,8 +108,8 @@ const FORWARDING_MS = 60_000
 /** Has consumers read from a follower in their rack. */
 const RACK_AWARE = 'org.apache.kafka.common.replica.RackAwareReplicaSelector'
 
-/** Leaders wait 30 s for their replicas before they answer. */
-const MARKERS_MS = 60_000
+/** Leaders wait 30 s for their replicas before they answer. Never below Kafka's 30 s: a marker that is given up may still arrive. */
+const MARKERS_MS = 35_000
 /** Of `__consumer_offsets`, read for the deletion of a topic while the next change of the metadata waits. */
 const DELETION_SLICES = 100
 
@@ -268,9 +268,9 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
     const link = linkFor(FORWARDING_MS)
     await link.connect()
     const missing = new MissingTopics({ link, config, onFailure: failed('missing topics') })
-    const writeMarkers = markersToLeaders({ now, links: markerLinks, nodeId, own: () => services })
+    const markers = markersToLeaders({ now, links: markerLinks, nodeId, own: () => services })
     const services: BrokerServices = servicesOf({
-      ...{ config, metadata, logs, replicas, questions, writeMarkers, missing },
+      ...{ config, metadata, logs, replicas, questions, writeMarkers: markers.write, missing },
       ...{ options, listenerName },
       // Producer ids must not wait behind the requests of clients.
       producerIdLink: linkFor(FORWARDING_MS),
@@ -322,6 +322,7 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
       }
       yield* roles.apply(now, before === undefined)
       yield* roles.configure(before, now)
+      yield* markers.metadataChanged()
       yield* eachInSteps(deleted, (name) => replicas.traffic.removed(name))
       for (const deletion of deletions) yield* deletion
       before = now

@@ -1,5 +1,9 @@
 import { expect, test, vi } from 'vitest'
+import { Outboxes } from '../../src/client/outboxes.ts'
 import { ERROR_CODES } from '../../src/error-codes.ts'
+import { BrokerUnreachableError } from '../../src/errors.ts'
+import { WRITE_MARKERS } from '../../src/member/exchanges.ts'
+import { LeaderLinks } from '../../src/member/leader-links.ts'
 import type { Broker } from '../../src/server/broker.ts'
 import { NODE, started } from '../support/kafka/mini-cluster.ts'
 import { MiniController } from '../support/kafka/mini-controller.ts'
@@ -29,6 +33,33 @@ function stateOf({ services }: Broker, id: string): string | undefined {
   const known = services.transactions.describe(id)
   return typeof known === 'object' ? known.state : known
 }
+
+test('a queued marker goes to the new leader alone, and one that is sent is waited for', async () => {
+  const controller = await MiniController.start()
+  const topicIds = ['sent', 'queued'].map((name) => controller.createTopic(name, [NODE]))
+  for (const topicId of topicIds) controller.moveLeader(topicId, 3)
+  let answer = (): void => undefined
+  const answered = new Promise((resolve) => (answer = () => resolve({ markers: [] })))
+  let requestCount = 0
+  using ask = vi.spyOn(LeaderLinks.prototype, 'ask')
+  ask.mockImplementation((_leader, exchange) => {
+    if (!Object.is(exchange, WRITE_MARKERS))
+      return Promise.reject(new BrokerUnreachableError('gone'))
+    requestCount++
+    return answered
+  })
+  using send = vi.spyOn(Outboxes.prototype, 'send')
+  const broker = await coordinator(controller)
+  await commit(broker, 'sent')
+  await commit(broker, 'queued')
+  await expect.poll(() => send.mock.calls.length).toBe(2)
+  for (const topicId of topicIds) controller.moveLeader(topicId, NODE)
+  await expect.poll(() => stateOf(broker, 'queued')).toBe('CompleteCommit')
+  expect(stateOf(broker, 'sent')).toBe('PrepareCommit')
+  answer()
+  await expect.poll(() => stateOf(broker, 'sent')).toBe('CompleteCommit')
+  expect(requestCount).toBe(1)
+})
 
 test('a marker for this broker waits for its own followers, and for no others', async () => {
   const controller = await MiniController.start()

@@ -142,7 +142,7 @@ test('asks a leader for the markers of large transactions in pieces', async () =
     sizes.push(markers.flatMap(({ topics }) => topics.flatMap((each) => each.partitions)).length)
     return Promise.resolve({ markers })
   })
-  const write = markersToLeaders({
+  const { write } = markersToLeaders({
     now: () => metadata.now,
     links,
     nodeId: NODE,
