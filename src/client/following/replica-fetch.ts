@@ -1,6 +1,6 @@
 import { ERROR_CODES, errorName } from '../../error-codes.ts'
 import { ZERO_UUID } from '../../bytes/uuid.ts'
-import type { FetchPartition } from '../../protocol/messages/fetch-request.ts'
+import type { FetchPartition, FetchTopic } from '../../protocol/messages/fetch-request.ts'
 import type { PartitionData } from '../../protocol/messages/fetch-response.ts'
 import type { Brokers } from '../cluster.ts'
 import { FETCH_BY_ID } from '../exchanges.ts'
@@ -31,6 +31,9 @@ export interface FetchLimits {
   readonly partitionMaxBytes: number
 }
 
+/** The default of `kafkats.max.request.partitions`, which counts topics, too. */
+const MAX_ELEMENTS = 25_000
+
 const CONSUMER: ReplicaIdentity = { replicaId: -1, replicaEpoch: -1n }
 
 /**
@@ -45,22 +48,6 @@ export async function fetchFollowing(
   limits: FetchLimits,
   replica: ReplicaIdentity = CONSUMER,
 ): Promise<readonly (PartitionData | undefined)[]> {
-  const byTopic = new Map<string, FetchPartition[]>()
-  for (const end of copies) {
-    const { topicId } = end
-    const partitions = byTopic.get(topicId) ?? []
-    byTopic.set(topicId, partitions)
-    partitions.push({
-      partition: end.partition,
-      currentLeaderEpoch: end.leaderEpoch,
-      fetchOffset: end.fetchOffset,
-      lastFetchedEpoch: end.lastFetchedEpoch,
-      logStartOffset: end.logStartOffset,
-      partitionMaxBytes: limits.partitionMaxBytes,
-      replicaDirectoryId: ZERO_UUID,
-      highWatermark: 9223372036854775807n,
-    })
-  }
   const answer = await cluster.ask(leader, FETCH_BY_ID, {
     clusterId: null,
     replicaId: -1,
@@ -71,7 +58,7 @@ export async function fetchFollowing(
     isolationLevel: 0,
     sessionId: 0,
     sessionEpoch: -1,
-    topics: Array.from(byTopic, ([topicId, partitions]) => ({ topic: '', topicId, partitions })),
+    topics: topicsOf(copies, limits),
     forgottenTopicsData: [],
     rackId: '',
   })
@@ -89,4 +76,35 @@ export async function fetchFollowing(
     for (const data of partitions) ofTopic.set(data.partitionIndex, data)
   }
   return copies.map(({ topicId, partition }) => answers.get(topicId)?.get(partition))
+}
+
+/**
+ * An answer is filled in the order of the request, so only neighbours share an entry, as in Kafka. If that may give too many
+ * elements, the first copies, which have waited longest, are grouped by topic.
+ */
+function topicsOf(copies: readonly CopyEnd[], limits: FetchLimits): FetchTopic[] {
+  const spare = MAX_ELEMENTS - copies.length - new Set(copies.map(({ topicId }) => topicId)).size
+  const topics: FetchTopic[] = []
+  const latest = new Map<string, FetchPartition[]>()
+  for (const [index, end] of copies.entries()) {
+    const { topicId } = end
+    const mayJoin = index < copies.length - spare || topics.at(-1)?.topicId === topicId
+    let partitions = mayJoin ? latest.get(topicId) : undefined
+    if (partitions === undefined) {
+      partitions = []
+      latest.set(topicId, partitions)
+      topics.push({ topic: '', topicId, partitions })
+    }
+    partitions.push({
+      partition: end.partition,
+      currentLeaderEpoch: end.leaderEpoch,
+      fetchOffset: end.fetchOffset,
+      lastFetchedEpoch: end.lastFetchedEpoch,
+      logStartOffset: end.logStartOffset,
+      partitionMaxBytes: limits.partitionMaxBytes,
+      replicaDirectoryId: ZERO_UUID,
+      highWatermark: 9223372036854775807n,
+    })
+  }
+  return topics
 }
