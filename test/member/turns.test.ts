@@ -480,7 +480,7 @@ test.each([
 test.each([
   { end: 1n, refused: { divergingEpoch: { epoch: 0, endOffset: 1n } } },
   { end: 100n, refused: { errorCode: ERROR_CODES.OFFSET_OUT_OF_RANGE } },
-])('a follower that goes on at $end removes its segments in turns', async ({ end, refused }) => {
+])('a follower that continues at $end removes its segments in turns', async ({ end, refused }) => {
   const { controller, broker } = await member()
   const batches = range(40).map((i) => {
     const builder = new BatchBuilder({ baseOffset: BigInt(i), partitionLeaderEpoch: 0 })
