@@ -5,7 +5,7 @@ import { ADD_OFFSETS_TO_TXN_RESPONSE } from '../../src/protocol/messages/add-off
 import { RESOURCE_TYPES } from '../../src/server/config/resource.ts'
 import type { MiniController } from '../../test/support/kafka/mini-controller.ts'
 import { type Attack, createTopics, createWide, range } from './attacks.ts'
-import { AttackClient, frameOf } from './client.ts'
+import { type AttackClient, frameOf } from './client.ts'
 import { connectToCoordinators, NEW_PRODUCER, offsetsOf, OUTSIDER } from './coordinators.ts'
 import {
   DELETE_TOPICS,
