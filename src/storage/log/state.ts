@@ -128,18 +128,17 @@ export class LogState {
   }
 
   /** Makes the producer state what the log holds up to `lastOffset` (excluded). */
-  rebuildProducerState(lastOffset: bigint, hadNoProducers?: boolean): void {
-    inOneGo(this.#rebuilding(lastOffset, undefined, hadNoProducers))
+  rebuildProducerState(lastOffset: bigint): void {
+    inOneGo(this.#rebuilding(lastOffset))
   }
 
-  #rebuilding(lastOffset: bigint, highWatermark?: bigint, hadNoProducers?: boolean): Steps<void> {
+  #rebuilding(lastOffset: bigint, highWatermark?: bigint): Steps<void> {
     return rebuildProducerState({
       producerState: this.#producerState,
       segments: this.local.segments,
       logStartOffset: this.#logStartOffset,
       lastOffset,
       highWatermark,
-      hadNoProducers,
       reloadFromCleanShutdown: false,
     })
   }
