@@ -63,8 +63,10 @@ class Replica extends PartitionCopy {
     },
   ) {
     const prepareCut = (offset: bigint, isWanted: () => boolean): Promise<void> | undefined => {
-      const steps = options.log.prepareTruncation(offset, isWanted)
-      return steps.next().done === true ? undefined : stepsInTurns(steps, () => false)
+      const steps = this.#eachOnDisk(options.log.approachTruncation(offset, isWanted))
+      const first = steps.next()
+      if (first.done === true) return undefined
+      return Promise.resolve(first.value).then(() => stepsInTurns(steps, () => false))
     }
     super({ ...options, prepareCut, endsAtSync: true })
     this.#onFatal = options.onFatal
@@ -85,6 +87,14 @@ class Replica extends PartitionCopy {
 
   override outOfRange(range: LeaderRange): void {
     this.#onDisk(() => super.outOfRange(range))
+  }
+
+  *#eachOnDisk(steps: Steps<void>): Steps<void> {
+    for (;;) {
+      const step = this.#onDisk(() => steps.next())
+      if (step.done === true) return
+      yield step.value
+    }
   }
 
   /** What the leader sends may be wrong, and is asked for again; anything else makes the disk of no use. */

@@ -477,6 +477,36 @@ test.each([
   },
 )
 
+test.each([
+  { end: 1n, refused: { divergingEpoch: { epoch: 0, endOffset: 1n } } },
+  { end: 100n, refused: { errorCode: ERROR_CODES.OFFSET_OUT_OF_RANGE } },
+])('a follower that continues at $end removes its segments in turns', async ({ end, refused }) => {
+  const { controller, broker } = await member()
+  const batches = range(40).map((i) => {
+    const builder = new BatchBuilder({ baseOffset: BigInt(i), partitionLeaderEpoch: 0 })
+    builder.append(BigInt(Date.now() + i * 8 * 86_400_000), { key: null, value: null })
+    return builder.build() ?? expect.fail('no batch')
+  })
+  const work = meter()
+  using ask = vi.spyOn(LeaderLinks.prototype, 'ask')
+  using remove = vi.spyOn(LogSegment.prototype, 'deleteFiles')
+  using offsetFor = vi.spyOn(TopicPartition.prototype, 'offsetFor')
+  remove.mockImplementation(() => work.count())
+  offsetFor.mockResolvedValue(end)
+  for (const data of [{ records: Buffer.concat(batches) }, { records: null, ...refused }]) {
+    ask.mockImplementationOnce((_leader, _exchange, request) => {
+      const topicId = (request as FetchRequest).topics[0]?.topicId
+      const partitions = [{ partitionIndex: 0, errorCode: 0, highWatermark: 0n, ...data }]
+      return Promise.resolve({ responses: [{ topicId, partitions }] })
+    })
+  }
+  controller.createTopic('orders', [3, NODE])
+  await vi.waitUntil(() => ask.mock.calls.length > 2, 60_000)
+  expect(broker.logs.logs.get('orders-0')?.log.logEndOffset).toBe(end)
+  expect(work.mostInATurn).toBeGreaterThan(0)
+  expect(work.mostInATurn).toBeLessThanOrEqual(9)
+})
+
 test('joins the parts of a snapshot of the metadata in turns', async () => {
   const { controller, broker } = await member()
   controller.addGroupSettings(2000)

@@ -252,7 +252,13 @@ export class Following {
     const { copy } = followed
     const { name, log } = copy
     const before = copy.end
-    const isWanted = (): boolean => !this.#isStopped && this.#isAt(followed, before)
+    const isRefused =
+      answer.errorCode !== ERROR_CODES.NONE || divergingEpochOf(answer) !== undefined
+    // A long cut lowers the end on its way.
+    const isCutting = (): boolean => isRefused && log.logEndOffset < before.fetchOffset
+    const isWanted = (): boolean =>
+      !this.#isStopped &&
+      this.#isAt(followed, isCutting() ? { ...before, fetchOffset: log.logEndOffset } : before)
     let bytes = 0
     try {
       if (answer.errorCode === ERROR_CODES.OFFSET_OUT_OF_RANGE) {
@@ -276,8 +282,6 @@ export class Following {
     const { fetchOffset, lastFetchedEpoch } = copy.end
     const hasMoved =
       fetchOffset !== before.fetchOffset || lastFetchedEpoch !== before.lastFetchedEpoch
-    const isRefused =
-      answer.errorCode !== ERROR_CODES.NONE || divergingEpochOf(answer) !== undefined
     if (isRefused) {
       if (!hasMoved) {
         const at = `offset ${fetchOffset} of leader epoch ${lastFetchedEpoch}`

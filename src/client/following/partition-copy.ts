@@ -18,7 +18,7 @@ export interface CopyOptions {
   readonly log: Log
   /** See `Log.appendEachAsFollower`. */
   readonly endsAtSync?: boolean
-  /** Does what a cut at an offset would take long for. Returns what to wait for. */
+  /** Does what a cut at an offset (−1: of everything) would take long for, and may cut a part. Returns what to wait for. */
   readonly prepareCut?:
     ((offset: bigint, isWanted: () => boolean) => Promise<void> | undefined) | undefined
   /** Called before the copy is cut at an offset, because the leader has something else there. */
@@ -139,7 +139,7 @@ export class PartitionCopy {
 
   /** Before {@link outOfRange}. */
   prepareOutOfRange(range: LeaderRange, isWanted: () => boolean): Promise<void> | undefined {
-    const offset = this.#cutFor(range)
+    const offset = range.logStartOffset > this.log.logEndOffset ? -1n : this.#cutFor(range)
     return offset === undefined ? undefined : this.#prepareCut?.(offset, isWanted)
   }
 

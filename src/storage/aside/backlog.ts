@@ -106,6 +106,11 @@ export class Backlog {
     })
   }
 
+  /** Syncs one file of the log. The recovery point stays. */
+  syncFile(file: OpenFile): Promise<void> {
+    return this.#run(() => this.#sync([file]))
+  }
+
   /** Syncs the rest of a roll or of a compaction's swap, then raises the recovery point. @param snapshot the path of the one that it has written */
   segmentAdded(baseOffset: bigint, snapshot?: string): void {
     this.#added = [...this.#added, { baseOffset, snapshot }]

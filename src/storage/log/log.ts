@@ -38,7 +38,8 @@ import type { IterateOptions, LogAppend, LogOptions, ReadOptions } from '../open
 import { flush, roll, rollInSteps } from './roll.ts'
 import { deleteOldSegments, incrementLogStartOffset, prepareDeletion } from './start.ts'
 import { LogState } from './state.ts'
-import { prepareTruncation, truncateFullyAndStartAt, truncateTo } from './truncation.ts'
+import type { TruncationStride } from './truncation-stops.ts'
+import { approachTruncation, truncateFullyAndStartAt, truncateTo } from './truncation.ts'
 import type { ProducerState } from '../producers/state.ts'
 import type { VerificationRequest } from '../producers/verification.ts'
 import type { LogSegment } from '../segments/segment.ts'
@@ -495,9 +496,17 @@ export class Log {
     return found.endOffset === -1n ? undefined : found
   }
 
-  /** Does in steps what a {@link truncateTo} that follows at once would read the log for. The log stays as it is. */
-  prepareTruncation(offset: bigint, isWanted: () => boolean): Steps<void> {
-    return prepareTruncation(this.#state, offset, isWanted)
+  /**
+   * Does in steps what a {@link truncateTo} that follows at once would take long for: it reads the log, and removes most of a long end.
+   * After each step the log is whole, and ends above `offset`.
+   * @param offset −1 before {@link truncateFullyAndStartAt}
+   */
+  approachTruncation(
+    offset: bigint,
+    isWanted: () => boolean,
+    stride?: TruncationStride,
+  ): Steps<void> {
+    return approachTruncation(this.#state, offset, isWanted, stride)
   }
 
   /**

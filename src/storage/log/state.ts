@@ -128,17 +128,18 @@ export class LogState {
   }
 
   /** Makes the producer state what the log holds up to `lastOffset` (excluded). */
-  rebuildProducerState(lastOffset: bigint): void {
-    inOneGo(this.#rebuilding(lastOffset))
+  rebuildProducerState(lastOffset: bigint, hadNoProducers?: boolean): void {
+    inOneGo(this.#rebuilding(lastOffset, undefined, hadNoProducers))
   }
 
-  #rebuilding(lastOffset: bigint, highWatermark?: bigint): Steps<void> {
+  #rebuilding(lastOffset: bigint, highWatermark?: bigint, hadNoProducers?: boolean): Steps<void> {
     return rebuildProducerState({
       producerState: this.#producerState,
       segments: this.local.segments,
       logStartOffset: this.#logStartOffset,
       lastOffset,
       highWatermark,
+      hadNoProducers,
       reloadFromCleanShutdown: false,
     })
   }

@@ -1,11 +1,14 @@
 import { InvalidArgumentError, KafkatsError } from '../../errors.ts'
 import { rebuildProducerState } from '../opening/producer-state-loader.ts'
 import type { ProducerState } from '../producers/state.ts'
+import type { OffsetMetadata } from '../segments/fetch.ts'
 import { readLargestTimestamp } from '../segments/header-walks.ts'
 import type { Steps } from '../segments/in-one-go.ts'
+import type { LogSegment } from '../segments/segment.ts'
 import type { TimestampOffset } from '../segments/time-index.ts'
 import { flush } from './roll.ts'
 import type { LogState } from './state.ts'
+import { STRIDE, truncationStops } from './truncation-stops.ts'
 
 /** What a truncation to an offset would have to read the log for. */
 interface Preparation {
@@ -13,20 +16,74 @@ interface Preparation {
   /** False once the log has changed. */
   readonly isValid: () => boolean
   /** Of the segment that will be the last. */
-  largest?: TimestampOffset
+  largest?: TimestampOffset | undefined
   producers?: ProducerState
 }
 
 const PREPARATIONS = new WeakMap<LogState, Preparation>()
 
-/** A truncation may read a whole segment for its largest timestamp, and again for its producers. This does it before, in steps. */
-export function* prepareTruncation(
+/** By the log end at which a long truncation pauses: what {@link hasNoProducers} said when it began. */
+const HAD_NO_PRODUCERS = new WeakMap<OffsetMetadata, boolean>()
+
+/** Then a truncation replays nothing, as in Kafka. Its stops must not change that: a producer may be missing only there. */
+function hasNoProducers(state: LogState): boolean {
+  return HAD_NO_PRODUCERS.get(state.local.logEnd) ?? state.producerState.isEmpty
+}
+
+/** See `Log.approachTruncation`. Each stop is a whole truncation, so the log may be led, closed or lost after any step. */
+export function* approachTruncation(
   state: LogState,
   offset: bigint,
   isWanted: () => boolean,
+  stride = STRIDE,
+): Steps<void> {
+  const { local, backlog } = state
+  let end = state.logEndOffset
+  const goesOn = (): boolean => isWanted() && state.isOpen && state.logEndOffset === end
+  if (offset >= end || !goesOn()) return
+  const largest = local.segments.floor(offset)?.timestampLostBy(offset)
+  for (const stop of truncationStops(state, offset, stride)) {
+    const segment = local.segments.floor(stop)
+    // A cut syncs what stays of its file. A failure ends the log.
+    const isInside = segment !== undefined && segment.baseOffset < stop
+    yield isInside ? backlog?.syncFile(segment.file).catch(() => undefined) : undefined
+    yield* prepareTruncation(state, { offset: stop }, goesOn)
+    if (!goesOn()) return
+    stopAt(state, stop)
+    end = state.logEndOffset
+    yield
+  }
+  yield* prepareTruncation(state, { offset, largest }, goesOn)
+}
+
+/** Leaves out a stop that is not prepared: it would read the log at once. */
+function stopAt(state: LogState, offset: bigint): void {
+  const { local } = state
+  const found = takePreparation(state, offset)
+  const hadNone = hasNoProducers(state)
+  if (found?.largest === undefined || (!hadNone && found.producers === undefined)) return
+  cut(state, offset, found.producers, () =>
+    local.segments.get(offset) === undefined
+      ? local.truncateTo(offset, found.largest)
+      : local.truncateToBase(offset),
+  )
+  HAD_NO_PRODUCERS.set(local.logEnd, hadNone)
+}
+
+function takePreparation(state: LogState, offset: bigint): Preparation | undefined {
+  const found = PREPARATIONS.get(state)
+  PREPARATIONS.delete(state)
+  return found?.offset === offset && found.isValid() ? found : undefined
+}
+
+/** A truncation may read a whole segment for its largest timestamp, and again for its producers. This does it before, in steps. */
+function* prepareTruncation(
+  state: LogState,
+  known: Pick<Preparation, 'offset' | 'largest'>,
+  isWanted: () => boolean,
 ): Steps<void> {
   const { local, logStartOffset, logEndOffset } = state
-  if (offset <= logStartOffset || offset >= logEndOffset) return
+  if (known.offset >= logEndOffset) return
   const { segments } = local
   const before = [...segments.all]
   const isValid = (): boolean =>
@@ -36,7 +93,7 @@ export function* prepareTruncation(
     state.logEndOffset === logEndOffset &&
     segments.count === before.length &&
     segments.all.every((segment, i) => segment === before[i])
-  const preparation = { offset, isValid }
+  const preparation = { ...known, isValid }
   const steps = prepare(state, preparation)
   try {
     while (isValid()) {
@@ -58,9 +115,8 @@ function* prepare(state: LogState, preparation: Preparation): Steps<void> {
   const segment = segments.floor(offset)
   if (segment === undefined) return
   const position = segment.translateOffsetAsKafka(offset)?.position ?? segment.size
-  preparation.largest = yield* readLargestTimestamp(segment, { offset, position })
-  // Then nothing is replayed.
-  if (producerState.isEmpty) return
+  preparation.largest ??= yield* readLargestTimestamp(segment, { offset, position })
+  if (offset <= logStartOffset || hasNoProducers(state)) return
   const snapshot = producerState.snapshotOffsets.findLast(
     (each) => each > logStartOffset && each <= offset,
   )
@@ -80,10 +136,8 @@ function* prepare(state: LogState, preparation: Preparation): Steps<void> {
 /** Removes everything from an offset on; see `Log.truncateTo`. */
 export function truncateTo(state: LogState, offset: bigint): boolean {
   state.ensureWritable()
-  const { context, local, leaderEpochs } = state
-  const found = PREPARATIONS.get(state)
-  PREPARATIONS.delete(state)
-  const { largest, producers } = found?.offset === offset && found.isValid() ? found : {}
+  const { local, leaderEpochs } = state
+  const { largest, producers } = takePreparation(state, offset) ?? {}
   if (offset < 0n) throw new InvalidArgumentError(`a log cannot be truncated to offset ${offset}`)
   if (offset >= state.logEndOffset) {
     leaderEpochs.truncateFromEnd(state.logEndOffset)
@@ -94,20 +148,32 @@ export function truncateTo(state: LogState, offset: bigint): boolean {
     truncateFullyAndStartAt(state, offset, offset)
     return true
   }
+  cut(state, offset, producers, () => local.truncateTo(offset, largest))
+  return true
+}
+
+/** @param cutSegments returns those that went whole */
+function cut(
+  state: LogState,
+  offset: bigint,
+  producers: ProducerState | undefined,
+  cutSegments: () => readonly LogSegment[],
+): void {
+  const { context, local, leaderEpochs } = state
+  const hadNoProducers = HAD_NO_PRODUCERS.get(local.logEnd)
   context.beforeTruncation?.(offset)
   state.endCleaning()
   state.writing(() => {
     settle(state)
-    const doomed = local.truncateTo(offset, largest)
+    const doomed = cutSegments()
     for (const { baseOffset } of doomed) state.producerState.removeSnapshotOf(baseOffset)
     leaderEpochs.truncateFromEnd(offset)
     if (offset < state.logStartOffset) state.logStartOffset = offset
     if (producers !== undefined) state.producerState.adopt(producers)
-    state.rebuildProducerState(offset)
+    state.rebuildProducerState(offset, hadNoProducers)
     context.fs.syncDirectory(context.dir) // a removed snapshot that came back would name other batches
     state.keepHighWatermarkAtEnd()
   })
-  return true
 }
 
 /** Removes everything and starts again, empty, at `offset`. */

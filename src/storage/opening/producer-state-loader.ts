@@ -15,6 +15,8 @@ export interface RebuildParams {
   readonly logStartOffset: bigint
   /** The state is to cover offsets below this one. */
   readonly lastOffset: bigint
+  /** Before a truncation in steps began; by default, whether there are none now. */
+  readonly hadNoProducers?: boolean | undefined
   /** The log was closed properly: without any snapshot there were no producers. */
   readonly reloadFromCleanShutdown: boolean
 }
@@ -41,7 +43,8 @@ export function* rebuildProducerState(params: RebuildParams): Steps<void> {
     }
     return
   }
-  const wasEmpty = producerState.isEmpty && producerState.mapEndOffset >= lastOffset
+  const { hadNoProducers = producerState.isEmpty } = params
+  const wasEmpty = hadNoProducers && producerState.mapEndOffset >= lastOffset
   yield* producerState.truncateAndReload(logStartOffset, lastOffset)
   if (lastOffset > producerState.mapEndOffset && !wasEmpty) {
     const lastSegment = segments.floor(lastOffset)

@@ -147,6 +147,15 @@ export class LocalLog {
     return doomed
   }
 
+  /** {@link truncateTo} where a segment begins. It is replaced: a large file is removed faster than it is cut. */
+  truncateToBase(base: bigint): readonly LogSegment[] {
+    const doomed = this.segments.range(base)
+    this.#deleteFromEnd(doomed)
+    this.#addSegment(base)
+    this.updateLogEndOffset(base)
+    return doomed.slice(1)
+  }
+
   /** Removes everything and starts again, empty, at `offset`. */
   truncateFullyAndStartAt(offset: bigint): void {
     this.#deleteFromEnd(this.segments.all)

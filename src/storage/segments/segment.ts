@@ -482,6 +482,13 @@ export class LogSegment {
     return truncated
   }
 
+  /** As in Kafka, a cut that empties the time index before anybody has read it leaves no timestamp. @returns what it leaves in that case */
+  timestampLostBy(offset: bigint): TimestampOffset | undefined {
+    if (this.#maxTimestampSoFar !== undefined) return undefined
+    const last = this.timeIndex.lastBelow(offset)
+    return last.timestamp < 0n ? last : undefined
+  }
+
   /** {@link maxTimestampSoFar} in steps: read-only, all batches after the last entry of the time index are read for it. */
   *learnTimestamp(): Steps<void> {
     if (this.#maxTimestampSoFar !== undefined || !this.#context.readOnly) return

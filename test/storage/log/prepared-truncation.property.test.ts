@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, rmSync, truncateSync } from 'node:fs'
+import { cpSync, readdirSync, readFileSync, rmSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
@@ -8,6 +8,7 @@ import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const START = 1_800_000_000_000n
 const OPTIONS = { config: { 'index.interval.bytes': '100' }, now: () => START }
+const SHORT = { segmentCount: 1, bytes: 100 }
 
 const STEP = fc.record({
   kind: fc.constantFrom('batch', 'batch', 'batch', 'batch', 'marker', 'roll', 'restart'),
@@ -47,39 +48,107 @@ function play(dir: string, steps: readonly Step[]): Log {
 const filesOf = (dir: string): string[] =>
   readdirSync(dir).map((name) => `${name} ${readFileSync(join(dir, name), 'base64')}`)
 
+interface Case {
+  readonly steps: readonly Step[]
+  readonly lost: 'nothing' | 'snapshots' | 'time indexes'
+  /** Offsets from the end. */
+  readonly cut: bigint
+  readonly logStart: bigint
+  readonly stride: typeof SHORT | undefined
+}
+
+function outcomeOf({ steps, lost, cut, logStart, stride }: Case, isPrepared: boolean): object {
+  const dir = join(temporaryFolder(), 'orders-0')
+  let log = play(dir, steps)
+  if (lost !== 'nothing') {
+    log.close()
+    const names = readdirSync(dir).map((name) => join(dir, name))
+    const snapshots = names.filter((name) => name.endsWith('.snapshot'))
+    if (lost === 'snapshots') for (const name of snapshots.slice(0, -1)) rmSync(name)
+    else for (const name of names) if (name.endsWith('.timeindex')) truncateSync(name)
+    log = Log.open(dir, OPTIONS)
+  }
+  if (logStart > 0n) log.incrementLogStartOffset(log.updateHighWatermark(logStart))
+  const offset = log.logEndOffset > cut ? log.logEndOffset - cut : 0n
+  if (isPrepared) inOneGo(log.approachTruncation(offset, () => true, stride))
+  log.truncateTo(offset)
+  const outcome = {
+    snapshots: log.producerState.snapshotOffsets,
+    producers: Array.from(log.producerState.producers(), (entry) => ({
+      ...entry,
+      batches: entry.batches,
+    })),
+    lastStableOffset: log.lastStableOffset,
+    largest: log.segments.at(-1)?.maxTimestampSoFar,
+  }
+  log.close()
+  return { ...outcome, files: filesOf(dir) }
+}
+
+function expectSame(each: Case): void {
+  expect(outcomeOf(each, true)).toEqual(outcomeOf(each, false))
+}
+
 it('a truncation leaves the same files and producers whether or not it was prepared', () => {
-  const steps = fc.array(STEP, { minLength: 5, maxLength: 30, size: 'max' })
-  const loss = fc.constantFrom('nothing', 'nothing', 'snapshots', 'time indexes')
-  fc.assert(
-    fc.property(steps, loss, fc.bigInt(1n, 12n), (played, lost, cut) => {
-      const [plain, prepared] = [false, true].map((isPrepared) => {
-        const dir = join(temporaryFolder(), 'orders-0')
-        let log = play(dir, played)
-        if (lost !== 'nothing') {
-          log.close()
-          const names = readdirSync(dir).map((name) => join(dir, name))
-          const snapshots = names.filter((name) => name.endsWith('.snapshot'))
-          if (lost === 'snapshots') for (const name of snapshots.slice(0, -1)) rmSync(name)
-          else for (const name of names) if (name.endsWith('.timeindex')) truncateSync(name)
-          log = Log.open(dir, OPTIONS)
-        }
-        const offset = log.logEndOffset > cut ? log.logEndOffset - cut : 0n
-        if (isPrepared) inOneGo(log.prepareTruncation(offset, () => true))
-        log.truncateTo(offset)
-        const outcome = {
-          snapshots: log.producerState.snapshotOffsets,
-          producers: Array.from(log.producerState.producers(), (entry) => ({
-            ...entry,
-            batches: entry.batches,
-          })),
-          lastStableOffset: log.lastStableOffset,
-          largest: log.segments.at(-1)?.maxTimestampSoFar,
-        }
-        log.close()
-        return { ...outcome, files: filesOf(dir) }
-      })
-      expect(prepared).toEqual(plain)
-    }),
-    { numRuns: 100 },
-  )
+  const cases = fc.record<Case>({
+    steps: fc.array(STEP, { minLength: 5, maxLength: 30, size: 'max' }),
+    lost: fc.constantFrom('nothing', 'nothing', 'snapshots', 'time indexes'),
+    cut: fc.bigInt(1n, 30n),
+    logStart: fc.oneof(fc.constant(0n), fc.bigInt(1n, 10n)),
+    stride: fc.constantFrom(SHORT, SHORT, undefined),
+  })
+  fc.assert(fc.property(cases, expectSame), { numRuns: 100 })
 })
+
+const BATCH: Step = { kind: 'batch', producerId: 0n, time: 0n, count: 1 }
+const ROLL: Step = { ...BATCH, kind: 'roll' }
+
+it('a long truncation leaves a whole log after each step, also to who finds it after a crash', () => {
+  const dir = join(temporaryFolder(), 'orders-0')
+  const log = play(dir, [...new Array<Step>(8).fill(BATCH), ROLL, BATCH, ROLL, BATCH, ROLL, BATCH])
+  const ends = new Set<bigint>()
+  const steps = log.approachTruncation(1n, () => true, SHORT)
+  while (steps.next().done !== true) {
+    ends.add(log.logEndOffset)
+    const copy = join(temporaryFolder(), 'orders-0')
+    cpSync(dir, copy, { recursive: true, filter: (path) => !path.endsWith('lock') })
+    const found = Log.open(copy, OPTIONS)
+    for (const { logEndOffset, producerState } of [log, found]) {
+      expect(logEndOffset).toBe(log.logEndOffset)
+      expect(producerState.producer(0n)?.batches.at(-1)?.lastOffset).toBe(logEndOffset - 1n)
+    }
+    found.close()
+  }
+  expect([...ends].filter((end) => end < 11n)).toEqual([10n, 9n, 6n, 4n])
+  log.close()
+})
+
+it('a long truncation ends where it is when it is not wanted any more', () => {
+  const log = play(
+    join(temporaryFolder(), 'orders-0'),
+    new Array<Step[]>(6).fill([ROLL, BATCH]).flat(),
+  )
+  inOneGo(log.approachTruncation(1n, () => log.logEndOffset > 4n, SHORT))
+  expect(log.logEndOffset).toBe(4n)
+  log.close()
+})
+
+it('a stop at which all producers have expired does not hide an open transaction', () => {
+  const old = { ...BATCH, time: -2n * 86_400_000n }
+  const marker: Step = { ...old, kind: 'marker' }
+  const log = play(join(temporaryFolder(), 'orders-0'), [old, marker, ROLL, marker, ROLL, BATCH])
+  inOneGo(log.approachTruncation(1n, () => true, SHORT))
+  expect(log.producerState.isEmpty).toBe(true)
+  log.truncateTo(1n)
+  expect(log.lastStableOffset).toBe(0n)
+  log.close()
+})
+
+it.each([0n, 1n])(
+  'stops do not read a time index that the cut empties, with log start %s',
+  (logStart) => {
+    const steps = [BATCH, { ...BATCH, time: 1n }, BATCH, BATCH, BATCH]
+    steps.push({ ...BATCH, kind: 'restart' })
+    expectSame({ steps, lost: 'nothing', cut: 4n, logStart, stride: SHORT })
+  },
+)
