@@ -74,8 +74,10 @@ verifier instead of the password.`
   }
   static override flags = serveFlags
 
+  #hasStarted = false
+
   override async run(): Promise<void> {
-    const restoreHeap = keepHeapSmall()
+    const restoreHeap = keepHeapSmall(() => this.#hasStarted)
     await this.#serve().finally(restoreHeap)
   }
 
@@ -101,6 +103,7 @@ verifier instead of the password.`
     }
     const listen = command === undefined ? DEFAULT_LISTEN : FREE_PORT
     const broker = await startServed(settings, flags, { listen, lines, onFatal })
+    this.#hasStarted = true
     try {
       const opened = openedLines(broker.logs, {
         topics: broker.services.metadata.image.topics.size,

@@ -15,7 +15,7 @@ it('the space for new objects stays small, also after a thread has started', () 
       for (let i = 0; i < 1_000_000; i++) kept[i % 100_000] = { i, list: [i] }
       return getHeapSpaceStatistics().find((each) => each.space_name === 'new_space').space_size
     }
-    keepHeapSmall()
+    keepHeapSmall(() => true)
     const sizes = [largest()]
     const worker = new Worker('setTimeout(() => {}, 100)', { eval: true })
     await once(worker, 'online')
@@ -32,7 +32,7 @@ it('a thread that starts does not let it grow until it is online', () => {
     import { cachedDataVersionTag, setFlagsFromString } from 'node:v8'
     import { EventEmitter } from 'node:events'
     const { keepHeapSmall } = await import(${JSON.stringify(pathToFileURL(MODULE).href)})
-    keepHeapSmall()
+    keepHeapSmall(() => true)
     // The tag is a hash of V8's flags.
     const wanted = cachedDataVersionTag()
     process.emit('worker', new EventEmitter())
@@ -46,4 +46,25 @@ it('a thread that starts does not let it grow until it is online', () => {
     false,
     true,
   ])
+})
+
+it('the heap is collected while a start fills it in one go', () => {
+  const program = `
+    import { getHeapStatistics } from 'node:v8'
+    const { keepHeapSmall } = await import(${JSON.stringify(pathToFileURL(MODULE).href)})
+    keepHeapSmall(() => false)
+    const kept = []
+    let most = 0
+    for (let i = 0; i < 10_000; i++) {
+      kept[i % 2000] = new Array(6250).fill(0)
+      // V8's first limit is its own.
+      if (i === 2000) gc()
+      most = Math.max(most, getHeapStatistics().used_heap_size)
+    }
+    console.log(String(most))`
+  // Then no other thread decides when a collection ends.
+  const flags = ['--single-threaded-gc', '--expose-gc']
+  const argv = [...flags, '--import', 'tsx', '--input-type=module', '--eval', program]
+  // 100 MB are alive.
+  expect(Number(execFileSync(process.execPath, argv, { encoding: 'utf8' }))).toBeLessThan(250e6)
 })

@@ -6,6 +6,8 @@ const ROOM_BYTES = 48 * 1024 * 1024
 const LEAST_PERCENT = 25
 /** V8's own. */
 const MOST_PERCENT = 300
+/** A start may fill the heap in one go, while no timer runs. */
+const START_PERCENT = 50
 const LOOK_MS = 250
 /** Work that V8 shares with other threads while the event loop stands still. */
 const SHARED_WORK = ['scavenge', 'compaction', 'pointer-update']
@@ -21,14 +23,17 @@ const SHARED_WORK = ['scavenge', 'compaction', 'pointer-update']
  *
  * The event loop collects without help. On a busy machine it waited up to 180 ms for threads that had no core.
  *
+ * @param hasStarted whether the broker listens
  * @returns what gives the process V8's own settings back
  */
-export function keepHeapSmall(): () => void {
+export function keepHeapSmall(hasStarted: () => boolean): () => void {
   let percent = 0
-  const timer = setInterval(() => {
-    const wanted = growingPercent()
+  const look = (): void => {
+    const wanted = hasStarted() ? growingPercent() : START_PERCENT
     if (wanted !== percent) setFlagsFromString(`--heap-growing-percent=${(percent = wanted)}`)
-  }, LOOK_MS).unref()
+  }
+  const timer = setInterval(look, LOOK_MS).unref()
+  look()
   process.on('worker', stopGrowthDuringStart)
   stopGrowth()
   for (const work of SHARED_WORK) setFlagsFromString(`--no-parallel-${work}`)
