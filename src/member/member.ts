@@ -311,10 +311,7 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
         if (!image.topicsById.has(topicId)) deleted.push(name)
       })
     }
-    const takeOver = function* (
-      now: ClusterImage,
-      deletions: readonly Iterable<void>[],
-    ): Steps<void> {
+    const takeOver = function* (now: ClusterImage, deletion: Iterable<void>): Steps<void> {
       try {
         if (authorizer === undefined) refuseNewLists(now)
       } catch (error) {
@@ -324,7 +321,7 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
       yield* roles.configure(before, now)
       yield* markers.metadataChanged()
       yield* eachInSteps(deleted, (name) => replicas.traffic.removed(name))
-      for (const deletion of deletions) yield* deletion
+      yield* deletion
       before = now
     }
     metadata.publishTo(

@@ -481,19 +481,14 @@ export class GroupCoordinator {
     return undisturbed<Result | ErrorName>(stateOf, work, () => 'COORDINATOR_LOAD_IN_PROGRESS')
   }
 
-  /** The topic was removed from the metadata: takes its offsets away, in steps; during a stop, too. {@link DeletedTopics.remove} */
-  topicDeleted(topic: string, mostSlices?: number): Iterable<void> {
-    return topic === OFFSETS_TOPIC ? this.#unloadAll() : this.#deleted.remove([topic], mostSlices)
-  }
-
-  /** {@link topicDeleted} for many, in much less time. @returns steps to do one after the other */
-  topicsDeleted(topics: readonly string[], mostSlices?: number): Iterable<void>[] {
+  /** The topics were removed from the metadata: takes their offsets away, in steps; during a stop, too. {@link DeletedTopics.remove} */
+  topicsDeleted(topics: readonly string[], mostSlices?: number): Iterable<void> {
     const others = topics.filter((topic) => topic !== OFFSETS_TOPIC)
     const removal = this.#deleted.remove(others, mostSlices)
-    return others.length < topics.length ? [this.#unloadAll(), removal] : [removal]
+    return others.length < topics.length ? this.#unloadAllBefore(removal) : removal
   }
 
-  *#unloadAll(): Generator<void, void, void> {
+  *#unloadAllBefore(rest: Iterable<void>): Generator<void, void, void> {
     // One partition may hold all groups. Nobody sees half of one while there is no topic; in a cluster a new one may come.
     const steps = this.#table.forgetAll((group) => this.#dismiss(group))
     while (!this.#image().topics.has(OFFSETS_TOPIC) && steps.next().done !== true) yield
@@ -501,6 +496,7 @@ export class GroupCoordinator {
       this.leaderChanged(partition)
       yield
     }
+    yield* rest
   }
 
   /** Removes expired offsets; a timer does the same. */

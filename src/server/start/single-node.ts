@@ -208,7 +208,7 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
     }
     services.topics.onDelete = ({ name }) => {
       replicas.traffic.removed(name)
-      return groups.topicDeleted(name)
+      return groups.topicsDeleted([name])
     }
     const strays = readOnly ? [] : services.topics.reconcile()
     const removed = [...(metadataLog?.state.removedTopics.values() ?? [])]

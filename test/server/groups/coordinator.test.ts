@@ -241,7 +241,7 @@ describe('offsets', () => {
       commit(groups, group, 2n, { topic: 'other' })
     }
     groups.restart()
-    expect([...groups.coordinator.topicDeleted('orders')]).not.toEqual([])
+    expect([...groups.coordinator.topicsDeleted(['orders'])]).not.toEqual([])
     for (const restarted of [false, true]) {
       if (restarted) groups.restart()
       for (const group of ['a', 'b', 'c', 'd']) {

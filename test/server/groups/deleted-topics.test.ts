@@ -88,7 +88,7 @@ it('a name has the offsets that were committed since its last deletion, whatever
           for (const each of GROUPS)
             if (commit(coordinator, each, topic, BigInt(i))) model.set(each + topic, BigInt(i))
         } else if (kind === 'delete') {
-          deletions.push(coordinator.topicDeleted(topic)[Symbol.iterator]())
+          deletions.push(coordinator.topicsDeleted([topic])[Symbol.iterator]())
           for (const each of GROUPS) model.delete(each + topic)
         } else if (kind === 'step') deletion?.next()
         else if (kind === 'finish') while (deletion?.next().done === false);
@@ -120,7 +120,7 @@ it('a partition that fails holds up its own groups, until it has another leader'
   const commitAll = (): boolean[] => GROUPS.map((groupId) => commit(coordinator, groupId, 'orders'))
   commitAll()
   faults.set(coordinator.partitionFor('a'), 'full')
-  Array.from(coordinator.topicDeleted('orders'))
+  Array.from(coordinator.topicsDeleted(['orders']))
   faults.clear()
   expect(commitAll()).toEqual([false, true, true])
   coordinator.leaderChanged(coordinator.partitionFor('a'))
@@ -135,7 +135,7 @@ it('tombstones come in batches that fit, each in a step of its own', () => {
   groups.logs.updateConfig(OFFSETS_TOPIC, { 'max.message.bytes': '200' })
   for (let i = 0; i < 60; i++) expect(commit(groups.coordinator, `g${i}`, 'orders')).toBe(true)
   const append = vi.spyOn(groups.replicas, 'append')
-  const pauses = [...groups.coordinator.topicDeleted('orders')].length
+  const pauses = [...groups.coordinator.topicsDeleted(['orders'])].length
   expect([append.mock.calls.length, pauses]).toEqual([21, 20])
   groups.restart()
   for (let i = 0; i < 60; i++) expect(committed(groups.coordinator, `g${i}`, 'orders')).toBe(-1n)
@@ -148,7 +148,7 @@ it('a tombstone that fits no batch is written all the same', () => {
   const long = 'g'.repeat(500)
   commit(coordinator, long, 'orders')
   groups.logs.updateConfig(OFFSETS_TOPIC, { 'max.message.bytes': '200' })
-  Array.from(coordinator.topicDeleted('orders'))
+  Array.from(coordinator.topicsDeleted(['orders']))
   expect(commit(coordinator, 'a', 'orders')).toBe(true)
   expect(committed(coordinator, long, 'orders')).toBe(-1n)
   expect(commit(coordinator, long, 'orders')).toBe(false)
@@ -163,7 +163,7 @@ it('topics that are deleted together try a failing partition once', () => {
   for (const topic of TOPICS) commit(coordinator, 'a', topic)
   groups.faults.set(coordinator.partitionFor('a'), 'full')
   const append = vi.spyOn(groups.replicas, 'append')
-  for (const steps of TOPICS.map((topic) => coordinator.topicDeleted(topic))) Array.from(steps)
+  for (const steps of TOPICS.map((topic) => coordinator.topicsDeleted([topic]))) Array.from(steps)
   expect(append).toHaveBeenCalledOnce()
 })
 
@@ -219,7 +219,7 @@ it('a deletion that may read little leaves the other partitions to the backgroun
   for (const groupId of GROUPS) commit(groups.coordinator, groupId, 'orders')
   groups.restart()
   const append = vi.spyOn(groups.replicas, 'append')
-  Array.from(groups.coordinator.topicDeleted('orders', 1))
+  Array.from(groups.coordinator.topicsDeleted(['orders'], 1))
   expect(append).toHaveBeenCalledOnce()
   const found = (): unknown[] => GROUPS.map((id) => committed(groups.coordinator, id, 'orders'))
   expect(found()).toEqual([-1n, -1n, -1n])
@@ -245,7 +245,7 @@ it('offsets with the id of the topic that has the name now are neither hidden no
     [wanted, undefined].map((each) => groups.coordinator.fetchOffsets('a', each, false))
   const kept = { partition: 1, offset: 7n }
   const expected = [[{ offset: -1n }, kept, { offset: -1n }], [kept]]
-  const steps = groups.coordinator.topicDeleted('orders')
+  const steps = groups.coordinator.topicsDeleted(['orders'])
   expect(found()).toMatchObject(expected)
   Array.from(steps)
   expect(found()).toMatchObject(expected)

@@ -42,7 +42,7 @@ it('a partition that the disk does not give is read again, and is not taken for 
   })
   expect(committed(coordinator)).toBe('NOT_COORDINATOR')
   // Who waits for all partitions comes to an end.
-  expect([...coordinator.topicDeleted('other')].length).toBeLessThan(10)
+  expect([...coordinator.topicsDeleted(['other'])].length).toBeLessThan(10)
   expect(committed(coordinator)).toBe('NOT_COORDINATOR')
   expect(groups.failures).toHaveLength(1)
   read.mockRestore()
@@ -114,7 +114,7 @@ it('groups and their offsets are forgotten in steps with their topic', async () 
   for (let i = 0; i < 20; i++) inOneGo(groups.commitOffsets({ ...request, groupId: `g${i}` }))
   let steps = 0
   topics.onDelete = ({ name }) => {
-    steps = [...groups.topicDeleted(name)].length
+    steps = [...groups.topicsDeleted([name])].length
     return []
   }
   topics.delete(metadata.image.topics.get(OFFSETS_TOPIC) ?? expect.fail('no topic'))

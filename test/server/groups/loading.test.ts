@@ -84,7 +84,7 @@ it('a batch that unpacks to much is unpacked once, in another thread, when the l
 it('the deletion of a topic does not wait for that thread, so a stop can finish it', async () => {
   const groups = withPackedBatch()
   const { coordinator, clock } = groups
-  const steps = coordinator.topicDeleted('orders')[Symbol.iterator]()
+  const steps = coordinator.topicsDeleted(['orders'])[Symbol.iterator]()
   for (let i = 0; i < 100; i++) steps.next()
   expect(steps.next().done).toBe(true)
   // The loader asks again and again while the thread works, so time has to pass.

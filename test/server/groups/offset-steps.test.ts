@@ -289,7 +289,7 @@ it('all offsets of a group are answered in steps, as they were in the first', ()
     { topic: 'pay', partition: 1, offset: 7n },
   ])
   const steps = coordinator.fetchOffsetsInSteps('g', undefined, true)
-  expect(interrupted(steps, () => [...coordinator.topicDeleted('pay')])).toEqual(before)
+  expect(interrupted(steps, () => [...coordinator.topicsDeleted(['pay'])])).toEqual(before)
 })
 
 it('an expiry that takes longer than its interval comes to the last group', () => {

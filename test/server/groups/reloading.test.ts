@@ -150,7 +150,7 @@ it('groups that have nothing of a deleted topic are looked through in steps', ()
   const groups = new GroupHarness()
   onTestFinished(() => groups.close())
   for (let i = 0; i < 2000; i++) commit(groups, `g${i}`)
-  expect([...groups.coordinator.topicDeleted('pay')]).toHaveLength(2)
+  expect([...groups.coordinator.topicsDeleted(['pay'])]).toHaveLength(2)
 })
 
 it('a step of the deletion of a topic writes to one partition, which may wait for the disk', () => {
@@ -158,7 +158,7 @@ it('a step of the deletion of a topic writes to one partition, which may wait fo
   onTestFinished(() => groups.close())
   for (const groupId of ['a', 'b', 'c']) commit(groups, groupId)
   const append = vi.spyOn(groups.replicas, 'append')
-  const steps = groups.coordinator.topicDeleted('orders')[Symbol.iterator]()
+  const steps = groups.coordinator.topicsDeleted(['orders'])[Symbol.iterator]()
   const counts: number[] = []
   for (let isDone = false; !isDone; append.mockClear()) {
     isDone = steps.next().done === true
