@@ -6,9 +6,10 @@
  *
  * A BUILD is a folder after `npm run build`. --root DIR takes copies of a data root instead of making one. With --killed each start follows a `kill -9` instead of a clean stop.
  */
+import { strict as assert } from 'node:assert'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { loadavg, tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -16,6 +17,9 @@ import type { Readable } from 'node:stream'
 import { parseArgs } from 'node:util'
 import { BatchBuilder } from '../src/records/batch-builder.ts'
 import { startBroker } from '../src/server/index.ts'
+import { fetchOf } from './attack/attacks.ts'
+import { AttackClient } from './attack/client.ts'
+import { FETCH } from './attack/exchanges.ts'
 import { spreadOf, threeDigits } from './peers/statistics.ts'
 import { cpuSecondsOf } from './serve/brokers.ts'
 
@@ -33,6 +37,7 @@ const LISTEN = ['--listen', '127.0.0.1:0', '--metrics', '127.0.0.1:0']
 const COLUMNS = [
   'listening, s',
   'CPU, s',
+  'records of the last partition, s',
   'all partitions open, s',
   'CPU, s',
   'longest turn after listening, ms',
@@ -67,17 +72,29 @@ async function found(stream: Readable, pattern: RegExp): Promise<string> {
   throw new Error(`no line matches ${String(pattern)}`)
 }
 
+async function readFrom(port: number, folder: string): Promise<void> {
+  const [, topic = '', partition] = /^(.*)-(\d+)$/.exec(folder) ?? []
+  const client = await AttackClient.connect(port)
+  const answer = await client.call(FETCH, 12, fetchOf(topic, [Number(partition)]))
+  client.socket.destroy()
+  const records = answer?.responses[0]?.partitions[0]?.records
+  assert(records instanceof Uint8Array && records.length > 0, `no records of ${folder}`)
+}
+
 /** One start and its end, as {@link COLUMNS} name the values. */
 async function measure(build: string, root: string): Promise<readonly number[]> {
+  const last = readdirSync(root).findLast((name) => /-\d+$/.test(name)) ?? ''
   const started = performance.now()
   const seconds = (): number => (performance.now() - started) / 1000
   const child = spawn(process.execPath, [join(build, 'bin/run.js'), 'serve', root, ...LISTEN], {
     stdio: ['ignore', 'pipe', 'pipe'],
   })
   const metrics = found(child.stderr, /metrics on (\S+)/)
-  await found(child.stdout, /listening on (\S+)/)
+  const port = Number(await found(child.stdout, /listening on \S+:(\d+)/))
   const listening = seconds()
   const cpu = cpuSecondsOf(readFileSync(`/proc/${child.pid}/stat`, 'latin1'))
+  await readFrom(port, last)
+  const read = seconds()
   // It is answered when all logs are open.
   const text = await (await fetch(await metrics)).text()
   const open = seconds()
@@ -87,6 +104,7 @@ async function measure(build: string, root: string): Promise<readonly number[]> 
   return [
     listening,
     cpu,
+    read,
     open,
     metric(text, 'process_cpu_seconds_total'),
     metric(text, 'nodejs_eventloop_lag_max_seconds') * 1000,
