@@ -15,6 +15,7 @@ import { ATTACKS_BY_NUMBER } from './many.ts'
 import { ATTACKS_ON_REPLICAS } from './member/replicas.ts'
 import { ATTACKS_ON_VERIFICATION } from './member/transactions.ts'
 import { ATTACKS_BY_EVENTS } from './member/events.ts'
+import { ATTACKS_BY_VALUES } from './node/values.ts'
 import { ATTACKS_ON_A_MOUNT } from './read-only.ts'
 import { ATTACKS_BY_PIECES, ATTACKS_BY_REQUESTS } from './requests.ts'
 import { ATTACKS_BY_SCALE } from './scale.ts'
@@ -49,4 +50,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_DELETIONS,
   ...ATTACKS_BY_SCALE,
   ...ATTACKS_BY_EVENTS,
+  ...ATTACKS_BY_VALUES,
 ]
