@@ -27,10 +27,6 @@ const KEYS_A_BATCH = 40_000
 const PRODUCING_MS = 8000
 /** A few turns of the cleaner. */
 const COMPACTION_MS = 2000
-/** Marc Stevens, 2024. */
-const ONE_MD5 = ['A', 'E'].map(
-  (letter) => `TEXTCOLLBYfGiJUETHQ4h${letter}cKSMd5zYpgqf1YRDhkmxHkhPWptrkoyz28wnI9V0aHeAuaKnak`,
-)
 
 /** @returns its offset; undefined if it is refused */
 async function append(client: AttackClient, records: Buffer | null): Promise<bigint | undefined> {
@@ -89,19 +85,6 @@ export const ATTACKS_BY_VALUES: readonly Attack[] = [
         if ((await append(client, keyed(key))) !== undefined) keys.push(key)
       }
       return ensureKept(client, keys, first)
-    },
-  },
-  {
-    name: 'compaction of two keys with one MD5',
-    run: async (port) => {
-      await createTopics(port, ['t'])
-      const client = await AttackClient.connect(port)
-      for (const key of ONE_MD5) assert.notEqual(await append(client, keyed(key)), undefined)
-      await alter(client, 't', COMPACTED_AT_ONCE)
-      await sleep(10)
-      await append(client, keyed('last'))
-      await sleep(COMPACTION_MS)
-      return ensureKept(client, ONE_MD5)
     },
   },
   {

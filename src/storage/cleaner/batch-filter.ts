@@ -87,8 +87,12 @@ function* filterRecords(
   const needsHorizon =
     (containsTombstones || containsMarkerForEmptyTxn) && batch.deleteHorizonMs === undefined
   if (isUnchanged && !needsHorizon) return batch.buffer
-  const horizon = needsHorizon ? filter.now + filter.deleteRetentionMs : batch.deleteHorizonMs
-  return yield* rebuild(batch, options, { stays, deleteHorizonMs: horizon, codecs })
+  const horizon = needsHorizon
+    ? BigInt.asIntN(64, filter.now + filter.deleteRetentionMs)
+    : (batch.deleteHorizonMs ?? NO_TIMESTAMP)
+  // As in Kafka, a sum that overflows gives no horizon, and the tombstones stay.
+  const deleteHorizonMs = horizon < 0n ? undefined : horizon
+  return yield* rebuild(batch, options, { stays, deleteHorizonMs, codecs })
 }
 
 function* rebuild(

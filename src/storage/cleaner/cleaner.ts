@@ -151,8 +151,10 @@ export class Cleaner {
     for (const [index, segment] of dirty.entries()) {
       const next = dirty[index + 1]?.baseOffset ?? firstUncleanableOffset
       yield
-      if (yield* this.#mapSegment(segment, transactions)) return
-      this.#map.latestOffset = next - 1n
+      const isFull = yield* this.#mapSegment(segment, transactions)
+      // No checksum covers the offset of a batch, and the pass must not reach the active segment.
+      if (!isFull || this.#map.latestOffset >= next) this.#map.latestOffset = next - 1n
+      if (isFull) return
     }
   }
 
@@ -181,7 +183,11 @@ export class Cleaner {
             }
             return false
           })
-          if (isFull) return true
+          if (isFull) {
+            // A producer may give its records any offsets. Kafka believes them.
+            if (map.latestOffset > batch.lastOffset) map.latestOffset = batch.lastOffset
+            return true
+          }
         }
         if (batch.lastOffset >= firstDirtyOffset) map.latestOffset = batch.lastOffset
       }
