@@ -80,7 +80,7 @@ function leadAlone(controller: MiniController, topicId: string): void {
   })
 }
 
-function placed(bytes: Buffer, offset: bigint): Buffer {
+export function placed(bytes: Buffer, offset: bigint): Buffer {
   bytes.writeBigInt64BE(offset)
   bytes.writeInt32BE(0, 12)
   return bytes
@@ -127,7 +127,7 @@ function catchingUp(partitionCount: number): Omit<Attack, 'name'> {
   }
 }
 
-async function untilCopied(client: AttackClient, topic: string, end: bigint): Promise<void> {
+export async function untilCopied(client: AttackClient, topic: string, end: bigint): Promise<void> {
   for (;;) {
     const answer = await client.call(FETCH, 12, fetchOf(topic, [0]))
     if (answer?.responses[0]?.partitions[0]?.highWatermark === end) return

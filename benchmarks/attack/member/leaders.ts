@@ -1,0 +1,232 @@
+import { strict as assert } from 'node:assert'
+import { type AddressInfo, createServer } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { ERROR_CODES } from '../../../src/error-codes.ts'
+import { readRequestStart, writeResponse } from '../../../src/protocol/frame.ts'
+import type { Message } from '../../../src/protocol/message.ts'
+import type { PartitionData } from '../../../src/protocol/messages/fetch-response.ts'
+import { BatchBuilder } from '../../../src/records/batch-builder.ts'
+import { buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
+import { RESOURCE_TYPES } from '../../../src/server/config/resource.ts'
+import type { MiniController } from '../../../test/support/kafka/mini-controller.ts'
+import { type Attack, batch, createTopics, range } from '../attacks.ts'
+import { AttackClient } from '../client.ts'
+import { API_VERSIONS, FETCH, LIST_OFFSETS } from '../exchanges.ts'
+import { go, onGo } from '../wide.ts'
+import { placed, untilCopied } from './events.ts'
+import { soon } from './replicas.ts'
+
+type Data = Partial<PartitionData>
+
+interface Leader {
+  /** Of all topics but `other`. */
+  readonly dataFrom: (offset: bigint, isAfterGo: boolean, partition: number) => Data
+  /** The answer to ListOffsets. */
+  readonly listed?: { readonly errorCode: number; readonly offset: bigint }
+  /** The error of its first answer to ApiVersions. */
+  readonly firstError?: number
+}
+
+/** Adds broker 3. It leads `other`, which gets a batch 300 ms after `go`. */
+function addLeader(controller: MiniController, leader: Leader): void {
+  const { dataFrom, listed = { errorCode: 0, offset: 0n }, firstError = 0 } = leader
+  const errors = [firstError]
+  const other = controller.createTopic('other', [3, 2])
+  let goAt = Infinity
+  onGo(controller, () => (goAt = Date.now()))
+  const dataOf = (topicId: string, offset: bigint, partition: number): Data => {
+    if (topicId !== other) return dataFrom(offset, goAt < Infinity, partition)
+    if (Date.now() < goAt + 300) return {}
+    return { highWatermark: 1n, records: offset === 0n ? placed(batch(10), 0n) : null }
+  }
+  const answer = async (frame: Buffer): Promise<Buffer> => {
+    const { api, header, reader } = readRequestStart(frame)
+    const { requestApiVersion: apiVersion, correlationId } = header
+    const respond = <T>(message: Message<T>, value: T): Buffer =>
+      Buffer.concat(writeResponse(message, { apiVersion, correlationId }, value).chunks as Buffer[])
+    if (api.key === LIST_OFFSETS.request.apiKey) {
+      const topics = LIST_OFFSETS.request
+        .read(reader, apiVersion)
+        .topics.map(({ name, partitions }) => ({
+          name,
+          partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, ...listed })),
+        }))
+      return respond(LIST_OFFSETS.response, { topics })
+    }
+    if (api.key === FETCH.request.apiKey) {
+      await sleep(20)
+      const responses = FETCH.request
+        .read(reader, apiVersion)
+        .topics.map(({ topicId, partitions }) => ({
+          topicId,
+          partitions: partitions.map(({ partition, fetchOffset }) => ({
+            ...{
+              partitionIndex: partition,
+              errorCode: 0,
+              highWatermark: fetchOffset,
+              records: null,
+            },
+            ...dataOf(topicId, fetchOffset, partition),
+          })),
+        }))
+      return respond(FETCH.response, { errorCode: 0, responses })
+    }
+    const apiKeys = [FETCH, LIST_OFFSETS].map(({ request: { apiKey, versions } }) => ({
+      apiKey,
+      minVersion: versions[0],
+      maxVersion: versions[1],
+    }))
+    return respond(API_VERSIONS.response, { errorCode: errors.pop() ?? 0, apiKeys })
+  }
+  const server = createServer((socket) => {
+    let received = Buffer.alloc(0)
+    socket.on('error', () => undefined)
+    socket.on('data', (chunk) => {
+      received = Buffer.concat([received, chunk])
+      if (received.length < 4 || received.length < 4 + received.readInt32BE(0)) return
+      void answer(received.subarray(4)).then((bytes) => socket.write(bytes))
+      received = Buffer.alloc(0)
+    })
+  })
+  server.unref().listen(0, '127.0.0.1', () => {
+    controller.addBroker(3, (server.address() as AddressInfo).port)
+  })
+}
+
+/** Says `go` when `wide` is copied up to `end`, and waits for the batch of `other`. */
+function otherAfter(end: number): Attack['run'] {
+  return async (port) => {
+    const client = await AttackClient.connect(port)
+    await untilCopied(client, 'wide', BigInt(end))
+    await createTopics(port, ['go'])
+    const late = sleep(30_000).then(() => assert.fail('not copied after 30 s'))
+    return soon('copied', () => Promise.race([untilCopied(client, 'other', 1n), late]))
+  }
+}
+
+/** Up to 2 MB of a log with so many batches of one record. */
+function logOf(count: number, batchAt: (i: number) => Buffer, offset: bigint): Data {
+  const records = Buffer.allocUnsafe(Number(offset) < count ? 2 ** 21 : 0)
+  let size = 0
+  for (let i = Number(offset); i < count; i++) {
+    const bytes = placed(batchAt(i), BigInt(i))
+    if (size + bytes.length > records.length) break
+    size += bytes.copy(records, size)
+  }
+  return { records: records.subarray(0, size) }
+}
+
+/** The broker copies batches of `wide`, of which only the first `kept` are left at `go`. */
+function cutting(
+  count: number,
+  kept: bigint,
+  batchAt: (i: number) => Buffer,
+): Omit<Attack, 'name'> {
+  return {
+    cluster: (controller) => {
+      controller.createTopic('wide', [3, 2])
+      addLeader(controller, {
+        dataFrom: (offset, isAfterGo) => {
+          if (!isAfterGo) return logOf(count, batchAt, offset)
+          return offset > kept ? { divergingEpoch: { epoch: 0, endOffset: kept } } : {}
+        },
+      })
+    },
+    run: otherAfter(count),
+  }
+}
+
+function ofProducer(id: number, bytes = 0, isTransactional = false): Buffer {
+  const builder = new BatchBuilder({
+    producerId: BigInt(id),
+    producerEpoch: 0,
+    baseSequence: 0,
+    isTransactional,
+  })
+  builder.append(BigInt(Date.now()), { key: null, value: Buffer.alloc(bytes) })
+  return builder.build() ?? assert.fail('no batch')
+}
+
+const IDEMPOTENT = ofProducer(1, 1000)
+const TRANSACTIONAL = ofProducer(1, 0, true)
+const COMMIT = buildEndTransactionMarker(
+  { type: 'COMMIT', coordinatorEpoch: 0 },
+  { producerId: 1n, producerEpoch: 0, timestamp: BigInt(Date.now()) },
+)
+const ofTransactions = (i: number): Buffer => (i % 2 === 0 ? TRANSACTIONAL : COMMIT)
+
+/** Attacks on a member by what the leaders of its partitions, and of the metadata, answer. */
+export const ATTACKS_BY_LEADERS: readonly Attack[] = [
+  {
+    name: 'a leader that refuses the first connection of its follower',
+    cluster: (controller) => {
+      controller.createTopic('wide', [3, 2])
+      addLeader(controller, {
+        dataFrom: () => ({}),
+        firstError: ERROR_CODES.SASL_AUTHENTICATION_FAILED,
+      })
+    },
+    run: otherAfter(0),
+  },
+  {
+    name: 'a leader that loses ten partitions that are out of range, and a batch of another topic',
+    cluster: (controller) => {
+      const { NOT_LEADER_OR_FOLLOWER, OFFSET_OUT_OF_RANGE } = ERROR_CODES
+      const led = new Set(range(10))
+      controller.createTopic('wide', [3, 2], undefined, led.size)
+      addLeader(controller, {
+        dataFrom: (_, isAfterGo, partition) =>
+          isAfterGo
+            ? { errorCode: led.delete(partition) ? OFFSET_OUT_OF_RANGE : NOT_LEADER_OR_FOLLOWER }
+            : {},
+        listed: { errorCode: NOT_LEADER_OR_FOLLOWER, offset: -1n },
+      })
+    },
+    run: otherAfter(0),
+  },
+  {
+    name: 'a follower that cuts 600,000 batches of a producer, and a batch of another topic',
+    ...cutting(600_000, 1n, () => IDEMPOTENT),
+  },
+  {
+    name: 'a follower that cuts the last of 200,000 transactions',
+    ...cutting(400_000, 399_998n, ofTransactions),
+  },
+  {
+    name: 'a follower whose high watermark passes 200,000 transactions at once',
+    cluster: (controller) => {
+      controller.createTopic('wide', [3, 2])
+      addLeader(controller, {
+        dataFrom: (offset) => ({
+          ...logOf(400_000, ofTransactions, offset),
+          highWatermark: offset < 400_000n ? 0n : offset,
+        }),
+      })
+    },
+    run: otherAfter(400_000),
+  },
+  {
+    name: 'a member whose cluster clears the eligible leaders of 1000 of 50,000 topics',
+    cluster: (controller) => {
+      controller.addBroker(3, 1)
+      for (const i of range(50_000)) controller.createTopic(`t${i}`, [3])
+      onGo(controller, () => {
+        // Replayed as one batch is, which this controller does not write.
+        controller.write({ type: 'BeginTransactionRecord', value: { name: null } })
+        for (const i of range(1000))
+          controller.write({ type: 'ClearElrRecord', value: { topicName: `t${i}` } })
+        controller.write({ type: 'EndTransactionRecord', value: {} })
+      })
+    },
+    run: go,
+  },
+  {
+    name: 'a member whose cluster has 150,000 unknown settings for all brokers, and a new topic',
+    cluster: (controller) => {
+      const setting = { resourceType: RESOURCE_TYPES.broker, resourceName: '', value: '1' }
+      for (const i of range(150_000))
+        controller.write({ type: 'ConfigRecord', value: { ...setting, name: `x${i}` } })
+    },
+    run: go,
+  },
+]
