@@ -86,6 +86,7 @@ export class ControllerLink {
           const answer = await node.ask(exchange, value)
           if (!isElsewhere(answer)) return answer
         } catch (error) {
+          await this.#disconnect()
           if (!(error instanceof BrokerUnreachableError)) throw error
           failure = error
         }

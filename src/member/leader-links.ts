@@ -4,7 +4,6 @@ import type { Credentials } from '../client/credentials.ts'
 import type { Exchange } from '../client/exchanges.ts'
 import { NodeConnection } from '../client/node-connection.ts'
 import { refusal } from '../client/refusal.ts'
-import { BrokerUnreachableError } from '../errors.ts'
 import { type ClusterImage, partitionsOf } from './metadata.ts'
 import { endpointOf } from './nodes.ts'
 
@@ -41,7 +40,8 @@ export class LeaderLinks implements Brokers {
     try {
       return await (await connection).ask(exchange, value, this.#pause)
     } catch (error) {
-      if (error instanceof BrokerUnreachableError) this.#drop(brokerId, connection)
+      // Also after a refusal: the next login may pass, and the broker may have been upgraded.
+      this.#drop(brokerId, connection)
       throw error
     }
   }
