@@ -1,11 +1,15 @@
 import { join } from 'node:path'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
 import { randomUuid } from '../../src/bytes/uuid.ts'
 import type { Brokers } from '../../src/client/cluster.ts'
+import { LIST_OFFSETS } from '../../src/client/exchanges.ts'
 import { Following } from '../../src/client/following/following.ts'
 import { PartitionCopy } from '../../src/client/following/partition-copy.ts'
 import { refusal } from '../../src/client/refusal.ts'
+import { ERROR_CODES } from '../../src/error-codes.ts'
 import { BrokerUnreachableError } from '../../src/errors.ts'
+import type { FetchRequest } from '../../src/protocol/messages/fetch-request.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { Log } from '../../src/storage/index.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
@@ -108,4 +112,74 @@ test.each([
   await expect.poll(() => log.logEndOffset).toBe(7n)
   expect(ends.filter((end) => end > 0n && end < 7n)).toEqual([1n, 4n, 5n])
   expect(ask).toHaveBeenCalledOnce()
+})
+
+/** Follows two partitions with a record each. The leader gives partition 0 this answer once. */
+function refused(
+  answer: object,
+  prepareCut?: () => Promise<void>,
+): { following: Following; log: Log | undefined; asked: string[] } {
+  const topicId = randomUuid()
+  const asked: string[] = []
+  const ask = vi.fn().mockImplementation(async (_, exchange, { topics }: FetchRequest) => {
+    await nextTurn()
+    if (exchange === LIST_OFFSETS) {
+      asked.push('range')
+      return { topics: [{ partitions: [{ errorCode: ERROR_CODES.NOT_LEADER_OR_FOLLOWER }] }] }
+    }
+    const wanted = topics[0]?.partitions ?? []
+    asked.push(wanted.map(({ partition, fetchOffset }) => `${partition}@${fetchOffset}`).join())
+    const partitions = wanted.map(({ partition: partitionIndex }) => ({
+      ...{ partitionIndex, errorCode: 0, highWatermark: 0n, records: null },
+      ...(partitionIndex === 0 && asked.length === 1 && answer),
+    }))
+    return { responses: [{ topicId, partitions }] }
+  })
+  const following = new Following({
+    cluster: { bootstrap: '', ask, leadersOf: () => Promise.resolve([1]), close: vi.fn() },
+    ...{ once: false, giveUpMs: 0, bytesPerSecond: undefined },
+    ...{ onBytes: () => undefined, onStale: () => undefined },
+  })
+  const logs = [0, 1].map((partition) => {
+    const log = Log.open(join(temporaryFolder(), `orders-${partition}`))
+    const builder = new BatchBuilder()
+    builder.append(0n, { key: null, value: null })
+    log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
+    const copy = new PartitionCopy({ topic: 'orders', partition, topicId, log, prepareCut })
+    copy.leader = 1
+    following.add(copy, false)
+    return log
+  })
+  atEndOfTest(async () => {
+    await following.stop()
+    for (const log of logs) log.close()
+  })
+  following.refresh()
+  return { following, log: logs[0], asked }
+}
+
+test.each([false, true])('others are copied during a long cut (removed: %s)', async (isRemoved) => {
+  let end = (): void => undefined
+  const prepared = new Promise<void>((done) => (end = done))
+  const { following, log, asked } = refused(
+    { divergingEpoch: { epoch: 0, endOffset: 0n } },
+    () => prepared,
+  )
+  try {
+    await expect
+      .poll(() => asked.slice(0, 3), { timeout: 20_000 })
+      .toEqual(['0@1,1@1', '1@1', '1@1'])
+    if (isRemoved) following.remove('orders-0')
+  } finally {
+    end()
+  }
+  const count = asked.length
+  await expect.poll(() => asked[count + 2]).toBe(isRemoved ? '1@1' : '0@0,1@1')
+  expect(log?.logEndOffset).toBe(isRemoved ? 1n : 0n)
+})
+
+test('a leader that has lost a partition is asked once for its range', async () => {
+  const { asked } = refused({ errorCode: ERROR_CODES.OFFSET_OUT_OF_RANGE })
+  await vi.waitUntil(() => asked.length > 2, 60_000)
+  expect(asked.filter((each) => each === 'range')).toHaveLength(1)
 })

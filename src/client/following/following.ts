@@ -20,6 +20,8 @@ const PARTITION_MAX_BYTES = 2 * 1024 * 1024
 /** A partition's answer may have 30,000. */
 const BATCHES_AT_ONCE = 200
 const WAIT_MS = 500
+/** A cut that ends so soon is waited for: its partition would miss a request, which may take {@link WAIT_MS}. */
+const SHORT_CUT_MS = 50
 const FIRST_RETRY_MS = 250
 const LAST_RETRY_MS = 5000
 
@@ -48,11 +50,19 @@ interface Followed {
   /** Where copying ends; undefined until the leader's first answer, and if it never ends. */
   target: bigint | undefined
   isDone: boolean
+  /** Its end is being cut off, or waits for that. */
+  isCutting: boolean
   /** Not asked for before this time. */
   pausedUntil: number
   retryMs: number
   failingSince: number | undefined
   problem: KafkatsError | undefined
+}
+
+/** What a leader's answer makes a copy give up. */
+interface Cut {
+  readonly prepare: (isWanted: () => boolean) => Promise<void> | undefined
+  readonly finish: () => unknown
 }
 
 export interface FollowingOptions {
@@ -79,6 +89,8 @@ export class Following {
   /** Brokers that are being asked. */
   readonly #asked = new Map<number, Promise<void>>()
   readonly #bell = new Bell()
+  /** The last of the cuts, which run one at a time beside the requests; undefined if none does. */
+  #lastCut: Promise<void> | undefined
   /** When the rate allows the next request. */
   #freeAt = 0
   #isStopped = false
@@ -109,6 +121,7 @@ export class Following {
       isFirst,
       target: undefined,
       isDone: false,
+      isCutting: false,
       pausedUntil: 0,
       retryMs: FIRST_RETRY_MS,
       failingSince: undefined,
@@ -148,21 +161,25 @@ export class Following {
     this.#bell.ring()
     await this.#options.cluster.close()
     await Promise.all(this.#asked.values())
+    await this.#lastCut
     if (this.#failures.length > 0) throw this.#failures[0]
   }
 
   #ask(leader: number): void {
     const asking = this.#follow(leader)
-      .catch((error: unknown) => {
-        this.#failures.push(error)
-        this.#isStopped = true
-      })
+      .catch((error: unknown) => this.#giveUp(error))
       .finally(() => {
         this.#asked.delete(leader)
         this.#bell.ring()
         this.#options.onStale()
       })
     this.#asked.set(leader, asking)
+  }
+
+  #giveUp(error: unknown): void {
+    this.#failures.push(error)
+    this.#isStopped = true
+    this.#options.onStale()
   }
 
   async #follow(leader: number): Promise<void> {
@@ -189,8 +206,11 @@ export class Following {
     const now = performance.now()
     const hasFirst = [...this.#followed.values()].some(({ isFirst, isDone }) => isFirst && !isDone)
     return led.filter(
-      ({ isDone, isFirst, pausedUntil }) =>
-        !isDone && pausedUntil <= now && (isFirst || !hasFirst || !this.#options.once),
+      ({ isDone, isCutting, isFirst, pausedUntil }) =>
+        !isDone &&
+        !isCutting &&
+        pausedUntil <= now &&
+        (isFirst || !hasFirst || !this.#options.once),
     )
   }
 
@@ -221,6 +241,7 @@ export class Following {
       if (answer === undefined || end === undefined) continue
       bytes += await this.#takeInPieces(followed, answer, end)
     }
+    if (due.some(({ isCutting }) => isCutting)) await this.#bell.wait(SHORT_CUT_MS)
     return bytes
   }
 
@@ -252,41 +273,20 @@ export class Following {
     const { copy } = followed
     const { name, log } = copy
     const before = copy.end
-    const isRefused =
-      answer.errorCode !== ERROR_CODES.NONE || divergingEpochOf(answer) !== undefined
-    // A long cut lowers the end on its way.
-    const isCutting = (): boolean => isRefused && log.logEndOffset < before.fetchOffset
-    const isWanted = (): boolean =>
-      !this.#isStopped &&
-      this.#isAt(followed, isCutting() ? { ...before, fetchOffset: log.logEndOffset } : before)
-    let bytes = 0
+    const isWanted = (): boolean => !this.#isStopped && this.#isAt(followed, before)
+    let bytes: number
     try {
-      if (answer.errorCode === ERROR_CODES.OFFSET_OUT_OF_RANGE) {
-        const range = await this.#rangeOf(copy)
-        await copy.prepareOutOfRange(range, isWanted)
-        if (!isWanted()) return 0
-        copy.outOfRange(range)
-      } else if (answer.errorCode !== ERROR_CODES.NONE) {
-        throw refusal(errorName(answer.errorCode), `the leader returns no records of ${name}`)
-      } else {
-        const prepared = copy.prepare(answer, isWanted)
-        if (prepared !== undefined) await prepared
-        if (!isWanted()) return 0
-        bytes = copy.take(answer)
+      if (answer.errorCode !== ERROR_CODES.NONE || divergingEpochOf(answer) !== undefined) {
+        this.#cutAside(followed, before, await this.#cutFor(copy, { ...answer, records: null }))
+        return 0
       }
+      const prepared = copy.prepare(answer, isWanted)
+      if (prepared !== undefined) await prepared
+      if (!isWanted()) return 0
+      bytes = copy.take(answer)
     } catch (error) {
       if (!isOfFetch(error)) throw error
       this.#failed(followed, error)
-      return 0
-    }
-    const { fetchOffset, lastFetchedEpoch } = copy.end
-    const hasMoved =
-      fetchOffset !== before.fetchOffset || lastFetchedEpoch !== before.lastFetchedEpoch
-    if (isRefused) {
-      if (!hasMoved) {
-        const at = `offset ${fetchOffset} of leader epoch ${lastFetchedEpoch}`
-        this.#failed(followed, refusal('OFFSET_OUT_OF_RANGE', `the leader of ${name} has no ${at}`))
-      }
       return 0
     }
     if (bytes > 0) {
@@ -305,9 +305,64 @@ export class Following {
     return bytes
   }
 
+  /** @throws BrokerRefusedError for an error that no cut mends */
+  async #cutFor(copy: PartitionCopy, answer: PartitionData): Promise<Cut> {
+    const { errorCode } = answer
+    if (errorCode === ERROR_CODES.NONE) {
+      return {
+        prepare: (isWanted) => copy.prepare(answer, isWanted),
+        finish: () => copy.take(answer),
+      }
+    }
+    if (errorCode !== ERROR_CODES.OFFSET_OUT_OF_RANGE) {
+      throw refusal(errorName(errorCode), `the leader returns no records of ${copy.name}`)
+    }
+    const range = await this.#rangeOf(copy)
+    return {
+      prepare: (isWanted) => copy.prepareOutOfRange(range, isWanted),
+      finish: () => copy.outOfRange(range),
+    }
+  }
+
+  /** A cut may read gigabytes. The other partitions are copied meanwhile. */
+  #cutAside(followed: Followed, asked: CopyEnd, cut: Cut): void {
+    followed.isCutting = true
+    const last = Promise.resolve(this.#lastCut)
+      .then(() => this.#cut(followed, asked, cut))
+      .catch((error: unknown) => {
+        if (isOfFetch(error)) this.#failed(followed, error)
+        else this.#giveUp(error)
+      })
+      .finally(() => {
+        followed.isCutting = false
+        if (this.#lastCut !== last) return
+        this.#lastCut = undefined
+        this.#bell.ring()
+      })
+    this.#lastCut = last
+  }
+
+  async #cut(followed: Followed, asked: CopyEnd, cut: Cut): Promise<void> {
+    const { copy } = followed
+    await this.#options.pause?.()
+    if (this.#isStopped || !this.#isAt(followed, asked)) return
+    // A long cut lowers the end on its way.
+    const isWanted = (): boolean =>
+      !this.#isStopped && this.#isAt(followed, { ...asked, fetchOffset: copy.log.logEndOffset })
+    await cut.prepare(isWanted)
+    if (!isWanted()) return
+    cut.finish()
+    const { fetchOffset, lastFetchedEpoch } = copy.end
+    if (fetchOffset === asked.fetchOffset && lastFetchedEpoch === asked.lastFetchedEpoch) {
+      const at = `offset ${fetchOffset} of leader epoch ${lastFetchedEpoch}`
+      throw refusal('OFFSET_OUT_OF_RANGE', `the leader of ${copy.name} has no ${at}`)
+    }
+  }
+
   async #rangeOf(copy: PartitionCopy): Promise<{ logStartOffset: bigint; highWatermark: bigint }> {
     const { topic, partition, leader } = copy
-    const from = new TopicPartition(this.#options.cluster, { topic, partition, leader })
+    // The other partitions wait meanwhile, and another leader's range says nothing about this answer.
+    const from = new TopicPartition(this.#options.cluster, { topic, partition, leader }, 1)
     const logStartOffset = (await from.offsetFor(EARLIEST)) ?? 0n
     return { logStartOffset, highWatermark: (await from.offsetFor(LATEST)) ?? logStartOffset }
   }
