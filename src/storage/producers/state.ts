@@ -20,6 +20,7 @@ import {
   type ProducerSnapshotEntry,
 } from './snapshot.ts'
 import { ProducerStateEntry } from './state-entry.ts'
+import { UnreplicatedTxns } from './unreplicated.ts'
 import { Verifications, type VerificationGuard, type VerificationRequest } from './verification.ts'
 
 /** More than `serve` lets a partition have at a time. */
@@ -28,8 +29,6 @@ export const MANY_PRODUCERS = 400_000
 interface Txn {
   readonly producerId: bigint
   readonly firstOffset: bigint
-  /** Of the marker, once there is one. */
-  lastOffset?: bigint
 }
 
 export interface ProducerStateOptions {
@@ -58,7 +57,7 @@ export class ProducerState {
   #isSorted = true
   /** No open transaction begins above it. */
   #newestStart = -1n
-  #unreplicated = new Map<bigint, Txn>()
+  #unreplicated = new UnreplicatedTxns()
   readonly #verifications = new Verifications()
   /** Paths by offset. A name that Kafka's loader takes may have another form than the one it is written with. */
   #snapshots: Map<bigint, string>
@@ -88,7 +87,7 @@ export class ProducerState {
   }
 
   get isEmpty(): boolean {
-    return this.#producers.size === 0 && this.#unreplicated.size === 0
+    return this.#producers.size === 0 && this.#unreplicated.firstOffset === undefined
   }
 
   /** In the order Kafka keeps them. */
@@ -112,11 +111,9 @@ export class ProducerState {
 
   /** First offset of the oldest transaction that is open, or ended above the high watermark. */
   get firstUnstableOffset(): bigint | undefined {
-    let [first] = this.#oldestFirst().keys()
-    for (const offset of this.#unreplicated.keys()) {
-      if (first === undefined || offset < first) first = offset
-    }
-    return first
+    const [open] = this.#oldestFirst().keys()
+    const ended = this.#unreplicated.firstOffset
+    return ended === undefined || (open !== undefined && open < ended) ? open : ended
   }
 
   /** Whether this producer's transaction is open in this epoch. */
@@ -225,12 +222,8 @@ export class ProducerState {
 
   /** @param highWatermark a transaction that has ended below it is not kept */
   completeTxn(completed: CompletedTxn, highWatermark = -1n): void {
-    const txn = this.#ongoing.get(completed.firstOffset)
-    if (txn === undefined) return
-    this.#ongoing.delete(completed.firstOffset)
-    if (completed.lastOffset < highWatermark) return
-    txn.lastOffset = completed.lastOffset
-    this.#unreplicated.set(completed.firstOffset, txn)
+    if (!this.#ongoing.delete(completed.firstOffset)) return
+    if (completed.lastOffset >= highWatermark) this.#unreplicated.add(completed)
   }
 
   updateMapEndOffset(offset: bigint): void {
@@ -238,11 +231,7 @@ export class ProducerState {
   }
 
   onHighWatermarkUpdated(highWatermark: bigint): void {
-    for (const [first, txn] of this.#unreplicated) {
-      if (txn.lastOffset !== undefined && txn.lastOffset < highWatermark) {
-        this.#unreplicated.delete(first)
-      }
-    }
+    this.#unreplicated.removeBelow(highWatermark)
   }
 
   onLogStartOffsetIncremented(logStartOffset: bigint): void {
@@ -497,7 +486,7 @@ export class ProducerState {
     this.#prepared = undefined
     this.#producers.clear()
     this.#ongoing.clear()
-    this.#unreplicated.clear()
+    this.#unreplicated = new UnreplicatedTxns()
     this.#verifications.clear()
   }
 
