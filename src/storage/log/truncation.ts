@@ -20,6 +20,9 @@ interface Preparation {
   producers?: ProducerState
 }
 
+type Known = Pick<Preparation, 'offset' | 'largest'>
+
+const ATTEMPTS = 5
 const PREPARATIONS = new WeakMap<LogState, Preparation>()
 
 /** By the log end at which a long truncation pauses: what {@link hasNoProducers} said when it began. */
@@ -77,13 +80,18 @@ function takePreparation(state: LogState, offset: bigint): Preparation | undefin
 }
 
 /** A truncation may read a whole segment for its largest timestamp, and again for its producers. This does it before, in steps. */
-function* prepareTruncation(
-  state: LogState,
-  known: Pick<Preparation, 'offset' | 'largest'>,
-  isWanted: () => boolean,
-): Steps<void> {
+function* prepareTruncation(state: LogState, known: Known, isWanted: () => boolean): Steps<void> {
+  // Retention and compaction change the segments meanwhile.
+  for (let i = 0; i < ATTEMPTS && isWanted(); i++) {
+    state.endCleaning()
+    if (yield* tryToPrepare(state, known, isWanted)) return
+  }
+}
+
+/** @returns false if it was disturbed */
+function* tryToPrepare(state: LogState, known: Known, isWanted: () => boolean): Steps<boolean> {
   const { local, logStartOffset, logEndOffset } = state
-  if (known.offset >= logEndOffset) return
+  if (known.offset >= logEndOffset) return true
   const { segments } = local
   const before = [...segments.all]
   const isValid = (): boolean =>
@@ -97,12 +105,17 @@ function* prepareTruncation(
   const steps = prepare(state, preparation)
   try {
     while (isValid()) {
-      if (steps.next().done === true) return void PREPARATIONS.set(state, preparation)
+      if (steps.next().done === true) {
+        PREPARATIONS.set(state, preparation)
+        return true
+      }
       yield
     }
+    return false
   } catch (error) {
     // The truncation meets the same.
     if (!(error instanceof KafkatsError)) throw error
+    return true
   } finally {
     steps.return()
   }
@@ -116,6 +129,7 @@ function* prepare(state: LogState, preparation: Preparation): Steps<void> {
   if (segment === undefined) return
   const position = segment.translateOffsetAsKafka(offset)?.position ?? segment.size
   preparation.largest ??= yield* readLargestTimestamp(segment, { offset, position })
+  yield* segment.txnIndex.survey()
   if (offset <= logStartOffset || hasNoProducers(state)) return
   const snapshot = producerState.snapshotOffsets.findLast(
     (each) => each > logStartOffset && each <= offset,
@@ -126,6 +140,7 @@ function* prepare(state: LogState, preparation: Preparation): Steps<void> {
   yield* rebuildProducerState({
     ...{ segments, logStartOffset, lastOffset: offset, reloadFromCleanShutdown: false },
     producerState: producers,
+    highWatermark: state.highWatermark,
   })
   // A draft passes over a snapshot that it cannot read.
   if (producers.latestSnapshotOffset !== snapshot) return

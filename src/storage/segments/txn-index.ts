@@ -6,6 +6,7 @@ import {
   UnsupportedVersionError,
 } from '../../errors.ts'
 import type { FileSystem, OpenFile } from '../files/file-system.ts'
+import { inOneGo } from './in-one-go.ts'
 
 /**
  * One entry of a `.txnindex` file: an aborted transaction. 34 bytes, big-endian, no checksum.
@@ -118,7 +119,7 @@ export class TransactionIndex {
   /** Of the entries that this object appended or kept; not read back when opening, as in Kafka. */
   #lastOffset: bigint | undefined
   /** Of each chunk of the first `#notedCount` entries. While one transaction stays open, every search goes to the end of the index. */
-  #chunks: { leastFirstOffset: bigint; greatestStableOffset: bigint }[] = []
+  readonly #chunks: { leastFirstOffset: bigint; greatestStableOffset: bigint }[] = []
   #notedCount = 0
   /** How many of the noted entries, from the first on, have rising markers, and the last of these. */
   #rising = { count: 0, marker: -1n }
@@ -208,17 +209,22 @@ export class TransactionIndex {
     }
   }
 
-  /** After entries were removed. */
+  /** After entries were removed. The chunks that stay whole keep their notes. */
   #keep(entries: number): void {
+    const chunkCount = Math.floor(Math.min(entries, this.#notedCount) / CHUNK_ENTRIES)
+    const wasNoted = entries <= this.#notedCount
     this.#entries = entries
-    this.#chunks = []
-    this.#notedCount = 0
-    this.#rising = { count: 0, marker: -1n }
+    this.#chunks.length = chunkCount
+    this.#notedCount = chunkCount * CHUNK_ENTRIES
+    const count = Math.min(this.#rising.count, this.#notedCount)
+    const [last] = count === 0 ? [] : this.abortedTxns(count - 1)
+    this.#rising = { count, marker: last?.lastOffset ?? -1n }
+    if (wasNoted) inOneGo(this.survey())
   }
 
-  /** All entries in order. */
-  *abortedTxns(): Generator<AbortedTxn, void, void> {
-    for (const { bytes, at } of this.#places(0)) yield abortedTxnAt(bytes, at)
+  /** The entries in order, from the one with this number on. */
+  *abortedTxns(first = 0): Generator<AbortedTxn, void, void> {
+    for (const { bytes, at } of this.#places(first)) yield abortedTxnAt(bytes, at)
   }
 
   /** {@link abortedTxns} for who keeps them. @throws CorruptIndexError if very many are out of order */
@@ -336,9 +342,10 @@ export class TransactionIndex {
 
   /** Removes the first entry with a marker at or above `offset`, and all after it. */
   truncateTo(offset: bigint): void {
-    let kept = 0
+    // Entries that nobody has read may be out of order.
+    let kept = this.#notedCount === this.#entries ? this.#entryBefore(offset) : 0
     let lastKept: bigint | undefined
-    for (const { lastOffset } of this.abortedTxns()) {
+    for (const { lastOffset } of this.abortedTxns(kept)) {
       if (lastOffset >= offset) {
         this.#writableFile()?.truncate(kept * ABORTED_TXN_BYTES)
         this.#keep(kept)

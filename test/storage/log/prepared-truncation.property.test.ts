@@ -1,7 +1,7 @@
 import { cpSync, readdirSync, readFileSync, rmSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import fc from 'fast-check'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import { inOneGo, Log } from '../../../src/storage/index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
@@ -152,3 +152,15 @@ it.each([0n, 1n])(
     expectSame({ steps, lost: 'nothing', cut: 4n, logStart, stride: SHORT })
   },
 )
+
+it('a preparation that retention disturbs begins again', () => {
+  const log = play(join(temporaryFolder(), 'orders-0'), [BATCH, ROLL, BATCH, BATCH, BATCH])
+  const steps = log.approachTruncation(3n, () => true)
+  expect(steps.next().done).toBe(false)
+  log.deleteRecords(1n)
+  inOneGo(steps)
+  const replay = vi.spyOn(log.producerState, 'prepareUpdate')
+  log.truncateTo(3n)
+  expect(replay).not.toHaveBeenCalled()
+  log.close()
+})

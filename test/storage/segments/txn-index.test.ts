@@ -1,6 +1,7 @@
 import * as fs from 'node:fs'
 import { join } from 'node:path'
-import { beforeEach, describe, expect, test } from 'vitest'
+import fc from 'fast-check'
+import { beforeEach, describe, expect, test, vi } from 'vitest'
 import {
   CorruptIndexError,
   InvalidArgumentError,
@@ -258,4 +259,55 @@ test.each([
     index.close()
     expect(abortedTxns).toEqual(all.filter(({ lastOffset }) => lastOffset >= from))
   }
+})
+
+describe('a cut of a long index', () => {
+  /** Entry n has its marker at 10 + 2n. */
+  function written(count: number, strays = new Map<number, bigint>()): AbortedTxn[] {
+    const all = Array.from({ length: count }, (_, n) => {
+      const marker = strays.get(n) ?? BigInt(10 + 2 * n)
+      return txn(1n, marker - 1n, marker, marker + 1n)
+    })
+    const bytes = Buffer.alloc(count * ABORTED_TXN_BYTES)
+    for (const [n, each] of all.entries()) writeAbortedTxn(bytes, n * ABORTED_TXN_BYTES, each)
+    fs.writeFileSync(path, bytes)
+    return all
+  }
+
+  test('reads little of it, and leaves nothing to survey', () => {
+    written(20_000)
+    const file = diskFileSystem.open(path, 'read-write')
+    using opening = vi.spyOn(diskFileSystem, 'open')
+    opening.mockReturnValueOnce(file)
+    const index = open()
+    Array.from(index.survey())
+    const read = vi.spyOn(file, 'read')
+    index.truncateTo(40_000n)
+    Array.from(index.survey())
+    expect(index.entries).toBe(19_995)
+    expect(read.mock.calls.reduce((sum, call) => sum + call[2], 0)).toBeLessThan(100_000)
+    index.close()
+  })
+
+  test('ends before the first marker at or above it, and searches find what a new opening finds', () => {
+    const offset = fc.bigInt(4n, 4100n)
+    const strays = fc.array(fc.tuple(fc.nat(1999), offset), { maxLength: 2 })
+    fc.assert(
+      fc.property(strays, offset, offset, offset, (entries, cut, from, to) => {
+        const kept = written(2000, new Map(entries)).findIndex((each) => each.lastOffset >= cut)
+        const index = open()
+        Array.from(index.survey())
+        index.truncateTo(cut)
+        expect(index.entries).toBe(kept < 0 ? 2000 : kept)
+        const [found, expected] = [index, open()].map((each) => {
+          Array.from(each.survey())
+          const collected = each.collectAbortedTxns(from, to, abortedTxnAt)
+          each.close()
+          return collected
+        })
+        expect(found).toEqual(expected)
+      }),
+      { numRuns: 40 },
+    )
+  })
 })
