@@ -21,6 +21,7 @@ import { KRAFT_VERSION_FEATURE } from './releases.ts'
 import { mergePartition, partitionOf, type PartitionState, withoutElr } from './partition-state.ts'
 
 const PARTITIONS_A_STEP = 200
+const ENTRIES_A_STEP = 1000
 
 export interface TopicState {
   readonly name: string
@@ -37,6 +38,7 @@ export const REMEMBERED_REMOVALS = 10_000
 /** Everything that the metadata records up to some offset say. Kafka: image/MetadataDelta.java */
 export class MetadataState {
   readonly topics = new Map<string, TopicState>()
+  readonly #topicIds = new Map<string, string>()
   /** The names of the last {@link REMEMBERED_REMOVALS} topics that were deleted, by id. */
   readonly removedTopics = new Map<string, string>()
   readonly topicConfigs = new Map<string, Map<string, string>>()
@@ -76,6 +78,7 @@ export class MetadataState {
           throw new Error(`${JSON.stringify(name)} is not a valid topic name`)
         if (this.topics.has(topicId)) throw new Error(`there is a topic ${topicId} already`)
         this.topics.set(topicId, { name, topicId, partitions: new Map() })
+        this.#topicIds.set(name, topicId)
         return
       }
       case 'PartitionRecord':
@@ -85,6 +88,7 @@ export class MetadataState {
       case 'RemoveTopicRecord': {
         const { name, topicId } = this.#topic(record.value.topicId)
         this.topics.delete(topicId)
+        if (this.#topicIds.get(name) === topicId) this.#topicIds.delete(name)
         this.topicConfigs.delete(name)
         const [oldest = ''] = this.removedTopics.set(topicId, name).keys()
         if (this.removedTopics.size > REMEMBERED_REMOVALS) this.removedTopics.delete(oldest)
@@ -191,11 +195,9 @@ export class MetadataState {
 
   /** @param topicName '' for all */
   #clearElr(topicName: string): void {
-    const topics = [...this.topics.values()].filter(
-      ({ name }) => topicName === '' || name === topicName,
-    )
-    if (topics.length === 0 && topicName !== '') throw new Error(`there is no topic ${topicName}`)
-    for (const topic of topics) {
+    const named = this.topics.get(this.#topicIds.get(topicName) ?? '')
+    if (named === undefined && topicName !== '') throw new Error(`there is no topic ${topicName}`)
+    for (const topic of named === undefined ? this.topics.values() : [named]) {
       const partitions = this.#changing(topic)
       for (const [id, partition] of partitions) partitions.set(id, withoutElr(partition))
     }
@@ -298,19 +300,21 @@ export class MetadataState {
       yield
     }
     this.#unpublished = new WeakSet()
+    const clusterConfigs = this.brokerConfigs.get('') ?? new Map<string, string>()
+    const nodeConfigs = this.brokerConfigs.get(String(nodeId)) ?? new Map<string, string>()
     return {
       clusterId,
       nodeId,
       topics,
       topicsById,
-      topicConfigs: new Map(this.topicConfigs),
-      brokerConfigs: effectiveBrokerConfigs(this.brokerConfigs, nodeId),
-      clusterConfigs: new Map(this.brokerConfigs.get('')),
-      nodeConfigs: new Map(this.brokerConfigs.get(String(nodeId))),
-      clientMetricsConfigs: new Map(this.clientMetricsConfigs),
-      groupConfigs: new Map(this.groupConfigs),
-      clientQuotas: new Map(this.clientQuotas),
-      scramCredentials: new Map(this.scramCredentials),
+      topicConfigs: yield* merged(this.topicConfigs),
+      brokerConfigs: yield* merged(clusterConfigs, nodeConfigs),
+      clusterConfigs,
+      nodeConfigs,
+      clientMetricsConfigs: yield* merged(this.clientMetricsConfigs),
+      groupConfigs: yield* merged(this.groupConfigs),
+      clientQuotas: yield* merged(this.clientQuotas),
+      scramCredentials: yield* merged(this.scramCredentials),
       otherBrokers: new Map(
         Array.from(
           this.brokers.values(),
@@ -332,6 +336,19 @@ export function effectiveBrokerConfigs(
   nodeId: number,
 ): ConfigValues {
   return new Map([...(configs.get('') ?? []), ...(configs.get(String(nodeId)) ?? [])])
+}
+
+/** A copy in which later maps win. A cluster's may have any size. */
+function* merged<Value>(...maps: readonly ReadonlyMap<string, Value>[]): Steps<Map<string, Value>> {
+  const all = new Map<string, Value>()
+  let count = 0
+  for (const map of maps) {
+    for (const [key, value] of map) {
+      all.set(key, value)
+      if (++count % ENTRIES_A_STEP === 0) yield
+    }
+  }
+  return all
 }
 
 function* partitionImages(

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { snapshotRecords } from '../../../src/cluster/metadata/snapshot-records.ts'
 import { MetadataState } from '../../../src/cluster/metadata/state.ts'
 import type { MetadataRecord } from '../../../src/protocol/messages/metadata-records.ts'
@@ -217,4 +217,26 @@ it('copies the settings of a resource once for each image', () => {
   expect(published()).toBe(first)
   expect(set('b', '2')).toBe(set('a', null))
   expect([first, published()]).toEqual([new Map([['a', '1']]), new Map([['b', '2']])])
+})
+
+it('a ClearElrRecord of one topic looks at no other, and not at a deleted one', () => {
+  const clear: MetadataRecord = { type: 'ClearElrRecord', value: { topicName: 'orders' } }
+  const state = stateAfter(topic, partition)
+  const all = vi.spyOn(state.topics, 'values')
+  state.replay(clear)
+  expect(all).not.toHaveBeenCalled()
+  state.replay({ type: 'RemoveTopicRecord', value: { topicId: TOPIC } })
+  expect(() => state.replay(clear)).toThrow('there is no topic orders')
+})
+
+it('an image takes many settings in steps, and later records leave it as it is', () => {
+  const set = (name: string): MetadataRecord => ({
+    type: 'ConfigRecord',
+    value: { resourceType: 4, resourceName: '', name, value: '1' },
+  })
+  const state = stateAfter(...Array.from({ length: 5000 }, (_, i) => set(`x${i}`)))
+  expect([...state.imageInSteps('', 1)]).toHaveLength(5)
+  const { clusterConfigs, brokerConfigs } = state.image('', 1)
+  state.replay(set('later'))
+  expect([clusterConfigs.size, brokerConfigs.size]).toEqual([5000, 5000])
 })
