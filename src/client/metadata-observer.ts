@@ -3,7 +3,7 @@ import { ZERO_UUID } from '../bytes/uuid.ts'
 import { METADATA_TOPIC_ID } from '../cluster/metadata/log.ts'
 import { type LogEnd, ObservedLog } from '../cluster/metadata/observed-log.ts'
 import { ERROR_CODES, errorName, type ErrorName } from '../error-codes.ts'
-import { BrokerUnreachableError, type KafkatsError } from '../errors.ts'
+import { BrokerRefusedError, BrokerUnreachableError, type KafkatsError } from '../errors.ts'
 import { DESCRIBE_CLUSTER_REQUEST } from '../protocol/messages/describe-cluster-request.ts'
 import { DESCRIBE_CLUSTER_RESPONSE } from '../protocol/messages/describe-cluster-response.ts'
 import type { FetchResponse, PartitionData } from '../protocol/messages/fetch-response.ts'
@@ -139,6 +139,8 @@ export class MetadataObserver {
       const node = await this.#node()
       await this.#take(node, await node.ask(FETCH_BY_ID, this.#question()))
     } catch (error) {
+      // One that refuses this node would never name the next leader.
+      if (error instanceof BrokerRefusedError) await this.#turnAway(error)
       if (!(error instanceof BrokerUnreachableError)) throw error
       await this.#turnAway(error)
     }

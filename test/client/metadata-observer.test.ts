@@ -116,3 +116,25 @@ it('ends with the reason if it has no rights, and if nobody leads or answers', a
     '127.0.0.1:1 does not answer',
   )
 })
+
+it('asks the other controllers after a refusal', async () => {
+  const answers: FetchAnswer[] = [
+    { currentLeader: LEADER, records: topic(0n, 3, 'a'), highWatermark: 1n },
+  ]
+  const refusing = await fakeController({
+    fetch: () => answers.pop() ?? { errorCode: ERROR_CODES.CLUSTER_AUTHORIZATION_FAILED },
+  })
+  const next = await fakeController({
+    fetch: () => ({
+      currentLeader: { leaderId: 2, leaderEpoch: 4 },
+      records: topic(1n, 4, 'b'),
+      highWatermark: 2n,
+    }),
+  })
+  const observer = await opened([refusing, next])
+  await expect(observer.advance()).rejects.toMatchObject({
+    kafkaError: 'CLUSTER_AUTHORIZATION_FAILED',
+  })
+  await observer.advance()
+  expect(namesIn(observer)).toEqual(['a', 'b'])
+})
