@@ -1,11 +1,6 @@
 import { strict as assert } from 'node:assert'
-import { type AddressInfo, createServer } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ERROR_CODES } from '../../src/error-codes.ts'
-import { APIS } from '../../src/protocol/api-keys.ts'
-import { readRequestStart, writeResponse } from '../../src/protocol/frame.ts'
-import type { Message } from '../../src/protocol/message.ts'
-import { API_VERSIONS_RESPONSE } from '../../src/protocol/messages/api-versions-response.ts'
 import { FETCH_REQUEST } from '../../src/protocol/messages/fetch-request.ts'
 import { METADATA_REQUEST } from '../../src/protocol/messages/metadata-request.ts'
 import type { PartitionData } from '../../src/protocol/messages/fetch-response.ts'
@@ -36,6 +31,7 @@ import {
   OFFSET_FETCH,
   PRODUCE,
 } from './exchanges.ts'
+import { addPeer, served, servedFetches } from './member/peer.ts'
 
 const PARTITIONS = 10_000
 
@@ -83,28 +79,8 @@ async function producedSoon(port: number): Promise<string> {
 
 /** Broker 3 coordinates all transactions. It tells its versions, and ends a connection after so long without a word. */
 function addSilentCoordinator(controller: MiniController, silentMs: number): void {
-  const server = createServer((socket) => {
-    socket.on('error', () => undefined)
-    socket.once('data', (frame: Buffer) => {
-      const { requestApiVersion: apiVersion, correlationId } = readRequestStart(
-        frame.subarray(4),
-      ).header
-      const apiKeys = [{ apiKey: APIS.AddPartitionsToTxn.key, minVersion: 0, maxVersion: 5 }]
-      socket.write(
-        Buffer.concat(
-          writeResponse(
-            API_VERSIONS_RESPONSE,
-            { apiVersion, correlationId },
-            { errorCode: 0, apiKeys },
-          ).chunks as Buffer[],
-        ),
-      )
-      setTimeout(() => socket.destroy(), silentMs)
-    })
-  })
-  server.unref().listen(0, '127.0.0.1', () => {
-    controller.addBroker(3, (server.address() as AddressInfo).port)
-  })
+  const silence = (): Promise<never> => sleep(silentMs).then(() => assert.fail('no answer'))
+  addPeer(controller, [served(ADD_PARTITIONS_TO_TXN, silence)])
   controller.createTopic('__transaction_state', [3])
   controller.createTopic('wide', [2])
 }
@@ -160,38 +136,7 @@ export function serveFetches(
   controller: MiniController,
   dataFrom: (offset: bigint) => Partial<PartitionData>,
 ): void {
-  const answer = async (frame: Buffer): Promise<Buffer> => {
-    const { api, header, reader } = readRequestStart(frame)
-    const { requestApiVersion: apiVersion, correlationId } = header
-    const respond = <T>(message: Message<T>, value: T): Buffer =>
-      Buffer.concat(writeResponse(message, { apiVersion, correlationId }, value).chunks as Buffer[])
-    if (api !== APIS.Fetch) {
-      const apiKeys = [{ apiKey: APIS.Fetch.key, minVersion: 4, maxVersion: 17 }]
-      return respond(API_VERSIONS_RESPONSE, { errorCode: 0, apiKeys })
-    }
-    await sleep(500)
-    const responses = FETCH.request.read(reader, apiVersion).topics.map((topic) => ({
-      topicId: topic.topicId,
-      partitions: topic.partitions.map(({ partition: partitionIndex, fetchOffset }) => {
-        const nothing = { partitionIndex, errorCode: 0, highWatermark: 0n, records: null }
-        return { ...nothing, ...dataFrom(fetchOffset) }
-      }),
-    }))
-    return respond(FETCH.response, { errorCode: 0, responses })
-  }
-  const server = createServer((socket) => {
-    let received = Buffer.alloc(0)
-    socket.on('error', () => undefined)
-    socket.on('data', (chunk) => {
-      received = Buffer.concat([received, chunk])
-      if (received.length < 4 || received.length < 4 + received.readInt32BE(0)) return
-      void answer(received.subarray(4)).then((bytes) => socket.write(bytes))
-      received = Buffer.alloc(0)
-    })
-  })
-  server.unref().listen(0, '127.0.0.1', () => {
-    controller.addBroker(3, (server.address() as AddressInfo).port)
-  })
+  addPeer(controller, [servedFetches(500, dataFrom)])
 }
 
 /** The broker follows broker 3 in each partition of `wide`. */

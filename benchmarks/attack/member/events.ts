@@ -1,9 +1,6 @@
 import { strict as assert } from 'node:assert'
-import { type AddressInfo, createServer } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { randomUuid, ZERO_UUID } from '../../../src/bytes/uuid.ts'
-import { readRequestStart, writeResponse } from '../../../src/protocol/frame.ts'
-import type { Message } from '../../../src/protocol/message.ts'
 import type { IncrementalAlterConfigsRequest } from '../../../src/protocol/messages/incremental-alter-configs-request.ts'
 import type { ProduceRequest } from '../../../src/protocol/messages/produce-request.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
@@ -11,12 +8,11 @@ import { RESOURCE_TYPES } from '../../../src/server/config/resource.ts'
 import { offsetRecord } from '../../../src/server/groups/records.ts'
 import type { MiniController } from '../../../test/support/kafka/mini-controller.ts'
 import { type Attack, batch, createTopics, fetchOf, produceTo, range } from '../attacks.ts'
-import { AttackClient, type Exchange } from '../client.ts'
+import { AttackClient } from '../client.ts'
 import { connectToCoordinators, NEW_PRODUCER } from '../coordinators.ts'
 import { soon } from './replicas.ts'
 import {
   ADD_PARTITIONS_TO_TXN,
-  API_VERSIONS,
   END_TXN,
   FETCH,
   INCREMENTAL_ALTER_CONFIGS,
@@ -26,43 +22,10 @@ import {
   WRITE_TXN_MARKERS,
 } from '../exchanges.ts'
 import { go, onGo, serveFetches } from '../wide.ts'
+import { addPeer, served } from './peer.ts'
 
 const OFFSETS = '__consumer_offsets'
 const TRANSACTIONS = '__transaction_state'
-
-/** Adds broker 3, which serves one api. */
-function addPeer<Request, Response>(
-  controller: MiniController,
-  { request, response }: Exchange<Request, Response>,
-  handle: (body: Request) => Promise<Response>,
-): void {
-  const answer = async (frame: Buffer): Promise<Buffer> => {
-    const { api, header, reader } = readRequestStart(frame)
-    const { requestApiVersion: apiVersion, correlationId } = header
-    const respond = <T>(message: Message<T>, value: T): Buffer =>
-      Buffer.concat(writeResponse(message, { apiVersion, correlationId }, value).chunks as Buffer[])
-    const { apiKey, versions } = request
-    if (api.key === apiKey) return respond(response, await handle(request.read(reader, apiVersion)))
-    const apiKeys = [{ apiKey, minVersion: versions[0], maxVersion: versions[1] }]
-    return respond(API_VERSIONS.response, { errorCode: 0, apiKeys })
-  }
-  const server = createServer((socket) => {
-    let received = Buffer.alloc(0)
-    socket.on('error', () => undefined)
-    socket.on('data', (chunk) => {
-      received = Buffer.concat([received, chunk])
-      if (received.length < 4 || received.length < 4 + received.readInt32BE(0)) return
-      answer(received.subarray(4)).then(
-        (bytes) => socket.write(bytes),
-        () => socket.destroy(),
-      )
-      received = Buffer.alloc(0)
-    })
-  })
-  server.unref().listen(0, '127.0.0.1', () => {
-    controller.addBroker(3, (server.address() as AddressInfo).port)
-  })
-}
 
 async function produce(client: AttackClient, request: ProduceRequest): Promise<number | undefined> {
   return (await client.call(PRODUCE, 9, request))?.responses[0]?.partitionResponses[0]?.errorCode
@@ -96,28 +59,34 @@ function catchingUp(partitionCount: number): Omit<Attack, 'name'> {
       const one = batch(16_000)
       let hasBegun = false
       onGo(controller, () => (hasBegun = true))
-      addPeer(controller, FETCH, async ({ topics, maxBytes }) => {
-        await sleep(200)
-        let left = maxBytes
-        const responses = topics.map(({ topicId, partitions }) => ({
-          topicId,
-          partitions: partitions.map(({ partition, fetchOffset, partitionMaxBytes }) => {
-            const end = !hasBegun || partition >= 4 ? 0 : topicId === wide ? 5000 : 1
-            const size = Math.min(left, partitionMaxBytes, (end - Number(fetchOffset)) * one.length)
-            left -= size
-            const batches = range(Math.ceil(size / one.length)).map((i) =>
-              placed(Buffer.from(one), fetchOffset + BigInt(i)),
-            )
-            return {
-              partitionIndex: partition,
-              errorCode: 0,
-              highWatermark: BigInt(end),
-              records: Buffer.concat(batches, size),
-            }
-          }),
-        }))
-        return { errorCode: 0, responses }
-      })
+      addPeer(controller, [
+        served(FETCH, async ({ topics, maxBytes }) => {
+          await sleep(200)
+          let left = maxBytes
+          const responses = topics.map(({ topicId, partitions }) => ({
+            topicId,
+            partitions: partitions.map(({ partition, fetchOffset, partitionMaxBytes }) => {
+              const end = !hasBegun || partition >= 4 ? 0 : topicId === wide ? 5000 : 1
+              const size = Math.min(
+                left,
+                partitionMaxBytes,
+                (end - Number(fetchOffset)) * one.length,
+              )
+              left -= size
+              const batches = range(Math.ceil(size / one.length)).map((i) =>
+                placed(Buffer.from(one), fetchOffset + BigInt(i)),
+              )
+              return {
+                partitionIndex: partition,
+                errorCode: 0,
+                highWatermark: BigInt(end),
+                records: Buffer.concat(batches, size),
+              }
+            }),
+          }))
+          return { errorCode: 0, responses }
+        }),
+      ])
     },
     run: async (port) => {
       await createTopics(port, ['go'])
@@ -266,7 +235,7 @@ export const ATTACKS_BY_EVENTS: readonly Attack[] = [
   {
     name: 'a marker for a silent leader whose partition gets another one',
     cluster: (controller) => {
-      addPeer(controller, WRITE_TXN_MARKERS, () => new Promise<never>(() => undefined))
+      addPeer(controller, [served(WRITE_TXN_MARKERS, () => new Promise<never>(() => undefined))])
       controller.createTopic(TRANSACTIONS, [2])
       const topicId = controller.createTopic('wide', [3, 2])
       onGo(controller, () => leadAlone(controller, topicId))

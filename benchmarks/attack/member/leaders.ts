@@ -1,20 +1,17 @@
 import { strict as assert } from 'node:assert'
-import { type AddressInfo, createServer } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ERROR_CODES } from '../../../src/error-codes.ts'
-import { readRequestStart, writeResponse } from '../../../src/protocol/frame.ts'
-import type { Message } from '../../../src/protocol/message.ts'
 import type { PartitionData } from '../../../src/protocol/messages/fetch-response.ts'
-import { BatchBuilder } from '../../../src/records/batch-builder.ts'
-import { buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
+import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import { RESOURCE_TYPES } from '../../../src/server/config/resource.ts'
 import type { MiniController } from '../../../test/support/kafka/mini-controller.ts'
 import { type Attack, batch, createTopics, range } from '../attacks.ts'
 import { AttackClient } from '../client.ts'
-import { API_VERSIONS, FETCH, LIST_OFFSETS } from '../exchanges.ts'
+import { LIST_OFFSETS } from '../exchanges.ts'
 import { go, onGo } from '../wide.ts'
 import { placed, untilCopied } from './events.ts'
 import { soon } from './replicas.ts'
+import { addPeer, served, servedFetches } from './peer.ts'
 
 type Data = Partial<PartitionData>
 
@@ -30,7 +27,6 @@ interface Leader {
 /** Adds broker 3. It leads `other`, which gets a batch 300 ms after `go`. */
 function addLeader(controller: MiniController, leader: Leader): void {
   const { dataFrom, listed = { errorCode: 0, offset: 0n }, firstError = 0 } = leader
-  const errors = [firstError]
   const other = controller.createTopic('other', [3, 2])
   let goAt = Infinity
   onGo(controller, () => (goAt = Date.now()))
@@ -39,58 +35,17 @@ function addLeader(controller: MiniController, leader: Leader): void {
     if (Date.now() < goAt + 300) return {}
     return { highWatermark: 1n, records: offset === 0n ? placed(batch(10), 0n) : null }
   }
-  const answer = async (frame: Buffer): Promise<Buffer> => {
-    const { api, header, reader } = readRequestStart(frame)
-    const { requestApiVersion: apiVersion, correlationId } = header
-    const respond = <T>(message: Message<T>, value: T): Buffer =>
-      Buffer.concat(writeResponse(message, { apiVersion, correlationId }, value).chunks as Buffer[])
-    if (api.key === LIST_OFFSETS.request.apiKey) {
-      const topics = LIST_OFFSETS.request
-        .read(reader, apiVersion)
-        .topics.map(({ name, partitions }) => ({
-          name,
-          partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, ...listed })),
-        }))
-      return respond(LIST_OFFSETS.response, { topics })
-    }
-    if (api.key === FETCH.request.apiKey) {
-      await sleep(20)
-      const responses = FETCH.request
-        .read(reader, apiVersion)
-        .topics.map(({ topicId, partitions }) => ({
-          topicId,
-          partitions: partitions.map(({ partition, fetchOffset }) => ({
-            ...{
-              partitionIndex: partition,
-              errorCode: 0,
-              highWatermark: fetchOffset,
-              records: null,
-            },
-            ...dataOf(topicId, fetchOffset, partition),
-          })),
-        }))
-      return respond(FETCH.response, { errorCode: 0, responses })
-    }
-    const apiKeys = [FETCH, LIST_OFFSETS].map(({ request: { apiKey, versions } }) => ({
-      apiKey,
-      minVersion: versions[0],
-      maxVersion: versions[1],
-    }))
-    return respond(API_VERSIONS.response, { errorCode: errors.pop() ?? 0, apiKeys })
-  }
-  const server = createServer((socket) => {
-    let received = Buffer.alloc(0)
-    socket.on('error', () => undefined)
-    socket.on('data', (chunk) => {
-      received = Buffer.concat([received, chunk])
-      if (received.length < 4 || received.length < 4 + received.readInt32BE(0)) return
-      void answer(received.subarray(4)).then((bytes) => socket.write(bytes))
-      received = Buffer.alloc(0)
-    })
-  })
-  server.unref().listen(0, '127.0.0.1', () => {
-    controller.addBroker(3, (server.address() as AddressInfo).port)
-  })
+  const fetches = servedFetches(20, (offset, topicId, partition) => ({
+    highWatermark: offset,
+    ...dataOf(topicId, offset, partition),
+  }))
+  const offsets = served(LIST_OFFSETS, ({ topics }) => ({
+    topics: topics.map(({ name, partitions }) => ({
+      name,
+      partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, ...listed })),
+    })),
+  }))
+  addPeer(controller, [fetches, offsets], firstError)
 }
 
 /** Says `go` when `wide` is copied up to `end`, and waits for the batch of `other`. */
@@ -132,7 +87,12 @@ function cutting(
         },
       })
     },
-    run: otherAfter(count),
+    run: async (port, root) => {
+      const other = await otherAfter(count)(port, root)
+      const startedAt = performance.now()
+      await untilCopied(await AttackClient.connect(port), 'wide', kept)
+      return `${other}; cut ${(performance.now() - startedAt).toFixed(0)} ms later`
+    },
   }
 }
 

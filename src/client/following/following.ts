@@ -305,7 +305,7 @@ export class Following {
     return bytes
   }
 
-  /** @throws BrokerRefusedError for an error that no cut mends */
+  /** @throws BrokerRefusedError for an error that no cut repairs */
   async #cutFor(copy: PartitionCopy, answer: PartitionData): Promise<Cut> {
     const { errorCode } = answer
     if (errorCode === ERROR_CODES.NONE) {
