@@ -15,6 +15,7 @@ import { ATTACKS_BY_NUMBER } from './many.ts'
 import { ATTACKS_ON_REPLICAS } from './member/replicas.ts'
 import { ATTACKS_ON_VERIFICATION } from './member/transactions.ts'
 import { ATTACKS_BY_EVENTS } from './member/events.ts'
+import { ATTACKS_BY_LEFTOVERS } from './node/leftovers.ts'
 import { ATTACKS_BY_VALUES } from './node/values.ts'
 import { ATTACKS_BY_LEADERS } from './member/leaders.ts'
 import { ATTACKS_ON_A_MOUNT } from './read-only.ts'
@@ -52,5 +53,6 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_SCALE,
   ...ATTACKS_BY_EVENTS,
   ...ATTACKS_BY_VALUES,
+  ...ATTACKS_BY_LEFTOVERS,
   ...ATTACKS_BY_LEADERS,
 ]
