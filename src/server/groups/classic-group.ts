@@ -92,8 +92,10 @@ export class ClassicGroup {
   protocolType: string | null = null
   protocolName: string | null = null
   leader: string | null = null
-  /** The members' metadata when the generation began, until somebody asks for its topics. */
-  #subscriptions: Buffer[] | ReadonlySet<string> | undefined
+  /** The members' metadata when the generation began; undefined if it shows no topics. */
+  #subscriptions: Buffer[] | undefined
+  /** Read from those. Not held: short names take 17 times the bytes that are counted. */
+  #topics: WeakRef<ReadonlySet<string>> | undefined
   #protocolBytes = 0
   #subscriptionBytes = 0
   /** A member joined during the initial delay, which is therefore extended. */
@@ -189,8 +191,12 @@ export class ClassicGroup {
 
   /** Undefined if the members' metadata does not show it. */
   get subscribedTopics(): ReadonlySet<string> | undefined {
-    if (Array.isArray(this.#subscriptions)) this.#subscriptions = topicsIn(this.#subscriptions)
-    return this.#subscriptions
+    const known = this.#topics?.deref()
+    if (known !== undefined || this.#subscriptions === undefined) return known
+    const topics = topicsIn(this.#subscriptions)
+    if (topics === undefined) this.#subscriptions = undefined
+    else this.#topics = new WeakRef(topics)
+    return topics
   }
 
   /** @param by 1 for who comes, −1 for who leaves */
@@ -434,6 +440,7 @@ export class ClassicGroup {
     const members = isKnown ? this.members.values() : []
     const subscriptions = Array.from(members, (member) => member.metadata(this.protocolName))
     this.#subscriptions = isKnown ? subscriptions : undefined
+    this.#topics = undefined
     this.#subscriptionBytes = subscriptions.reduce((sum, { length }) => sum + length, 0)
   }
 

@@ -49,8 +49,9 @@ export class ConsumerGroup {
   #topicNames = new SubscriberCounts()
   /** By topic, then partition: who has it or is giving it back. */
   readonly #holders = new Map<string, Map<number, string>>()
-  /** Of the last member that was read. */
+  /** Of the last member that was read, while any has them: only then they are counted. */
   #lastNames: readonly string[] = []
+  #lastNamesHolders = 0
   /** How many members subscribe to each regular expression. */
   readonly #patternCounts = new Map<string, number>()
   /** Undefined if it has to be counted again. */
@@ -274,12 +275,14 @@ export class ConsumerGroup {
     const isSame =
       names.length === this.#lastNames.length &&
       names.every((name, i) => name === this.#lastNames[i])
-    if (!isSame) this.#lastNames = names
+    if (!isSame) [this.#lastNames, this.#lastNamesHolders] = [names, 0]
     return this.#lastNames
   }
 
   #countNames(before: readonly string[], after: readonly string[]): void {
     if (before === after) return
+    if (after === this.#lastNames) this.#lastNamesHolders++
+    if (before === this.#lastNames && --this.#lastNamesHolders === 0) this.#lastNames = []
     this.#topicNames.add(after, 1)
     this.#topicNames.add(before, -1)
   }
@@ -316,7 +319,6 @@ export class ConsumerGroup {
     this.#members.delete(memberId)
     if (this.#members.size === 0) {
       // An empty group may stay for a week, and counts against no limit of bytes.
-      this.#lastNames = []
       this.#topicNames = new SubscriberCounts()
       this.comparedRevision = undefined
     }

@@ -8,7 +8,7 @@ const PARTS = 64
  * many, by the names' hashes.
  */
 export class SubscriberCounts {
-  readonly #parts: Map<string, number>[] = []
+  readonly #parts: (Map<string, number> | undefined)[] = []
   #size = 0
 
   /** The number of names. */
@@ -29,6 +29,7 @@ export class SubscriberCounts {
       const count = before + by
       if (count > 0) part.set(name, count)
       else part.delete(name)
+      if (part.size === 0) this.#parts[partOf(name)] = undefined
       this.#size += Number(count > 0) - Number(before > 0)
     }
   }

@@ -1,0 +1,56 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
+import { expect, it } from 'vitest'
+import { ProtocolWriter } from '../../src/protocol/writer.ts'
+import { ClassicGroup } from '../../src/server/groups/classic-group.ts'
+import { ConsumerGroup } from '../../src/server/groups/consumer/group.ts'
+import { newMember } from '../../src/server/groups/consumer/member.ts'
+import { memberRecord, memberTombstones } from '../../src/server/groups/consumer/records.ts'
+import { GroupMember } from '../../src/server/groups/member.ts'
+import { ManualClock } from '../support/manual-clock.ts'
+
+setFlagsFromString('--expose-gc')
+const gc = runInNewContext('gc') as () => void
+
+const weakly = (get: () => object | undefined): WeakRef<object> =>
+  new WeakRef(get() ?? expect.fail('nothing'))
+
+async function isKept(weak: WeakRef<object>): Promise<boolean> {
+  await nextTurn()
+  gc()
+  return weak.deref() !== undefined
+}
+
+it('a consumer group shares a list of topics until its last subscriber leaves', async () => {
+  const group = new ConsumerGroup('g')
+  const join = (id: string, ...topicNames: string[]): unknown =>
+    group.replay(memberRecord('g', { ...newMember(id), topicNames }))
+  const leave = (id: string): unknown => memberTombstones('g', id).map((each) => group.replay(each))
+  join('stays')
+  for (const id of ['a', 'b']) join(id, 'orders')
+  const names = weakly(() => group.members.get('a')?.topicNames)
+  leave('a')
+  join('c', 'orders')
+  leave('b')
+  expect(await isKept(names)).toBe(true)
+  leave('c')
+  await expect.poll(() => isKept(names), { timeout: 20_000 }).toBe(false)
+  expect(group.members.size).toBe(1)
+})
+
+it('a classic group lets the topics go that it has read, and reads them again', async () => {
+  const clock = new ManualClock()
+  const group = new ClassicGroup('g', clock)
+  const metadata = new ProtocolWriter().int16(0).int32(1).string('orders').int32(-1).view()
+  const identity = { memberId: 'a', groupInstanceId: null, clientId: '', clientHost: '' }
+  const said = { protocolType: 'consumer', protocols: [{ name: 'range', metadata }] }
+  group.add(
+    new GroupMember(identity, { ...said, clock, rebalanceTimeoutMs: 1, sessionTimeoutMs: 1 }),
+  )
+  group.transitionTo('PreparingRebalance')
+  group.beginGeneration()
+  const topics = weakly(() => group.subscribedTopics)
+  await expect.poll(() => isKept(topics), { timeout: 20_000 }).toBe(false)
+  expect(group.subscribedTopics).toEqual(new Set(['orders']))
+})
