@@ -119,11 +119,15 @@ export class Cleaner {
     return { endOffset, segmentsBefore: before.length, segmentsAfter, bytesBefore, bytesAfter }
   }
 
-  /** Adds the aborted transactions that begin below `upperBound`, from the segment of `startOffset` on. There may be millions. */
+  /**
+   * Adds the aborted transactions that begin below `upperBound`, from the segment of `startOffset` on. There may be millions.
+   * @param firstMarker those that end below it are left out
+   */
   *#addAborted(
     transactions: CleanedTransactions,
     startOffset: bigint,
     upperBound: bigint,
+    firstMarker = this.#logStartOffset,
   ): Steps<void> {
     const { segments } = this.#local
     let count = 0
@@ -133,8 +137,7 @@ export class Cleaner {
       segment = segments.higher(segment.baseOffset)
     ) {
       for (const txn of segment.txnIndex.checkedTxns()) {
-        if (txn.lastOffset >= this.#logStartOffset && txn.firstOffset < upperBound)
-          transactions.add(txn)
+        if (txn.lastOffset >= firstMarker && txn.firstOffset < upperBound) transactions.add(txn)
         if (txn.lastStableOffset >= upperBound) return
         if (++count % RECORDS_A_STEP === 0) yield
       }
@@ -147,7 +150,9 @@ export class Cleaner {
     const { firstDirtyOffset, firstUncleanableOffset } = this.#params
     const dirty = this.#local.segments.range(firstDirtyOffset, firstUncleanableOffset)
     const transactions = new CleanedTransactions()
-    yield* this.#addAborted(transactions, firstDirtyOffset, firstUncleanableOffset)
+    // Kafka also takes the aborts whose markers it does not read. Their producers' later batches then count as aborted, and replace nothing.
+    const firstMarker = firstDirtyOffset > this.#logStartOffset ? firstDirtyOffset : undefined
+    yield* this.#addAborted(transactions, firstDirtyOffset, firstUncleanableOffset, firstMarker)
     for (const [index, segment] of dirty.entries()) {
       const next = dirty[index + 1]?.baseOffset ?? firstUncleanableOffset
       yield
