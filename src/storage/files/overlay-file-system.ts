@@ -98,13 +98,24 @@ export class OverlayFileSystem implements FileSystem {
     const sizeBefore = before?.size
     const sizeAfter = node?.size
     const inPlace = this.#originals.get(path)?.isModified === true
-    if (sizeBefore === undefined || node === undefined) {
+    if (sizeBefore === undefined || node === undefined || !this.#canRead(path, node)) {
       return { path, sizeBefore, sizeAfter, keptBytes: 0, inPlace }
     }
     if (node.source === path && !node.isModified) return undefined
     const keptBytes = this.#samePrefix(path, node, Math.min(sizeBefore, node.size))
     if (keptBytes === sizeBefore && sizeBefore === node.size) return undefined
     return { path, sizeBefore, sizeAfter, keptBytes, inPlace }
+  }
+
+  /** A file that was replaced unread may be a link, a FIFO, or somebody else's. */
+  #canRead(path: string, { source }: Node): boolean {
+    try {
+      if (source !== path) this.#below.open(path, 'read').close()
+      return true
+    } catch (error) {
+      if (error instanceof StorageIoError) return false
+      throw error
+    }
   }
 
   /** How many of the first `length` bytes are the same below and here. */

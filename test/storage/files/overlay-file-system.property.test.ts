@@ -1,4 +1,5 @@
 import fc from 'fast-check'
+import { execFileSync } from 'node:child_process'
 import { cpSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
@@ -158,3 +159,15 @@ it('preallocates without space, and refuses to write to a file opened for readin
   expect(readFileSync(path, 'utf8')).toBe('abc')
   expect(statSync(path).size).toBe(3)
 })
+
+it.each([['mkfifo'], ['ln', '-s', 'nowhere']])(
+  'keeps nothing of what %s has made and a file replaces',
+  (command, ...argv) => {
+    const path = join(temporaryFolder(), 'a')
+    execFileSync(command, [...argv, path])
+    const overlay = new OverlayFileSystem(diskFileSystem)
+    overlay.remove(path)
+    overlay.open(path, 'create').close()
+    expect(overlay.changes()).toMatchObject([{ path, keptBytes: 0, sizeAfter: 0 }])
+  },
+)
