@@ -92,8 +92,8 @@ export class DescriptorPool extends ForwardingFileSystem {
     return this.#withDescriptor(() => super.readFile(path, maxBytes))
   }
 
-  override list(dir: string): string[] {
-    return this.#withDescriptor(() => super.list(dir))
+  override list(dir: string, enough?: number): string[] {
+    return this.#withDescriptor(() => super.list(dir, enough))
   }
 
   override entries(dir: string): FolderEntries | undefined {

@@ -200,6 +200,19 @@ function kindOfEntry(entry: fs.Dirent): EntryKind {
   return entry.isDirectory() ? 'folder' : 'other'
 }
 
+function names(dir: string, enough: number | undefined): string[] {
+  if (enough === undefined) return fs.readdirSync(dir)
+  const found: string[] = []
+  const folder = fs.opendirSync(dir)
+  try {
+    for (let entry; found.length < enough && (entry = folder.readSync()) !== null;)
+      found.push(entry.name)
+  } finally {
+    folder.closeSync()
+  }
+  return found
+}
+
 function entries(dir: string): FolderEntries | undefined {
   try {
     const found = fs.readdirSync(dir, { withFileTypes: true })
@@ -300,7 +313,7 @@ export const diskFileSystem: FileSystem = {
     return readWhole(open(path, 'read'), path, maxBytes)
   },
 
-  list: (dir) => attempt('list', dir, () => fs.readdirSync(dir).sort()),
+  list: (dir, enough) => attempt('list', dir, () => names(dir, enough).sort()),
 
   entries: (dir) => attempt('list', dir, () => entries(dir)),
 

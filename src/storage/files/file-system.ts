@@ -27,8 +27,8 @@ export interface FileSystem {
   stat(path: string): FileStat | undefined
   /** The whole file; one of more than `maxBytes` is refused before anything is allocated. */
   readFile(path: string, maxBytes: number): Buffer
-  /** Names in a folder, sorted by code unit; `.` and `..` are left out. */
-  list(dir: string): string[]
+  /** Names in a folder, sorted by code unit; `.` and `..` are left out. @param enough any so many will do; there may be more */
+  list(dir: string, enough?: number): string[]
   /** The same, and what each is; undefined if that takes a call for each. */
   readonly entries?: ((dir: string) => FolderEntries | undefined) | undefined
   /** Creates a folder and its parents; an existing one is not an error. */

@@ -31,8 +31,8 @@ export class ForwardingFileSystem implements FileSystem {
     return this.below.readFile(path, maxBytes)
   }
 
-  list(dir: string): string[] {
-    return this.below.list(dir)
+  list(dir: string, enough?: number): string[] {
+    return this.below.list(dir, enough)
   }
 
   entries(dir: string): FolderEntries | undefined {

@@ -1,6 +1,8 @@
 import { join } from 'node:path'
 import type { FileSystem } from './file-system.ts'
 
+const NAMES_A_STEP = 1000
+
 /** Removes a folder with everything in it; what a symbolic link leads to stays. */
 export function removeTree(fs: FileSystem, dir: string): void {
   const steps = removeTreeInSteps(fs, dir)
@@ -9,10 +11,17 @@ export function removeTree(fs: FileSystem, dir: string): void {
 
 /** {@link removeTree} with a step for each file. Others may remove the same meanwhile. */
 export function* removeTreeInSteps(fs: FileSystem, path: string): Generator<void, void, void> {
-  if (fs.stat(path)?.isDirectory !== true) return fs.remove(path)
-  for (const name of fs.list(path)) {
-    yield
-    yield* removeTreeInSteps(fs, join(path, name))
+  let names: readonly string[] = []
+  for (let hasMore = true; hasMore;) {
+    if (fs.stat(path)?.isDirectory !== true) return fs.remove(path)
+    const before = new Set(names)
+    // A name that is not UTF-8 cannot be removed, and comes again.
+    names = fs.list(path, NAMES_A_STEP)
+    hasMore = names.length >= NAMES_A_STEP && names.some((name) => !before.has(name))
+    for (const name of names) {
+      yield
+      yield* removeTreeInSteps(fs, join(path, name))
+    }
   }
   fs.removeDirectory(path)
 }

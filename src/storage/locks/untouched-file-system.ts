@@ -92,8 +92,8 @@ export class UntouchedFileSystem extends ForwardingFileSystem {
     return stat
   }
 
-  override list(dir: string): string[] {
-    const names = this.below.list(dir)
+  override list(dir: string, enough?: number): string[] {
+    const names = this.below.list(dir, this.#isUntouched ? undefined : enough)
     if (this.#isUntouched && !this.#listed.has(dir)) this.#listed.set(dir, withoutLocks(names))
     return names
   }

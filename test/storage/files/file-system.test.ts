@@ -8,6 +8,7 @@ import { StorageIoError } from '../../../src/errors.ts'
 import { diskFileSystem as disk } from '../../../src/storage/files/disk.ts'
 import { replaceFile } from '../../../src/storage/files/file-system.ts'
 import { osErrorCode } from '../../../src/storage/files/io-errors.ts'
+import { removeTree } from '../../../src/storage/files/remove-tree.ts'
 
 let dir: string
 beforeEach(() => {
@@ -234,4 +235,14 @@ describe('whole files', () => {
     replaceFile(spied, join(dir, 'a'), Buffer.from('new'))
     expect(steps).toEqual(['write', 'sync', 'close', 'rename', 'sync folder'])
   })
+})
+
+test('a large folder is removed a thousand names at a time', () => {
+  for (let i = 0; i < 2500; i++) fs.writeFileSync(join(dir, `f${i}`), '')
+  using list = vi.spyOn(disk, 'list')
+  removeTree(disk, dir)
+  expect(list.mock.results.map(({ value }) => (value as string[]).length)).toEqual([
+    1000, 1000, 500,
+  ])
+  expect(fs.existsSync(dir)).toBe(false)
 })
