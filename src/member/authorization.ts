@@ -21,7 +21,7 @@ export async function authorizerOf(
   now: () => ClusterImage,
   link: ControllerLink,
 ): Promise<Authorizer | undefined> {
-  const name = config.get('authorizer.class.name').trim()
+  const name = config.get('authorizer.class.name')
   if (name !== '' && name !== STANDARD_AUTHORIZER) {
     throw new InvalidConfigError(`authorizer.class.name is ${name}, which kafkats does not have`, {
       hint: `it has ${STANDARD_AUTHORIZER}`,

@@ -225,8 +225,9 @@ export class BrokerConfig {
     return this.#ownDefaults
   }
 
+  /** Without blanks around it, as Kafka reads it. */
   get(name: BrokerSetting): string {
-    return this.#dynamic().get(name) ?? this.#values.get(name) ?? BROKER_DEFAULTS[name]
+    return (this.#dynamic().get(name) ?? this.#values.get(name) ?? BROKER_DEFAULTS[name]).trim()
   }
 
   /** Throws InvalidConfigError for a value that is not an integer. */
