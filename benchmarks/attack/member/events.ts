@@ -161,7 +161,7 @@ function deposed(
 }
 
 /** Each is eight days after the one before, and so begins a segment. */
-function dated(i: number): Buffer {
+export function dated(i: number): Buffer {
   const builder = new BatchBuilder()
   builder.append(BigInt(Date.now() - (2000 - i) * 8 * 86_400_000), { key: null, value: null })
   return builder.build() ?? assert.fail('no batch')

@@ -11,7 +11,7 @@ import { LIST_OFFSETS } from '../exchanges.ts'
 import { go, onGo } from '../wide.ts'
 import { placed, untilCopied } from './events.ts'
 import { soon } from './replicas.ts'
-import { addPeer, served, servedFetches } from './peer.ts'
+import { addPeer, type Served, served, servedFetches } from './peer.ts'
 
 type Data = Partial<PartitionData>
 
@@ -22,10 +22,12 @@ interface Leader {
   readonly listed?: { readonly errorCode: number; readonly offset: bigint }
   /** The error of its first answer to ApiVersions. */
   readonly firstError?: number
+  /** Sent instead of its first answer after `go`. */
+  readonly frame?: Buffer
 }
 
 /** Adds broker 3. It leads `other`, which gets a batch 300 ms after `go`. */
-function addLeader(controller: MiniController, leader: Leader): void {
+export function addLeader(controller: MiniController, leader: Leader): void {
   const { dataFrom, listed = { errorCode: 0, offset: 0n }, firstError = 0 } = leader
   const other = controller.createTopic('other', [3, 2])
   let goAt = Infinity
@@ -45,11 +47,14 @@ function addLeader(controller: MiniController, leader: Leader): void {
       partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, ...listed })),
     })),
   }))
-  addPeer(controller, [fetches, offsets], firstError)
+  const frames = [leader.frame]
+  const answer: Served['answer'] = async (start) =>
+    (goAt < Infinity ? frames.pop() : undefined) ?? (await fetches.answer(start))
+  addPeer(controller, [{ ...fetches, answer }, offsets], firstError)
 }
 
 /** Says `go` when `wide` is copied up to `end`, and waits for the batch of `other`. */
-function otherAfter(end: number): Attack['run'] {
+export function otherAfter(end: number): Attack['run'] {
   return async (port) => {
     const client = await AttackClient.connect(port)
     await untilCopied(client, 'wide', BigInt(end))
@@ -60,7 +65,7 @@ function otherAfter(end: number): Attack['run'] {
 }
 
 /** Up to 2 MB of a log with so many batches of one record. */
-function logOf(count: number, batchAt: (i: number) => Buffer, offset: bigint): Data {
+export function logOf(count: number, batchAt: (i: number) => Buffer, offset: bigint): Data {
   const records = Buffer.allocUnsafe(Number(offset) < count ? 2 ** 21 : 0)
   let size = 0
   for (let i = Number(offset); i < count; i++) {
@@ -96,7 +101,7 @@ function cutting(
   }
 }
 
-function ofProducer(id: number, bytes = 0, isTransactional = false): Buffer {
+export function ofProducer(id: number, bytes = 0, isTransactional = false): Buffer {
   const builder = new BatchBuilder({
     producerId: BigInt(id),
     producerEpoch: 0,
