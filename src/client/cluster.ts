@@ -6,6 +6,7 @@ import { ZERO_UUID } from '../bytes/uuid.ts'
 import { askOn, commonVersion, type ServedVersions } from './asking.ts'
 import { CLIENT_ID, libraryOptions, type Credentials } from './credentials.ts'
 import { METADATA, type Exchange } from './exchanges.ts'
+import { guardSocket } from './guarded-socket.ts'
 import { refusal } from './refusal.ts'
 import { isClosedAtOnce, unreachable } from './unreachable.ts'
 
@@ -167,7 +168,10 @@ export class Cluster {
     } catch (error) {
       throw unreachable(this.bootstrap, error)
     }
-    if (connection !== undefined) return connection
+    if (connection !== undefined) {
+      guardSocket(connection.socket)
+      return connection
+    }
     throw refusal('LEADER_NOT_AVAILABLE', `broker ${node} of ${this.bootstrap} is not known`)
   }
 

@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type * as Library from '@platformatic/kafka'
 import type { Connection } from '@platformatic/kafka'
@@ -7,6 +8,7 @@ import { API_VERSIONS_RESPONSE } from '../protocol/messages/api-versions-respons
 import { askOn, commonVersion, type Pause, type ServedVersions } from './asking.ts'
 import { CLIENT_ID, libraryOptions, type Credentials } from './credentials.ts'
 import type { Exchange } from './exchanges.ts'
+import { guardSocket } from './guarded-socket.ts'
 import { refusal } from './refusal.ts'
 import { unreachable } from './unreachable.ts'
 
@@ -64,7 +66,9 @@ export class NodeConnection {
     connection.on('error', () => undefined)
     const node = new NodeConnection(address, library, connection)
     try {
-      await connection.connect(host, port)
+      const connected = connection.connect(host, port)
+      guardSocket(connection.socket)
+      await connected
       const software = { clientSoftwareName: CLIENT_ID, clientSoftwareVersion: '1' }
       const { errorCode, apiKeys } = await askOn(
         library,
@@ -126,6 +130,10 @@ export class NodeConnection {
   }
 
   async close(): Promise<void> {
-    await Promise.resolve(this.#connection.close()).catch(() => undefined)
+    const closed = Promise.resolve(this.#connection.close()).catch(() => undefined)
+    // The library would wait until the node has read everything. There is no socket if the address was invalid.
+    const socket = this.#connection.socket as Socket | undefined
+    socket?.destroy()
+    await closed
   }
 }

@@ -1,7 +1,9 @@
+import { once } from 'node:events'
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { expect, test } from 'vitest'
-import { NodeConnection } from '../../src/client/node-connection.ts'
-import { BrokerUnreachableError } from '../../src/errors.ts'
+import { expect, onTestFinished, test } from 'vitest'
+import { type Address, NodeConnection } from '../../src/client/node-connection.ts'
+import { BrokerUnreachableError, KafkatsError } from '../../src/errors.ts'
 import { ENVELOPE } from '../../src/member/exchanges.ts'
 import { API_VERSIONS_REQUEST } from '../../src/protocol/messages/api-versions-request.ts'
 import { API_VERSIONS_RESPONSE } from '../../src/protocol/messages/api-versions-response.ts'
@@ -46,3 +48,47 @@ test('decodes an answer after the pause of who asked', async () => {
   await node.close()
   expect(happened).toEqual(['paused', 'decoded'])
 })
+
+async function listening(onSocket: (socket: Socket) => void): Promise<Address> {
+  const sockets: Socket[] = []
+  const server = createServer((socket) => {
+    sockets.push(socket.on('error', () => undefined))
+    onSocket(socket)
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => {
+    for (const socket of sockets) socket.destroy()
+    server.close()
+  })
+  return { host: '127.0.0.1', port: (server.address() as AddressInfo).port }
+}
+
+test.each([
+  '0000000100',
+  '00000003000000',
+  '0000000000',
+  'fffffffc00',
+  '0000000400000001',
+  '0000000400000009',
+])('the answer %s ends the connection and nothing else', async (hex) => {
+  const address = await listening((socket) => socket.once('data', () => socket.end(hex, 'hex')))
+  await expect(NodeConnection.open(address, {}, 600_000)).rejects.toThrow(KafkatsError)
+})
+
+test('closes although the node reads no more', async () => {
+  const { host, port } = (await MiniController.start()).address
+  let freeze = (): unknown => undefined
+  const address = await listening((socket) => {
+    const next = connect(port, host).on('error', () => undefined)
+    socket.pipe(next).pipe(socket)
+    freeze = () => socket.unpipe(next).pause()
+  })
+  const node = await NodeConnection.open(address, {}, 600_000)
+  freeze()
+  const bytes = Buffer.alloc(10_000_000)
+  const request = { requestData: bytes, requestPrincipal: bytes, clientHostAddress: bytes }
+  const failure = node.ask(ENVELOPE, request).catch((error: unknown) => error)
+  await nextTurn()
+  await node.close()
+  expect(await failure).toBeInstanceOf(BrokerUnreachableError)
+}, 30_000)
