@@ -20,3 +20,14 @@ it('other threads sync a full segment before the copy begins the next', async ()
   expect([waits, log.segments.length]).toEqual([[false, false, true], 2])
   expect(syncs.onLoop.filter((name) => name.endsWith('.log'))).toEqual([])
 })
+
+it('refuses a batch after which no fetch could name an offset', () => {
+  const { log } = heldLog()
+  const copy = new PartitionCopy({ topic: 'orders', partition: 0, topicId: '', log })
+  copy.leaderEpoch = 0
+  const records = batch(0)
+  records.writeBigInt64BE(2n ** 63n - 1n)
+  const answer = { partitionIndex: 0, errorCode: 0, highWatermark: 0n, records }
+  expect(() => copy.take(answer)).toThrow('leaves none for the log end')
+  expect(log.logEndOffset).toBe(0n)
+})

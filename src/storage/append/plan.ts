@@ -1,3 +1,4 @@
+import { MAX_INT64 } from '../../bytes/limits.ts'
 import { UnexpectedAppendOffsetError } from '../../errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { CompressionType } from '../../records/compression.ts'
@@ -129,6 +130,12 @@ export function planFollowerAppend(
   })
   const { validBytes, firstOffset, lastOffset } = analyzed
   if (validBytes === 0) return undefined
+  if (lastOffset >= MAX_INT64) {
+    throw new UnexpectedAppendOffsetError(
+      `a batch ends at offset ${lastOffset}, which leaves none for the log end`,
+      { offset: lastOffset },
+    )
+  }
   const first = firstOffset ?? analyzed.lastOffsetOfFirstBatch
   if (first < logEndOffset) {
     throw new UnexpectedAppendOffsetError(
