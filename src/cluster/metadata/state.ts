@@ -225,7 +225,8 @@ export class MetadataState {
     value: string | null,
   ): void {
     let own = configs.get(resource)
-    if (own === undefined || !this.#unpublished.has(own)) {
+    // Those of brokers may be very many, so each image makes its own copy in steps.
+    if (own === undefined || (configs !== this.brokerConfigs && !this.#unpublished.has(own))) {
       own = new Map(own)
       this.#unpublished.add(own)
     }
@@ -300,8 +301,8 @@ export class MetadataState {
       yield
     }
     this.#unpublished = new WeakSet()
-    const clusterConfigs = this.brokerConfigs.get('') ?? new Map<string, string>()
-    const nodeConfigs = this.brokerConfigs.get(String(nodeId)) ?? new Map<string, string>()
+    const clusterConfigs = yield* merged(this.brokerConfigs.get(''))
+    const nodeConfigs = yield* merged(this.brokerConfigs.get(String(nodeId)))
     return {
       clusterId,
       nodeId,
@@ -339,11 +340,13 @@ export function effectiveBrokerConfigs(
 }
 
 /** A copy in which later maps win. A cluster's may have any size. */
-function* merged<Value>(...maps: readonly ReadonlyMap<string, Value>[]): Steps<Map<string, Value>> {
+function* merged<Value>(
+  ...maps: readonly (ReadonlyMap<string, Value> | undefined)[]
+): Steps<Map<string, Value>> {
   const all = new Map<string, Value>()
   let count = 0
   for (const map of maps) {
-    for (const [key, value] of map) {
+    for (const [key, value] of map ?? []) {
       all.set(key, value)
       if (++count % ENTRIES_A_STEP === 0) yield
     }

@@ -235,8 +235,10 @@ it('an image takes many settings in steps, and later records leave it as it is',
     value: { resourceType: 4, resourceName: '', name, value: '1' },
   })
   const state = stateAfter(...Array.from({ length: 5000 }, (_, i) => set(`x${i}`)))
-  expect([...state.imageInSteps('', 1)]).toHaveLength(5)
+  expect([...state.imageInSteps('', 1)]).toHaveLength(10)
   const { clusterConfigs, brokerConfigs } = state.image('', 1)
+  const own = state.brokerConfigs.get('')
   state.replay(set('later'))
+  expect(own?.size).toBe(5001)
   expect([clusterConfigs.size, brokerConfigs.size]).toEqual([5000, 5000])
 })
