@@ -46,16 +46,12 @@ export class TopicPartition {
   readonly #cluster: Brokers
   readonly topic: string
   readonly partition: number
-  readonly #attempts: number
   #leader: number
 
-  /** @param attempts of a request whose broker does not lead; 1 asks that leader only */
   constructor(
     cluster: Brokers,
     place: { readonly topic: string; readonly partition: number; readonly leader: number },
-    attempts = ATTEMPTS,
   ) {
-    this.#attempts = attempts
     this.#cluster = cluster
     this.topic = place.topic
     this.partition = place.partition
@@ -185,7 +181,7 @@ export class TopicPartition {
       const answer = this.#leader < 0 ? undefined : await ask(this.#leader)
       if (answer?.errorCode === ERROR_CODES.NONE) return answer
       const code = answer?.errorCode ?? ERROR_CODES.LEADER_NOT_AVAILABLE
-      if (attempt === this.#attempts || !MOVED.includes(errorName(code))) {
+      if (attempt === ATTEMPTS || !MOVED.includes(errorName(code))) {
         throw this.#refused(code, what, answer)
       }
       await sleep(BETWEEN_MS)

@@ -114,9 +114,11 @@ test.each([
   expect(ask).toHaveBeenCalledOnce()
 })
 
-/** Follows two partitions with a record each. The leader gives partition 0 this answer once. */
+const DIVERGING = { divergingEpoch: { epoch: 0, endOffset: 0n } }
+
+/** Follows two partitions with a record each. The leader gives them these answers once. */
 function refused(
-  answer: object,
+  answers: readonly object[],
   prepareCut?: () => Promise<void>,
 ): { following: Following; log: Log | undefined; asked: string[] } {
   const topicId = randomUuid()
@@ -125,13 +127,23 @@ function refused(
     await nextTurn()
     if (exchange === LIST_OFFSETS) {
       asked.push('range')
-      return { topics: [{ partitions: [{ errorCode: ERROR_CODES.NOT_LEADER_OR_FOLLOWER }] }] }
+      return {
+        topics: [
+          {
+            name: 'orders',
+            partitions: [
+              { partitionIndex: 0, errorCode: ERROR_CODES.NOT_LEADER_OR_FOLLOWER },
+              { partitionIndex: 1, errorCode: 0, offset: 7n },
+            ],
+          },
+        ],
+      }
     }
     const wanted = topics[0]?.partitions ?? []
     asked.push(wanted.map(({ partition, fetchOffset }) => `${partition}@${fetchOffset}`).join())
     const partitions = wanted.map(({ partition: partitionIndex }) => ({
       ...{ partitionIndex, errorCode: 0, highWatermark: 0n, records: null },
-      ...(partitionIndex === 0 && asked.length === 1 && answer),
+      ...(asked.length === 1 && answers[partitionIndex]),
     }))
     return { responses: [{ topicId, partitions }] }
   })
@@ -161,10 +173,7 @@ function refused(
 test.each([false, true])('others are copied during a long cut (removed: %s)', async (isRemoved) => {
   let end = (): void => undefined
   const prepared = new Promise<void>((done) => (end = done))
-  const { following, log, asked } = refused(
-    { divergingEpoch: { epoch: 0, endOffset: 0n } },
-    () => prepared,
-  )
+  const { following, log, asked } = refused([DIVERGING], () => prepared)
   try {
     await expect
       .poll(() => asked.slice(0, 3), { timeout: 20_000 })
@@ -178,8 +187,20 @@ test.each([false, true])('others are copied during a long cut (removed: %s)', as
   expect(log?.logEndOffset).toBe(isRemoved ? 1n : 0n)
 })
 
-test('a leader that has lost a partition is asked once for its range', async () => {
-  const { asked } = refused({ errorCode: ERROR_CODES.OFFSET_OUT_OF_RANGE })
-  await vi.waitUntil(() => asked.length > 2, 60_000)
-  expect(asked.filter((each) => each === 'range')).toHaveLength(1)
+test('a short cut passes a long one', async () => {
+  let end = (): void => undefined
+  const long = [new Promise<void>((done) => (end = done))]
+  const { asked } = refused([DIVERGING, DIVERGING], () => long.pop() ?? Promise.resolve())
+  try {
+    await expect.poll(() => asked[1], { timeout: 20_000 }).toBe('1@0')
+  } finally {
+    end()
+  }
+})
+
+test('a leader is asked for all ranges together, and not again for one that it refuses', async () => {
+  const lost = { errorCode: ERROR_CODES.OFFSET_OUT_OF_RANGE }
+  const { asked } = refused([lost, lost])
+  await expect.poll(() => asked.at(-1), { timeout: 20_000 }).toBe('0@1,1@7')
+  expect(asked.filter((each) => each === 'range')).toHaveLength(2)
 })

@@ -1,6 +1,5 @@
 import { expect, test, vi } from 'vitest'
 import { PartitionCopy } from '../../src/client/following/partition-copy.ts'
-import { EARLIEST, TopicPartition } from '../../src/client/topic-partition.ts'
 import { MetadataState } from '../../src/cluster/metadata/state.ts'
 import { ERROR_CODES } from '../../src/error-codes.ts'
 import { BrokerUnreachableError } from '../../src/errors.ts'
@@ -448,8 +447,6 @@ test.each([
     using ask = vi.spyOn(LeaderLinks.prototype, 'ask')
     using scanner = vi.spyOn(LogSegment.prototype, 'scanner')
     using cut = vi.spyOn(LogSegment.prototype, 'truncateTo')
-    using offsetFor = vi.spyOn(TopicPartition.prototype, 'offsetFor')
-    offsetFor.mockImplementation((time) => Promise.resolve(time === EARLIEST ? 0n : 2990n))
     for (const data of [{ records: Buffer.concat(batches) }, { records: null, ...refused }]) {
       ask.mockImplementationOnce((_leader, _exchange, request) => {
         if (data.records === null) append.mockImplementation(counting)
@@ -458,8 +455,10 @@ test.each([
         return Promise.resolve({ responses: [{ topicId, partitions }] })
       })
     }
+    const offsets = 'errorCode' in refused ? [0n, 2990n] : []
+    for (const offset of offsets) ask.mockResolvedValueOnce(listed(offset))
     controller.createTopic('orders', [3, NODE])
-    await vi.waitUntil(() => ask.mock.calls.length > 2, 60_000)
+    await vi.waitUntil(() => ask.mock.calls.length > 2 + offsets.length, 60_000)
     const { log } = broker.logs.logs.get('orders-0') ?? expect.fail('no log')
     expect(log.logEndOffset).toBe(2990n)
     // As a leader it would know the last five batches when they are sent again.
@@ -490,9 +489,7 @@ test.each([
   const work = meter()
   using ask = vi.spyOn(LeaderLinks.prototype, 'ask')
   using remove = vi.spyOn(LogSegment.prototype, 'deleteFiles')
-  using offsetFor = vi.spyOn(TopicPartition.prototype, 'offsetFor')
   remove.mockImplementation(() => work.count())
-  offsetFor.mockResolvedValue(end)
   for (const data of [{ records: Buffer.concat(batches) }, { records: null, ...refused }]) {
     ask.mockImplementationOnce((_leader, _exchange, request) => {
       const topicId = (request as FetchRequest).topics[0]?.topicId
@@ -500,8 +497,10 @@ test.each([
       return Promise.resolve({ responses: [{ topicId, partitions }] })
     })
   }
+  const offsets = 'errorCode' in refused ? [end, end] : []
+  for (const offset of offsets) ask.mockResolvedValueOnce(listed(offset))
   controller.createTopic('orders', [3, NODE])
-  await vi.waitUntil(() => ask.mock.calls.length > 2, 60_000)
+  await vi.waitUntil(() => ask.mock.calls.length > 2 + offsets.length, 60_000)
   expect(broker.logs.logs.get('orders-0')?.log.logEndOffset).toBe(end)
   expect(work.mostInATurn).toBeGreaterThan(0)
   expect(work.mostInATurn).toBeLessThanOrEqual(9)
@@ -532,3 +531,8 @@ test('joins the parts of a snapshot of the metadata in turns', async () => {
   expect(work.mostInATurn).toBeGreaterThan(0)
   expect(work.mostInATurn).toBeLessThan(5)
 })
+
+/** An answer to ListOffsets. */
+function listed(offset: bigint): object {
+  return { topics: [{ name: 'orders', partitions: [{ partitionIndex: 0, errorCode: 0, offset }] }] }
+}

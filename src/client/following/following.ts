@@ -1,7 +1,6 @@
 import type { Pause } from '../asking.ts'
 import type { Brokers } from '../cluster.ts'
 import { refusal } from '../refusal.ts'
-import { EARLIEST, LATEST, TopicPartition } from '../topic-partition.ts'
 import { ERROR_CODES, errorName, type ErrorName } from '../../error-codes.ts'
 import {
   BrokerRefusedError,
@@ -12,6 +11,8 @@ import {
 import type { PartitionData } from '../../protocol/messages/fetch-response.ts'
 import { batchesIn } from '../../records/batches.ts'
 import { Bell } from './bell.ts'
+import { CutQueue, SHORT_CUT_MS } from './cut-queue.ts'
+import { leaderRanges, type RangeOf } from './leader-ranges.ts'
 import { divergingEpochOf, type PartitionCopy } from './partition-copy.ts'
 import { type CopyEnd, fetchFollowing, type ReplicaIdentity } from './replica-fetch.ts'
 
@@ -20,8 +21,6 @@ const PARTITION_MAX_BYTES = 2 * 1024 * 1024
 /** A partition's answer may have 30,000. */
 const BATCHES_AT_ONCE = 200
 const WAIT_MS = 500
-/** A cut that ends so soon is waited for: its partition would miss a request, which may take {@link WAIT_MS}. */
-const SHORT_CUT_MS = 50
 const FIRST_RETRY_MS = 250
 const LAST_RETRY_MS = 5000
 
@@ -89,8 +88,7 @@ export class Following {
   /** Brokers that are being asked. */
   readonly #asked = new Map<number, Promise<void>>()
   readonly #bell = new Bell()
-  /** The last of the cuts, which run one at a time beside the requests; undefined if none does. */
-  #lastCut: Promise<void> | undefined
+  readonly #cuts = new CutQueue()
   /** When the rate allows the next request. */
   #freeAt = 0
   #isStopped = false
@@ -161,7 +159,7 @@ export class Following {
     this.#bell.ring()
     await this.#options.cluster.close()
     await Promise.all(this.#asked.values())
-    await this.#lastCut
+    await this.#cuts.ended()
     if (this.#failures.length > 0) throw this.#failures[0]
   }
 
@@ -224,8 +222,15 @@ export class Following {
       partitionMaxBytes: Math.min(PARTITION_MAX_BYTES, maxBytes),
     }
     let answers: readonly (PartitionData | undefined)[]
+    let rangeOf: RangeOf
     try {
       answers = await fetchFollowing(cluster, leader, ends, limits, replica)
+      const lost = due.filter((_, i) => answers[i]?.errorCode === ERROR_CODES.OFFSET_OUT_OF_RANGE)
+      rangeOf = await leaderRanges(
+        cluster,
+        leader,
+        lost.map(({ copy }) => copy),
+      )
     } catch (error) {
       // A copy of a cluster ends with one that is too old. A replica has other leaders.
       const isTooOld = isOfFetch(error) && error.kafkaError === 'UNSUPPORTED_VERSION'
@@ -239,8 +244,11 @@ export class Following {
       const answer = answers[index]
       const end = ends[index]
       if (answer === undefined || end === undefined) continue
-      bytes += await this.#takeInPieces(followed, answer, end)
+      const cut = cutFor(followed.copy, answer, rangeOf)
+      if (cut === undefined) bytes += await this.#takeInPieces(followed, answer, end)
+      else this.#cutAside(followed, end, cut)
     }
+    // Otherwise their partitions would miss the next request, which may wait for records.
     if (due.some(({ isCutting }) => isCutting)) await this.#bell.wait(SHORT_CUT_MS)
     return bytes
   }
@@ -276,9 +284,8 @@ export class Following {
     const isWanted = (): boolean => !this.#isStopped && this.#isAt(followed, before)
     let bytes: number
     try {
-      if (answer.errorCode !== ERROR_CODES.NONE || divergingEpochOf(answer) !== undefined) {
-        this.#cutAside(followed, before, await this.#cutFor(copy, { ...answer, records: null }))
-        return 0
+      if (answer.errorCode !== ERROR_CODES.NONE) {
+        throw refusal(errorName(answer.errorCode), `the leader returns no records of ${name}`)
       }
       const prepared = copy.prepare(answer, isWanted)
       if (prepared !== undefined) await prepared
@@ -305,41 +312,20 @@ export class Following {
     return bytes
   }
 
-  /** @throws BrokerRefusedError for an error that no cut repairs */
-  async #cutFor(copy: PartitionCopy, answer: PartitionData): Promise<Cut> {
-    const { errorCode } = answer
-    if (errorCode === ERROR_CODES.NONE) {
-      return {
-        prepare: (isWanted) => copy.prepare(answer, isWanted),
-        finish: () => copy.take(answer),
-      }
-    }
-    if (errorCode !== ERROR_CODES.OFFSET_OUT_OF_RANGE) {
-      throw refusal(errorName(errorCode), `the leader returns no records of ${copy.name}`)
-    }
-    const range = await this.#rangeOf(copy)
-    return {
-      prepare: (isWanted) => copy.prepareOutOfRange(range, isWanted),
-      finish: () => copy.outOfRange(range),
-    }
-  }
-
   /** A cut may read gigabytes. The other partitions are copied meanwhile. */
   #cutAside(followed: Followed, asked: CopyEnd, cut: Cut): void {
+    if (followed.isCutting) return
     followed.isCutting = true
-    const last = Promise.resolve(this.#lastCut)
-      .then(() => this.#cut(followed, asked, cut))
-      .catch((error: unknown) => {
+    this.#cuts.add(async () => {
+      try {
+        await this.#cut(followed, asked, cut)
+      } catch (error) {
         if (isOfFetch(error)) this.#failed(followed, error)
         else this.#giveUp(error)
-      })
-      .finally(() => {
-        followed.isCutting = false
-        if (this.#lastCut !== last) return
-        this.#lastCut = undefined
-        this.#bell.ring()
-      })
-    this.#lastCut = last
+      }
+      followed.isCutting = false
+      if (this.#cuts.size === 1) this.#bell.ring()
+    })
   }
 
   async #cut(followed: Followed, asked: CopyEnd, cut: Cut): Promise<void> {
@@ -357,14 +343,6 @@ export class Following {
       const at = `offset ${fetchOffset} of leader epoch ${lastFetchedEpoch}`
       throw refusal('OFFSET_OUT_OF_RANGE', `the leader of ${copy.name} has no ${at}`)
     }
-  }
-
-  async #rangeOf(copy: PartitionCopy): Promise<{ logStartOffset: bigint; highWatermark: bigint }> {
-    const { topic, partition, leader } = copy
-    // The other partitions wait meanwhile, and another leader's range says nothing about this answer.
-    const from = new TopicPartition(this.#options.cluster, { topic, partition, leader }, 1)
-    const logStartOffset = (await from.offsetFor(EARLIEST)) ?? 0n
-    return { logStartOffset, highWatermark: (await from.offsetFor(LATEST)) ?? logStartOffset }
   }
 
   #failed(followed: Followed, problem: KafkatsError): void {
@@ -393,6 +371,21 @@ export class Following {
       await this.#bell.wait(this.#freeAt - performance.now())
     }
   }
+}
+
+/** Undefined if the answer asks for none. */
+function cutFor(copy: PartitionCopy, answer: PartitionData, rangeOf: RangeOf): Cut | undefined {
+  if (answer.errorCode === ERROR_CODES.OFFSET_OUT_OF_RANGE) {
+    return {
+      prepare: (isWanted) => copy.prepareOutOfRange(rangeOf(copy), isWanted),
+      finish: () => copy.outOfRange(rangeOf(copy)),
+    }
+  }
+  if (answer.errorCode !== ERROR_CODES.NONE || divergingEpochOf(answer) === undefined)
+    return undefined
+  // Even empty records keep the whole response in memory.
+  const data = { ...answer, records: null }
+  return { prepare: (isWanted) => copy.prepare(data, isWanted), finish: () => copy.take(data) }
 }
 
 /** The answer that a leader would have given to a fetch of few batches, after those that are taken; undefined if none is left. */

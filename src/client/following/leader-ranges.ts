@@ -1,0 +1,56 @@
+import { ERROR_CODES, errorName } from '../../error-codes.ts'
+import type { ListOffsetsPartition } from '../../protocol/messages/list-offsets-request.ts'
+import type { ListOffsetsPartitionResponse } from '../../protocol/messages/list-offsets-response.ts'
+import type { Brokers } from '../cluster.ts'
+import { LIST_OFFSETS } from '../exchanges.ts'
+import { refusal } from '../refusal.ts'
+import { EARLIEST, LATEST } from '../topic-partition.ts'
+import type { LeaderRange, PartitionCopy } from './partition-copy.ts'
+
+/** @throws BrokerRefusedError if the leader has given none for this partition */
+export type RangeOf = (copy: PartitionCopy) => LeaderRange
+
+/** Asks a leader where its logs begin and end: in two requests, however many they are, and in none for none. */
+export async function leaderRanges(
+  cluster: Brokers,
+  leader: number,
+  copies: readonly PartitionCopy[],
+): Promise<RangeOf> {
+  const list = async (timestamp: bigint): Promise<(copy: PartitionCopy) => bigint> => {
+    const found =
+      copies.length === 0 ? undefined : await listOffsets(cluster, leader, copies, timestamp)
+    return ({ name }) => {
+      const { errorCode = ERROR_CODES.NONE, offset = -1n } = found?.get(name) ?? {}
+      if (errorCode === ERROR_CODES.NONE && offset >= 0n) return offset
+      const error = errorCode === ERROR_CODES.NONE ? 'OFFSET_NOT_AVAILABLE' : errorName(errorCode)
+      throw refusal(error, `the leader returns no offset of ${name}`)
+    }
+  }
+  const startOf = await list(EARLIEST)
+  const endOf = await list(LATEST)
+  return (copy) => ({ logStartOffset: startOf(copy), highWatermark: endOf(copy) })
+}
+
+/** @returns by `topic-partition` */
+async function listOffsets(
+  cluster: Brokers,
+  leader: number,
+  copies: readonly PartitionCopy[],
+  timestamp: bigint,
+): Promise<ReadonlyMap<string, ListOffsetsPartitionResponse>> {
+  const byTopic = new Map<string, ListOffsetsPartition[]>()
+  for (const { topic, partition, leaderEpoch } of copies) {
+    const partitions = byTopic.get(topic) ?? []
+    partitions.push({ partitionIndex: partition, currentLeaderEpoch: leaderEpoch, timestamp })
+    byTopic.set(topic, partitions)
+  }
+  const { topics } = await cluster.ask(leader, LIST_OFFSETS, {
+    ...{ replicaId: -1, isolationLevel: 0, timeoutMs: 0 },
+    topics: Array.from(byTopic, ([name, partitions]) => ({ name, partitions })),
+  })
+  return new Map(
+    topics.flatMap(({ name, partitions }) =>
+      partitions.map((each) => [`${name}-${each.partitionIndex}`, each] as const),
+    ),
+  )
+}
