@@ -12,9 +12,9 @@ export interface TruncationStride {
 
 export const STRIDE: TruncationStride = { segmentCount: 8, bytes: 64 * 1024 * 1024 }
 
-/** Where a truncation to `offset` pauses, from the end on: beginnings of segments or batches above it and the log start. */
+/** Where a truncation to `offset` pauses, from the end on: beginnings of segments or batches above it. */
 export function truncationStops(
-  { local: { segments }, logStartOffset }: LogState,
+  { local: { segments } }: LogState,
   offset: bigint,
   { segmentCount, bytes }: TruncationStride,
 ): readonly bigint[] {
@@ -22,7 +22,7 @@ export function truncationStops(
   const doomed = segments.baseOffsets.filter((base) => base > offset)
   return (kept === undefined ? [] : [...stopsInside(kept, offset, bytes)])
     .concat(doomed.filter((_, i) => i > 0 && i % segmentCount === 0))
-    .filter((stop) => stop > offset && stop > logStartOffset)
+    .filter((stop) => stop > offset)
     .reverse()
 }
 

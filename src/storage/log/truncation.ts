@@ -45,6 +45,13 @@ export function* approachTruncation(
   const goesOn = (): boolean => isWanted() && state.isOpen && state.logEndOffset === end
   if (offset >= end || !goesOn()) return
   const largest = local.segments.floor(offset)?.timestampLostBy(offset)
+  // Each cut removes these. Their segments stay until retention looks.
+  for (const snapshot of state.producerState.snapshotOffsets) {
+    if (snapshot >= state.logStartOffset) break
+    state.writing(() => state.producerState.removeSnapshotOf(snapshot))
+    yield
+    if (!goesOn()) return
+  }
   for (const stop of truncationStops(state, offset, stride)) {
     const segment = local.segments.floor(stop)
     // A cut syncs what stays of its file. A failure ends the log.
@@ -64,7 +71,8 @@ function stopAt(state: LogState, offset: bigint): void {
   const { local } = state
   const found = takePreparation(state, offset)
   const hadNone = hasNoProducers(state)
-  if (found?.largest === undefined || (!hadNone && found.producers === undefined)) return
+  const replays = !hadNone && offset > state.logStartOffset
+  if (found?.largest === undefined || (replays && found.producers === undefined)) return
   cut(state, offset, found.producers, () =>
     local.segments.get(offset) === undefined
       ? local.truncateTo(offset, found.largest)

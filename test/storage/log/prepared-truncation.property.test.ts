@@ -164,3 +164,20 @@ it('a preparation that retention disturbs begins again', () => {
   expect(replay).not.toHaveBeenCalled()
   log.close()
 })
+
+it('what lies below the log start goes in steps, too, and no deleted record returns', () => {
+  const log = play(
+    join(temporaryFolder(), 'orders-0'),
+    new Array<Step[]>(20).fill([ROLL, BATCH]).flat(),
+  )
+  log.deleteRecords(19n)
+  const counts = [readdirSync(log.dir).length]
+  const steps = log.approachTruncation(-1n, () => true, SHORT)
+  while (steps.next().done !== true) {
+    counts.push(readdirSync(log.dir).length)
+    expect(log.logStartOffset).toBe(log.logEndOffset < 19n ? log.logEndOffset : 19n)
+  }
+  expect(log.segments).toHaveLength(2)
+  expect(Math.max(...counts.map((count, i) => count - (counts[i + 1] ?? count)))).toBeLessThan(6)
+  log.close()
+})
