@@ -107,8 +107,8 @@ export const ATTACKS_BY_PEERS: readonly Attack[] = [
         },
       })
     },
-    run: async (port) => {
-      await otherAfter(400_000)(port)
+    run: async (port, root) => {
+      await otherAfter(400_000)(port, root)
       return soon('cut', () => untilAt(port, 1, 1n))
     },
   },
