@@ -14,15 +14,17 @@ export const STRIDE: TruncationStride = { segmentCount: 8, bytes: 64 * 1024 * 10
 
 /** Where a truncation to `offset` pauses, from the end on: beginnings of segments or batches above it. */
 export function truncationStops(
-  { local: { segments } }: LogState,
+  { local: { segments }, logStartOffset }: LogState,
   offset: bigint,
   { segmentCount, bytes }: TruncationStride,
 ): readonly bigint[] {
+  // A log that pauses at its start has no leader epoch left, by which a leader would see that it must be cut further.
+  const least = offset >= 0n && offset < logStartOffset ? logStartOffset : offset
   const kept = segments.floor(offset)
   const doomed = segments.baseOffsets.filter((base) => base > offset)
   return (kept === undefined ? [] : [...stopsInside(kept, offset, bytes)])
     .concat(doomed.filter((_, i) => i > 0 && i % segmentCount === 0))
-    .filter((stop) => stop > offset)
+    .filter((stop) => stop > least)
     .reverse()
 }
 

@@ -181,3 +181,15 @@ it('what lies below the log start goes in steps, too, and no deleted record retu
   expect(Math.max(...counts.map((count, i) => count - (counts[i + 1] ?? count)))).toBeLessThan(6)
   log.close()
 })
+
+it('a cut below the log start leaves a leader epoch after each step', () => {
+  const log = play(
+    join(temporaryFolder(), 'orders-0'),
+    new Array<Step[]>(8).fill([ROLL, BATCH]).flat(),
+  )
+  log.deleteRecords(5n)
+  const steps = log.approachTruncation(1n, () => true, SHORT)
+  while (steps.next().done !== true) expect(log.leaderEpochs.latestEpoch).toBe(0)
+  expect(log.logEndOffset).toBe(6n)
+  log.close()
+})
