@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { expect, test, vi } from 'vitest'
+import { expect, type Mock, test, vi } from 'vitest'
 import { randomUuid } from '../../src/bytes/uuid.ts'
 import type { Brokers } from '../../src/client/cluster.ts'
 import { LIST_OFFSETS } from '../../src/client/exchanges.ts'
@@ -120,7 +120,7 @@ const DIVERGING = { divergingEpoch: { epoch: 0, endOffset: 0n } }
 function refused(
   answers: readonly object[],
   prepareCut?: () => Promise<void>,
-): { following: Following; log: Log | undefined; asked: string[] } {
+): { following: Following; log: Log | undefined; asked: string[]; ask: Mock } {
   const topicId = randomUuid()
   const asked: string[] = []
   const ask = vi.fn().mockImplementation(async (_, exchange, { topics }: FetchRequest) => {
@@ -167,7 +167,7 @@ function refused(
     for (const log of logs) log.close()
   })
   following.refresh()
-  return { following, log: logs[0], asked }
+  return { following, log: logs[0], asked, ask }
 }
 
 test.each([false, true])('others are copied during a long cut (removed: %s)', async (isRemoved) => {
@@ -203,4 +203,12 @@ test('a leader is asked for all ranges together, and not again for one that it r
   const { asked } = refused([lost, lost])
   await expect.poll(() => asked.at(-1), { timeout: 20_000 }).toBe('0@1,1@7')
   expect(asked.filter((each) => each === 'range')).toHaveLength(2)
+})
+
+test('a request for ranges that fails costs the other partitions nothing', async () => {
+  const { ask, asked } = refused([{ errorCode: ERROR_CODES.OFFSET_OUT_OF_RANGE }, DIVERGING])
+  ask.mockImplementationOnce(ask.getMockImplementation() ?? expect.fail('no leader'))
+  ask.mockRejectedValueOnce(new BrokerUnreachableError('closed'))
+  await expect.poll(() => asked.at(-1), { timeout: 20_000 }).toBe('0@1,1@0')
+  expect(asked).not.toContain('range')
 })

@@ -222,15 +222,8 @@ export class Following {
       partitionMaxBytes: Math.min(PARTITION_MAX_BYTES, maxBytes),
     }
     let answers: readonly (PartitionData | undefined)[]
-    let rangeOf: RangeOf
     try {
       answers = await fetchFollowing(cluster, leader, ends, limits, replica)
-      const lost = due.filter((_, i) => answers[i]?.errorCode === ERROR_CODES.OFFSET_OUT_OF_RANGE)
-      rangeOf = await leaderRanges(
-        cluster,
-        leader,
-        lost.map(({ copy }) => copy),
-      )
     } catch (error) {
       // A copy of a cluster ends with one that is too old. A replica has other leaders.
       const isTooOld = isOfFetch(error) && error.kafkaError === 'UNSUPPORTED_VERSION'
@@ -238,6 +231,15 @@ export class Following {
       for (const followed of due) this.#failed(followed, error)
       return 0
     }
+    const lost = due
+      .filter((_, i) => answers[i]?.errorCode === ERROR_CODES.OFFSET_OUT_OF_RANGE)
+      .map(({ copy }) => copy)
+    const rangeOf = await leaderRanges(cluster, leader, lost).catch(
+      (error: unknown) => (): never => {
+        // For these partitions only.
+        throw error
+      },
+    )
     if (this.#isStopped) return 0
     let bytes = 0
     for (const [index, followed] of due.entries()) {
