@@ -6,7 +6,7 @@ import { ZERO_UUID } from '../bytes/uuid.ts'
 import { askOn, commonVersion, type ServedVersions } from './asking.ts'
 import { CLIENT_ID, libraryOptions, type Credentials } from './credentials.ts'
 import { METADATA, type Exchange } from './exchanges.ts'
-import { guardSocket } from './guarded-socket.ts'
+import { clientLibrary } from './library.ts'
 import { refusal } from './refusal.ts'
 import { isClosedAtOnce, unreachable } from './unreachable.ts'
 
@@ -68,7 +68,7 @@ export class Cluster {
     bootstrapBrokers: string[],
     { bootstrap, ...options }: ClusterOptions,
   ): Promise<Cluster> {
-    const library = await import('@platformatic/kafka')
+    const library = await clientLibrary()
     const client = new library.Base({
       clientId: CLIENT_ID,
       bootstrapBrokers,
@@ -168,10 +168,7 @@ export class Cluster {
     } catch (error) {
       throw unreachable(this.bootstrap, error)
     }
-    if (connection !== undefined) {
-      guardSocket(connection.socket)
-      return connection
-    }
+    if (connection !== undefined) return connection
     throw refusal('LEADER_NOT_AVAILABLE', `broker ${node} of ${this.bootstrap} is not known`)
   }
 

@@ -1,4 +1,5 @@
 import type { ConnectionOptions } from '@platformatic/kafka'
+import { OWN_CONTEXT } from './library.ts'
 
 /** How to connect and log in to a node. */
 export interface Credentials {
@@ -19,8 +20,9 @@ export const CLIENT_ID = 'kafkats'
 export function libraryOptions({
   tlsCa,
   sasl,
-}: Credentials): Pick<ConnectionOptions, 'tls' | 'sasl'> {
+}: Credentials): Pick<ConnectionOptions, 'tls' | 'sasl' | 'context'> {
   return {
+    context: OWN_CONTEXT,
     ...(tlsCa !== undefined && { tls: { ca: tlsCa } }),
     ...(sasl !== undefined && {
       sasl: { mechanism: sasl.mechanism, username: sasl.user, password: sasl.password },

@@ -8,7 +8,7 @@ import { API_VERSIONS_RESPONSE } from '../protocol/messages/api-versions-respons
 import { askOn, commonVersion, type Pause, type ServedVersions } from './asking.ts'
 import { CLIENT_ID, libraryOptions, type Credentials } from './credentials.ts'
 import type { Exchange } from './exchanges.ts'
-import { guardSocket } from './guarded-socket.ts'
+import { clientLibrary } from './library.ts'
 import { refusal } from './refusal.ts'
 import { unreachable } from './unreachable.ts'
 
@@ -54,7 +54,7 @@ export class NodeConnection {
     credentials: Credentials,
     timeoutMs = TIMEOUT_MS,
   ): Promise<NodeConnection> {
-    const library = await import('@platformatic/kafka')
+    const library = await clientLibrary()
     const address = `${host}:${port}`
     const connection = new library.Connection(CLIENT_ID, {
       ...libraryOptions(credentials),
@@ -66,9 +66,7 @@ export class NodeConnection {
     connection.on('error', () => undefined)
     const node = new NodeConnection(address, library, connection)
     try {
-      const connected = connection.connect(host, port)
-      guardSocket(connection.socket)
-      await connected
+      await connection.connect(host, port)
       const software = { clientSoftwareName: CLIENT_ID, clientSoftwareVersion: '1' }
       const { errorCode, apiKeys } = await askOn(
         library,

@@ -2,6 +2,7 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
+import { Cluster } from '../../src/client/cluster.ts'
 import { type Address, NodeConnection } from '../../src/client/node-connection.ts'
 import { BrokerUnreachableError, KafkatsError } from '../../src/errors.ts'
 import { ENVELOPE } from '../../src/member/exchanges.ts'
@@ -74,6 +75,19 @@ test.each([
   const address = await listening((socket) => socket.once('data', () => socket.end(hex, 'hex')))
   await expect(NodeConnection.open(address, {}, 600_000)).rejects.toThrow(KafkatsError)
 })
+
+test.each([undefined, { mechanism: 'PLAIN', user: 'a', password: 'b' } as const])(
+  'a frame of one byte fails the first connection to a cluster, with the login %o',
+  async (sasl) => {
+    const { host, port } = await listening((socket) =>
+      socket.once('data', () => socket.write('0000000100', 'hex')),
+    )
+    await expect(Cluster.connect({ bootstrap: `${host}:${port}`, sasl })).rejects.toThrow(
+      BrokerUnreachableError,
+    )
+  },
+  20_000,
+)
 
 test('closes although the node reads no more', async () => {
   const { host, port } = (await MiniController.start()).address

@@ -1,0 +1,32 @@
+import type * as Library from '@platformatic/kafka'
+import type { Socket } from 'node:net'
+
+/** The `context` of our connections. A program that embeds kafkats may use the library, too. */
+export const OWN_CONTEXT = Symbol('kafkats')
+
+let loading: Promise<typeof Library> | undefined
+
+/** Loads the client library. It guards each connection with {@link OWN_CONTEXT} before its first answer. */
+export function clientLibrary(): Promise<typeof Library> {
+  return (loading ??= import('@platformatic/kafka').then((library) => {
+    library.connectionsConnectsChannel.end.subscribe((message) => {
+      const { connection, error } = message as { connection: Library.Connection; error?: unknown }
+      if (connection.context === OWN_CONTEXT && error === undefined) guard(connection.socket)
+    })
+    return library
+  }))
+}
+
+/** Ends the connection instead of the process if the library throws while it reads, as it does for a frame of fewer than 4 bytes. */
+function guard(socket: Socket): void {
+  const emit = socket.emit.bind(socket)
+  socket.emit = (event: string, ...rest: unknown[]): boolean => {
+    try {
+      return emit(event, ...rest)
+    } catch (error) {
+      if (event !== 'data') throw error
+      socket.destroy()
+      return true
+    }
+  }
+}
