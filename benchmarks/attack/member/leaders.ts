@@ -158,6 +158,10 @@ export const ATTACKS_BY_LEADERS: readonly Attack[] = [
     ...cutting(400_000, 399_998n, ofTransactions),
   },
   {
+    name: 'a follower that cuts the last of 300,000 producers',
+    ...cutting(300_000, 299_999n, (i) => ofProducer(i)),
+  },
+  {
     name: 'a follower whose high watermark passes 200,000 transactions at once',
     cluster: (controller) => {
       controller.createTopic('wide', [3, 2])

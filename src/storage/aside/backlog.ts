@@ -111,7 +111,7 @@ export class Backlog {
     return this.#run(() => this.#sync([file]))
   }
 
-  /** Syncs the rest of a roll or of a compaction's swap, then raises the recovery point. @param snapshot the path of the one that it has written */
+  /** Syncs the rest of a roll, a truncation or a compaction's swap, then raises the recovery point. @param snapshot the path of the one that it has written */
   segmentAdded(baseOffset: bigint, snapshot?: string): void {
     this.#added = [...this.#added, { baseOffset, snapshot }]
     this.#begin(() => this.#flushUpTo(this.#log.local.activeSegment.baseOffset))

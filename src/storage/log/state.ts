@@ -9,7 +9,7 @@ import type { OpenedLog } from '../opening/opener.ts'
 import type { Isolation, LogOptions } from '../opening/options.ts'
 import type { PartitionLock } from '../locks/partition-lock.ts'
 import type { ProducerState } from '../producers/state.ts'
-import { rebuildProducerState } from '../opening/producer-state-loader.ts'
+import { rebuildProducerState, type RebuildParams } from '../opening/producer-state-loader.ts'
 import { inOneGo, type Steps } from '../segments/in-one-go.ts'
 import type { SegmentContext } from '../segments/segment.ts'
 
@@ -117,7 +117,7 @@ export class LogState {
   /** Several may do these steps at the same time. They throw once, and the state then has what came before the damage. */
   *loadProducerState(): Steps<void> {
     while (!this.#producerStateIsLoaded) {
-      this.#replay ??= this.#rebuilding(this.logEndOffset, this.highWatermark)
+      this.#replay ??= this.#rebuilding(this.logEndOffset, { highWatermark: this.highWatermark })
       // Also if the step throws.
       this.#producerStateIsLoaded = true
       if (this.#replay.next().done === true) break
@@ -129,18 +129,20 @@ export class LogState {
 
   /** Makes the producer state what the log holds up to `lastOffset` (excluded). */
   rebuildProducerState(lastOffset: bigint, hadNoProducers?: boolean): void {
-    inOneGo(this.#rebuilding(lastOffset, undefined, hadNoProducers))
+    const { backlog } = this
+    const syncLater =
+      backlog && ((path: string) => backlog.segmentAdded(this.local.activeSegment.baseOffset, path))
+    inOneGo(this.#rebuilding(lastOffset, { hadNoProducers, syncLater }))
   }
 
-  #rebuilding(lastOffset: bigint, highWatermark?: bigint, hadNoProducers?: boolean): Steps<void> {
+  #rebuilding(lastOffset: bigint, rest: Partial<RebuildParams>): Steps<void> {
     return rebuildProducerState({
       producerState: this.#producerState,
       segments: this.local.segments,
       logStartOffset: this.#logStartOffset,
       lastOffset,
-      highWatermark,
-      hadNoProducers,
       reloadFromCleanShutdown: false,
+      ...rest,
     })
   }
 

@@ -40,7 +40,7 @@ export function* approachTruncation(
   isWanted: () => boolean,
   stride = STRIDE,
 ): Steps<void> {
-  const { local, backlog } = state
+  const { local } = state
   let end = state.logEndOffset
   const goesOn = (): boolean => isWanted() && state.isOpen && state.logEndOffset === end
   if (offset >= end || !goesOn()) return
@@ -53,10 +53,6 @@ export function* approachTruncation(
     if (!goesOn()) return
   }
   for (const stop of truncationStops(state, offset, stride)) {
-    const segment = local.segments.floor(stop)
-    // A cut syncs what stays of its file. A failure ends the log.
-    const isInside = segment !== undefined && segment.baseOffset < stop
-    yield isInside ? backlog?.syncFile(segment.file).catch(() => undefined) : undefined
     yield* prepareTruncation(state, { offset: stop }, goesOn)
     if (!goesOn()) return
     stopAt(state, stop)
@@ -89,6 +85,11 @@ function takePreparation(state: LogState, offset: bigint): Preparation | undefin
 
 /** A truncation may read a whole segment for its largest timestamp, and again for its producers. This does it before, in steps. */
 function* prepareTruncation(state: LogState, known: Known, isWanted: () => boolean): Steps<void> {
+  const { local, backlog } = state
+  const segment = local.segments.floor(known.offset)
+  // A cut syncs what stays of its file, and what the backlog has left. A failure ends the log.
+  const isInside = segment !== undefined && segment.baseOffset < known.offset
+  yield isInside ? backlog?.syncFile(segment.file).catch(() => undefined) : backlog?.done
   // Retention and compaction change the segments meanwhile.
   for (let i = 0; i < ATTEMPTS && isWanted(); i++) {
     state.endCleaning()

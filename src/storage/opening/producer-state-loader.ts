@@ -17,6 +17,8 @@ export interface RebuildParams {
   readonly lastOffset: bigint
   /** Before a truncation in steps began; by default, whether there are none now. */
   readonly hadNoProducers?: boolean | undefined
+  /** Receives the path of the snapshot at `lastOffset`, which is then not synced. */
+  readonly syncLater?: ((snapshot: string) => void) | undefined
   /** The log was closed properly: without any snapshot there were no producers. */
   readonly reloadFromCleanShutdown: boolean
 }
@@ -61,7 +63,8 @@ export function* rebuildProducerState(params: RebuildParams): Steps<void> {
     }
   }
   producerState.updateMapEndOffset(lastOffset)
-  producerState.takeSnapshot()
+  const snapshot = producerState.takeSnapshot({ sync: params.syncLater === undefined })
+  if (snapshot !== undefined) params.syncLater?.(snapshot)
 }
 
 function max(...offsets: readonly bigint[]): bigint {

@@ -102,6 +102,20 @@ it('a sync that fails takes back what a flush at the same time has claimed', asy
   expect([log.isOpen, log.recoveryPoint, failures.length]).toEqual([false, 1n, 1])
 })
 
+it('a prepared cut leaves the event loop only the new length and the folder to sync', async () => {
+  const { log, syncs } = await withRecords(2)
+  log.roll()
+  await finish(
+    log.approachTruncation(1n, () => true),
+    syncs,
+  )
+  syncs.onLoop.length = 0
+  log.truncateTo(1n)
+  expect(new Set(syncs.onLoop)).toEqual(new Set(['00000000000000000000.log', 'orders-0']))
+  log.flush()
+  expect(syncs.onLoop).toContain('00000000000000000001.snapshot')
+})
+
 it('a sync from before a truncation does not count for the records after it', async () => {
   const { log, syncs } = await withRecords(2)
   log.roll()
