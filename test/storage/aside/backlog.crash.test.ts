@@ -52,6 +52,18 @@ describe.each<ConfigProperties>([{}, { 'flush.messages': '1' }, { 'flush.message
       },
     )
 
+    it.each([2, 3])('the power may fail at any time after a cut to %i', async (end) => {
+      const { log, disk, syncs } = heldLog(config)
+      for (let i = 0; i < 5; i++) void produce(log, i)
+      await syncs.release()
+      log.truncateTo(BigInt(end))
+      expectSound(disk, log.recoveryPoint)
+      disk.onOperation = () => expectSound(disk, log.recoveryPoint)
+      for (let i = end; i < 5; i++) void produce(log, i)
+      await syncs.release()
+      expect(log.logEndOffset).toBe(5n)
+    })
+
     it('any sync that fails makes the log unusable', async () => {
       for (let failing = 1; ; failing++) {
         const { log, disk, syncs, failures } = heldLog(config)
