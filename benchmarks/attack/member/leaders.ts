@@ -7,7 +7,7 @@ import { RESOURCE_TYPES } from '../../../src/server/config/resource.ts'
 import type { MiniController } from '../../../test/support/kafka/mini-controller.ts'
 import { type Attack, batch, createTopics, range } from '../attacks.ts'
 import { AttackClient } from '../client.ts'
-import { LIST_OFFSETS } from '../exchanges.ts'
+import { DESCRIBE_CONFIGS, LIST_OFFSETS } from '../exchanges.ts'
 import { go, onGo } from '../wide.ts'
 import { placed, untilCopied } from './events.ts'
 import { soon } from './replicas.ts'
@@ -190,12 +190,23 @@ export const ATTACKS_BY_LEADERS: readonly Attack[] = [
     run: go,
   },
   {
-    name: 'a member whose cluster has 150,000 unknown settings for all brokers, and a new topic',
+    name: 'a member whose cluster has 150,000 unknown settings for all brokers, a new topic, and DescribeConfigs',
     cluster: (controller) => {
       const setting = { resourceType: RESOURCE_TYPES.broker, resourceName: '', value: '1' }
       for (const i of range(150_000))
         controller.write({ type: 'ConfigRecord', value: { ...setting, name: `x${i}` } })
     },
-    run: go,
+    run: async (port) => {
+      await go(port)
+      const client = await AttackClient.connect(port)
+      const resource = { resourceType: RESOURCE_TYPES.broker, configurationKeys: null }
+      const answer = await client.call(DESCRIBE_CONFIGS, 4, {
+        resources: ['', '2'].map((resourceName) => ({ ...resource, resourceName })),
+        includeSynonyms: true,
+        includeDocumentation: false,
+      })
+      assert.equal(answer?.results[0]?.configs.length, 150_000)
+      return 'done'
+    },
   },
 ]

@@ -6,6 +6,7 @@ import {
 import {
   DESCRIBE_CONFIGS_RESPONSE,
   type DescribeConfigsResourceResult,
+  type DescribeConfigsResponse,
   type DescribeConfigsResult,
 } from '../../protocol/messages/describe-configs-response.ts'
 import {
@@ -24,7 +25,9 @@ import {
 } from '../topics/config-description.ts'
 import { RESOURCE_TYPES } from '../config/resource.ts'
 import type { Endpoint } from '../network/listener.ts'
-import { mapInSlices } from '../network/slices.ts'
+import { inSlices } from '../network/slices.ts'
+import type { Steps } from '../../storage/index.ts'
+import { filterInSteps, mapInSteps } from '../steps.ts'
 import type { Rights } from '../security/authorizer.ts'
 import { topicNameFault } from '../topics/names.ts'
 
@@ -59,30 +62,34 @@ export function describeConfigsHandler(services: BrokerServices): ApiHandler {
         inherited.set(key, entry)
         return entry
       }
-      const one = (resource: DescribeConfigsResource): DescribeConfigsResult => {
+      function* one(resource: DescribeConfigsResource): Steps<DescribeConfigsResult> {
         const { resourceType, resourceName, configurationKeys } = resource
-        const found = fault ?? refusalOf(resource, rights) ?? describe(services, resource, facts)
+        const found =
+          fault ?? refusalOf(resource, rights) ?? (yield* describe(services, resource, facts))
         const isError = 'errorCode' in found
         const keys = new Set(configurationKeys)
-        const entries = isError ? [] : found.filter(({ name }) => keys.size === 0 || keys.has(name))
+        const entries = isError
+          ? []
+          : yield* filterInSteps(found, ({ name }) => keys.size === 0 || keys.has(name))
         return {
           // Without an error Kafka sends an empty message, not null.
           ...(isError ? found : { ...NO_ERROR, errorMessage: '' }),
           resourceType,
           resourceName,
-          configs: entries.map((entry) => sharedEntry(resourceType, entry)),
+          configs: yield* mapInSteps(entries, (entry) => sharedEntry(resourceType, entry)),
         }
       }
-      // A resource that is named more than once is answered once.
-      const resources = new Map<string, DescribeConfigsResource>()
-      for (const resource of request.resources) {
-        const key = keyOf(resource)
-        if (!resources.has(key)) resources.set(key, resource)
+      function* all(): Steps<DescribeConfigsResponse> {
+        // A resource that is named more than once is answered once.
+        const results = new Map<string, DescribeConfigsResult>()
+        for (const resource of request.resources) {
+          const key = keyOf(resource)
+          if (!results.has(key)) results.set(key, yield* one(resource))
+          yield
+        }
+        return { throttleTimeMs: 0, results: [...results.values()] }
       }
-      return mapInSlices(connection, [...resources.values()], one, (results) => ({
-        throttleTimeMs: 0,
-        results,
-      }))
+      return inSlices(connection, all())
     },
   })
 }
@@ -136,11 +143,11 @@ function entryOf(
   }
 }
 
-function describe(
+function* describe(
   services: BrokerServices,
   { resourceType, resourceName: name }: DescribeConfigsResource,
   facts: BrokerFacts,
-): readonly ConfigDescription[] | ApiError {
+): Steps<readonly ConfigDescription[] | ApiError> {
   const { descriptions, configs, metadata } = services
   const { nodeId, topics } = metadata.image
   switch (resourceType) {
@@ -152,9 +159,9 @@ function describe(
         : apiError('UNKNOWN_TOPIC_OR_PARTITION', '')
     }
     case RESOURCE_TYPES.broker: {
-      if (name === '') return descriptions.cluster()
+      if (name === '') return yield* descriptions.cluster()
       const refusal = checkNode(name, `expected ${nodeId} or empty string, but received`, nodeId)
-      return isRefusal(refusal) ? refusal : descriptions.node(facts)
+      return isRefusal(refusal) ? refusal : yield* descriptions.node(facts)
     }
     case RESOURCE_TYPES.brokerLogger: {
       if (name === '') return apiError('INVALID_REQUEST', 'Broker id must not be empty')

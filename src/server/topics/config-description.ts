@@ -12,6 +12,8 @@ import { CLIENT_METRICS_CONFIGS } from '../config/client-metrics-config-table.ts
 import { groupConfigsAt } from '../config/group-config-table.ts'
 import type { ConfigValues, MetadataImage } from '../../cluster/metadata/image.ts'
 import { isShown, TOPIC_CONFIGS, topicConfigsAt } from '../config/topic-config-table.ts'
+import type { Steps } from '../../storage/index.ts'
+import { eachInSteps, mapInSteps, sortInSteps } from '../steps.ts'
 
 /** The sources of a value. Kafka: common/requests/DescribeConfigsResponse.java, ConfigSource */
 export const CONFIG_SOURCES = {
@@ -91,22 +93,25 @@ export class ConfigDescriber {
   }
 
   /** All settings of this node. */
-  node(facts: BrokerFacts): ConfigDescription[] {
-    const { clusterConfigs, nodeConfigs } = this.#image()
-    const names = new Set([
-      ...this.#settings.keys(),
-      ...clusterConfigs.keys(),
-      ...nodeConfigs.keys(),
-    ])
-    return [...names].sort().map((name) => this.#broker(name, this.#synonyms(name, facts)))
+  *node(facts: BrokerFacts): Steps<ConfigDescription[]> {
+    const image = this.#image()
+    const names = new Set(this.#settings.keys())
+    for (const configs of [image.clusterConfigs, image.nodeConfigs])
+      yield* eachInSteps(configs.keys(), (name) => names.add(name))
+    return yield* mapInSteps(yield* sortInSteps([...names]), (name) =>
+      this.#broker(name, this.#synonyms(name, facts, image)),
+    )
   }
 
   /** The settings of all nodes. */
-  cluster(): ConfigDescription[] {
-    return [...this.#image().clusterConfigs.keys()].sort().map((name) =>
+  *cluster(): Steps<ConfigDescription[]> {
+    const image = this.#image()
+    return yield* mapInSteps(yield* sortInSteps([...image.clusterConfigs.keys()]), (name) =>
       this.#broker(
         name,
-        this.#synonyms(name, new Map()).filter(({ source }) => source === CONFIG_SOURCES.cluster),
+        this.#synonyms(name, new Map(), image).filter(
+          ({ source }) => source === CONFIG_SOURCES.cluster,
+        ),
       ),
     )
   }
@@ -139,8 +144,8 @@ export class ConfigDescriber {
   }
 
   /** The values of a broker setting: of the node, of all nodes, given at the start, and the default. */
-  #synonyms(name: string, facts: BrokerFacts): ConfigSynonym[] {
-    const { nodeConfigs, clusterConfigs } = this.#image()
+  #synonyms(name: string, facts: BrokerFacts, image = this.#image()): ConfigSynonym[] {
+    const { nodeConfigs, clusterConfigs } = image
     const names = brokerSynonyms(name)
     const found: ConfigSynonym[] = []
     const look = (source: number, valueOf: (name: string) => string | null | undefined): void => {
