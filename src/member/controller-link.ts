@@ -85,12 +85,12 @@ export class ControllerLink {
           const node = await this.#connectTo(address)
           const answer = await node.ask(exchange, value)
           if (!isElsewhere(answer)) return answer
+          await this.#disconnect()
         } catch (error) {
           await this.#disconnect()
           if (!(error instanceof BrokerUnreachableError)) throw error
           failure = error
         }
-        await this.#disconnect()
       }
       if (performance.now() >= until) throw failure
       await sleep(RETRY_MS)

@@ -139,7 +139,7 @@ export class PartitionCopy {
 
   /** Before {@link outOfRange}. */
   prepareOutOfRange(range: LeaderRange, isWanted: () => boolean): Promise<void> | undefined {
-    const offset = range.logStartOffset > this.log.logEndOffset ? -1n : this.#cutFor(range)
+    const offset = range.logStartOffset > this.log.logEndOffset ? -1n : this.#cutOffset(range)
     return offset === undefined ? undefined : this.#prepareCut?.(offset, isWanted)
   }
 
@@ -147,7 +147,7 @@ export class PartitionCopy {
   outOfRange(range: LeaderRange): void {
     const { log } = this
     const { logEndOffset } = log
-    const offset = this.#cutFor(range)
+    const offset = this.#cutOffset(range)
     if (offset !== undefined) this.#truncateTo(offset)
     else if (range.logStartOffset > logEndOffset) {
       const isNew = logEndOffset === log.logStartOffset
@@ -157,7 +157,7 @@ export class PartitionCopy {
   }
 
   /** Undefined if the copy has nothing that the leader lacks, or ends before the leader begins. */
-  #cutFor({ logStartOffset, highWatermark }: LeaderRange): bigint | undefined {
+  #cutOffset({ logStartOffset, highWatermark }: LeaderRange): bigint | undefined {
     const { logEndOffset, leaderEpochs } = this.log
     if (logStartOffset > logEndOffset) return undefined
     // Somebody else wrote to the copy, in epochs that the cluster has not reached.

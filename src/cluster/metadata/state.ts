@@ -331,14 +331,6 @@ export class MetadataState {
   }
 }
 
-/** The cluster's default with the node's own before it. */
-export function effectiveBrokerConfigs(
-  configs: ReadonlyMap<string, ConfigValues>,
-  nodeId: number,
-): ConfigValues {
-  return new Map([...(configs.get('') ?? []), ...(configs.get(String(nodeId)) ?? [])])
-}
-
 /** A copy in which later maps win. A cluster's may have any size. */
 function* merged<Value>(
   ...maps: readonly (ReadonlyMap<string, Value> | undefined)[]

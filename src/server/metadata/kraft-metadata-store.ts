@@ -39,11 +39,7 @@ import {
   replayAppended,
   type MetadataLog,
 } from '../../cluster/metadata/log.ts'
-import {
-  effectiveBrokerConfigs,
-  MetadataState,
-  RESOURCE_TYPES,
-} from '../../cluster/metadata/state.ts'
+import { MetadataState, RESOURCE_TYPES } from '../../cluster/metadata/state.ts'
 import { BOOTSTRAP_TRANSACTION, RECORDS_A_STEP, writeOf } from './write.ts'
 import type { FallibleStore } from './reopening-metadata-store.ts'
 import { planMetadata, type MetadataPlanOptions } from './plan.ts'
@@ -88,7 +84,6 @@ export class KraftMetadataStore implements FallibleStore {
   readonly #now: () => bigint
   #node: OwnNode
   #image: MetadataImage
-  #brokerConfigs: ReadonlyMap<string, ReadonlyMap<string, string>> = new Map()
   /** Of the write that is under way, once it has appended one. */
   #lastBatch: { readonly isInTransaction: boolean } | undefined
   /** Of the image, while a change is under way. */
@@ -236,7 +231,6 @@ export class KraftMetadataStore implements FallibleStore {
       yield
     }
     if (records.length === 0) return
-    const brokerConfigs = this.#brokerConfigsAfter(records)
     const values: Buffer[] = []
     for (let from = 0; from < records.length; from += RECORDS_A_STEP) {
       values.push(...encodeOwnRecords(records.slice(from, from + RECORDS_A_STEP), this.#node.level))
@@ -248,27 +242,9 @@ export class KraftMetadataStore implements FallibleStore {
     } finally {
       this.#lastOffset = undefined
     }
-    if (brokerConfigs !== undefined) {
-      this.#brokerConfigs = brokerConfigs
-      next = { ...next, brokerConfigs: effectiveBrokerConfigs(brokerConfigs, next.nodeId) }
-    }
     const level = next.features.get(METADATA_VERSION_FEATURE) ?? this.#node.level
     if (level !== this.#node.level) this.#node = { ...this.#node, level }
     this.#image = next
-  }
-
-  /** Undefined if no record changes them. */
-  #brokerConfigsAfter(
-    records: readonly MetadataRecord[],
-  ): MetadataState['brokerConfigs'] | undefined {
-    const own = records.filter(
-      ({ type, value }) => type === 'ConfigRecord' && value.resourceType === RESOURCE_TYPES.broker,
-    )
-    if (own.length === 0) return undefined
-    const state = new MetadataState()
-    for (const [name, values] of this.#brokerConfigs) state.brokerConfigs.set(name, new Map(values))
-    for (const record of own) state.replay(record)
-    return state.brokerConfigs
   }
 
   /** Records that the node is gone, as a broker does when it stops, and closes the log. A change that is under way counts if all of it is written. */
@@ -386,7 +362,6 @@ export class KraftMetadataStore implements FallibleStore {
   #take(log: MetadataLog): void {
     const { clusterId, nodeId } = this.#image
     this.#image = imageOfLog(log, clusterId, nodeId)
-    this.#brokerConfigs = log.state.brokerConfigs
   }
 
   /** Appends records so that they count all or not at all. */

@@ -194,7 +194,7 @@ export class ProducerState {
   }
 
   #begin(txn: Txn): void {
-    this.#ongoing.set(txn.firstOffset, { ...txn })
+    this.#ongoing.set(txn.firstOffset, txn)
     if (txn.firstOffset < this.#newestStart) this.#isSorted = false
     else this.#newestStart = txn.firstOffset
   }
