@@ -498,7 +498,7 @@ export class Log {
 
   /**
    * Does in steps what a {@link truncateTo} that follows at once would take long for: it reads the log, and removes most of a long end.
-   * After each step the log is whole, and ends above `offset`.
+   * After each step the log is whole, and ends above `offset`. Before a cut below the log start it deletes the segments there, as retention would.
    * @param offset −1 before {@link truncateFullyAndStartAt}
    */
   approachTruncation(

@@ -56,6 +56,13 @@ export function deleteOldSegments(
   return deleted
 }
 
+/** Of {@link deleteOldSegments} only the segments that lie wholly below the log start. */
+export function deleteBelowStart(state: LogState, most: number): number {
+  const { logStartOffset, local } = state
+  const begun = local.segments.all.filter(({ baseOffset }) => baseOffset <= logStartOffset)
+  return deletePrefix(state, begun.slice(0, -1), most)
+}
+
 /** Lets other threads wait for the disk where {@link deleteOldSegments} would: for its own roll, and for an earlier one. */
 export function* prepareDeletion(state: LogState, log: RetainedLog): Steps<void> {
   const { backlog, local } = state

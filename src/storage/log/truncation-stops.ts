@@ -19,7 +19,7 @@ export function truncationStops(
   { segmentCount, bytes }: TruncationStride,
 ): readonly bigint[] {
   // A log that pauses at its start has no leader epoch left, by which a leader would see that it must be cut further.
-  const least = offset >= 0n && offset < logStartOffset ? logStartOffset : offset
+  const least = offset < logStartOffset ? logStartOffset : offset
   const kept = segments.floor(offset)
   const doomed = segments.baseOffsets.filter((base) => base > offset)
   return (kept === undefined ? [] : [...stopsInside(kept, offset, bytes)])

@@ -7,6 +7,7 @@ import type { Steps } from '../segments/in-one-go.ts'
 import type { LogSegment } from '../segments/segment.ts'
 import type { TimestampOffset } from '../segments/time-index.ts'
 import { flush } from './roll.ts'
+import { deleteBelowStart } from './start.ts'
 import type { LogState } from './state.ts'
 import { STRIDE, truncationStops } from './truncation-stops.ts'
 
@@ -44,6 +45,11 @@ export function* approachTruncation(
   let end = state.logEndOffset
   const goesOn = (): boolean => isWanted() && state.isOpen && state.logEndOffset === end
   if (offset >= end || !goesOn()) return
+  // No stop lies below the log start, so what retention has left there goes first.
+  while (offset < state.logStartOffset && deleteBelowStart(state, stride.segmentCount) > 0) {
+    yield
+    if (!goesOn()) return
+  }
   const largest = local.segments.floor(offset)?.timestampLostBy(offset)
   // Each cut removes these. Their segments stay until retention looks.
   for (const snapshot of state.producerState.snapshotOffsets) {
@@ -89,7 +95,8 @@ function* prepareTruncation(state: LogState, known: Known, isWanted: () => boole
   const segment = local.segments.floor(known.offset)
   // A cut syncs what stays of its file, and what the backlog has left. A failure ends the log.
   const isInside = segment !== undefined && segment.baseOffset < known.offset
-  yield isInside ? backlog?.syncFile(segment.file).catch(() => undefined) : backlog?.done
+  if (backlog !== undefined)
+    yield isInside ? backlog.syncFile(segment.file).catch(() => undefined) : backlog.done
   // Retention and compaction change the segments meanwhile.
   for (let i = 0; i < ATTEMPTS && isWanted(); i++) {
     state.endCleaning()

@@ -7,7 +7,10 @@ import { inOneGo, Log } from '../../../src/storage/index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const START = 1_800_000_000_000n
-const OPTIONS = { config: { 'index.interval.bytes': '100' }, now: () => START }
+const OPTIONS = {
+  config: { 'index.interval.bytes': '100', 'retention.ms': '-1' },
+  now: () => START,
+}
 const SHORT = { segmentCount: 1, bytes: 100 }
 
 const STEP = fc.record({
@@ -71,6 +74,7 @@ function outcomeOf({ steps, lost, cut, logStart, stride }: Case, isPrepared: boo
   if (logStart > 0n) log.incrementLogStartOffset(log.updateHighWatermark(logStart))
   const offset = log.logEndOffset > cut ? log.logEndOffset - cut : 0n
   if (isPrepared) inOneGo(log.approachTruncation(offset, () => true, stride))
+  else if (offset < log.logStartOffset) log.deleteOldSegments()
   log.truncateTo(offset)
   const outcome = {
     snapshots: log.producerState.snapshotOffsets,
@@ -165,22 +169,25 @@ it('a preparation that retention disturbs begins again', () => {
   log.close()
 })
 
-it('what lies below the log start goes in steps, too, and no deleted record returns', () => {
-  const log = play(
-    join(temporaryFolder(), 'orders-0'),
-    new Array<Step[]>(20).fill([ROLL, BATCH]).flat(),
-  )
-  log.deleteRecords(19n)
-  const counts = [readdirSync(log.dir).length]
-  const steps = log.approachTruncation(-1n, () => true, SHORT)
-  while (steps.next().done !== true) {
-    counts.push(readdirSync(log.dir).length)
-    expect(log.logStartOffset).toBe(log.logEndOffset < 19n ? log.logEndOffset : 19n)
-  }
-  expect(log.segments).toHaveLength(2)
-  expect(Math.max(...counts.map((count, i) => count - (counts[i + 1] ?? count)))).toBeLessThan(6)
-  log.close()
-})
+it.each([-1n, 1n])(
+  'what lies below the log start goes in steps before a cut to %s, and no deleted record returns',
+  (offset) => {
+    const log = play(
+      join(temporaryFolder(), 'orders-0'),
+      new Array<Step[]>(20).fill([ROLL, BATCH]).flat(),
+    )
+    log.deleteRecords(19n)
+    const counts = [readdirSync(log.dir).length]
+    const steps = log.approachTruncation(offset, () => true, SHORT)
+    while (steps.next().done !== true) {
+      counts.push(readdirSync(log.dir).length)
+      expect(log.logStartOffset).toBe(19n)
+    }
+    expect(log.segments).toHaveLength(1)
+    expect(Math.max(...counts.map((count, i) => count - (counts[i + 1] ?? count)))).toBeLessThan(6)
+    log.close()
+  },
+)
 
 it('a cut below the log start leaves a leader epoch after each step', () => {
   const log = play(
