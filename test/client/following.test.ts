@@ -6,6 +6,7 @@ import type { Brokers } from '../../src/client/cluster.ts'
 import { LIST_OFFSETS } from '../../src/client/exchanges.ts'
 import { Following } from '../../src/client/following/following.ts'
 import { PartitionCopy } from '../../src/client/following/partition-copy.ts'
+import type { ReplicaIdentity } from '../../src/client/following/replica-fetch.ts'
 import { refusal } from '../../src/client/refusal.ts'
 import { ERROR_CODES } from '../../src/error-codes.ts'
 import { BrokerUnreachableError } from '../../src/errors.ts'
@@ -120,6 +121,7 @@ const DIVERGING = { divergingEpoch: { epoch: 0, endOffset: 0n } }
 function refused(
   answers: readonly object[],
   prepareCut?: () => Promise<void>,
+  replica?: ReplicaIdentity,
 ): { following: Following; log: Log | undefined; asked: string[]; ask: Mock } {
   const topicId = randomUuid()
   const asked: string[] = []
@@ -151,6 +153,7 @@ function refused(
     cluster: { bootstrap: '', ask, leadersOf: () => Promise.resolve([1]), close: vi.fn() },
     ...{ once: false, giveUpMs: 0, bytesPerSecond: undefined },
     ...{ onBytes: () => undefined, onStale: () => undefined },
+    replica,
   })
   const logs = [0, 1].map((partition) => {
     const log = Log.open(join(temporaryFolder(), `orders-${partition}`))
@@ -211,4 +214,11 @@ test('a request for ranges that fails costs the other partitions nothing', async
   ask.mockRejectedValueOnce(new BrokerUnreachableError('closed'))
   await expect.poll(() => asked.at(-1), { timeout: 20_000 }).toBe('0@1,1@0')
   expect(asked).not.toContain('range')
+})
+
+test('a replica asks for ranges in its own name', async () => {
+  const lost = { errorCode: ERROR_CODES.OFFSET_OUT_OF_RANGE }
+  const { ask, asked } = refused([lost], undefined, { replicaId: 2, replicaEpoch: 1n })
+  await expect.poll(() => asked).toContain('range')
+  expect(ask).toHaveBeenCalledWith(1, LIST_OFFSETS, expect.objectContaining({ replicaId: 2 }))
 })

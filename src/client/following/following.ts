@@ -234,7 +234,7 @@ export class Following {
     const lost = due
       .filter((_, i) => answers[i]?.errorCode === ERROR_CODES.OFFSET_OUT_OF_RANGE)
       .map(({ copy }) => copy)
-    const rangeOf = await leaderRanges(cluster, leader, lost).catch(
+    const rangeOf = await leaderRanges(cluster, leader, lost, replica?.replicaId).catch(
       (error: unknown) => (): never => {
         // For these partitions only.
         throw error

@@ -10,15 +10,21 @@ import type { LeaderRange, PartitionCopy } from './partition-copy.ts'
 /** @throws BrokerRefusedError if the leader has given none for this partition */
 export type RangeOf = (copy: PartitionCopy) => LeaderRange
 
-/** Asks a leader where its logs begin and end: in two requests, however many they are, and in none for none. */
+/**
+ * Asks a leader where its logs begin and end: in two requests, however many they are, and in none for none.
+ * @param replicaId of the broker that asks. A new leader tells consumers no end until its followers have caught up.
+ */
 export async function leaderRanges(
   cluster: Brokers,
   leader: number,
   copies: readonly PartitionCopy[],
+  replicaId = -1,
 ): Promise<RangeOf> {
   const list = async (timestamp: bigint): Promise<(copy: PartitionCopy) => bigint> => {
     const found =
-      copies.length === 0 ? undefined : await listOffsets(cluster, leader, copies, timestamp)
+      copies.length === 0
+        ? undefined
+        : await listOffsets(cluster, leader, copies, { timestamp, replicaId })
     return ({ name }) => {
       const { errorCode = ERROR_CODES.NONE, offset = -1n } = found?.get(name) ?? {}
       if (errorCode === ERROR_CODES.NONE && offset >= 0n) return offset
@@ -28,7 +34,7 @@ export async function leaderRanges(
   }
   const startOf = await list(EARLIEST)
   const endOf = await list(LATEST)
-  return (copy) => ({ logStartOffset: startOf(copy), highWatermark: endOf(copy) })
+  return (copy) => ({ logStartOffset: startOf(copy), endOffset: endOf(copy) })
 }
 
 /** @returns by `topic-partition` */
@@ -36,7 +42,7 @@ async function listOffsets(
   cluster: Brokers,
   leader: number,
   copies: readonly PartitionCopy[],
-  timestamp: bigint,
+  { timestamp, replicaId }: { readonly timestamp: bigint; readonly replicaId: number },
 ): Promise<ReadonlyMap<string, ListOffsetsPartitionResponse>> {
   const byTopic = new Map<string, ListOffsetsPartition[]>()
   for (const { topic, partition, leaderEpoch } of copies) {
@@ -45,7 +51,7 @@ async function listOffsets(
     byTopic.set(topic, partitions)
   }
   const { topics } = await cluster.ask(leader, LIST_OFFSETS, {
-    ...{ replicaId: -1, isolationLevel: 0, timeoutMs: 0 },
+    ...{ replicaId, isolationLevel: 0, timeoutMs: 0 },
     topics: Array.from(byTopic, ([name, partitions]) => ({ name, partitions })),
   })
   return new Map(

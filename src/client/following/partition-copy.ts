@@ -8,7 +8,8 @@ import type { CopyEnd } from './replica-fetch.ts'
 /** Which offsets the leader has. */
 export interface LeaderRange {
   readonly logStartOffset: bigint
-  readonly highWatermark: bigint
+  /** The log end for a replica, the high watermark for others. */
+  readonly endOffset: bigint
 }
 
 export interface CopyOptions {
@@ -157,12 +158,12 @@ export class PartitionCopy {
   }
 
   /** Undefined if the copy has nothing that the leader lacks, or ends before the leader begins. */
-  #cutOffset({ logStartOffset, highWatermark }: LeaderRange): bigint | undefined {
+  #cutOffset({ logStartOffset, endOffset }: LeaderRange): bigint | undefined {
     const { logEndOffset, leaderEpochs } = this.log
     if (logStartOffset > logEndOffset) return undefined
     // Somebody else wrote to the copy, in epochs that the cluster has not reached.
     const foreign = leaderEpochs.entries.find(({ epoch }) => epoch > this.leaderEpoch)
-    return foreign?.startOffset ?? (highWatermark < logEndOffset ? highWatermark : undefined)
+    return foreign?.startOffset ?? (endOffset < logEndOffset ? endOffset : undefined)
   }
 
   #truncateTo(offset: bigint): void {
