@@ -21,6 +21,8 @@ interface Asking<A> {
 
 /** Between two questions while no controller leads. */
 const RETRY_MS = 100
+/** Between two looks at who leads, while an answer is due. */
+const WATCH_MS = 1000
 
 /**
  * A connection to the controller that leads, for one purpose: one request at a time, in order. A request that finds no leader
@@ -83,7 +85,7 @@ export class ControllerLink {
       if (address !== undefined) {
         try {
           const node = await this.#connectTo(address)
-          const answer = await node.ask(exchange, value)
+          const answer = await node.ask(exchange, value).finally(this.#watch(address))
           if (!isElsewhere(answer)) return answer
           await this.#disconnect()
         } catch (error) {
@@ -99,11 +101,17 @@ export class ControllerLink {
     throw new BrokerUnreachableError('the broker is stopping')
   }
 
+  /** Ends the connection if another controller comes to lead: this one may never answer. @returns ends the watch */
+  #watch(address: Address): () => void {
+    const timer = setInterval(() => {
+      if (!isSame(this.#leader() ?? address, address)) void this.#disconnect()
+    }, WATCH_MS)
+    return () => clearInterval(timer)
+  }
+
   async #connectTo(address: Address): Promise<NodeConnection> {
     const known = this.#connection
-    if (known?.address.host === address.host && known.address.port === address.port) {
-      return known.node
-    }
+    if (known !== undefined && isSame(known.address, address)) return known.node
     await this.#disconnect()
     const node = await NodeConnection.open(address, this.#credentials, this.#timeoutMs)
     this.#connection = { address, node }
@@ -120,4 +128,8 @@ export class ControllerLink {
     this.#isClosed = true
     await this.#disconnect()
   }
+}
+
+function isSame(a: Address, b: Address): boolean {
+  return a.host === b.host && a.port === b.port
 }

@@ -5,10 +5,13 @@ import type { PartitionCopy } from '../client/following/partition-copy.ts'
 import type { ReplicaIdentity } from '../client/following/replica-fetch.ts'
 import type { KafkatsError } from '../errors.ts'
 import { TURNS } from '../server/network/turns.ts'
+import type { LeaderLinks } from './leader-links.ts'
 
 /** A fetch is written in one turn, and a leader closes the connection above `kafkats.max.request.partitions`. */
 const PARTITIONS_A_FETCHER = 4000
 const COPYING = TURNS.lane('copying')
+
+type Links = Brokers & Pick<LeaderLinks, 'dropOutdated'>
 
 const pause: Pause = () =>
   COPYING.mayGoOn() ? undefined : new Promise((goOn) => COPYING.wait(goOn))
@@ -21,11 +24,12 @@ const pause: Pause = () =>
  */
 export class Fetchers {
   readonly #replica: ReplicaIdentity
-  readonly #newLinks: (pause: Pause) => Brokers
+  readonly #newLinks: (pause: Pause) => Links
   readonly #all: Following[] = []
+  readonly #links: Links[] = []
   #isStopped = false
 
-  constructor(replica: ReplicaIdentity, newLinks: (pause: Pause) => Brokers) {
+  constructor(replica: ReplicaIdentity, newLinks: (pause: Pause) => Links) {
     this.#replica = replica
     this.#newLinks = newLinks
   }
@@ -38,8 +42,10 @@ export class Fetchers {
   }
 
   #newFetcher(): Following {
+    const cluster = this.#newLinks(pause)
+    this.#links.push(cluster)
     const fetcher = new Following({
-      cluster: this.#newLinks(pause),
+      cluster,
       replica: this.#replica,
       once: false,
       giveUpMs: Infinity,
@@ -59,6 +65,7 @@ export class Fetchers {
 
   /** The leaders have changed, or partitions were added. */
   refresh(): void {
+    for (const links of this.#links) links.dropOutdated()
     for (const fetcher of this.#all) fetcher.refresh()
   }
 

@@ -10,6 +10,14 @@ import { endpointOf } from './nodes.ts'
 /** `replica.socket.timeout.ms` */
 const ANSWER_MS = 30_000
 
+interface Link {
+  /** `host:port` */
+  readonly at: string
+  /** Of the broker's registration; undefined if it was fenced. */
+  readonly epoch: bigint | undefined
+  readonly node: Promise<NodeConnection>
+}
+
 /** Connections to the other brokers, one each, by what the metadata says of them. */
 export class LeaderLinks implements Brokers {
   readonly bootstrap = 'the cluster'
@@ -18,7 +26,7 @@ export class LeaderLinks implements Brokers {
   readonly #credentials: Credentials
   readonly #answerMs: number
   readonly #pause: Pause | undefined
-  readonly #connections = new Map<number, { at: string; node: Promise<NodeConnection> }>()
+  readonly #connections = new Map<number, Link>()
   #isClosed = false
 
   /** @param options.pause asked before an answer is decoded */
@@ -56,8 +64,20 @@ export class LeaderLinks implements Brokers {
     if (known?.at === at) return known.node
     if (known !== undefined) this.#drop(brokerId, known.node)
     const node = NodeConnection.open(endpoint, this.#credentials, this.#answerMs)
-    this.#connections.set(brokerId, { at, node })
+    this.#connections.set(brokerId, { at, epoch: this.#epochInService(brokerId), node })
     return node
+  }
+
+  /** Fails the requests to brokers that were fenced, or have started again, since they were connected to. They may never answer. */
+  dropOutdated(): void {
+    for (const [brokerId, { epoch, node }] of this.#connections) {
+      if (epoch !== this.#epochInService(brokerId)) this.#drop(brokerId, node)
+    }
+  }
+
+  #epochInService(brokerId: number): bigint | undefined {
+    const broker = this.#now().brokers.get(brokerId)
+    return broker?.fenced === false ? broker.brokerEpoch : undefined
   }
 
   #drop(brokerId: number, node: Promise<NodeConnection>): void {

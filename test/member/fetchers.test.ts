@@ -43,7 +43,7 @@ function following(): {
   const fetchers = new Fetchers({ replicaId: 2, replicaEpoch: 1n }, () => {
     const link = new SilentLeader()
     links.push(link)
-    return link
+    return Object.assign(link, { dropOutdated: () => undefined })
   })
   const [log, topicId] = [Log.open(join(temporaryFolder(), 'orders-0')), randomUuid()]
   atEndOfTest(async () => {

@@ -1,7 +1,9 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
 import { FETCH } from '../../src/client/exchanges.ts'
 import { NodeConnection } from '../../src/client/node-connection.ts'
 import { refusal } from '../../src/client/refusal.ts'
+import { BrokerUnreachableError } from '../../src/errors.ts'
 import { ControllerLink } from '../../src/member/controller-link.ts'
 import { LeaderLinks } from '../../src/member/leader-links.ts'
 import type { ClusterImage } from '../../src/member/metadata.ts'
@@ -41,3 +43,40 @@ test.each([
   await expect(ask()).rejects.toBe(REFUSAL)
   expect(await ask()).toBe('an answer')
 })
+
+/** Its request fails when it is closed. */
+function silent(): NodeConnection {
+  let fail: (error: Error) => void = () => undefined
+  const answer = new Promise((_, reject) => (fail = reject))
+  const close = (): Promise<void> => Promise.resolve(fail(new BrokerUnreachableError('closed')))
+  return { ask: () => answer, close } as unknown as NodeConnection
+}
+
+test.each([{ fenced: true }, { brokerEpoch: 2n }])(
+  'a silent broker is given up with %o',
+  async (change) => {
+    const node = silent()
+    using close = vi.spyOn(node, 'close')
+    using open = vi.spyOn(NodeConnection, 'open').mockResolvedValue(node)
+    const broker = { endPoints: [ADDRESS], fenced: false, brokerEpoch: 1n }
+    const image = { brokers: new Map([[3, broker]]) } as unknown as ClusterImage
+    const links = new LeaderLinks(() => image, ADDRESS.name, {})
+    const answer = links.ask(3, FETCH, REQUEST)
+    links.dropOutdated()
+    await nextTurn()
+    expect([open.mock.calls.length, close.mock.calls.length]).toEqual([1, 0])
+    Object.assign(broker, change)
+    links.dropOutdated()
+    await expect(answer).rejects.toThrow(BrokerUnreachableError)
+  },
+)
+
+test('a request leaves a silent controller for the next leader', async () => {
+  using open = vi.spyOn(NodeConnection, 'open').mockResolvedValueOnce(silent())
+  open.mockResolvedValueOnce(connection(() => Promise.resolve('an answer')))
+  const leaders = [ADDRESS]
+  const link = new ControllerLink(() => leaders.pop() ?? { ...ADDRESS, port: 2 }, {})
+  expect(await link.ask(FETCH, REQUEST, { isElsewhere: () => false, giveUpMs: Infinity })).toBe(
+    'an answer',
+  )
+}, 20_000)
