@@ -69,6 +69,8 @@ export function answeredWhenReplicated(
         )
         if (!isCoordinator) return 'close'
         const { connection } = context
+        request = {}
+        connection.releaseFrame()
         connection.withhold(answer)
         return (await areReplicated(replicas, after, connection.signal)) ? answer : 'close'
       },

@@ -3,6 +3,9 @@ import type { ErrorName } from '../error-codes.ts'
 import type { FollowerPosition, Followers } from '../server/replicas/followers.ts'
 import type { Log } from '../storage/index.ts'
 
+/** Four times the default of `replica.fetch.wait.max.ms`. */
+const SILENT_MS = 2000
+
 /** What a leader knows of one follower. Kafka: core/cluster/Replica.scala */
 interface Follower {
   /** −1 until it has asked. */
@@ -134,6 +137,14 @@ export class LedPartition implements Followers {
     return this.#state.isr.length >= this.leastInSync
   }
 
+  get isOneSilent(): boolean {
+    const since = this.#options.now() - SILENT_MS
+    return this.#state.isr.some((id) => {
+      const follower = this.#followers.get(id)
+      return follower !== undefined && Math.max(follower.askedAt, follower.caughtUpAt) < since
+    })
+  }
+
   /** How many in-sync replicas there have to be: never more than there are replicas. */
   get leastInSync(): number {
     return Math.min(this.#options.minInsyncReplicas(), this.#state.replicas.length)
@@ -227,6 +238,8 @@ export class LedPartition implements Followers {
   checkLag(): void {
     const { nodeId } = this.#options
     const { isr } = this.#state
+    // A declined proposal, a lower `min.insync.replicas` or time alone may have freed it.
+    if (this.#raiseHighWatermark()) this.#options.onProgress()
     if (this.#proposed !== undefined) return
     const inSync = isr.filter((id) => id === nodeId || this.#isCaughtUp(id))
     if (inSync.length < isr.length) this.#propose(inSync)

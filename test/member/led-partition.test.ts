@@ -264,3 +264,23 @@ test('whoever the controllers take for in sync has all that was acknowledged', (
     }),
   )
 })
+
+test('only an in-sync follower counts as silent, and only until it fetches', () => {
+  const { led, world, fetch } = leading({ state: { isr: [1, 2] } })
+  expect(led.isOneSilent).toBe(false)
+  world.now = 2001
+  expect(led.isOneSilent).toBe(true)
+  fetch(2, 0)
+  expect(led.isOneSilent).toBe(false)
+})
+
+test('the high watermark of an idle partition follows a lower min.insync.replicas', () => {
+  const options = { minInsync: 2, state: { isr: [1] } }
+  const { led, world, append } = leading(options)
+  append(5)
+  led.checkLag()
+  expect(world.highWatermark).toBe(0n)
+  options.minInsync = 1
+  led.checkLag()
+  expect(world.highWatermark).toBe(5n)
+})

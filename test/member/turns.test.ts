@@ -14,7 +14,11 @@ import type { AlterPartitionRequest } from '../../src/protocol/messages/alter-pa
 import { DELETE_RECORDS_REQUEST } from '../../src/protocol/messages/delete-records-request.ts'
 import type { FetchRequest } from '../../src/protocol/messages/fetch-request.ts'
 import { OFFSET_FETCH_REQUEST } from '../../src/protocol/messages/offset-fetch-request.ts'
-import { PRODUCE_REQUEST } from '../../src/protocol/messages/produce-request.ts'
+import { PRODUCE_RESPONSE } from '../../src/protocol/messages/produce-response.ts'
+import {
+  PRODUCE_REQUEST,
+  type ProduceRequest,
+} from '../../src/protocol/messages/produce-request.ts'
 import type { WriteTxnMarkersRequest } from '../../src/protocol/messages/write-txn-markers-request.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
@@ -365,6 +369,40 @@ test('a batch that waits for a follower keeps no frame, and its wait ends with i
   client.socket.resetAndDestroy()
   await expect.poll(() => fetches.size).toBe(0)
   expect(log.logEndOffset).toBe(1n)
+})
+
+test('once many partitions wait, only batches that would wait for a silent follower are refused', async () => {
+  const { controller, broker } = await member()
+  const { fetches } = broker.services.replicas
+  controller.createTopic('orders', [NODE, 3])
+  const { log } = await led(broker, 0)
+  using isSilent = vi.spyOn(LedPartition.prototype, 'isOneSilent', 'get').mockReturnValue(true)
+  const request = (count: number, acks: number, timeoutMs = 0): ProduceRequest => {
+    const partitionData = range(count).map((index) => ({ index, records: recordAt(0n) }))
+    return {
+      transactionalId: null,
+      acks,
+      timeoutMs,
+      topicData: [{ name: 'orders', topicId: ZERO_UUID, partitionData }],
+    }
+  }
+  const [crowd, client] = [await connected(broker), await connected(broker)]
+  const errorOf = async (acks: number): Promise<unknown> => {
+    const { responses } = await client.call(
+      { request: PRODUCE_REQUEST, response: PRODUCE_RESPONSE },
+      9,
+      request(1, acks),
+    )
+    return responses[0]?.partitionResponses[0]?.errorCode
+  }
+  crowd.send(PRODUCE_REQUEST, 9, request(10_001, -1, 2e9))
+  await expect.poll(() => fetches.size).toBe(1)
+  expect([await errorOf(-1), log.logEndOffset]).toEqual([ERROR_CODES.NOT_ENOUGH_REPLICAS, 1n])
+  expect(await errorOf(1)).toBe(ERROR_CODES.NONE)
+  isSilent.mockReturnValueOnce(false)
+  expect(await errorOf(-1)).toBe(ERROR_CODES.REQUEST_TIMED_OUT)
+  crowd.socket.resetAndDestroy()
+  await expect.poll(() => errorOf(-1)).toBe(ERROR_CODES.REQUEST_TIMED_OUT)
 })
 
 test('a deletion of records waits for a follower no longer than its client', async () => {

@@ -42,6 +42,13 @@ const EPOCH_BUMP_VERSION = 12
 const LEADER_VERSION = 10
 /** How long the batches of one request may take to unpack. */
 const MAX_UNPACKING_MS = 30_000
+/** Partitions of the requests that wait for replicas. Above it none begins to wait for a silent one, which leaves memory to other topics. */
+const MANY_WAITING = 10_000
+
+const SILENT_REPLICA: AppendResult = {
+  ...refused('NOT_ENOUGH_REPLICAS'),
+  errorMessage: 'An in-sync replica does not fetch, and too many batches wait for replicas.',
+}
 
 /** A partition of the request, and its answer as soon as that is known. */
 interface Part {
@@ -67,6 +74,7 @@ interface Part {
 export function produceHandler(services: BrokerServices): ApiHandler {
   const { replicas } = services
   const { maxBatchBytes } = services.config
+  let waitingCount = 0
   return serveApi({
     api: APIS.Produce,
     request: PRODUCE_REQUEST,
@@ -129,7 +137,12 @@ export function produceHandler(services: BrokerServices): ApiHandler {
     return mapInSlices(
       connection,
       parts,
-      (part) => check(services, request, context, part),
+      (part) => {
+        check(services, request, context, part)
+        const isCrowded = request.acks === -1 && waitingCount > MANY_WAITING
+        if (isCrowded && part.partition?.followers?.isOneSilent === true)
+          part.result ??= SILENT_REPLICA
+      },
       () => {
         const { transactionalId } = request
         if (transactionalId === null) return answer()
@@ -190,11 +203,15 @@ export function produceHandler(services: BrokerServices): ApiHandler {
         ? 0
         : parts.reduce((sum, { data }) => sum + (data.records?.length ?? 0), 0)
     connection.releaseFrame(requestBytes - freedBytes + parts.length * WAITING_PARTITION_BYTES)
-    return whenReplicated(replicas, followed, timeoutMs, connection.signal).then((errors) => {
-      for (const [i, { part, result }] of followed.entries()) {
-        part.result = { ...result, errorCode: ERROR_CODES[errors[i] ?? 'UNKNOWN_SERVER_ERROR'] }
-      }
-    })
+    waitingCount += parts.length
+    const replicated = whenReplicated(replicas, followed, timeoutMs, connection.signal)
+    return replicated
+      .finally(() => (waitingCount -= parts.length))
+      .then((errors) => {
+        for (const [i, { part, result }] of followed.entries()) {
+          part.result = { ...result, errorCode: ERROR_CODES[errors[i] ?? 'UNKNOWN_SERVER_ERROR'] }
+        }
+      })
   }
 }
 
