@@ -34,7 +34,7 @@ let isLettingGo = false
 let turnEndMs: number | undefined
 
 /** Lines go on one at a time: hundreds may be ready together. */
-function ownTurn(): Promise<void> {
+export function ownTurn(): Promise<void> {
   if (!isLettingGo) afterPromises(letNextGo)
   isLettingGo = true
   return new Promise((goOn) => ready.push(goOn))

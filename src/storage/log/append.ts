@@ -1,10 +1,10 @@
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { KafkatsError, RecordListTooLargeError } from '../../errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { nothingAppended, type AppendInfo } from '../append/info.ts'
 import type { AppendPlan } from '../append/plan.ts'
 import { movePlan } from '../append/prepared.ts'
 import type { Backlog } from '../aside/backlog.ts'
+import { ownTurn } from '../aside/line.ts'
 import { flush, roll, shouldRoll } from './roll.ts'
 import type { LogState } from './state.ts'
 import { PendingProducers } from '../producers/pending-producers.ts'
@@ -218,8 +218,9 @@ export async function prepareRoll(state: LogState, backlog: Backlog): Promise<vo
 }
 
 async function prepareSnapshot({ producerState }: LogState): Promise<void> {
+  if (producerState.needsPreparation) await ownTurn()
   const steps = producerState.prepareSnapshot()
-  while (steps.next().done !== true) await nextTurn()
+  while (steps.next().done !== true) await ownTurn()
 }
 
 /**

@@ -265,3 +265,25 @@ it('the snapshot is encoded before retention rolls, and an append meanwhile caus
   expect(prepares).toHaveBeenCalledOnce()
   expect([await appended, log.segments.map(({ baseOffset }) => baseOffset)]).toEqual([1, [1n]])
 })
+
+it('logs that roll together share the turns in which they encode their snapshots', async () => {
+  const held = await Promise.all(Array.from({ length: 12 }, () => withRecords(2)))
+  let [steps, inTurn, mostInATurn] = [0, 0, 0]
+  const now = performance.now.bind(performance)
+  using time = vi.spyOn(performance, 'now')
+  time.mockImplementation(() => now() + 3 * steps)
+  const offsets = held.map(({ log }) => {
+    vi.spyOn(log.producerState, 'needsPreparation', 'get').mockReturnValue(true)
+    vi.spyOn(log.producerState, 'prepareSnapshot').mockImplementation(function* () {
+      if (inTurn === 0) setImmediate(() => (inTurn = 0))
+      steps++
+      mostInATurn = Math.max(mostInATurn, ++inTurn)
+      yield
+    })
+    return produce(log, 2)
+  })
+  await expect.poll(() => steps).toBe(12)
+  for (const { syncs } of held) await syncs.release()
+  expect(new Set(await Promise.all(offsets))).toEqual(new Set([2]))
+  expect(mostInATurn).toBeLessThan(6)
+})
