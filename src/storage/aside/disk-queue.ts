@@ -3,14 +3,19 @@ import { setImmediate } from 'node:timers'
 
 /** Node has four threads for files, and logins need one of them. */
 const JOBS_AT_ONCE = 3
+const NEWEST_KEPT = 64
 
 /**
  * The jobs of a data root that wait for the disk in other threads. Few run at once, which bounds their descriptors, and topics take
- * turns: thousands of partitions of one do not keep another waiting.
+ * turns: thousands of partitions of one do not keep another waiting. Nor do thousands of topics that came together: every second turn is for
+ * the topic that came last.
  */
 export class DiskQueue {
   /** What starts the jobs that wait, by topic. The first topic is next. */
   readonly #waiting = new Map<string, (() => void)[]>()
+  /** Topics that wait for their first turn; the newest last. */
+  #newest: string[] = []
+  #isNewestsTurn = true
   #runningCount = 0
 
   /** Does `job` when it is its turn. It must not wait for another job. */
@@ -18,6 +23,7 @@ export class DiskQueue {
     if (this.#runningCount < JOBS_AT_ONCE) this.#runningCount++
     else {
       const starts = this.#waiting.get(topic) ?? []
+      if (starts.length === 0) this.#newest = [...this.#newest, topic].slice(-NEWEST_KEPT)
       this.#waiting.set(topic, starts)
       await new Promise<void>((start) => starts.push(start))
     }
@@ -30,12 +36,15 @@ export class DiskQueue {
   }
 
   #startNext(): void {
-    const [next] = this.#waiting
-    if (next === undefined) {
+    const [oldest] = this.#waiting.keys()
+    if (oldest === undefined) {
       this.#runningCount--
       return
     }
-    const [topic, starts] = next
+    this.#isNewestsTurn = !this.#isNewestsTurn
+    const topic = (this.#isNewestsTurn ? this.#newest.at(-1) : undefined) ?? oldest
+    this.#newest = this.#newest.filter((each) => each !== topic)
+    const starts = this.#waiting.get(topic) ?? []
     starts.shift()?.()
     this.#waiting.delete(topic)
     if (starts.length > 0) this.#waiting.set(topic, starts)

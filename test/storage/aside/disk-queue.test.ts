@@ -26,3 +26,12 @@ it('works beside a test that has stopped the timers', async () => {
   const jobs = Array.from({ length: 5 }, () => queue.run('a', () => Promise.resolve()))
   await expect(Promise.all(jobs)).resolves.toHaveLength(5)
 })
+
+it('a topic that comes after a crowd passes it, and the oldest get every second turn', async () => {
+  const queue = new DiskQueue()
+  let order = ''
+  const run = (topic: string): Promise<void> =>
+    queue.run(topic, () => Promise.resolve(void (order += topic)))
+  await Promise.all([...'abcdefghZ'].map(run))
+  expect(order).toBe('abcdZehfg')
+})
