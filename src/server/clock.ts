@@ -1,11 +1,14 @@
-import { TURNS } from './network/turns.ts'
+import { type Lane, TURNS } from './network/turns.ts'
 
 /** The time that coordinators go by: a parameter, so that tests need not wait. */
 export interface Clock {
   /** Milliseconds since 1970. */
   now(): number
-  /** Runs once, after so many milliseconds; the function that is returned takes it back. */
-  after(delayMs: number, run: () => void): () => void
+  /**
+   * Runs once, after so many milliseconds; the function that is returned takes it back.
+   * @param lane where it waits for its turn, if not with all other timers
+   */
+  after(delayMs: number, run: () => void, lane?: Lane): () => void
 }
 
 const MAX_DELAY_MS = 0x7fffffff
@@ -15,12 +18,12 @@ const TIMERS = TURNS.lane('timers')
 /** The machine's time. It keeps no process alive. */
 export const SYSTEM_CLOCK: Clock = {
   now: () => Date.now(),
-  after: (delayMs, run) => {
+  after: (delayMs, run, lane = TIMERS) => {
     let isWanted = true
     const due = (): void => {
       if (isWanted) run()
     }
-    const timer = setTimeout(() => TIMERS.run(due), Math.min(delayMs, MAX_DELAY_MS))
+    const timer = setTimeout(() => lane.run(due), Math.min(delayMs, MAX_DELAY_MS))
     timer.unref()
     return () => {
       isWanted = false
@@ -32,21 +35,25 @@ export const SYSTEM_CLOCK: Clock = {
 /** The same, but a clock that is set anew does not change it: for rates and waits. */
 export const STEADY_CLOCK: Clock = {
   now: () => Math.floor(performance.timeOrigin + performance.now()),
-  after: (delayMs, run) => SYSTEM_CLOCK.after(delayMs, run),
+  after: (...timer) => SYSTEM_CLOCK.after(...timer),
 }
 
 /** A clock whose timers report what they throw: nobody else catches it, and it must not end the process. */
 export function guarded(clock: Clock, onFailure: (error: unknown) => void): Clock {
   return {
     now: () => clock.now(),
-    after: (delayMs, run) =>
-      clock.after(delayMs, () => {
-        try {
-          run()
-        } catch (error) {
-          onFailure(error)
-        }
-      }),
+    after: (delayMs, run, lane) =>
+      clock.after(
+        delayMs,
+        () => {
+          try {
+            run()
+          } catch (error) {
+            onFailure(error)
+          }
+        },
+        lane,
+      ),
   }
 }
 
@@ -63,12 +70,16 @@ export class RestartableTimer {
     return this.#cancel !== undefined
   }
 
-  start(delayMs: number, run: () => void): void {
+  start(delayMs: number, run: () => void, lane?: Lane): void {
     this.stop()
-    this.#cancel = this.#clock.after(delayMs, () => {
-      this.#cancel = undefined
-      run()
-    })
+    this.#cancel = this.#clock.after(
+      delayMs,
+      () => {
+        this.#cancel = undefined
+        run()
+      },
+      lane,
+    )
   }
 
   stop(): void {

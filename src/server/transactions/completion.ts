@@ -1,11 +1,14 @@
 import type { ErrorName } from '../../error-codes.ts'
 import { RestartableTimer, type Clock } from '../clock.ts'
+import { TURNS } from '../network/turns.ts'
 import type { WriteMarkers } from './markers.ts'
 import { outcomeOf } from './transitions.ts'
 import { eachPartition, type Transaction } from './transaction.ts'
 
 const FIRST_RETRY_MS = 100
 const LONGEST_RETRY_MS = 5000
+/** Thousands may fail for as long as a setting stays, and sessions must still end on time. */
+const RETRIES = TURNS.lane('marker retries')
 
 /** What an error of a marker means for the partition. Kafka: TransactionMarkerRequestCompletionHandler.scala */
 const DONE: ReadonlySet<ErrorName> = new Set([
@@ -120,7 +123,7 @@ export class TransactionCompletion {
     if (job.retryMs === FIRST_RETRY_MS) {
       this.#onFailure(stuck(transaction, errors, 'is tried again until it is complete'))
     }
-    job.timer.start(job.retryMs, () => this.#run(job))
+    job.timer.start(job.retryMs, () => this.#run(job), RETRIES)
     job.retryMs = Math.min(job.retryMs * 2, LONGEST_RETRY_MS)
   }
 

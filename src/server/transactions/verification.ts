@@ -7,6 +7,10 @@ import type { Partition } from '../replicas/partition.ts'
 import { stepsInTurns } from '../start/turns.ts'
 import type { TransactionCoordinator } from './coordinator.ts'
 import type { ProducerIdAndEpoch } from './transitions.ts'
+import { inLaterTurn } from '../network/slices.ts'
+import { TURNS } from '../network/turns.ts'
+
+const RETRIES = { lane: TURNS.lane('verification retries') }
 
 const STARTED_AT_ONCE = 100
 
@@ -115,7 +119,7 @@ export class TransactionVerification {
     while (verdicts.includes('CONCURRENT_TRANSACTIONS') && performance.now() < until) {
       await sleep(pauseMs)
       // From the beginning: a marker may have come to any of the logs meanwhile.
-      verdicts = await verify()
+      verdicts = await inLaterTurn(RETRIES, verify)
     }
     return verdicts
   }
