@@ -3,19 +3,19 @@ import { setImmediate } from 'node:timers'
 
 /** Node has four threads for files, and logins need one of them. */
 const JOBS_AT_ONCE = 3
-const NEWEST_KEPT = 64
+/** All clients depend on them. The first is the root itself. */
+const SHARED = ['', '__consumer_offsets', '__transaction_state']
 
 /**
  * The jobs of a data root that wait for the disk in other threads. Few run at once, which bounds their descriptors, and topics take
- * turns: thousands of partitions of one do not keep another waiting. Nor do thousands of topics that came together: every second turn is for
- * the topic that came last.
+ * turns: thousands of partitions of one do not keep another waiting. Every second turn is for the root and the coordinators, if they wait.
  */
 export class DiskQueue {
   /** What starts the jobs that wait, by topic. The first topic is next. */
   readonly #waiting = new Map<string, (() => void)[]>()
-  /** Topics that wait for their first turn; the newest last. */
-  #newest: string[] = []
-  #isNewestsTurn = true
+  /** In the order of their next turns. */
+  #shared = SHARED
+  #wasShared = false
   #runningCount = 0
 
   /** Does `job` when it is its turn. It must not wait for another job. */
@@ -23,7 +23,6 @@ export class DiskQueue {
     if (this.#runningCount < JOBS_AT_ONCE) this.#runningCount++
     else {
       const starts = this.#waiting.get(topic) ?? []
-      if (starts.length === 0) this.#newest = [...this.#newest, topic].slice(-NEWEST_KEPT)
       this.#waiting.set(topic, starts)
       await new Promise<void>((start) => starts.push(start))
     }
@@ -41,9 +40,13 @@ export class DiskQueue {
       this.#runningCount--
       return
     }
-    this.#isNewestsTurn = !this.#isNewestsTurn
-    const topic = (this.#isNewestsTurn ? this.#newest.at(-1) : undefined) ?? oldest
-    this.#newest = this.#newest.filter((each) => each !== topic)
+    const shared = this.#wasShared
+      ? undefined
+      : this.#shared.find((each) => this.#waiting.has(each))
+    this.#wasShared = shared !== undefined
+    if (shared !== undefined)
+      this.#shared = [...this.#shared.filter((each) => each !== shared), shared]
+    const topic = shared ?? oldest
     const starts = this.#waiting.get(topic) ?? []
     starts.shift()?.()
     this.#waiting.delete(topic)

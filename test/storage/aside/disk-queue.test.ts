@@ -27,11 +27,12 @@ it('works beside a test that has stopped the timers', async () => {
   await expect(Promise.all(jobs)).resolves.toHaveLength(5)
 })
 
-it('a topic that comes after a crowd passes it, and the oldest get every second turn', async () => {
+it('the coordinators pass a crowd of topics, and share every second turn', async () => {
   const queue = new DiskQueue()
+  const names: Record<string, string> = { O: '__consumer_offsets', T: '__transaction_state' }
   let order = ''
-  const run = (topic: string): Promise<void> =>
-    queue.run(topic, () => Promise.resolve(void (order += topic)))
-  await Promise.all([...'abcdefghZ'].map(run))
-  expect(order).toBe('abcdZehfg')
+  const run = (letter: string): Promise<void> =>
+    queue.run(names[letter] ?? letter, () => Promise.resolve(void (order += letter)))
+  await Promise.all([...'abcdefghOOT'].map(run))
+  expect(order).toBe('abcOdTeOfgh')
 })
