@@ -17,6 +17,7 @@ import { ATTACKS_ON_VERIFICATION } from './member/transactions.ts'
 import { ATTACKS_BY_EVENTS } from './member/events.ts'
 import { ATTACKS_BY_LEFTOVERS } from './node/leftovers.ts'
 import { ATTACKS_BY_ROLLS } from './node/rolls.ts'
+import { ATTACKS_BY_WAITING } from './node/waiting.ts'
 import { ATTACKS_BY_VALUES } from './node/values.ts'
 import { ATTACKS_BY_LEADERS } from './member/leaders.ts'
 import { ATTACKS_BY_PEERS } from './member/peers.ts'
@@ -61,4 +62,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_PEERS,
   ...ATTACKS_BY_OUTAGES,
   ...ATTACKS_BY_ROLLS,
+  ...ATTACKS_BY_WAITING,
 ]

@@ -13,10 +13,10 @@ import { staticJoin } from '../groups.ts'
 import { alter } from '../settings.ts'
 
 /** More than the default of `segment.ms`. */
-const EIGHT_DAYS_MS = 8 * 24 * 3600 * 1000
+export const EIGHT_DAYS_MS = 8 * 24 * 3600 * 1000
 const PATIENCE_MS = 500
 
-function recordOf(ageMs: number, producer: BatchBuilderOptions = {}): Buffer {
+export function recordOf(ageMs: number, producer: BatchBuilderOptions = {}): Buffer {
   const builder = new BatchBuilder(producer)
   builder.append(BigInt(Date.now() - ageMs), { key: Buffer.from('k'), value: null })
   return builder.build() ?? assert.fail('no batch')
@@ -37,7 +37,7 @@ async function produce(
 }
 
 /** Creates `t`, where the next record of today begins a segment in each partition. */
-async function withOldRecords(
+export async function withOldRecords(
   port: number,
   partitions: number,
   producers: number,
@@ -55,7 +55,7 @@ async function withOldRecords(
 }
 
 /** Begins a transaction with so many partitions of `t`. @returns commits it */
-async function open(
+export async function open(
   client: AttackClient,
   id: string,
   partitions: number,
@@ -72,7 +72,7 @@ async function open(
   return async () => (await client.call(END_TXN, 3, { ...producer, committed: true }))?.errorCode
 }
 
-async function msOf(work: () => Promise<unknown>): Promise<number> {
+export async function msOf(work: () => Promise<unknown>): Promise<number> {
   const startedAt = performance.now()
   await work()
   return Math.round(performance.now() - startedAt)
