@@ -20,12 +20,7 @@ import {
   type TransactionalProducer,
   TransactionVerification,
 } from '../../src/server/transactions/verification.ts'
-import {
-  inOneGo,
-  LogManager,
-  type ConfigProperties,
-  type LogAppend,
-} from '../../src/storage/index.ts'
+import { inOneGo, LogManager, type ConfigProperties } from '../../src/storage/index.ts'
 import { ManualClock } from './manual-clock.ts'
 import { temporaryFolder } from './folders/temporary.ts'
 
@@ -36,18 +31,24 @@ export class MortalReplicas extends ReplicaManager {
   /** Every append so far. */
   count = 0
 
-  override append(
-    partition: Partition,
-    records: Buffer,
-    options: Pick<LogAppend, 'origin' | 'requireVerified'> = {},
-  ): AppendResult {
+  override append(...append: Parameters<ReplicaManager['append']>): AppendResult {
+    return this.#refusal() ?? super.append(...append)
+  }
+
+  override appendAndFlush(
+    ...append: Parameters<ReplicaManager['appendAndFlush']>
+  ): AppendResult | Promise<AppendResult> {
+    return this.#refusal() ?? super.appendAndFlush(...append)
+  }
+
+  #refusal(): AppendResult | undefined {
     if (this.left <= 0) {
       const errorCode = ERROR_CODES.KAFKA_STORAGE_ERROR
       return { errorCode, baseOffset: -1n, logAppendTimeMs: -1n, logStartOffset: -1n }
     }
     this.left--
     this.count++
-    return super.append(partition, records, options)
+    return undefined
   }
 }
 

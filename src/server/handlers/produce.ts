@@ -140,8 +140,9 @@ export function produceHandler(services: BrokerServices): ApiHandler {
       (part) => {
         check(services, request, context, part)
         const isCrowded = request.acks === -1 && waitingCount > MANY_WAITING
-        if (isCrowded && part.partition?.followers?.isOneSilent === true)
-          part.result ??= SILENT_REPLICA
+        if (!isCrowded || part.partition?.followers?.isOneSilent !== true) return
+        part.result = SILENT_REPLICA
+        replicas.producers.refused(part.partition.log)
       },
       () => {
         const { transactionalId } = request

@@ -17,6 +17,7 @@ import {
   type Steps,
 } from '../../storage/index.ts'
 import { errorNameOf } from './api-error.ts'
+import { AppendBudget } from './append-budget.ts'
 import { looksQuick, quickLimits, slowLimits, type BatchLimits } from './client-batches.ts'
 import type { MetadataImage } from '../../cluster/metadata/image.ts'
 import type { Followers } from './followers.ts'
@@ -121,6 +122,7 @@ export class ReplicaManager {
   readonly #image: () => MetadataImage
   readonly #partitions = new Map<string, Partition>()
   readonly #preparation = new PreparationThread()
+  readonly #waiting = new AppendBudget((log) => this.producers.refused(log))
   /** Logs whose folders were found in place in this turn of the event loop. */
   readonly #inPlace = new Set<Log>()
   /** Partitions whose last append failed on disk. */
@@ -224,7 +226,7 @@ export class ReplicaManager {
   }
 
   /**
-   * {@link append} of a coordinator's single record, with a promise if another thread waits for the disk: for `flush.messages`, or for
+   * {@link append} of a coordinator's single record, with a promise if another thread waits for the disk: for `flush.messages`, a roll, or
    * earlier appends. To pass one would cut off what is in the file already.
    */
   appendAndFlush(
@@ -232,12 +234,8 @@ export class ReplicaManager {
     records: Buffer,
     options: AppendOptions,
   ): AppendResult | Promise<AppendResult> {
-    const { logEndOffset, recoveryPoint, config, pending } = partition.log
-    const mayWait =
-      pending !== undefined || logEndOffset + 1n - recoveryPoint >= config.flushMessages
-    return !mayWait || partition.followers?.areEnough === false
-      ? this.append(partition, records, options)
-      : this.#appendQuickly(partition, records, logAppendOf(partition, options))
+    if (partition.followers?.areEnough === false) return NOT_ENOUGH
+    return this.#appendQuickly(partition, records, logAppendOf(partition, options))
   }
 
   /** `Log.prepareAppend` of a partition, before an {@link append} of up to `bytes`; undefined, too, if it takes no records here. */
@@ -266,20 +264,23 @@ export class ReplicaManager {
     client?: { readonly signal: AbortSignal },
   ): AppendResult | Promise<AppendResult> | (() => Promise<AppendResult>) {
     const { maxBatchBytes = Infinity } = options
-    if (looksQuick(records, partition.log.config, maxBatchBytes)) {
-      const limits = quickLimits(records, maxBatchBytes)
+    const { log } = partition
+    const full = this.#waiting.refusalOf(log)
+    if (full !== undefined) return this.#refused(partition, full)
+    if (looksQuick(records, log.config, maxBatchBytes)) {
+      const quick = logAppendOf(partition, options, quickLimits(records, maxBatchBytes))
       try {
-        return this.#appendQuickly(partition, records, logAppendOf(partition, options, limits))
+        return this.#waiting.hold(log, this.#appendQuickly(partition, records, quick))
       } catch (error) {
         if (!isTooLarge(error)) throw error
       }
     }
     return () => {
-      const appending = partition.log.appendPrepared(
-        records,
-        logAppendOf(partition, options, slowLimits(maxBatchBytes)),
+      const slow = logAppendOf(partition, options, slowLimits(maxBatchBytes))
+      const appending = this.#waiting.holdPrepared(
+        log,
         this.#preparation.until(client?.signal),
-        () => this.#ensureLed(partition),
+        (thread) => log.appendPrepared(records, slow, thread, () => this.#ensureLed(partition)),
       )
       return this.#whenAppended(partition, appending)
     }

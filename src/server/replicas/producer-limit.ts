@@ -36,7 +36,7 @@ export class ProducerLimit {
    */
   admitsBatch(log: Log, { producerId, isTransactional, baseSequence }: ProducedBatch): boolean {
     if (!this.admits(log, producerId, isTransactional)) {
-      this.#refusedAt.set(log, performance.now())
+      this.refused(log)
       return false
     }
     const refusedAt = this.#refusedAt.get(log)
@@ -44,6 +44,11 @@ export class ProducerLimit {
     return (
       producerId < 0n || baseSequence === 0 || log.producerState.producer(producerId) !== undefined
     )
+  }
+
+  /** A batch was refused for a limit, and will be sent again; see {@link admitsBatch}. */
+  refused(log: Log): void {
+    this.#refusedAt.set(log, performance.now())
   }
 
   /**

@@ -4,6 +4,7 @@ import type { Clock } from '../clock.ts'
 import type { GroupCoordinator } from '../groups/coordinator.ts'
 import { OFFSETS_TOPIC } from '../groups/log.ts'
 import type { AppendResult, PartitionAppends, ReplicaManager } from '../replicas/manager.ts'
+import { partitionKey } from '../replicas/partition.ts'
 import type { Steps } from '../../storage/index.ts'
 import { stepsInTurns } from '../start/turns.ts'
 import type { Transaction } from './transaction.ts'
@@ -52,6 +53,8 @@ export class TransactionMarkers {
   readonly #replicas: MarkerAppends
   readonly #groups: Pick<GroupCoordinator, 'transactionEnded'>
   readonly #clock: Clock
+  /** By `topic-partition`. Thousands of transactions share one place in a log's line. */
+  readonly #preparing = new Map<string, Promise<void>>()
 
   constructor(options: {
     readonly replicas: MarkerAppends
@@ -87,8 +90,8 @@ export class TransactionMarkers {
   prepare(partitions: Iterable<Partitions[number]>): Promise<unknown> | undefined {
     const few: Partitions[number][] = []
     for (const each of partitions) if (few.push(each) > MARKERS_AT_ONCE) return undefined
-    const prepareOne = ({ topic, partition }: Partitions[number]): Promise<void> | undefined =>
-      this.#replicas.prepareAppend(topic, partition, MARKER_BYTES)
+    const prepareOne = (each: Partitions[number]): Promise<void> | undefined =>
+      this.#prepareOne(each)
     if (this.#hasUnopened(few)) {
       const steps = function* (): Steps<void> {
         for (const each of few) yield prepareOne(each)
@@ -97,6 +100,17 @@ export class TransactionMarkers {
     }
     const waits = few.flatMap((each) => prepareOne(each) ?? [])
     return waits.length === 0 ? undefined : Promise.all(waits)
+  }
+
+  #prepareOne({ topic, partition }: Partitions[number]): Promise<void> | undefined {
+    const key = partitionKey(topic, partition)
+    const preparing =
+      this.#preparing.get(key) ??
+      this.#replicas
+        .prepareAppend(topic, partition, MARKER_BYTES)
+        ?.finally(() => this.#preparing.delete(key))
+    if (preparing !== undefined) this.#preparing.set(key, preparing)
+    return preparing
   }
 
   #hasUnopened(partitions: Partitions): boolean {

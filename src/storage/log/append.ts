@@ -62,7 +62,8 @@ function appendAndFlush(
 }
 
 async function afterFlush(backlog: Backlog, info: AppendInfo): Promise<AppendInfo> {
-  await backlog.flush()
+  // Thousands may share it.
+  await backlog.flush().finally(ownTurn)
   return info
 }
 

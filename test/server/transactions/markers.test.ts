@@ -1,5 +1,6 @@
 import { expect, it, vi } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
+import { SYSTEM_CLOCK } from '../../../src/server/clock.ts'
 import { TransactionMarkers } from '../../../src/server/transactions/markers.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 import { served } from '../../support/server/served.ts'
@@ -38,4 +39,29 @@ it('a marker does not pass a batch that another thread writes, which readers of 
   const ids = { producerId: 7n, producerEpoch: 0, coordinatorEpoch: 0 }
   expect(await markers.write('orders', 0, { ...ids, outcome: 'COMMIT' })).toBe('NONE')
   expect([(await appended).firstOffset, log.logEndOffset]).toEqual([0n, 2n])
+})
+
+it('a marker that begins a segment in a flushed log does not wait for the disk', async () => {
+  const { replicas, groups, logs } = (await served({ topics: { orders: {} } })).services
+  const markers = new TransactionMarkers({ replicas, groups, clock: SYSTEM_CLOCK })
+  const log = logs.logs.get('orders-0')?.log ?? expect.fail('no log')
+  const builder = new BatchBuilder()
+  builder.append(1n, { key: null, value: null })
+  await log.appendPatiently(builder.build() ?? expect.fail('no batch'), {})
+  await expect.poll(() => log.pending === undefined).toBe(true)
+  log.flush()
+  const ids = { producerId: 7n, producerEpoch: 0, coordinatorEpoch: 0 }
+  const written = markers.write('orders', 0, { ...ids, outcome: 'COMMIT' })
+  expect(log.segments).toHaveLength(1)
+  expect([await written, log.segments.length]).toEqual(['NONE', 2])
+})
+
+it('transactions share the wait for a partition while it lasts', async () => {
+  const { replicas, groups } = (await served({ topics: { orders: {} } })).services
+  const markers = new TransactionMarkers({ replicas, groups, clock: new ManualClock() })
+  const prepare = vi.spyOn(replicas, 'prepareAppend')
+  const partitions = [{ topic: 'orders', partition: 0 }]
+  await Promise.all([markers.prepare(partitions), markers.prepare(partitions)])
+  expect(prepare).toHaveBeenCalledOnce()
+  await expect.poll(() => markers.prepare(partitions) === undefined).toBe(true)
 })
