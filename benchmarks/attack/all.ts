@@ -22,6 +22,7 @@ import { ATTACKS_BY_VALUES } from './node/values.ts'
 import { ATTACKS_BY_LEADERS } from './member/leaders.ts'
 import { ATTACKS_BY_PEERS } from './member/peers.ts'
 import { ATTACKS_BY_OUTAGES } from './member/outages.ts'
+import { ATTACKS_BY_WAITS } from './member/waits.ts'
 import { ATTACKS_ON_A_MOUNT } from './read-only.ts'
 import { ATTACKS_BY_PIECES, ATTACKS_BY_REQUESTS } from './requests.ts'
 import { ATTACKS_BY_SCALE } from './scale.ts'
@@ -61,6 +62,7 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_LEADERS,
   ...ATTACKS_BY_PEERS,
   ...ATTACKS_BY_OUTAGES,
+  ...ATTACKS_BY_WAITS,
   ...ATTACKS_BY_ROLLS,
   ...ATTACKS_BY_WAITING,
 ]
