@@ -43,11 +43,11 @@ export function answeredWhenReplicated(
 ): readonly ApiHandler[] {
   const { groups, replicas, transactions } = services
   /** Those that a request is about and that this broker leads. */
-  const partitionsOf = (api: Api, request: CoordinatorRequest): readonly Partition[] => {
-    const [topic, indexes] = OF_GROUPS.has(api)
-      ? [OFFSETS_TOPIC, groupsOf(request).map((id) => groups.partitionFor(id))]
-      : [TRANSACTIONS_TOPIC, transactionalIdsOf(request).map((id) => transactions.partitionFor(id))]
-    return [...new Set(indexes)]
+  const partitionsOf = (api: Api, ids: readonly string[]): readonly Partition[] => {
+    const [topic, coordinator] = OF_GROUPS.has(api)
+      ? [OFFSETS_TOPIC, groups]
+      : [TRANSACTIONS_TOPIC, transactions]
+    return [...new Set(ids.map((id) => coordinator.partitionFor(id)))]
       .map((index = -1) => replicas.partition(topic, index))
       .filter((partition) => typeof partition !== 'string')
   }
@@ -56,23 +56,26 @@ export function answeredWhenReplicated(
     if (!OF_GROUPS.has(api) && !OF_TRANSACTIONS.has(api)) return handler
     return {
       ...handler,
-      handle: async (reader, context, correlationId) => {
-        let request: CoordinatorRequest = {}
+      // Not async, which would keep the reader and its frame while a member waits for others.
+      handle: (reader, context, correlationId) => {
+        let ids: readonly string[] = []
         let before: readonly Partition[] = []
-        const answer = await handler.handle(reader, context, correlationId, (body) => {
-          request = body as CoordinatorRequest
-          before = partitionsOf(api, request)
+        const answering = handler.handle(reader, context, correlationId, (body) => {
+          ids = (OF_GROUPS.has(api) ? groupsOf : transactionalIdsOf)(body as CoordinatorRequest)
+          before = partitionsOf(api, ids)
         })
-        const after = partitionsOf(api, request)
-        const isCoordinator = before.every(({ partition, leaderEpoch }) =>
-          after.some((now) => now.partition === partition && now.leaderEpoch === leaderEpoch),
-        )
-        if (!isCoordinator) return 'close'
-        const { connection } = context
-        request = {}
-        connection.releaseFrame()
-        connection.withhold(answer)
-        return (await areReplicated(replicas, after, connection.signal)) ? answer : 'close'
+        return Promise.resolve(answering).then(async (answer) => {
+          const after = partitionsOf(api, ids)
+          const isCoordinator = before.every(({ partition, leaderEpoch }) =>
+            after.some((now) => now.partition === partition && now.leaderEpoch === leaderEpoch),
+          )
+          if (!isCoordinator) return 'close'
+          const { connection } = context
+          ids = []
+          connection.releaseFrame()
+          connection.withhold(answer)
+          return (await areReplicated(replicas, after, connection.signal)) ? answer : 'close'
+        })
       },
     }
   })
