@@ -47,12 +47,14 @@ export class NodeConnection {
 
   /**
    * @param timeoutMs how long an answer may take; 5 seconds by default
+   * @param signal its abort closes the connection, also while it is being opened
    * @throws BrokerUnreachableError, BrokerRefusedError for a login that was rejected
    */
   static async open(
     { host, port }: Address,
     credentials: Credentials,
     timeoutMs = TIMEOUT_MS,
+    signal?: AbortSignal,
   ): Promise<NodeConnection> {
     const library = await clientLibrary()
     const address = `${host}:${port}`
@@ -65,8 +67,15 @@ export class NodeConnection {
     // Requests in progress are rejected, too; without a listener the process would end.
     connection.on('error', () => undefined)
     const node = new NodeConnection(address, library, connection)
+    const givenUp = new Promise<never>((_, fail) => {
+      signal?.addEventListener('abort', () => {
+        fail(new Error('it was given up'))
+        void node.close()
+      })
+    })
     try {
-      await connection.connect(host, port)
+      signal?.throwIfAborted()
+      await Promise.race([connection.connect(host, port), givenUp])
       const software = { clientSoftwareName: CLIENT_ID, clientSoftwareVersion: '1' }
       const { errorCode, apiKeys } = await askOn(
         library,

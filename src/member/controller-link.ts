@@ -35,6 +35,7 @@ export class ControllerLink {
   readonly #credentials: Credentials
   readonly #timeoutMs: number | undefined
   #connection: { readonly address: Address; readonly node: NodeConnection } | undefined
+  #opening: AbortController | undefined
   readonly #turn = new Lock()
   #isClosed = false
 
@@ -83,15 +84,18 @@ export class ControllerLink {
     while (!this.#isClosed) {
       const address = this.#leader()
       if (address !== undefined) {
+        const unwatch = this.#watch(address)
         try {
           const node = await this.#connectTo(address)
-          const answer = await node.ask(exchange, value).finally(this.#watch(address))
+          const answer = await node.ask(exchange, value)
           if (!isElsewhere(answer)) return answer
           await this.#disconnect()
         } catch (error) {
           await this.#disconnect()
           if (!(error instanceof BrokerUnreachableError)) throw error
           failure = error
+        } finally {
+          unwatch()
         }
       }
       if (performance.now() >= until) throw failure
@@ -113,7 +117,9 @@ export class ControllerLink {
     const known = this.#connection
     if (known !== undefined && isSame(known.address, address)) return known.node
     await this.#disconnect()
-    const node = await NodeConnection.open(address, this.#credentials, this.#timeoutMs)
+    const { signal } = (this.#opening = new AbortController())
+    const node = await NodeConnection.open(address, this.#credentials, this.#timeoutMs, signal)
+    this.#opening = undefined
     this.#connection = { address, node }
     return node
   }
@@ -121,6 +127,7 @@ export class ControllerLink {
   async #disconnect(): Promise<void> {
     const known = this.#connection
     this.#connection = undefined
+    this.#opening?.abort()
     await known?.node.close()
   }
 

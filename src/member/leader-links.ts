@@ -16,6 +16,7 @@ interface Link {
   /** Of the broker's registration; undefined if it was fenced. */
   readonly epoch: bigint | undefined
   readonly node: Promise<NodeConnection>
+  readonly closing: AbortController
 }
 
 /** Connections to the other brokers, one each, by what the metadata says of them. */
@@ -44,34 +45,36 @@ export class LeaderLinks implements Brokers {
   }
 
   async ask<Q, A>(brokerId: number, exchange: Exchange<Q, A>, value: Q): Promise<A> {
-    const connection = this.#connectTo(brokerId)
+    const link = this.#connectTo(brokerId)
     try {
-      return await (await connection).ask(exchange, value, this.#pause)
+      return await (await link.node).ask(exchange, value, this.#pause)
     } catch (error) {
       // Also after a refusal: the next login may pass, and the broker may have been upgraded.
-      this.#drop(brokerId, connection)
+      this.#drop(brokerId, link)
       throw error
     }
   }
 
-  #connectTo(brokerId: number): Promise<NodeConnection> {
+  #connectTo(brokerId: number): Link {
     const endpoint = endpointOf(this.#now().brokers.get(brokerId), this.#listenerName)
     if (this.#isClosed || endpoint === undefined) {
       throw refusal('LEADER_NOT_AVAILABLE', `broker ${brokerId} cannot be asked`)
     }
     const at = `${endpoint.host}:${endpoint.port}`
     const known = this.#connections.get(brokerId)
-    if (known?.at === at) return known.node
-    if (known !== undefined) this.#drop(brokerId, known.node)
-    const node = NodeConnection.open(endpoint, this.#credentials, this.#answerMs)
-    this.#connections.set(brokerId, { at, epoch: this.#epochInService(brokerId), node })
-    return node
+    if (known?.at === at) return known
+    if (known !== undefined) this.#drop(brokerId, known)
+    const closing = new AbortController()
+    const node = NodeConnection.open(endpoint, this.#credentials, this.#answerMs, closing.signal)
+    const link = { at, epoch: this.#epochInService(brokerId), node, closing }
+    this.#connections.set(brokerId, link)
+    return link
   }
 
   /** Fails the requests to brokers that were fenced, or have started again, since they were connected to. They may never answer. */
   dropOutdated(): void {
-    for (const [brokerId, { epoch, node }] of this.#connections) {
-      if (epoch !== this.#epochInService(brokerId)) this.#drop(brokerId, node)
+    for (const [brokerId, link] of this.#connections) {
+      if (link.epoch !== this.#epochInService(brokerId)) this.#drop(brokerId, link)
     }
   }
 
@@ -80,9 +83,9 @@ export class LeaderLinks implements Brokers {
     return broker?.fenced === false ? broker.brokerEpoch : undefined
   }
 
-  #drop(brokerId: number, node: Promise<NodeConnection>): void {
-    if (this.#connections.get(brokerId)?.node === node) this.#connections.delete(brokerId)
-    void node.then((opened) => opened.close()).catch(() => undefined)
+  #drop(brokerId: number, link: Link): void {
+    if (this.#connections.get(brokerId) === link) this.#connections.delete(brokerId)
+    link.closing.abort()
   }
 
   leadersOf(topic: string): Promise<readonly number[]> {
@@ -91,7 +94,7 @@ export class LeaderLinks implements Brokers {
 
   close(): Promise<void> {
     this.#isClosed = true
-    for (const [brokerId, { node }] of [...this.#connections]) this.#drop(brokerId, node)
+    for (const [brokerId, link] of [...this.#connections]) this.#drop(brokerId, link)
     return Promise.resolve()
   }
 }

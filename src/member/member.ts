@@ -317,6 +317,7 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
       } catch (error) {
         fatal(error)
       }
+      questions.dropOutdated()
       yield* roles.apply(now, before === undefined)
       yield* roles.configure(before, now)
       yield* markers.metadataChanged()

@@ -1,5 +1,6 @@
-import { setImmediate as nextTurn } from 'node:timers/promises'
-import { expect, test, vi } from 'vitest'
+import { once } from 'node:events'
+import { type AddressInfo, createServer } from 'node:net'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { FETCH } from '../../src/client/exchanges.ts'
 import { NodeConnection } from '../../src/client/node-connection.ts'
 import { refusal } from '../../src/client/refusal.ts'
@@ -8,6 +9,8 @@ import { ControllerLink } from '../../src/member/controller-link.ts'
 import { LeaderLinks } from '../../src/member/leader-links.ts'
 import type { ClusterImage } from '../../src/member/metadata.ts'
 import type { FetchRequest } from '../../src/protocol/messages/fetch-request.ts'
+import { ENVELOPE } from '../../src/member/exchanges.ts'
+import { MiniController } from '../support/kafka/mini-controller.ts'
 
 const ADDRESS = { name: 'PLAINTEXT', host: 'localhost', port: 1 }
 const IMAGE = { brokers: new Map([[3, { endPoints: [ADDRESS] }]]) } as unknown as ClusterImage
@@ -44,39 +47,66 @@ test.each([
   expect(await ask()).toBe('an answer')
 })
 
-/** Its request fails when it is closed. */
-function silent(): NodeConnection {
-  let fail: (error: Error) => void = () => undefined
-  const answer = new Promise((_, reject) => (fail = reject))
-  const close = (): Promise<void> => Promise.resolve(fail(new BrokerUnreachableError('closed')))
-  return { ask: () => answer, close } as unknown as NodeConnection
+const BYTES = Buffer.alloc(4)
+const LETTER = { requestData: BYTES, requestPrincipal: BYTES, clientHostAddress: BYTES }
+const LOGIN = { sasl: { mechanism: 'PLAIN', user: 'a', password: 'b' } } as const
+const STAGES = ['login', 'versions', 'request'] as const
+
+/** A node that answers nothing from this stage on. `reached` resolves when a link waits there. */
+async function silent(stage: (typeof STAGES)[number]) {
+  if (stage === 'request') {
+    const controller = await MiniController.start()
+    controller.isSilent = true
+    const ask = vi.spyOn(NodeConnection.prototype, 'ask')
+    onTestFinished(() => ask.mockRestore())
+    return {
+      address: controller.address,
+      credentials: {},
+      reached: vi.waitUntil(() => ask.mock.calls.length > 0, 60_000),
+    }
+  }
+  const server = createServer((socket) =>
+    socket.on('error', () => undefined).on('data', () => server.emit('asked')),
+  )
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void server.close())
+  const address = { host: '127.0.0.1', port: (server.address() as AddressInfo).port }
+  return { address, credentials: stage === 'login' ? LOGIN : {}, reached: once(server, 'asked') }
 }
 
-test.each([{ fenced: true }, { brokerEpoch: 2n }])(
-  'a silent broker is given up with %o',
-  async (change) => {
-    const node = silent()
-    using close = vi.spyOn(node, 'close')
-    using open = vi.spyOn(NodeConnection, 'open').mockResolvedValue(node)
-    const broker = { endPoints: [ADDRESS], fenced: false, brokerEpoch: 1n }
+test.each(
+  STAGES.flatMap((stage) =>
+    [{ fenced: true }, { brokerEpoch: 2n }].map((change) => ({ stage, change })),
+  ),
+)(
+  'a broker that is silent at the $stage is given up with $change',
+  async ({ stage, change }) => {
+    const { address, credentials, reached } = await silent(stage)
+    const broker = { endPoints: [{ ...ADDRESS, ...address }], fenced: false, brokerEpoch: 1n }
     const image = { brokers: new Map([[3, broker]]) } as unknown as ClusterImage
-    const links = new LeaderLinks(() => image, ADDRESS.name, {})
-    const answer = links.ask(3, FETCH, REQUEST)
+    const links = new LeaderLinks(() => image, ADDRESS.name, credentials, { answerMs: 600_000 })
+    const answer = links.ask(3, ENVELOPE, LETTER)
     links.dropOutdated()
-    await nextTurn()
-    expect([open.mock.calls.length, close.mock.calls.length]).toEqual([1, 0])
+    await Promise.race([reached, answer])
     Object.assign(broker, change)
     links.dropOutdated()
     await expect(answer).rejects.toThrow(BrokerUnreachableError)
   },
+  20_000,
 )
 
-test('a request leaves a silent controller for the next leader', async () => {
-  using open = vi.spyOn(NodeConnection, 'open').mockResolvedValueOnce(silent())
-  open.mockResolvedValueOnce(connection(() => Promise.resolve('an answer')))
-  const leaders = [ADDRESS]
-  const link = new ControllerLink(() => leaders.pop() ?? { ...ADDRESS, port: 2 }, {})
-  expect(await link.ask(FETCH, REQUEST, { isElsewhere: () => false, giveUpMs: Infinity })).toBe(
-    'an answer',
-  )
-}, 20_000)
+test.each(STAGES.slice(1))(
+  'a request leaves a controller that is silent at the %s for the next leader',
+  async (stage) => {
+    const { address, reached } = await silent(stage)
+    let leader = address
+    const link = new ControllerLink(() => leader, {}, { timeoutMs: 600_000 })
+    const answer = link.ask(ENVELOPE, LETTER, { isElsewhere: () => false, giveUpMs: Infinity })
+    await reached
+    using open = vi.spyOn(NodeConnection, 'open')
+    open.mockResolvedValueOnce(connection(() => Promise.resolve('an answer')))
+    leader = ADDRESS
+    expect(await answer).toBe('an answer')
+  },
+  20_000,
+)
