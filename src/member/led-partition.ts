@@ -4,7 +4,7 @@ import type { FollowerPosition, Followers } from '../server/replicas/followers.t
 import type { Log } from '../storage/index.ts'
 
 /** Four times the default of `replica.fetch.wait.max.ms`. */
-const SILENT_MS = 2000
+const BEHIND_MS = 2000
 
 /** What a leader knows of one follower. Kafka: core/cluster/Replica.scala */
 interface Follower {
@@ -137,11 +137,11 @@ export class LedPartition implements Followers {
     return this.#state.isr.length >= this.leastInSync
   }
 
-  get isOneSilent(): boolean {
-    const since = this.#options.now() - SILENT_MS
+  get isOneBehind(): boolean {
+    const since = this.#options.now() - BEHIND_MS
     return this.#state.isr.some((id) => {
       const follower = this.#followers.get(id)
-      return follower !== undefined && Math.max(follower.askedAt, follower.caughtUpAt) < since
+      return follower !== undefined && follower.caughtUpAt < since
     })
   }
 

@@ -265,13 +265,14 @@ test('whoever the controllers take for in sync has all that was acknowledged', (
   )
 })
 
-test('only an in-sync follower counts as silent, and only until it fetches', () => {
-  const { led, world, fetch } = leading({ state: { isr: [1, 2] } })
-  expect(led.isOneSilent).toBe(false)
+test('only an in-sync follower counts as behind, and until it has caught up', () => {
+  const { led, world, fetch } = leading({ end: 5n, state: { isr: [1, 2] } })
+  expect(led.isOneBehind).toBe(false)
   world.now = 2001
-  expect(led.isOneSilent).toBe(true)
   fetch(2, 0)
-  expect(led.isOneSilent).toBe(false)
+  expect(led.isOneBehind).toBe(true)
+  fetch(2, 5)
+  expect(led.isOneBehind).toBe(false)
 })
 
 test('the high watermark of an idle partition follows a lower min.insync.replicas', () => {

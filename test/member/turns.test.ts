@@ -19,7 +19,10 @@ import {
   PRODUCE_REQUEST,
   type ProduceRequest,
 } from '../../src/protocol/messages/produce-request.ts'
-import type { WriteTxnMarkersRequest } from '../../src/protocol/messages/write-txn-markers-request.ts'
+import {
+  WRITE_TXN_MARKERS_REQUEST,
+  type WriteTxnMarkersRequest,
+} from '../../src/protocol/messages/write-txn-markers-request.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { batchesIn } from '../../src/records/batches.ts'
@@ -376,7 +379,7 @@ test('once many partitions wait, only batches that would wait for a silent follo
   const { fetches } = broker.services.replicas
   controller.createTopic('orders', [NODE, 3])
   const { log } = await led(broker, 0)
-  using isSilent = vi.spyOn(LedPartition.prototype, 'isOneSilent', 'get').mockReturnValue(true)
+  using isSilent = vi.spyOn(LedPartition.prototype, 'isOneBehind', 'get').mockReturnValue(true)
   const request = (count: number, acks: number, timeoutMs = 0): ProduceRequest => {
     const partitionData = range(count).map((index) => ({ index, records: recordAt(0n) }))
     return {
@@ -403,6 +406,20 @@ test('once many partitions wait, only batches that would wait for a silent follo
   expect(await errorOf(-1)).toBe(ERROR_CODES.REQUEST_TIMED_OUT)
   crowd.socket.resetAndDestroy()
   await expect.poll(() => errorOf(-1)).toBe(ERROR_CODES.REQUEST_TIMED_OUT)
+})
+
+test('more than eight requests with many markers wait for a follower, each until its client leaves', async () => {
+  const { controller, broker } = await member()
+  const { fetches } = broker.services.replicas
+  controller.createTopic('orders', [NODE, 3])
+  await led(broker, 0)
+  const ids = { producerId: 7n, producerEpoch: 0, coordinatorEpoch: 0, transactionResult: true }
+  const markers = [{ ...ids, topics: [{ name: 'orders', partitionIndexes: range(1100) }] }]
+  const clients = await Promise.all(range(9).map(() => connected(broker)))
+  for (const client of clients) client.send(WRITE_TXN_MARKERS_REQUEST, 1, { markers })
+  await expect.poll(() => fetches.size, { timeout: 20_000 }).toBe(9)
+  for (const { socket } of clients) socket.resetAndDestroy()
+  await expect.poll(() => fetches.size, { timeout: 20_000 }).toBe(0)
 })
 
 test('a deletion of records waits for a follower no longer than its client', async () => {

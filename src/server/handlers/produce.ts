@@ -42,12 +42,12 @@ const EPOCH_BUMP_VERSION = 12
 const LEADER_VERSION = 10
 /** How long the batches of one request may take to unpack. */
 const MAX_UNPACKING_MS = 30_000
-/** Partitions of the requests that wait for replicas. Above it none begins to wait for a silent one, which leaves memory to other topics. */
+/** Partitions of the requests that wait for replicas. Above it none begins to wait for one that lags, which leaves memory to other topics. */
 const MANY_WAITING = 10_000
 
-const SILENT_REPLICA: AppendResult = {
+const REPLICA_BEHIND: AppendResult = {
   ...refused('NOT_ENOUGH_REPLICAS'),
-  errorMessage: 'An in-sync replica does not fetch, and too many batches wait for replicas.',
+  errorMessage: 'An in-sync replica lags behind, and too many batches wait for replicas.',
 }
 
 /** A partition of the request, and its answer as soon as that is known. */
@@ -140,15 +140,17 @@ export function produceHandler(services: BrokerServices): ApiHandler {
       (part) => {
         check(services, request, context, part)
         const isCrowded = request.acks === -1 && waitingCount > MANY_WAITING
-        if (!isCrowded || part.partition?.followers?.isOneSilent !== true) return
-        part.result = SILENT_REPLICA
+        if (!isCrowded || part.partition?.followers?.isOneBehind !== true) return
+        part.result = REPLICA_BEHIND
         replicas.producers.refused(part.partition.log)
       },
       () => {
         const { transactionalId } = request
         if (transactionalId === null) return answer()
         const verified = verify(services.verification, transactionalId, context, parts)
-        return verified === undefined ? answer() : verified.then(answer)
+        if (verified === undefined) return answer()
+        connection.leavePlace?.()
+        return verified.then(answer)
       },
     )
   }
@@ -292,8 +294,9 @@ function verify(
       else part.guard = verdict
     }
   }
+  const keptBytes = requestBytes + parts.length * WAITING_PARTITION_BYTES
   const verdicts = verification.verifyPatiently(
-    { transactionalId, producerId, producerEpoch, requestBytes },
+    { transactionalId, producerId, producerEpoch, requestBytes: keptBytes },
     asked,
     apiVersion >= EPOCH_BUMP_VERSION,
   )

@@ -12,6 +12,7 @@ import {
 } from '../../protocol/messages/write-txn-markers-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { resultOf, type Steps } from '../../storage/index.ts'
+import type { Connection } from '../network/connection.ts'
 import { inSlices } from '../network/slices.ts'
 import { type ReplicatedAppend, whenReplicated } from '../replicas/delayed-produce.ts'
 import { MARKER_BYTES } from '../transactions/markers.ts'
@@ -35,7 +36,7 @@ export function writeTxnMarkersHandler(services: BrokerServices): ApiHandler {
     writes: true,
     handle: ({ markers }, { connection, rights }) => {
       const isAllowed = rights.may('alter', 'cluster') || rights.may('clusterAction', 'cluster')
-      return inSlices(connection, writeAsLeader(services, markers, { isAllowed }))
+      return inSlices(connection, writeAsLeader(services, markers, { isAllowed, connection }))
     },
   })
 }
@@ -44,7 +45,7 @@ export function writeTxnMarkersHandler(services: BrokerServices): ApiHandler {
 export function* writeAsLeader(
   { transactions, replicas }: Pick<BrokerServices, 'replicas' | 'transactions'>,
   markers: readonly WritableTxnMarker[],
-  { isAllowed } = { isAllowed: true },
+  { isAllowed = true, connection }: { isAllowed?: boolean; connection?: Connection } = {},
 ): Steps<WriteTxnMarkersResponse> {
   const followed: ReplicatedAppend[] = []
   const places: { errorCode: number }[] = []
@@ -83,7 +84,10 @@ export function* writeAsLeader(
     results.push({ producerId: marker.producerId, topics })
   }
   if (followed.length > 0) {
-    const errors = yield* resultOf(whenReplicated(replicas, followed, REPLICATION_MS))
+    connection?.leavePlace?.()
+    const errors = yield* resultOf(
+      whenReplicated(replicas, followed, REPLICATION_MS, connection?.signal),
+    )
     const codeOf = (error: ErrorName = 'UNKNOWN_SERVER_ERROR'): number => ERROR_CODES[error]
     for (const [i, place] of places.entries()) place.errorCode = codeOf(errors[i])
   }

@@ -180,9 +180,10 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
       hasPlace = false
     }
     // From then on it waits for others, perhaps for minutes.
-    connection.onRelease(() => {
+    connection.leavePlace = () => {
       if (keptElements <= ELEMENTS_AT_ONCE) leave()
-    })
+    }
+    connection.onRelease(connection.leavePlace)
     return work().finally(leave)
   }
   const begin = (

@@ -118,6 +118,8 @@ export class Connection {
   /** Its handler has that frame. Then it counts, and so does the connection, even after a close. */
   #isInUse = false
   #onUnused: (() => void) | undefined
+  /** Set for a request with many elements, which calls it if it waits for others and keeps its frame: another such request may begin. */
+  leavePlace: (() => void) | undefined
   readonly #onRelease: (() => void)[] = []
   #lastProgress = performance.now()
   #sentBefore = 0

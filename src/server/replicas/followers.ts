@@ -20,8 +20,8 @@ export interface Followers {
   readonly leaderEpoch: number
   /** The partition has as many in-sync replicas as `min.insync.replicas` asks for. */
   readonly areEnough: boolean
-  /** An in-sync follower has not fetched for two seconds. */
-  readonly isOneSilent: boolean
+  /** An in-sync follower has not caught up for two seconds. */
+  readonly isOneBehind: boolean
   /** False after an election, until the high watermark is known to be as high as that of the leader before. */
   readonly knowHighWatermark: boolean
   /** The lowest log start of the replicas in service: what is below it is gone everywhere. */
