@@ -67,15 +67,16 @@ export class NodeConnection {
     // Requests in progress are rejected, too; without a listener the process would end.
     connection.on('error', () => undefined)
     const node = new NodeConnection(address, library, connection)
-    const givenUp = new Promise<never>((_, fail) => {
+    const givenUp = new Promise<void>((end) => {
       signal?.addEventListener('abort', () => {
-        fail(new Error('it was given up'))
+        end()
         void node.close()
       })
     })
     try {
       signal?.throwIfAborted()
       await Promise.race([connection.connect(host, port), givenUp])
+      signal?.throwIfAborted()
       const software = { clientSoftwareName: CLIENT_ID, clientSoftwareVersion: '1' }
       const { errorCode, apiKeys } = await askOn(
         library,

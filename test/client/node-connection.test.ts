@@ -106,3 +106,11 @@ test('closes although the node reads no more', async () => {
   await node.close()
   expect(await failure).toBeInstanceOf(BrokerUnreachableError)
 }, 30_000)
+
+test('a connection that could not begin may still be given up', async () => {
+  const closing = new AbortController()
+  const opening = NodeConnection.open({ host: '127.0.0.1', port: -1 }, {}, 1000, closing.signal)
+  await expect(opening).rejects.toThrow(BrokerUnreachableError)
+  closing.abort()
+  await nextTurn()
+})

@@ -414,7 +414,9 @@ test('more than eight requests with many markers wait for a follower, each until
   controller.createTopic('orders', [NODE, 3])
   await led(broker, 0)
   const ids = { producerId: 7n, producerEpoch: 0, coordinatorEpoch: 0, transactionResult: true }
-  const markers = [{ ...ids, topics: [{ name: 'orders', partitionIndexes: range(1100) }] }]
+  const markers = [
+    { ...ids, transactionVersion: 0, topics: [{ name: 'orders', partitionIndexes: range(1100) }] },
+  ]
   const clients = await Promise.all(range(9).map(() => connected(broker)))
   for (const client of clients) client.send(WRITE_TXN_MARKERS_REQUEST, 1, { markers })
   await expect.poll(() => fetches.size, { timeout: 20_000 }).toBe(9)
