@@ -68,7 +68,7 @@ export class TransactionMarkers {
 
   /** Those that take long follow in later turns, and clients meet CONCURRENT_TRANSACTIONS until then. */
   writeAll(partitions: Partitions, marker: Marker): ReturnType<WriteMarkers> {
-    const replicas = this.#replicas
+    const prepareOne = this.#prepareOne
     const write = ({ topic, partition }: Partitions[number]): Written =>
       this.write(topic, partition, marker)
     const areFew = partitions.length <= MARKERS_AT_ONCE && !this.#hasUnopened(partitions)
@@ -79,7 +79,7 @@ export class TransactionMarkers {
     const answers: Written[] = []
     const steps = function* (): Steps<void> {
       for (const each of partitions) {
-        yield replicas.prepareAppend(each.topic, each.partition, MARKER_BYTES)
+        yield prepareOne(each)
         answers.push(write(each))
       }
     }
@@ -90,8 +90,7 @@ export class TransactionMarkers {
   prepare(partitions: Iterable<Partitions[number]>): Promise<unknown> | undefined {
     const few: Partitions[number][] = []
     for (const each of partitions) if (few.push(each) > MARKERS_AT_ONCE) return undefined
-    const prepareOne = (each: Partitions[number]): Promise<void> | undefined =>
-      this.#prepareOne(each)
+    const prepareOne = this.#prepareOne
     if (this.#hasUnopened(few)) {
       const steps = function* (): Steps<void> {
         for (const each of few) yield prepareOne(each)
@@ -102,7 +101,7 @@ export class TransactionMarkers {
     return waits.length === 0 ? undefined : Promise.all(waits)
   }
 
-  #prepareOne({ topic, partition }: Partitions[number]): Promise<void> | undefined {
+  readonly #prepareOne = ({ topic, partition }: Partitions[number]): Promise<void> | undefined => {
     const key = partitionKey(topic, partition)
     const preparing =
       this.#preparing.get(key) ??

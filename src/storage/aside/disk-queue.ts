@@ -6,15 +6,16 @@ const JOBS_AT_ONCE = 3
 /** All clients depend on them. The first is the root itself. */
 const SHARED = ['', '__consumer_offsets', '__transaction_state']
 
+/** What starts the jobs that wait, by topic. The first topic is next. */
+type Waiting = Map<string, (() => void)[]>
+
 /**
  * The jobs of a data root that wait for the disk in other threads. Few run at once, which bounds their descriptors, and topics take
  * turns: thousands of partitions of one do not keep another waiting. Every second turn is for the root and the coordinators, if they wait.
  */
 export class DiskQueue {
-  /** What starts the jobs that wait, by topic. The first topic is next. */
-  readonly #waiting = new Map<string, (() => void)[]>()
-  /** In the order of their next turns. */
-  #shared = SHARED
+  readonly #shared: Waiting = new Map()
+  readonly #others: Waiting = new Map()
   #wasShared = false
   #runningCount = 0
 
@@ -22,8 +23,9 @@ export class DiskQueue {
   async run(topic: string, job: () => Promise<void>): Promise<void> {
     if (this.#runningCount < JOBS_AT_ONCE) this.#runningCount++
     else {
-      const starts = this.#waiting.get(topic) ?? []
-      this.#waiting.set(topic, starts)
+      const waiting = SHARED.includes(topic) ? this.#shared : this.#others
+      const starts = waiting.get(topic) ?? []
+      waiting.set(topic, starts)
       await new Promise<void>((start) => starts.push(start))
     }
     try {
@@ -35,21 +37,16 @@ export class DiskQueue {
   }
 
   #startNext(): void {
-    const [oldest] = this.#waiting.keys()
-    if (oldest === undefined) {
+    this.#wasShared = this.#others.size === 0 || (this.#shared.size > 0 && !this.#wasShared)
+    const waiting = this.#wasShared ? this.#shared : this.#others
+    const [next] = waiting
+    if (next === undefined) {
       this.#runningCount--
       return
     }
-    const shared = this.#wasShared
-      ? undefined
-      : this.#shared.find((each) => this.#waiting.has(each))
-    this.#wasShared = shared !== undefined
-    if (shared !== undefined)
-      this.#shared = [...this.#shared.filter((each) => each !== shared), shared]
-    const topic = shared ?? oldest
-    const starts = this.#waiting.get(topic) ?? []
+    const [topic, starts] = next
     starts.shift()?.()
-    this.#waiting.delete(topic)
-    if (starts.length > 0) this.#waiting.set(topic, starts)
+    waiting.delete(topic)
+    if (starts.length > 0) waiting.set(topic, starts)
   }
 }

@@ -135,7 +135,10 @@ export class LogState {
     inOneGo(this.#rebuilding(lastOffset, { hadNoProducers, syncLater }))
   }
 
-  #rebuilding(lastOffset: bigint, rest: Partial<RebuildParams>): Steps<void> {
+  #rebuilding(
+    lastOffset: bigint,
+    rest: Pick<RebuildParams, 'hadNoProducers' | 'highWatermark' | 'syncLater'>,
+  ): Steps<void> {
     return rebuildProducerState({
       producerState: this.#producerState,
       segments: this.local.segments,
