@@ -116,6 +116,17 @@ export function produceHandler(services: BrokerServices): ApiHandler {
         ),
       )
     const settle = (): Reply<ProduceResponse> | Promise<Reply<ProduceResponse>> => {
+      for (const { partition, batch, result } of parts) {
+        const isForLimit =
+          result === REPLICA_BEHIND || result?.errorCode === ERROR_CODES.REQUEST_TIMED_OUT
+        if (
+          isForLimit &&
+          partition !== undefined &&
+          partition.writeFailure === undefined &&
+          typeof batch !== 'string'
+        )
+          replicas.producers.refused(partition.log, batch)
+      }
       const replicated =
         request.acks === -1 ? replicate(parts, request.timeoutMs, context) : undefined
       return replicated === undefined ? reply() : replicated.then(reply)
@@ -140,9 +151,8 @@ export function produceHandler(services: BrokerServices): ApiHandler {
       (part) => {
         check(services, request, context, part)
         const isCrowded = request.acks === -1 && waitingCount > MANY_WAITING
-        if (!isCrowded || part.partition?.followers?.isOneBehind !== true) return
-        part.result = REPLICA_BEHIND
-        replicas.producers.refused(part.partition.log)
+        if (isCrowded && part.partition?.followers?.isOneBehind === true)
+          part.result = REPLICA_BEHIND
       },
       () => {
         const { transactionalId } = request
@@ -382,12 +392,15 @@ function check(
       !(partition.followers?.areEnough ?? minInsyncReplicas(config, image, name) <= 1)
     ) {
       part.result = refused('NOT_ENOUGH_REPLICAS')
-    } else if (
-      partition.writeFailure === undefined &&
-      !replicas.producers.admitsBatch(partition.log, batch)
-    ) {
-      part.result = refused('THROTTLING_QUOTA_EXCEEDED')
     } else {
+      const error =
+        partition.writeFailure === undefined
+          ? replicas.producers.refusalOf(partition.log, batch)
+          : undefined
+      if (error !== undefined) {
+        part.result = refused(error)
+        return
+      }
       part.partition = partition
       if (batch.isTransactional && batch.producerId >= 0n) part.transactional = batch
     }

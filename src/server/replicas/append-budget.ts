@@ -17,13 +17,11 @@ const REFUSAL = new BrokerRefusedError('too many batches wait for the disk', {
  * refuse first, and one for which none waits takes any batch that does not grow.
  */
 export class AppendBudget {
-  readonly #onRefusal: (log: Log) => void
   readonly #limitBytes: number
   readonly #byLog = new Map<Log, number>()
   #bytes = 0
 
-  constructor(onRefusal: (log: Log) => void, limitBytes = 128 * 1024 * 1024) {
-    this.#onRefusal = onRefusal
+  constructor(limitBytes = 128 * 1024 * 1024) {
     this.#limitBytes = limitBytes
   }
 
@@ -31,10 +29,9 @@ export class AppendBudget {
   refusalOf(log: Log, grownBytes = 0): Error | undefined {
     if (this.#bytes < this.#limitBytes / 2) return undefined
     const ownBytes = this.#byLog.get(log) ?? 0
-    if (this.#bytes < this.#limitBytes ? ownBytes < SHARE_BYTES : ownBytes + grownBytes === 0)
-      return undefined
-    this.#onRefusal(log)
-    return REFUSAL
+    const hasRoom =
+      this.#bytes < this.#limitBytes ? ownBytes < SHARE_BYTES : ownBytes + grownBytes === 0
+    return hasRoom ? undefined : REFUSAL
   }
 
   /** Counts an append until it has ended. */

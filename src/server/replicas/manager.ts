@@ -122,7 +122,7 @@ export class ReplicaManager {
   readonly #image: () => MetadataImage
   readonly #partitions = new Map<string, Partition>()
   readonly #preparation = new PreparationThread()
-  readonly #waiting = new AppendBudget((log) => this.producers.refused(log))
+  readonly #waiting = new AppendBudget()
   /** Logs whose folders were found in place in this turn of the event loop. */
   readonly #inPlace = new Set<Log>()
   /** Partitions whose last append failed on disk. */

@@ -1,4 +1,5 @@
 import { getHeapStatistics } from 'node:v8'
+import type { ErrorName } from '../../error-codes.ts'
 import type { BrokerLogs, Log } from '../../storage/index.ts'
 import type { ProducedBatch } from './produce-records.ts'
 
@@ -12,6 +13,14 @@ const MOST_OPEN_TRANSACTIONS = 10_000
 const COUNT_MS = 1000
 /** Clients wait so long for an answer, so batches that they sent before they knew of a refusal have come by then. */
 const IN_FLIGHT_MS = 30_000
+const REFUSED_KEPT = 16
+
+/** Of producers that a log does not know. */
+interface Refusals {
+  readonly lastAt: number
+  /** The lowest of each; undefined if there were more than {@link REFUSED_KEPT}. */
+  readonly sequences: ReadonlyMap<bigint, number> | undefined
+}
 
 /** A partition keeps each producer id for a day, and clients may make up any number. Kafka runs out of memory then (KIP-936). */
 export class ProducerLimit {
@@ -19,7 +28,7 @@ export class ProducerLimit {
   readonly #most: number
   #count = 0
   #countedAt = -Infinity
-  readonly #refusedAt = new WeakMap<Log, number>()
+  readonly #refusals = new WeakMap<Log, Refusals>()
 
   /** @param most of all partitions together; those that come within a second may exceed it */
   constructor(
@@ -30,25 +39,42 @@ export class ProducerLimit {
     this.#most = most
   }
 
-  /**
-   * {@link admits} for a client's batch. A log takes any sequence from a producer that it does not know, so after a refusal such
-   * producers must begin with 0 for a while: their next batch could overtake the refused one.
-   */
-  admitsBatch(log: Log, { producerId, isTransactional, baseSequence }: ProducedBatch): boolean {
+  /** Why a client's batch has to be sent again; undefined if the log may take it. */
+  refusalOf(log: Log, batch: ProducedBatch): ErrorName | undefined {
+    const { producerId, isTransactional, baseSequence } = batch
     if (!this.admits(log, producerId, isTransactional)) {
-      this.refused(log)
-      return false
+      this.refused(log, batch)
+      return 'THROTTLING_QUOTA_EXCEEDED'
     }
-    const refusedAt = this.#refusedAt.get(log)
-    if (refusedAt === undefined || performance.now() - refusedAt > IN_FLIGHT_MS) return true
-    return (
-      producerId < 0n || baseSequence === 0 || log.producerState.producer(producerId) !== undefined
-    )
+    const recent = this.#recentRefusals(log)
+    if (recent === undefined || !isNew(log, producerId)) return undefined
+    const highest =
+      recent.sequences === undefined ? 0 : (recent.sequences.get(producerId) ?? Infinity)
+    // Every client retries it.
+    return baseSequence > highest ? 'NOT_ENOUGH_REPLICAS' : undefined
   }
 
-  /** A batch was refused for a limit, and will be sent again; see {@link admitsBatch}. */
-  refused(log: Log): void {
-    this.#refusedAt.set(log, performance.now())
+  /**
+   * A batch was refused for a limit, and will be sent again. A log takes any sequence from a producer that it does not know, so its
+   * later batches are refused for a while. If such producers are many, all of them must begin with 0.
+   */
+  refused(log: Log, { producerId, baseSequence }: ProducedBatch): void {
+    if (!isNew(log, producerId)) return
+    const { sequences: before } = this.#recentRefusals(log) ?? {
+      sequences: new Map<bigint, number>(),
+    }
+    const all =
+      before &&
+      new Map(before).set(producerId, Math.min(before.get(producerId) ?? Infinity, baseSequence))
+    const sequences = all !== undefined && all.size <= REFUSED_KEPT ? all : undefined
+    this.#refusals.set(log, { lastAt: performance.now(), sequences })
+  }
+
+  #recentRefusals(log: Log): Refusals | undefined {
+    const found = this.#refusals.get(log)
+    return found !== undefined && performance.now() - found.lastAt <= IN_FLIGHT_MS
+      ? found
+      : undefined
   }
 
   /**
@@ -75,4 +101,8 @@ export class ProducerLimit {
     }
     return this.#count < this.#most
   }
+}
+
+function isNew(log: Log, producerId: bigint): boolean {
+  return producerId >= 0n && log.producerState.producer(producerId) === undefined
 }

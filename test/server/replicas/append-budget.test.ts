@@ -1,13 +1,12 @@
-import { expect, it, vi } from 'vitest'
+import { expect, it } from 'vitest'
 import { ERROR_CODES } from '../../../src/error-codes.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { AppendBudget } from '../../../src/server/replicas/append-budget.ts'
-import type { ProducedBatch } from '../../../src/server/replicas/produce-records.ts'
 import type { PreparationParams, PreparedAppend } from '../../../src/storage/append/prepared.ts'
 import type { Log } from '../../../src/storage/index.ts'
 import { served } from '../../support/server/served.ts'
 
-it('a crowd that waits for one log is refused there alone, and no later sequence overtakes it', async () => {
+it('a crowd that waits for one log is refused there alone', async () => {
   const { replicas } = (await served({ topics: { orders: { partitions: 2 } } })).services
   const partitionOf = (index: number) => {
     const found = replicas.partition('orders', index)
@@ -27,14 +26,11 @@ it('a crowd that waits for one log is refused there alone, and no later sequence
   expect(new Set(errors.slice(16_384))).toEqual(new Set([ERROR_CODES.REQUEST_TIMED_OUT]))
   const { log } = partitionOf(0)
   expect(log.logEndOffset).toBe(16_384n)
-  expect(
-    replicas.producers.admitsBatch(log, { producerId: 7n, baseSequence: 1 } as ProducedBatch),
-  ).toBe(false)
   expect(await errorOf(0)).toBe(0)
 })
 
 it('batches count by how much they have grown, until their appends end', async () => {
-  const budget = new AppendBudget(vi.fn(), 1_000_000)
+  const budget = new AppendBudget(1_000_000)
   const [a, b, c] = [{} as Log, {} as Log, {} as Log]
   let fail: (error: Error) => void = () => undefined
   const disk = new Promise<void>((_, reject) => (fail = reject))

@@ -2,6 +2,8 @@ import { expect, it, vi } from 'vitest'
 import { ERROR_CODES } from '../../../src/error-codes.ts'
 import { ZERO_UUID } from '../../../src/protocol/reader.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
+import { BrokerRefusedError } from '../../../src/errors.ts'
+import { AppendBudget } from '../../../src/server/replicas/append-budget.ts'
 import { ProducerLimit } from '../../../src/server/replicas/producer-limit.ts'
 import { coordinatorPartition } from '../../../src/server/groups/coordinator-partition.ts'
 import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
@@ -57,41 +59,54 @@ it('a partition with 10,000 open transactions begins no other, and takes everyth
   expect([admitted(true), admitted(false)]).toEqual([[7n], [7n, 8n, 9n]])
 })
 
-it('no batch overtakes one that was refused for the open transactions', async () => {
-  const { broker, client, producer } = await openTransaction()
-  const log = broker.logs.logs.get('orders-0')?.log ?? expect.fail('no log')
-  const send = async (baseSequence: number): Promise<number | undefined> => {
-    const builder = new BatchBuilder({
-      producerId: BigInt(producer.producerId),
-      producerEpoch: producer.producerEpoch,
-      baseSequence,
-      isTransactional: true,
-    })
-    builder.append(0n, { key: null, value: null })
-    const partitionData = [{ index: 0, records: builder.build() ?? null }]
-    const topicData = [{ name: 'orders', topicId: ZERO_UUID, partitionData }]
-    const request = { transactionalId: ID, acks: -1, timeoutMs: 1000, topicData }
-    const { responses } = await client.call(PRODUCE, 11, request)
-    return responses[0]?.partitionResponses[0]?.errorCode
-  }
-  const full = vi.spyOn(log.producerState, 'ongoingCount', 'get').mockReturnValue(10_000)
-  expect(await send(0)).toBe(ERROR_CODES.THROTTLING_QUOTA_EXCEEDED)
-  full.mockRestore()
-  expect(await send(1)).toBe(ERROR_CODES.THROTTLING_QUOTA_EXCEEDED)
-  expect([await send(0), await send(1)]).toEqual([ERROR_CODES.NONE, ERROR_CODES.NONE])
-})
+it.each(['THROTTLING_QUOTA_EXCEEDED', 'REQUEST_TIMED_OUT'] as const)(
+  'no batch overtakes one that a limit has refused with %s',
+  async (kafkaError) => {
+    const { broker, client, producer } = await openTransaction()
+    const log = broker.logs.logs.get('orders-0')?.log ?? expect.fail('no log')
+    const send = async (baseSequence: number): Promise<number | undefined> => {
+      const builder = new BatchBuilder({
+        producerId: BigInt(producer.producerId),
+        producerEpoch: producer.producerEpoch,
+        baseSequence,
+        isTransactional: true,
+      })
+      builder.append(0n, { key: null, value: null })
+      const partitionData = [{ index: 0, records: builder.build() ?? null }]
+      const topicData = [{ name: 'orders', topicId: ZERO_UUID, partitionData }]
+      const request = { transactionalId: ID, acks: -1, timeoutMs: 1000, topicData }
+      const { responses } = await client.call(PRODUCE, 11, request)
+      return responses[0]?.partitionResponses[0]?.errorCode
+    }
+    const full =
+      kafkaError === 'REQUEST_TIMED_OUT'
+        ? vi
+            .spyOn(AppendBudget.prototype, 'refusalOf')
+            .mockReturnValueOnce(new BrokerRefusedError('full', { kafkaError }))
+        : vi.spyOn(log.producerState, 'ongoingCount', 'get').mockReturnValue(10_000)
+    expect(await send(0)).toBe(ERROR_CODES[kafkaError])
+    full.mockRestore()
+    expect(await send(1)).toBe(ERROR_CODES.NOT_ENOUGH_REPLICAS)
+    expect([await send(0), await send(1)]).toEqual([ERROR_CODES.NONE, ERROR_CODES.NONE])
+  },
+)
 
-it('after a refusal for the number of producers, new ones begin with sequence 0 for 30 s', async () => {
+it('for 30 s a refused producer continues where it was refused; after many, all new ones begin with 0', async () => {
   const { logs } = await served({ topics: { orders: {} } })
   const log = logs.logs.get('orders-0')?.log ?? expect.fail('no log')
   const limit = new ProducerLimit(logs)
   const admits = (baseSequence: number, producerId = 7n): boolean =>
-    limit.admitsBatch(log, { producerId, producerEpoch: 0, baseSequence, isTransactional: false })
+    limit.refusalOf(log, { producerId, producerEpoch: 0, baseSequence, isTransactional: false }) ===
+    undefined
   const now = vi.spyOn(performance, 'now').mockReturnValue(1000)
   expect(admits(1)).toBe(true)
-  const full = vi.spyOn(log.producerState, 'size', 'get').mockReturnValue(350_000)
-  expect(admits(0)).toBe(false)
-  full.mockRestore()
+  const size = vi.spyOn(log.producerState, 'size', 'get').mockReturnValue(350_000)
+  expect([admits(5), admits(6)]).toEqual([false, false])
+  size.mockReturnValue(0)
+  expect([admits(6), admits(5), admits(6, 8n)]).toEqual([false, true, true])
+  size.mockReturnValue(350_000)
+  for (let id = 100n; id < 116n; id++) admits(0, id)
+  size.mockRestore()
   expect([admits(1), admits(0), admits(-1, -1n)]).toEqual([false, true, true])
   now.mockReturnValue(31_001)
   expect(admits(1)).toBe(true)
