@@ -17,6 +17,7 @@ import { ATTACKS_ON_VERIFICATION } from './member/transactions.ts'
 import { ATTACKS_BY_EVENTS } from './member/events.ts'
 import { ATTACKS_BY_LEFTOVERS } from './node/leftovers.ts'
 import { ATTACKS_BY_ROLLS } from './node/rolls.ts'
+import { ATTACKS_BY_STALLS } from './node/stalls.ts'
 import { ATTACKS_BY_WAITING } from './node/waiting.ts'
 import { ATTACKS_BY_VALUES } from './node/values.ts'
 import { ATTACKS_BY_LEADERS } from './member/leaders.ts'
@@ -65,4 +66,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_WAITS,
   ...ATTACKS_BY_ROLLS,
   ...ATTACKS_BY_WAITING,
+  ...ATTACKS_BY_STALLS,
 ]

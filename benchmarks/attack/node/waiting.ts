@@ -13,29 +13,36 @@ import { EIGHT_DAYS_MS, msOf, open, recordOf, withOldRecords } from './rolls.ts'
 
 const DELETE_RECORDS = { request: DELETE_RECORDS_REQUEST, response: DELETE_RECORDS_RESPONSE }
 
-function requestOf(name: string, partitions: readonly number[], records: Buffer): ProduceRequest {
+export function requestOf(
+  name: string,
+  partitions: readonly number[],
+  records: Buffer,
+): ProduceRequest {
   const partitionData = partitions.map((index) => ({ index, records }))
   return { ...produceTo([]), topicData: [{ name, topicId: ZERO_UUID, partitionData }] }
 }
 
-async function connectAll(port: number, count: number): Promise<readonly AttackClient[]> {
+export async function connectAll(port: number, count: number): Promise<readonly AttackClient[]> {
   const clients: AttackClient[] = []
   while (clients.length < count) clients.push(await AttackClient.connect(port))
   return clients
 }
 
-async function sendAll(clients: readonly AttackClient[], request: ProduceRequest): Promise<string> {
+export async function sendAll(
+  clients: readonly AttackClient[],
+  request: ProduceRequest,
+): Promise<string> {
   const frame = frameOf(PRODUCE.request, 9, request)
   for (const { socket } of clients) socket.write(frame)
   const answers = await Promise.all(clients.map((client) => client.receive()))
   return `${answers.filter(Boolean).length} answered`
 }
 
-/** Sends batches that begin 1900 segments in partition 0 of `t`, and does not wait for the answer. */
-async function beginSegments(port: number): Promise<void> {
-  const parts = range(1900).map((i) => ({
+/** Sends batches that begin segments in partition 0 of `t`, and does not wait for the answer. */
+export async function beginSegments(port: number, count = 1900): Promise<void> {
+  const parts = range(count).map((i) => ({
     name: 't',
-    records: recordOf((1900 - i) * EIGHT_DAYS_MS),
+    records: recordOf((count - i) * EIGHT_DAYS_MS),
   }))
   void (await AttackClient.connect(port)).call(PRODUCE, 9, produceTo(parts))
   await sleep(300)
