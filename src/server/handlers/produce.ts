@@ -14,6 +14,7 @@ import {
 } from '../../protocol/messages/produce-response.ts'
 import {
   CLOSE_CONNECTION,
+  FEW_ELEMENTS,
   NO_RESPONSE,
   serveApi,
   type ApiHandler,
@@ -111,6 +112,8 @@ export function produceHandler(services: BrokerServices): ApiHandler {
             // Requests that wait unread cost nothing. Thousands of appends that wait keep the collector busy.
             const room = parts[left.findIndex(Boolean)]?.partition?.log.roomToWrite
             if (room !== undefined) void room.then(connection.lane.stop())
+            if (slow.every((work) => work instanceof Promise) && slow.length <= FEW_ELEMENTS)
+              connection.leavePlace?.()
             return inTime(slow, request.timeoutMs, connection).then(settle)
           },
         ),

@@ -5,13 +5,17 @@ import type { GroupCoordinator } from '../groups/coordinator.ts'
 import { OFFSETS_TOPIC } from '../groups/log.ts'
 import type { AppendResult, PartitionAppends, ReplicaManager } from '../replicas/manager.ts'
 import { partitionKey } from '../replicas/partition.ts'
-import type { Steps } from '../../storage/index.ts'
+import { resultOf, type Steps } from '../../storage/index.ts'
 import { stepsInTurns } from '../start/turns.ts'
 import type { Transaction } from './transaction.ts'
 import type { Outcome } from './transitions.ts'
 
 /** Each takes a write. */
 const MARKERS_AT_ONCE = 100
+/** The event loop flushes these, if `flush.messages` asks for it. */
+const OF_OFFSETS_AT_ONCE = 4
+/** Of markers that wait for the disk. Above it each transaction has one at a time. */
+const MANY_WAITING = 5000
 /** Of a batch with a marker. */
 export const MARKER_BYTES = 78
 
@@ -55,6 +59,7 @@ export class TransactionMarkers {
   readonly #clock: Clock
   /** By `topic-partition`. Thousands of transactions share one place in a log's line. */
   readonly #preparing = new Map<string, Promise<void>>()
+  #waitingCount = 0
 
   constructor(options: {
     readonly replicas: MarkerAppends
@@ -68,22 +73,27 @@ export class TransactionMarkers {
 
   /** Those that take long follow in later turns, and clients meet CONCURRENT_TRANSACTIONS until then. */
   writeAll(partitions: Partitions, marker: Marker): ReturnType<WriteMarkers> {
-    const prepareOne = this.#prepareOne
-    const write = ({ topic, partition }: Partitions[number]): Written =>
-      this.write(topic, partition, marker)
-    const areFew = partitions.length <= MARKERS_AT_ONCE && !this.#hasUnopened(partitions)
+    const areFew =
+      partitions.length <= MARKERS_AT_ONCE &&
+      partitions.filter(({ topic }) => topic === OFFSETS_TOPIC).length <= OF_OFFSETS_AT_ONCE &&
+      this.#waitingCount <= MANY_WAITING &&
+      !this.#hasUnopened(partitions)
     if (areFew && this.prepare(partitions) === undefined) {
-      const all = partitions.map(write)
+      const all = partitions.map(({ topic, partition }) => this.write(topic, partition, marker))
       return all.every((each) => typeof each === 'string') ? all : whenWritten(all)
     }
     const answers: Written[] = []
-    const steps = function* (): Steps<void> {
-      for (const each of partitions) {
-        yield prepareOne(each)
-        answers.push(write(each))
-      }
+    const steps = this.#writeInSteps(partitions, marker, answers)
+    return stepsInTurns(steps, () => false).then(() => whenWritten(answers))
+  }
+
+  *#writeInSteps(partitions: Partitions, marker: Marker, answers: Written[]): Steps<void> {
+    for (const each of partitions) {
+      yield this.#prepareOne(each)
+      const written = this.write(each.topic, each.partition, marker)
+      const waits = typeof written !== 'string' && this.#waitingCount > MANY_WAITING
+      answers.push(waits ? yield* resultOf(written) : written)
     }
-    return stepsInTurns(steps(), () => false).then(() => whenWritten(answers))
   }
 
   /** Resolves when {@link writeAll} need not wait for the disk, or open logs; undefined if that is so now, or they are too many for one step. */
@@ -136,7 +146,9 @@ export class TransactionMarkers {
     const options = { origin: 'coordinator', transactionVersion } as const
     if (topic !== OFFSETS_TOPIC) {
       const result = this.#replicas.appendAndFlush(target, batch, options)
-      return result instanceof Promise ? result.then(errorOf) : errorOf(result)
+      if (!(result instanceof Promise)) return errorOf(result)
+      this.#waitingCount++
+      return result.finally(() => this.#waitingCount--).then(errorOf)
     }
     // The groups change in the order of their log.
     const error = errorOf(this.#replicas.append(target, batch, options))

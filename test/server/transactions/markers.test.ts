@@ -1,6 +1,7 @@
 import { expect, it, vi } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { SYSTEM_CLOCK } from '../../../src/server/clock.ts'
+import type { AppendResult } from '../../../src/server/replicas/manager.ts'
 import { TransactionMarkers } from '../../../src/server/transactions/markers.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 import { served } from '../../support/server/served.ts'
@@ -64,4 +65,33 @@ it('transactions share the wait for a partition while it lasts', async () => {
   await Promise.all([markers.prepare(partitions), markers.prepare(partitions)])
   expect(prepare).toHaveBeenCalledOnce()
   await expect.poll(() => markers.prepare(partitions) === undefined).toBe(true)
+})
+
+const COMMIT = { producerId: 7n, producerEpoch: 0, coordinatorEpoch: 0, outcome: 'COMMIT' } as const
+
+it('while thousands of markers wait for the disk, a transaction adds one at a time', async () => {
+  const { replicas, groups } = (await served({ topics: { orders: {} } })).services
+  const markers = new TransactionMarkers({ replicas, groups, clock: new ManualClock() })
+  let end = (): void => undefined
+  const flushed = new Promise<AppendResult>(
+    (done) => (end = () => done({ errorCode: 0 } as AppendResult)),
+  )
+  const append = vi.spyOn(replicas, 'appendAndFlush').mockReturnValue(flushed)
+  vi.spyOn(replicas, 'prepareAppend').mockReturnValue(undefined)
+  const partitions = Array.from({ length: 100 }, () => ({ topic: 'orders', partition: 0 }))
+  const all = Array.from({ length: 60 }, async () => markers.writeAll(partitions, COMMIT))
+  await expect.poll(() => append.mock.calls.length, { timeout: 20_000 }).toBe(5109)
+  end()
+  expect((await Promise.all(all)).flat()).toEqual(new Array(6000).fill('NONE'))
+})
+
+it('markers for many partitions of offsets are written in steps', async () => {
+  const { replicas, groups } = (await served({})).services
+  const markers = new TransactionMarkers({ replicas, groups, clock: new ManualClock() })
+  const partitions = [0, 1, 2, 3, 4].map((partition) => ({
+    topic: '__consumer_offsets',
+    partition,
+  }))
+  expect(markers.writeAll(partitions.slice(1), COMMIT)).toHaveLength(4)
+  await expect(markers.writeAll(partitions, COMMIT)).resolves.toHaveLength(5)
 })
