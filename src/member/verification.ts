@@ -39,11 +39,11 @@ export function clusterCoordinator(
   const remote = remoteCoordinator(links)
   const waitingBytes = new Map<number, number>()
   return async (producer, partitions, adds) => {
-    const { transactionalId, requestBytes = 0 } = producer
+    const { transactionalId, keptBytes = 0 } = producer
     const coordinator = coordinatorOf(now(), TRANSACTIONS_TOPIC, transactionalId)
     const before = waitingBytes.get(coordinator) ?? 0
-    if (before > 0 && before + requestBytes > MAX_WAITING_BYTES) return unavailable(partitions)
-    waitingBytes.set(coordinator, before + requestBytes)
+    if (before > 0 && before + keptBytes > MAX_WAITING_BYTES) return unavailable(partitions)
+    waitingBytes.set(coordinator, before + keptBytes)
     try {
       const index = transactions.partitionFor(transactionalId) ?? -1
       const led = replicas.partition(TRANSACTIONS_TOPIC, index)
@@ -53,7 +53,7 @@ export function clusterCoordinator(
       const isReplicated = await areReplicated(replicas, [led])
       return await inLaterTurn(ANSWERING, () => (isReplicated ? errors : unavailable(partitions)))
     } finally {
-      waitingBytes.set(coordinator, (waitingBytes.get(coordinator) ?? 0) - requestBytes)
+      waitingBytes.set(coordinator, (waitingBytes.get(coordinator) ?? 0) - keptBytes)
     }
   }
 }

@@ -345,7 +345,7 @@ test('refuses producers while 32 MiB wait for their coordinator, and takes them 
   const ask = async (mib: number): Promise<string[]> => {
     const producer = { transactionalId: 't', producerId: 1n, producerEpoch: 0 }
     const partitions = [{ topic: 'orders', partition: 0 } as Partition]
-    return coordinator({ ...producer, requestBytes: mib << 20 }, partitions, false)
+    return coordinator({ ...producer, keptBytes: mib << 20 }, partitions, false)
   }
   const waiting = [ask(20), ask(12)]
   expect(await ask(1)).toEqual(['COORDINATOR_NOT_AVAILABLE'])

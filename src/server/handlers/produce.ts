@@ -112,24 +112,15 @@ export function produceHandler(services: BrokerServices): ApiHandler {
             // Requests that wait unread cost nothing. Thousands of appends that wait keep the collector busy.
             const room = parts[left.findIndex(Boolean)]?.partition?.log.roomToWrite
             if (room !== undefined) void room.then(connection.lane.stop())
-            if (slow.every((work) => work instanceof Promise) && slow.length <= FEW_ELEMENTS)
+            // A few slow logs must not keep other wide requests out.
+            if (slow.length <= FEW_ELEMENTS && slow.every((work) => work instanceof Promise))
               connection.leavePlace?.()
             return inTime(slow, request.timeoutMs, connection).then(settle)
           },
         ),
       )
     const settle = (): Reply<ProduceResponse> | Promise<Reply<ProduceResponse>> => {
-      for (const { partition, batch, result } of parts) {
-        const isForLimit =
-          result === REPLICA_BEHIND || result?.errorCode === ERROR_CODES.REQUEST_TIMED_OUT
-        if (
-          isForLimit &&
-          partition !== undefined &&
-          partition.writeFailure === undefined &&
-          typeof batch !== 'string'
-        )
-          replicas.producers.refused(partition.log, batch)
-      }
+      for (const part of parts) noteRefusal(part)
       const replicated =
         request.acks === -1 ? replicate(parts, request.timeoutMs, context) : undefined
       return replicated === undefined ? reply() : replicated.then(reply)
@@ -198,6 +189,13 @@ export function produceHandler(services: BrokerServices): ApiHandler {
       }
     }
     return undefined
+  }
+
+  /** The producer's next batch must not overtake one that a limit has refused. */
+  function noteRefusal({ partition, batch, result }: Part): void {
+    if (result !== REPLICA_BEHIND && result?.errorCode !== ERROR_CODES.REQUEST_TIMED_OUT) return
+    if (partition === undefined || typeof batch === 'string') return
+    if (partition.writeFailure === undefined) replicas.producers.refused(partition.log, batch)
   }
 
   /** @returns undefined if there are no other replicas to wait for */
@@ -309,7 +307,7 @@ function verify(
   }
   const keptBytes = requestBytes + parts.length * WAITING_PARTITION_BYTES
   const verdicts = verification.verifyPatiently(
-    { transactionalId, producerId, producerEpoch, requestBytes: keptBytes },
+    { transactionalId, producerId, producerEpoch, keptBytes },
     asked,
     apiVersion >= EPOCH_BUMP_VERSION,
   )

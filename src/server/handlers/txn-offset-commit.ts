@@ -61,7 +61,7 @@ export function txnOffsetCommitHandler(services: BrokerServices): ApiHandler {
       if (unauthorized !== undefined) return answer(unauthorized)
       const verdict = inSlices(
         connection,
-        verify(services, { ...request, requestBytes }, apiVersion),
+        verify(services, { ...request, keptBytes: requestBytes }, apiVersion),
       )
       return verdict instanceof Promise ? verdict.then(answer) : answer(verdict)
     },

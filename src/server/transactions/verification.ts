@@ -17,8 +17,8 @@ const STARTED_AT_ONCE = 100
 /** A producer that appends within its transaction. */
 export interface TransactionalProducer extends ProducerIdAndEpoch {
   readonly transactionalId: string
-  /** Of its request, which is kept until the coordinator has answered. */
-  readonly requestBytes?: number
+  /** The memory that its request keeps until the coordinator has answered. */
+  readonly keptBytes?: number
 }
 
 /** A partition that is about to get a transactional batch. */
