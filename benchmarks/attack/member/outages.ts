@@ -22,6 +22,30 @@ import { soon } from './replicas.ts'
 
 const OFFSETS = '__consumer_offsets'
 
+/** A silent broker 3 leads, and then leads again at another address. */
+export function returning(addSilent: NonNullable<Attack['cluster']>): Omit<Attack, 'name'> {
+  return {
+    cluster: (controller) => {
+      const topicId = controller.createTopic('wide', [3, 2])
+      addSilent(controller)
+      const fetches = servedFetches(20, (offset) => ({
+        highWatermark: 1n,
+        records: offset === 0n ? placed(batch(10), 0n) : null,
+      }))
+      onGo(controller, () => {
+        controller.moveLeader(topicId, -1)
+        addPeer(controller, [fetches])
+        setTimeout(() => controller.moveLeader(topicId, 3), 1000)
+      })
+    },
+    run: async (port) => {
+      await createTopics(port, ['go'])
+      const client = await AttackClient.connect(port)
+      return soon('copied', () => untilCopied(client, 'wide', 1n))
+    },
+  }
+}
+
 /** Attacks on a member while another broker is away, or when it is back. */
 export const ATTACKS_BY_OUTAGES: readonly Attack[] = [
   {
@@ -58,24 +82,9 @@ export const ATTACKS_BY_OUTAGES: readonly Attack[] = [
   },
   {
     name: 'a leader that falls silent, and leads again at another address',
-    cluster: (controller) => {
-      const topicId = controller.createTopic('wide', [3, 2])
-      addPeer(controller, [served(FETCH, () => new Promise<never>(() => undefined))])
-      const fetches = servedFetches(20, (offset) => ({
-        highWatermark: 1n,
-        records: offset === 0n ? placed(batch(10), 0n) : null,
-      }))
-      onGo(controller, () => {
-        controller.moveLeader(topicId, -1)
-        addPeer(controller, [fetches])
-        setTimeout(() => controller.moveLeader(topicId, 3), 1000)
-      })
-    },
-    run: async (port) => {
-      await createTopics(port, ['go'])
-      const client = await AttackClient.connect(port)
-      return soon('copied', () => untilCopied(client, 'wide', 1n))
-    },
+    ...returning((controller) =>
+      addPeer(controller, [served(FETCH, () => new Promise<never>(() => undefined))]),
+    ),
   },
   {
     name: '600 commits of 24,000 unknown partitions whose answers wait for a follower',

@@ -25,9 +25,9 @@ import {
   WRITE_TXN_MARKERS,
 } from '../exchanges.ts'
 import { onGo } from '../wide.ts'
-import { placed, untilCopied } from './events.ts'
 import { ofProducer } from './leaders.ts'
-import { addPeer, served, servedFetches } from './peer.ts'
+import { returning } from './outages.ts'
+import { addPeer, served } from './peer.ts'
 import { soon } from './replicas.ts'
 
 const TRANSACTIONS = '__transaction_state'
@@ -83,27 +83,12 @@ export const ATTACKS_BY_WAITS: readonly Attack[] = [
   },
   {
     name: 'a leader that accepts a connection and says nothing, and leads again at another address',
-    cluster: (controller) => {
-      const topicId = controller.createTopic('wide', [3, 2])
+    ...returning((controller) => {
       const frozen = createServer((socket) => socket.on('error', () => undefined)).unref()
       frozen.listen(0, '127.0.0.1', () =>
         controller.addBroker(3, (frozen.address() as AddressInfo).port),
       )
-      const fetches = servedFetches(20, (offset) => ({
-        highWatermark: 1n,
-        records: offset === 0n ? placed(batch(10), 0n) : null,
-      }))
-      onGo(controller, () => {
-        controller.moveLeader(topicId, -1)
-        addPeer(controller, [fetches])
-        setTimeout(() => controller.moveLeader(topicId, 3), 1000)
-      })
-    },
-    run: async (port) => {
-      await createTopics(port, ['go'])
-      const client = await AttackClient.connect(port)
-      return soon('copied', () => untilCopied(client, 'wide', 1n))
-    },
+    }),
   },
   {
     name: 'a coordinator that falls silent and starts again, and a new transaction',
