@@ -23,6 +23,8 @@ export interface LinuxCalls {
   readonly syncfs: (fd: number) => number
   /** close(2). Node's own warns of descriptors that it did not open. */
   readonly close: (fd: number) => number
+  /** malloc_trim(3): returns the free pages of glibc's allocator to the system. 0 if there were none, or with another C library. */
+  readonly mallocTrim: () => number
 }
 
 /** `struct pollfd`: descriptor int32, events int16, returned events int16. */

@@ -30,6 +30,8 @@ extern int fcntl(int fd, int command, ...);
 extern int eventfd(u32 initial, int flags);
 extern int syncfs(int fd);
 extern int close(int fd);
+/* Null with musl, which returns free pages without being asked. */
+extern int malloc_trim(size kept) __attribute__((weak));
 
 enum { F_SETLK = 6, F_WRLCK = 1 };
 
@@ -78,6 +80,10 @@ static i64 call_close(const struct given *given) {
   return close((int)given->number[0]);
 }
 
+static i64 call_malloc_trim(const struct given *given) {
+  return malloc_trim ? malloc_trim(0) : 0;
+}
+
 /* `kinds` has a letter for each argument: n for a number, b for bytes. */
 static const struct call {
   const char *name, *kinds;
@@ -92,6 +98,7 @@ static const struct call {
     {"eventfd", "nn", call_eventfd},
     {"syncfs", "n", call_syncfs},
     {"close", "n", call_close},
+    {"mallocTrim", "", call_malloc_trim},
 };
 
 NODE_API(napi_get_value_int64, napi_env, napi_value, i64 *);

@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { expect, it } from 'vitest'
+import { linuxCalls } from '../../src/linux.ts'
 
 const MODULE = fileURLToPath(new URL('../../src/cli/serve/heap.ts', import.meta.url))
 
@@ -67,4 +68,20 @@ it('the heap is collected while a start fills it in one go', () => {
   const argv = [...flags, '--import', 'tsx', '--input-type=module', '--eval', program]
   // 100 MB are alive.
   expect(Number(execFileSync(process.execPath, argv, { encoding: 'utf8' }))).toBeLessThan(250e6)
+})
+
+it.runIf(linuxCalls())('buffers that were freed between others go back to the system', () => {
+  const program = `
+    import { setTimeout as sleep } from 'node:timers/promises'
+    const { keepHeapSmall } = await import(${JSON.stringify(pathToFileURL(MODULE).href)})
+    keepHeapSmall(() => true)
+    globalThis.kept = Array.from({ length: 2000 }, () => Buffer.alloc(50_000, 1))
+    const before = process.memoryUsage.rss()
+    for (let i = 0; i < kept.length; i++) if (i % 100 < 99) kept[i] = undefined
+    gc()
+    await sleep(2001)
+    console.log(String(before - process.memoryUsage.rss()))`
+  const flags = ['--single-threaded-gc', '--expose-gc']
+  const argv = [...flags, '--import', 'tsx', '--input-type=module', '--eval', program]
+  expect(Number(execFileSync(process.execPath, argv, { encoding: 'utf8' }))).toBeGreaterThan(70e6)
 })
