@@ -18,6 +18,7 @@ import { ATTACKS_BY_EVENTS } from './member/events.ts'
 import { ATTACKS_BY_LEFTOVERS } from './node/leftovers.ts'
 import { ATTACKS_BY_ROLLS } from './node/rolls.ts'
 import { ATTACKS_BY_STALLS } from './node/stalls.ts'
+import { ATTACKS_ON_UPKEEP } from './node/upkeep.ts'
 import { ATTACKS_BY_WAITING } from './node/waiting.ts'
 import { ATTACKS_BY_VALUES } from './node/values.ts'
 import { ATTACKS_BY_LEADERS } from './member/leaders.ts'
@@ -67,4 +68,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_ROLLS,
   ...ATTACKS_BY_WAITING,
   ...ATTACKS_BY_STALLS,
+  ...ATTACKS_ON_UPKEEP,
 ]

@@ -43,6 +43,8 @@ export interface Attack {
   readonly beforeKill?: (port: number, root: string) => Promise<void>
   /** After {@link beforeKill} the folder is served with `--read-only`. */
   readonly readOnly?: boolean
+  /** `log.retention.check.interval.ms`, in place of five minutes. */
+  readonly retentionCheckMs?: number
   /** The broker has a disk of its own with so many MB, in memory. */
   readonly diskMb?: number
   /** The broker is node 2 of a cluster, whose metadata this writes before the start. */

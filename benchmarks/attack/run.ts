@@ -74,8 +74,8 @@ if (values.help) {
   await inFolder(async (work) => {
     const settings = { 'log.cleaner.backoff.ms': '500' }
     const plain = attacks.filter(
-      ({ sasl, tls, metrics, diskMb, readOnly, cluster }) =>
-        ![sasl, tls, metrics, diskMb, readOnly, cluster].some(Boolean),
+      ({ sasl, tls, metrics, diskMb, readOnly, cluster, retentionCheckMs }) =>
+        ![sasl, tls, metrics, diskMb, readOnly, cluster, retentionCheckMs].some(Boolean),
     )
     await measureAll(plain, kafka(await kafkaInstallation(await classPath(), work, { settings })))
   })

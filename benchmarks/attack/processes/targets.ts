@@ -38,10 +38,12 @@ export type Start = (attack: Attack, work: string) => Promise<Target>
 
 /** `kafkats serve` as a user starts it. @param build a folder after `npm run build` */
 export function kafkats(build: string, options: { readonly profile: boolean }): Start {
-  return async ({ sasl, tls, metrics, diskMb, readOnly, cluster }, work) => {
+  return async ({ sasl, tls, metrics, diskMb, readOnly, cluster, retentionCheckMs }, work) => {
     const port = metrics === true ? await freePort() : 0
     const flags = ['--listen', `127.0.0.1:${port}`, '--broker-config', 'log.cleaner.backoff.ms=500']
     if (readOnly === true) flags.push('--read-only', '--to-end')
+    if (retentionCheckMs !== undefined)
+      flags.push('--broker-config', `log.retention.check.interval.ms=${retentionCheckMs}`)
     if (metrics === true) flags.push('--metrics', `127.0.0.2:${port}`)
     if (sasl === true) {
       writeFileSync(join(work, 'users'), 'alice:secret\n', { mode: 0o600 })
