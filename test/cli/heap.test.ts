@@ -1,7 +1,9 @@
 import { execFileSync } from 'node:child_process'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
+import { returnFreePages } from '../../src/cli/serve/free-pages.ts'
 import { linuxCalls } from '../../src/linux.ts'
+import { atEndOfTest } from '../support/cleanup.ts'
 
 const MODULE = fileURLToPath(new URL('../../src/cli/serve/heap.ts', import.meta.url))
 
@@ -74,14 +76,41 @@ it.runIf(linuxCalls())('buffers that were freed between others go back to the sy
   const program = `
     import { setTimeout as sleep } from 'node:timers/promises'
     const { keepHeapSmall } = await import(${JSON.stringify(pathToFileURL(MODULE).href)})
-    keepHeapSmall(() => true)
-    globalThis.kept = Array.from({ length: 2000 }, () => Buffer.alloc(50_000, 1))
+    globalThis.kept = Array.from({ length: 1000 }, () => Buffer.alloc(50_000, 1))
     const before = process.memoryUsage.rss()
     for (let i = 0; i < kept.length; i++) if (i % 100 < 99) kept[i] = undefined
     gc()
-    await sleep(2001)
+    keepHeapSmall(() => true)
+    await sleep(2100)
     console.log(String(before - process.memoryUsage.rss()))`
   const flags = ['--single-threaded-gc', '--expose-gc']
   const argv = [...flags, '--import', 'tsx', '--input-type=module', '--eval', program]
-  expect(Number(execFileSync(process.execPath, argv, { encoding: 'utf8' }))).toBeGreaterThan(70e6)
+  expect(Number(execFileSync(process.execPath, argv, { encoding: 'utf8' }))).toBeGreaterThan(35e6)
 })
+
+it.each([
+  { process: 'small and busy', rss: () => 100e6, utilization: 1, costMs: 1, times: 10 },
+  { process: 'large and busy', rss: () => 400e6, utilization: 1, costMs: 1, times: 0 },
+  { process: 'large and quiet', rss: () => 400e6, utilization: 0, costMs: 20, times: 2 },
+  { process: 'out of descriptors', rss: () => expect.fail(), utilization: 1, costMs: 1, times: 0 },
+])(
+  'a process that is $process returns pages $times times in 20 s',
+  ({ rss, utilization, costMs, times }) => {
+    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval', 'Date'] })
+    atEndOfTest(() => void vi.useRealTimers().restoreAllMocks())
+    const trim = vi.fn()
+    vi.spyOn(performance, 'now').mockImplementation(
+      () => Date.now() + costMs * trim.mock.calls.length,
+    )
+    vi.spyOn(performance, 'eventLoopUtilization').mockReturnValue({
+      idle: 0,
+      active: 0,
+      utilization,
+    })
+    vi.spyOn(process.memoryUsage, 'rss').mockImplementation(rss)
+    const stop = returnFreePages(trim)
+    vi.advanceTimersByTime(20_000)
+    stop()
+    expect(trim).toHaveBeenCalledTimes(times)
+  },
+)

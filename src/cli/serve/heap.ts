@@ -1,6 +1,6 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import type { Worker } from 'node:worker_threads'
-import { linuxCalls } from '../../linux.ts'
+import { returnFreePages } from './free-pages.ts'
 
 /** With little room the buffers of producers cause collections of the whole heap. */
 const ROOM_BYTES = 48 * 1024 * 1024
@@ -10,7 +10,6 @@ const MOST_PERCENT = 300
 /** A start may fill the heap in one go, while no timer runs. */
 const START_PERCENT = 50
 const LOOK_MS = 250
-const TRIM_MS = 2000
 /** Work that V8 shares with other threads while the event loop stands still. */
 const SHARED_WORK = ['scavenge', 'compaction', 'pointer-update']
 
@@ -25,8 +24,6 @@ const SHARED_WORK = ['scavenge', 'compaction', 'pointer-update']
  *
  * The event loop collects without help. On a busy machine it waited up to 180 ms for threads that had no core.
  *
- * Freed buffers go back to the system. glibc would keep as much as each thread ever had at once.
- *
  * @param hasStarted whether the broker listens
  * @returns what gives the process V8's own settings back
  */
@@ -37,14 +34,14 @@ export function keepHeapSmall(hasStarted: () => boolean): () => void {
     if (wanted !== percent) setFlagsFromString(`--heap-growing-percent=${(percent = wanted)}`)
   }
   const timer = setInterval(look, LOOK_MS).unref()
-  const trimming = setInterval(() => linuxCalls()?.mallocTrim(), TRIM_MS).unref()
+  const stopReturning = returnFreePages()
   look()
   process.on('worker', stopGrowthDuringStart)
   stopGrowth()
   for (const work of SHARED_WORK) setFlagsFromString(`--no-parallel-${work}`)
   return () => {
     clearInterval(timer)
-    clearInterval(trimming)
+    stopReturning()
     process.off('worker', stopGrowthDuringStart)
     setFlagsFromString('--heap-growing-percent=0 --semi-space-growth-factor=2')
     for (const work of SHARED_WORK) setFlagsFromString(`--parallel-${work}`)
