@@ -45,6 +45,8 @@ export interface CleanResult {
 }
 
 const DEFAULT_DEDUPE_BUFFER_BYTES = 134_217_728
+/** A damaged log may have more records than offsets. */
+const LEAST_MAP_BYTES = 1024 * 1024
 /** Two slots, so that a map that is large enough stays half empty. */
 const MAP_BYTES_AN_OFFSET = 2 * SLOT_BYTES
 /** `log.cleaner.io.buffer.load.factor`: how full the map may become. */
@@ -410,15 +412,12 @@ class CleanerFilter implements BatchFilter {
   }
 }
 
-/**
- * More than the default only if the dirty records can fill it; Kafka, too, takes 2 GiB at most. Maps of a MiB for small logs doubled
- * the resident memory of a busy broker (benchmarks/RESULTS.md, "A day in half an hour").
- */
+/** What the dirty records can fill, because a large map makes V8 collect the whole heap. Kafka, too, takes 2 GiB at most. */
 function mapBytes(
   { logEnd }: LocalLog,
   { firstDirtyOffset, dedupeBufferBytes = DEFAULT_DEDUPE_BUFFER_BYTES }: CleanParams,
 ): number {
   const filled = Number(logEnd.offset - firstDirtyOffset) * MAP_BYTES_AN_OFFSET
-  const enough = Math.max(filled, DEFAULT_DEDUPE_BUFFER_BYTES)
+  const enough = Math.max(filled, LEAST_MAP_BYTES)
   return Math.max(0, Math.min(dedupeBufferBytes, enough, MAX_INT32))
 }
