@@ -66,6 +66,26 @@ export function* prepareCleanableRange(
   if (lag > 0n) yield* learnTimestamps(dirtyPart(log, checkpoint).dirty, now - lag + 1n)
 }
 
+/**
+ * Whether a dirty segment begins with a batch that is older than `max.compaction.lag.ms`. The log may change meanwhile.
+ *
+ * Kafka: LogCleanerManager.maxCompactionDelay
+ */
+export function* isOverdue(
+  log: Log,
+  { checkpoint, now }: Parameters<typeof cleanableRange>[1],
+): Steps<boolean> {
+  const dueBefore = now - log.config.maxCompactionLagMs
+  if (dueBefore <= 0n) return false
+  for (const segment of dirtyPart(log, checkpoint).dirty) {
+    if (segment.file.isClosed === true) continue
+    const { firstBatchTimestamp = 0n } = segment
+    if (firstBatchTimestamp > 0n && firstBatchTimestamp < dueBefore) return true
+    yield
+  }
+  return false
+}
+
 /** Without the active segment. */
 function dirtyPart(
   { logStartOffset, logEndOffset, segments }: Log,

@@ -1,7 +1,7 @@
 import { LogClosedError, StorageIoError } from '../../errors.ts'
 import type { Steps } from '../segments/in-one-go.ts'
 import type { BatchCodecs } from '../segments/unpacking.ts'
-import { cleanableRange, prepareCleanableRange } from '../log/cleanable.ts'
+import { cleanableRange, isOverdue, prepareCleanableRange } from '../log/cleanable.ts'
 import type { Log } from '../log/log.ts'
 
 /** Of the logs that are not compacted. */
@@ -72,7 +72,7 @@ export class Compaction {
   }
 
   /**
-   * Compacts, in short steps, the logs that are dirty enough, the dirtiest first. One that fails does not stop the others, and the
+   * Compacts, in short steps, the logs that are dirty enough or overdue, the dirtiest first. One that fails does not stop the others, and the
    * failure is thrown in the end; a log whose records cannot be read is left alone from then on, as by Kafka.
    * @param codecs for large batches
    * @returns their `topic-partition`
@@ -96,11 +96,11 @@ export class Compaction {
       try {
         yield* prepareCleanableRange(log, { checkpoint: this.#offsets.get(name), now })
         if (!log.isOpen) continue
-        const range = cleanableRange(log, { checkpoint: this.#offsets.get(name), now })
-        const isDirty = range.dirtyRatio > log.config.minCleanableDirtyRatio
-        if (range.cleanableBytes > 0 && isDirty) {
-          candidates.push({ name, log, dirtyRatio: range.dirtyRatio })
-        }
+        const from = { checkpoint: this.#offsets.get(name), now }
+        const { cleanableBytes, dirtyRatio } = cleanableRange(log, from)
+        const isDirty = dirtyRatio > log.config.minCleanableDirtyRatio
+        if (cleanableBytes > 0 && (isDirty || (yield* isOverdue(log, from))))
+          candidates.push({ name, log, dirtyRatio })
       } catch (error) {
         failed(name, error)
       }

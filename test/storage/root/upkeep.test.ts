@@ -1,0 +1,42 @@
+import { expect, it } from 'vitest'
+import { BatchBuilder } from '../../../src/records/batch-builder.ts'
+import { inOneGo, type Log } from '../../../src/storage/index.ts'
+import { LogManager } from '../../../src/storage/root/manager.ts'
+import { atEndOfTest } from '../../support/cleanup.ts'
+import { temporaryFolder } from '../../support/folders/temporary.ts'
+
+const NOW = 1_767_225_600_000n
+
+function open(config: Record<string, string>): LogManager {
+  const manager = LogManager.open(temporaryFolder(), { configOf: () => config, now: () => NOW })
+  atEndOfTest(() => manager.abandon())
+  return manager
+}
+
+function create(manager: LogManager, topic: string): Log {
+  return manager.create({ topic, partition: 0 }, 'AAECAwQFBgcICQoLDA0ODw').log
+}
+
+/** One for each timestamp. */
+function addSegments(log: Log, timestamps: readonly bigint[]): Log {
+  for (const timestamp of timestamps) {
+    const builder = new BatchBuilder()
+    builder.append(timestamp, { key: Buffer.from('key'), value: Buffer.from('value') })
+    log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
+    log.roll()
+  }
+  return log
+}
+
+it('compacts a log that is not dirty enough after max.compaction.lag.ms, once', () => {
+  const manager = open({
+    'cleanup.policy': 'compact',
+    'min.cleanable.dirty.ratio': '1',
+    'max.compaction.lag.ms': '1000',
+  })
+  addSegments(create(manager, 'young'), [NOW - 1000n])
+  addSegments(create(manager, 'timeless'), [-1n, 0n])
+  addSegments(create(manager, 'overdue'), [NOW, NOW - 1001n])
+  expect(inOneGo(manager.cleanDirty())).toEqual(['overdue-0'])
+  expect(inOneGo(manager.cleanDirty())).toEqual([])
+})
