@@ -3,6 +3,7 @@ import type { Steps } from '../segments/in-one-go.ts'
 import type { BatchCodecs } from '../segments/unpacking.ts'
 import { cleanableRange, isOverdue, prepareCleanableRange } from '../log/cleanable.ts'
 import type { Log } from '../log/log.ts'
+import { applyRetention } from './upkeep.ts'
 
 /** Of the logs that are not compacted. */
 const SKIPPED_AT_ONCE = 500
@@ -31,6 +32,7 @@ export class Compaction {
   readonly #offsets: Map<string, bigint>
   readonly #uncleanable = new Set<string>()
   readonly #write: (canWait: boolean) => Steps<void>
+  #pass: { readonly log: Log; owesRetention: boolean } | undefined
 
   constructor(
     /** As the checkpoint has them. */
@@ -72,6 +74,18 @@ export class Compaction {
   }
 
   /**
+   * Leaves retention to the end of the log's pass, which it would end each time.
+   * @returns false if the log is not being compacted
+   *
+   * Kafka: LogCleanerManager.deletableLogs
+   */
+  postponeRetention(log: Log): boolean {
+    if (this.#pass?.log !== log) return false
+    this.#pass.owesRetention = true
+    return true
+  }
+
+  /**
    * Compacts, in short steps, the logs that are dirty enough or overdue, the dirtiest first. One that fails does not stop the others, and the
    * failure is thrown in the end; a log whose records cannot be read is left alone from then on, as by Kafka.
    * @param codecs for large batches
@@ -108,11 +122,19 @@ export class Compaction {
     }
     candidates.sort((a, b) => b.dirtyRatio - a.dirtyRatio)
     const cleaned: string[] = []
-    for (const candidate of candidates) {
+    for (const { name, log } of candidates) {
+      const pass = (this.#pass = { log, owesRetention: false as boolean })
       try {
-        if (yield* this.#clean(candidate, now, codecs)) cleaned.push(candidate.name)
+        if (yield* this.#clean(name, log, now, codecs)) cleaned.push(name)
       } catch (error) {
-        failed(candidate.name, error)
+        failed(name, error)
+      } finally {
+        this.#pass = undefined
+      }
+      try {
+        if (pass.owesRetention) yield* applyRetention(log)
+      } catch (error) {
+        failed(name, error)
       }
     }
     if (failures.length > 0) throw failures[0]
@@ -120,7 +142,7 @@ export class Compaction {
   }
 
   /** @returns false if something else needed the log */
-  *#clean({ name, log }: Candidate, now: bigint, codecs: BatchCodecs | undefined): Steps<boolean> {
+  *#clean(name: string, log: Log, now: bigint, codecs: BatchCodecs | undefined): Steps<boolean> {
     // It may have got another policy, or been truncated, while others were compacted.
     if (!log.config.compact) return false
     const checkpoint = this.#offsets.get(name)

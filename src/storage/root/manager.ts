@@ -364,7 +364,7 @@ export class LogManager {
 
   /** {@link Upkeep.deleteOldSegments} */
   deleteOldSegments(): Steps<number> {
-    return this.#upkeep.deleteOldSegments()
+    return this.#upkeep.deleteOldSegments((log) => this.#compaction.postponeRetention(log))
   }
 
   /** {@link Compaction.cleanDirty} */

@@ -7,6 +7,25 @@ import type { ManagedLog } from './managed-log.ts'
 /** Segments that retention deletes in a step: a busy disk takes some milliseconds for each. */
 const DELETED_AT_ONCE = 5
 
+/** True if somebody else applies retention to the log later. */
+type Postpone = (log: Log) => boolean
+
+/**
+ * {@link Log.deleteOldSegments} in steps. A producer of expired records cannot keep it going.
+ * @returns how many segments went
+ */
+export function* applyRetention(log: Log, postpone?: Postpone): Steps<number> {
+  const most = log.segments.length
+  let deleted = 0
+  while (deleted < most && postpone?.(log) !== true) {
+    const some = yield* log.deleteOldSegmentsInSteps(DELETED_AT_ONCE)
+    if (some === 0) break
+    deleted += some
+    yield
+  }
+  return deleted
+}
+
 /**
  * What is done for all logs of a data root from time to time, in short steps. One log that fails does not stop the others: the first
  * failure is thrown when all had their turn.
@@ -34,16 +53,14 @@ export class Upkeep {
     })
   }
 
-  /** {@link Log.deleteOldSegments} of each. @returns how many */
-  *deleteOldSegments(): Steps<number> {
+  /**
+   * {@link applyRetention} to each.
+   * @returns how many segments went
+   */
+  *deleteOldSegments(postpone: Postpone): Steps<number> {
     let deleted = 0
     yield* this.#forEach(function* (log) {
-      for (;;) {
-        const some = yield* log.deleteOldSegmentsInSteps(DELETED_AT_ONCE)
-        if (some === 0) return
-        deleted += some
-        yield
-      }
+      deleted += yield* applyRetention(log, postpone)
     })
     return deleted
   }

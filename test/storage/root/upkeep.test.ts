@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest'
+import { InvalidRecordError } from '../../../src/errors.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { inOneGo, type Log } from '../../../src/storage/index.ts'
 import { LogManager } from '../../../src/storage/root/manager.ts'
@@ -39,4 +40,27 @@ it('compacts a log that is not dirty enough after max.compaction.lag.ms, once', 
   addSegments(create(manager, 'overdue'), [NOW, NOW - 1001n])
   expect(inOneGo(manager.cleanDirty())).toEqual(['overdue-0'])
   expect(inOneGo(manager.cleanDirty())).toEqual([])
+})
+
+it('retention reaches the next log while expired records keep coming', () => {
+  const manager = open({})
+  const busy = addSegments(create(manager, 'busy'), [1n])
+  const other = addSegments(create(manager, 'other'), [1n])
+  const steps = manager.deleteOldSegments()
+  for (let i = 0; i < 20 && steps.next().done !== true; i++) addSegments(busy, [1n])
+  expect(other.logStartOffset).toBe(1n)
+})
+
+it.each(['ends', 'fails'])('retention waits until a pass of compaction %s', (outcome) => {
+  const manager = open({ 'cleanup.policy': 'compact,delete' })
+  const log = addSegments(create(manager, 'state'), [1n, 2n, 3n])
+  const steps = manager.cleanDirty()
+  for (let i = 0; i < 5; i++) steps.next()
+  expect(inOneGo(manager.deleteOldSegments())).toBe(0)
+  if (outcome === 'ends') expect(inOneGo(steps)).toEqual(['state-0'])
+  else {
+    steps.throw(new InvalidRecordError('unreadable'))
+    expect(() => inOneGo(steps)).toThrow('unreadable')
+  }
+  expect(log.logStartOffset).toBe(3n)
 })
