@@ -23,6 +23,10 @@ const SYNCED_AT_ONCE = 100
 const SYNCED_AHEAD_BYTES = 32 * 1024 * 1024
 /** The disk frees a smaller file in some milliseconds. */
 const LARGE_FILE_BYTES = 16 * 1024 * 1024
+/** Twenty larger ones, which compaction removes in one step, add up to a stall. */
+const SMALL_FILE_BYTES = 1024 * 1024
+/** While so many files wait to be freed, only large ones join them. */
+const MOST_FREEING = 64
 /** Writes that another thread has taken. Each holds a descriptor, so they are an eighth of all at most. */
 const MOST_WRITES_AHEAD = 64
 /** The system has no more descriptors for the process, or for anybody. */
@@ -50,6 +54,7 @@ export class DescriptorPool extends ForwardingFileSystem {
   #freesAtOnce = false
   /** The files that were removed and are not freed yet, one after the other. */
   #freeing = Promise.resolve()
+  #freeingCount = 0
   /** With syncs that were left out. */
   #unsynced: OpenDisk | undefined
 
@@ -173,14 +178,21 @@ export class DescriptorPool extends ForwardingFileSystem {
       if (file !== undefined) {
         const free = (): void | Promise<void> => file.closeAside?.() ?? file.close()
         // The file is gone for everybody, whatever the disk says.
-        this.#freeing = this.#freeing.then(free).catch(() => undefined)
+        const freed = (): void => void this.#freeingCount--
+        this.#freeingCount++
+        this.#freeing = this.#freeing.then(free).then(freed, freed)
       }
     }
   }
 
   #openLarge(path: string): OpenFile | undefined {
     const stat = super.stat(path)
-    const isLarge = stat?.isFile === true && stat.size >= LARGE_FILE_BYTES
+    // Each holds a descriptor beside those of the pool.
+    const leastBytes =
+      this.#freeingCount < Math.min(MOST_FREEING, this.#maxOpen / 8)
+        ? SMALL_FILE_BYTES
+        : LARGE_FILE_BYTES
+    const isLarge = stat?.isFile === true && stat.size >= leastBytes
     // One that cannot be opened can be removed all the same.
     return isLarge ? tryOpen(this.below, path) : undefined
   }

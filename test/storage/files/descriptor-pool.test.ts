@@ -242,6 +242,30 @@ describe('a large file that is removed', () => {
   })
 })
 
+it('files of a MiB are freed in the background while few wait for that', async () => {
+  let asideCount = 0
+  class Disk extends ForwardingFileSystem {
+    override open(path: string, mode: OpenMode): OpenFile {
+      const file = super.open(path, mode)
+      const closeAside = (): Promise<void> => {
+        asideCount++
+        return Promise.resolve(file.close())
+      }
+      return Object.assign(file, { closeAside })
+    }
+  }
+  const path = join(temporaryFolder(), 'segment')
+  const pool = new DescriptorPool(new Disk(diskFileSystem), 24)
+  for (const expected of [3, 6]) {
+    for (let i = 0; i < 5; i++) {
+      writeFileSync(path, Buffer.alloc(2 ** 20))
+      pool.remove(path)
+    }
+    await nextTurn()
+    expect(asideCount).toBe(expected)
+  }
+})
+
 it('a file that is replaced aside is freed in the background', async () => {
   const linksAtClose: number[] = []
   class Disk extends ForwardingFileSystem {
