@@ -7,6 +7,7 @@ import { OFFSET_POSITION } from '../../records/layout.ts'
 import {
   DescriptorPool,
   diskFileSystem,
+  DisplacedSegments,
   type FileSystem,
   inOneGo,
   type LoadFinding,
@@ -90,6 +91,7 @@ export class KraftMetadataStore implements FallibleStore {
   #lastOffset: bigint | undefined
   /** Where a batch begins whose sync has failed, until it is cut off. */
   #refused: { readonly path: string; readonly size: number } | undefined
+  #refusedBytes = 0
   #isClosed = false
 
   private constructor(params: {
@@ -262,6 +264,10 @@ export class KraftMetadataStore implements FallibleStore {
     }
   }
 
+  get displaced(): DisplacedSegments | undefined {
+    return DisplacedSegments.of(this.#fs, this.#log, this.#refusedBytes)
+  }
+
   cutRefused(): void {
     const refused = this.#refused
     if (refused === undefined || !this.#fs.exists(refused.path)) return
@@ -403,6 +409,7 @@ export class KraftMetadataStore implements FallibleStore {
     } catch (error) {
       if (!(error instanceof StorageIoError)) throw error
       this.#refused = { path: logPath, size: size - batch.length }
+      this.#refusedBytes = batch.length
       try {
         this.cutRefused()
       } catch (second) {

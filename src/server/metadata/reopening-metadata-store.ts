@@ -1,6 +1,12 @@
 import { StorageIoError } from '../../errors.ts'
 import type { MetadataChange, MetadataImage, MetadataStore } from '../../cluster/metadata/image.ts'
-import { inOneGo, isOutOfSpace, type Log, type Steps } from '../../storage/index.ts'
+import {
+  type DisplacedSegments,
+  inOneGo,
+  isOutOfSpace,
+  type Log,
+  type Steps,
+} from '../../storage/index.ts'
 import { Lock } from '../lock.ts'
 import { checkLimits } from './limits.ts'
 
@@ -11,6 +17,8 @@ const SAME_SPACE_MS = 60_000
 export interface FallibleStore extends Omit<MetadataStore, 'change'> {
   readonly isOpen: boolean
   readonly log: Log
+  /** After a failure. */
+  readonly displaced: DisplacedSegments | undefined
   /** {@link apply} in steps. No other change may begin before they end. */
   applyInSteps(changes: readonly MetadataChange[]): Steps<void>
   /** Cuts off a change that has failed and is still in the log, where the next opening would take it for valid. */
@@ -59,6 +67,7 @@ export class ReopeningMetadataStore implements MetadataStore {
   readonly #isThere: () => boolean
   readonly #changing = new Lock()
   #store: FallibleStore | undefined
+  #displaced: DisplacedSegments | undefined
   #image: MetadataImage
   #isClosed = false
 
@@ -173,10 +182,13 @@ export class ReopeningMetadataStore implements MetadataStore {
     if (this.#store !== undefined) {
       this.#store.cutRefused()
       this.#image = this.#store.image
+      this.#displaced = this.#store.displaced
       this.#store.abandon()
       this.#store = undefined
     }
     if (!this.#isThere()) throw new StorageIoError('the folder of the metadata log is gone')
+    yield* this.#displaced?.ensureBack() ?? []
+    this.#displaced = undefined
     this.#store = yield* this.#open(false)
     return this.#store
   }

@@ -276,6 +276,8 @@ export class ReplicaManager {
       }
     }
     return () => {
+      const refused = this.#refusalOfAll(partition)
+      if (refused !== undefined) return Promise.resolve(refused)
       const slow = logAppendOf(partition, options, slowLimits(maxBatchBytes))
       const appending = this.#waiting.holdPrepared(
         log,
@@ -332,7 +334,14 @@ export class ReplicaManager {
     if (!this.#isLed(partition)) return NOT_LEADER
     // Its topic was deleted since the request was checked, which is no failure of the disk.
     if (!log.isOpen && this.#logs.opened.get(partition.key)?.log !== log) return NOT_LEADER
-    return writeFailure === undefined ? undefined : refusal(writeFailure, log.logStartOffset)
+    if (writeFailure !== undefined) return refusal(writeFailure, log.logStartOffset)
+    try {
+      // A write would hide that the file was cut.
+      if (log.isOpen) this.#ensureInPlace(log)
+      return undefined
+    } catch (error) {
+      return this.#refused(partition, error)
+    }
   }
 
   #accepted(partition: Partition, info: AppendInfo): AppendResult {

@@ -220,7 +220,7 @@ export class Log {
   }
 
   /**
-   * Refuses to use a log whose folder was removed, moved or replaced since it was opened: what is appended then is
+   * Refuses to use a log whose folder was removed, moved or replaced, or whose last segment was cut: what is appended then is
    * nowhere. Whoever promises others to keep their records calls it before the promise.
    * @throws StorageIoError and leaves the log unusable
    */

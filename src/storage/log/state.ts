@@ -258,10 +258,13 @@ export class LogState {
     if (this.local.activeSegment.isInPlace) return
     this.fail()
     const { dir } = this.context
-    throw new StorageIoError(`${dir} was removed, moved or replaced while the log was open`, {
-      file: dir,
-      hint: 'put the folder back, or delete the topic',
-    })
+    throw new StorageIoError(
+      `${dir} was removed, moved or replaced, or its last segment cut, while the log was open`,
+      {
+        file: dir,
+        hint: 'put the folder back, restart to continue with what is there, or delete the topic',
+      },
+    )
   }
 
   /** The pass is ended when something else needs the segments for itself. */

@@ -6,6 +6,7 @@ import { partitionFolderName } from '../files/names.ts'
 import { takesData } from '../files/space-probe.ts'
 import type { LogOptions } from '../opening/options.ts'
 import type { Steps } from '../segments/in-one-go.ts'
+import { DisplacedSegments } from '../log/displaced-segments.ts'
 import type { Log } from '../log/log.ts'
 import type { ManagedLog, OfflineLog, TopicPartition } from './managed-log.ts'
 
@@ -15,6 +16,8 @@ const LAST_RETRY_MS = 60_000n
 
 /** When what failed is tried again, by name. */
 export class Retries {
+  /** What has to be back before a log is opened. */
+  readonly displaced = new Map<string, DisplacedSegments>()
   readonly #next = new Map<string, { readonly at: bigint; readonly delayMs: bigint }>()
   readonly #opening = new Map<string, Steps<boolean>>()
   #isClosed = false
@@ -38,6 +41,7 @@ export class Retries {
   /** It has succeeded, or there is nothing to try any more. */
   end(name: string): void {
     this.#next.delete(name)
+    this.displaced.delete(name)
     this.#giveUp(name)
   }
 
@@ -104,16 +108,33 @@ export function* reopenFailed(
     // It serves reads already, which is all that can be had.
     if (before?.isOpen === true && !hasSpace) continue
     retries.begin(name, now)
-    before?.abandon()
-    const dir = join(root, name)
-    if (!fs.exists(dir)) {
-      of.setOffline({ topic, partition }, new StorageIoError(`${dir} is gone`, { file: dir }))
-      continue
-    }
-    if (!(yield* retries.attempt(name, of.open(name, { topic, partition }, before)))) continue
+    if (!(yield* retries.attempt(name, reopen(of, name, { topic, partition })))) continue
     retries.end(name)
     onReopened(name, { topic, partition })
   }
+}
+
+/** @returns whether it can be written again */
+function* reopen(of: ReopenedLogs, name: string, partition: TopicPartition): Steps<boolean> {
+  const { fs, retries } = of
+  const before = of.logs.get(name)
+  // One that was only read has been recovered in memory, so its files may differ.
+  const wasWritten = before !== undefined && before.writeFailure === undefined
+  const displaced = wasWritten ? DisplacedSegments.of(fs, before.log) : undefined
+  if (displaced !== undefined) retries.displaced.set(name, displaced)
+  before?.log.abandon()
+  try {
+    const dir = join(of.root, name)
+    if (!fs.exists(dir)) throw new StorageIoError(`${dir} is gone`, { file: dir })
+    yield* retries.displaced.get(name)?.ensureBack() ?? []
+  } catch (error) {
+    if (!(error instanceof StorageIoError)) throw error
+    of.setOffline(partition, error)
+    return false
+  }
+  // From here on a recovery may change them.
+  retries.displaced.delete(name)
+  return yield* of.open(name, partition, before?.log)
 }
 
 /** How a log is opened again. @param before the log as it was, which may have failed before it had written its topic id */

@@ -134,10 +134,12 @@ export class LogSegment {
     return this.#log.file
   }
 
-  /** False if the file was removed, moved, or replaced by another since it was opened. */
+  /** False if the file was removed, moved, cut, or replaced by another since it was opened. */
   get isInPlace(): boolean {
     const { inode, path } = this.file
-    return inode === undefined || this.#context.fs.stat(path)?.inode === inode
+    if (inode === undefined) return true
+    const stat = this.#context.fs.stat(path)
+    return stat?.inode === inode && stat.size >= this.size
   }
 
   get offsetIndex(): OffsetIndex {

@@ -1,4 +1,4 @@
-import { existsSync, renameSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, readdirSync, renameSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 import { randomUuid } from '../../../src/bytes/uuid.ts'
@@ -51,6 +51,22 @@ it('metadata is served while its log cannot be written, and changes when it can'
   second.apply(creationOf('b'))
   expect([...second.image.topics.keys()]).toEqual(expect.arrayContaining(['a', 'b']))
   second.close()
+})
+
+it('begins no other log in a folder that is being copied back', () => {
+  const root = temporaryFolder()
+  const [dir, away] = [join(root, '__cluster_metadata-0'), join(root, 'away')]
+  const opening = { open: () => KraftMetadataStore.openInSteps(root), isThere: () => true }
+  const store = ReopeningMetadataStore.open(opening, undefined)
+  store.apply(creationOf('a'))
+  renameSync(dir, away)
+  expect(() => store.apply(creationOf('refused'))).toThrow(StorageIoError)
+  mkdirSync(dir)
+  inOneGo(store.retry())
+  expect(readdirSync(dir)).toEqual([])
+  cpSync(away, dir, { recursive: true })
+  expect([...store.apply(creationOf('b')).topics.keys()]).toEqual(['a', 'b'])
+  store.close()
 })
 
 it('an opening leaves no hole in the log, whichever of its syncs fails', () => {

@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { existsSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { describe, expect, it, vi } from 'vitest'
@@ -127,6 +127,19 @@ describe('a topic whose folder cannot be created', () => {
     expect(await create(client, 'good')).toBe(0)
     expect(await produce(client, Buffer.from('a'), 'good')).toBe(0)
   })
+})
+
+it('nothing is written behind the end of a segment that somebody else has cut', async () => {
+  const broker = await startBroker({ dir: temporaryFolder(), port: 0 })
+  const client = await connected(broker)
+  expect(await create(client, 'orders')).toBe(0)
+  expect(await produce(client, Buffer.from('a'))).toBe(0)
+  const { logPath } = logOf(broker, 'orders-0').segments[0] ?? expect.fail('no segment')
+  truncateSync(logPath)
+  expect(await produce(client, Buffer.from('b'))).toBe(ERROR_CODES.KAFKA_STORAGE_ERROR)
+  expect(statSync(logPath).size).toBe(0)
+  // It rejects unless the partition is offline by now.
+  await Promise.allSettled([broker.close()])
 })
 
 describe('a log whose write failed', () => {

@@ -6,6 +6,7 @@ import {
   renameSync,
   rmSync,
   symlinkSync,
+  truncateSync,
   writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
@@ -195,6 +196,27 @@ describe('a partition folder', () => {
     clock.now += 60_000n
     expect(reopened(manager)).toEqual(['orders-0'])
     expect(orders(manager).logEndOffset).toBe(2n)
+    manager.close()
+  })
+
+  it.each(['first', 'last'])('that is copied back, its %s segment last, waits for all', (late) => {
+    const { root, clock, open } = session()
+    const manager = open()
+    const { log } = manager.create(ORDERS, TOPIC_ID)
+    for (const value of 'abc') append(log, value)
+    const { logPath } = log.segments.at(late === 'first' ? 0 : -1) ?? expect.fail('no segment')
+    const away = join(root, 'elsewhere')
+    renameSync(log.dir, away)
+    expect(() => log.ensureInPlace()).toThrow(StorageIoError)
+    mkdirSync(log.dir)
+    expect([reopened(manager), readdirSync(log.dir)]).toEqual([[], []])
+    cpSync(away, log.dir, { recursive: true })
+    truncateSync(logPath, 100)
+    clock.now += 60_000n
+    expect(reopened(manager)).toEqual([])
+    cpSync(away, log.dir, { recursive: true })
+    clock.now += 60_000n
+    expect([reopened(manager), orders(manager).logEndOffset]).toEqual([['orders-0'], 3n])
     manager.close()
   })
 
