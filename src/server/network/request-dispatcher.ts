@@ -5,7 +5,7 @@ import { API_VERSIONS_RESPONSE } from '../../protocol/messages/api-versions-resp
 import { ERROR_CODES } from '../../error-codes.ts'
 import type { ApiHandler } from './api-handler.ts'
 import type { Answer, Connection } from './connection.ts'
-import { freeFrame } from './free-frame.ts'
+import { freeBuffer } from '../../bytes/free-buffer.ts'
 import type { Interceptors } from './interceptors.ts'
 import type { Endpoint } from './listener.ts'
 import type { ClientSession, RequestContext } from './request-context.ts'
@@ -96,7 +96,7 @@ export class RequestDispatcher {
       return this.#interceptors.handle({ frame, context, correlationId }, handler)
     }
     connection.onRelease(() => {
-      if (handler.keepsNoBytes === true || !reader.hasLentBytes) freeFrame(frame)
+      if (handler.keepsNoBytes === true || !reader.hasLentBytes) freeBuffer(frame)
     })
     return handler.handle(reader, context, correlationId)
   }

@@ -6,7 +6,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { Worker } from 'node:worker_threads'
 import { afterEach, expect, it, vi } from 'vitest'
 import type { RequestHandler } from '../../../src/server/network/connection.ts'
-import { freeFrame } from '../../../src/server/network/free-frame.ts'
+import { freeBuffer } from '../../../src/bytes/free-buffer.ts'
 import { Listener, type ListenerOptions } from '../../../src/server/network/listener.ts'
 import { RequestBudget } from '../../../src/server/network/request-budget.ts'
 import { requestLane } from '../../../src/server/network/turns.ts'
@@ -208,7 +208,7 @@ it('frees a large frame once it is answered, if its handler wants that and has n
   const listener = await listen(async (frame, connection) => {
     const wish = frame.toString('latin1', 0, 4)
     frames.push(frame)
-    if (wish !== 'keep') connection.onRelease(() => freeFrame(frame))
+    if (wish !== 'keep') connection.onRelease(() => freeBuffer(frame))
     await turn()
     if (wish === 'fail') throw new Error('failed')
     return { parts: [framed(String(frame.length))] }
