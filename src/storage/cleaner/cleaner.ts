@@ -98,6 +98,14 @@ export class Cleaner {
    * (`return`), which leaves the segments that have not been swapped in yet as they were.
    */
   *run(): Steps<CleanResult> {
+    try {
+      return yield* this.#pass()
+    } finally {
+      this.#map.free()
+    }
+  }
+
+  *#pass(): Steps<CleanResult> {
     const { segments, context } = this.#local
     const { firstDirtyOffset } = this.#params
     const cleanBefore = segments.range(0n, firstDirtyOffset).at(-1)

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
 import { InvalidArgumentError } from '../../errors.ts'
+import { freeBuffer } from '../../bytes/free-buffer.ts'
 import { int32Key } from '../../bytes/safe-key.ts'
 
 const HASH_BYTES = 16
@@ -50,6 +51,11 @@ export class OffsetMap {
     if (this.slotCount === 0) return -1n
     const { at, isEmpty } = this.#find(md5(key))
     return isEmpty ? -1n : this.#slots.readBigInt64BE(at + HASH_BYTES)
+  }
+
+  /** Gives its memory back. Nothing can be put or looked up afterwards. */
+  free(): void {
+    freeBuffer(this.#slots)
   }
 
   /** The slot of a hash, or the empty one in which it would go; if all are taken, any that is not empty. */

@@ -308,7 +308,7 @@ it('does not compact a log whose transaction index ends in very many zeros', () 
   manager.close()
 })
 
-it('takes a MiB for the keys of a small log, whatever is allowed', () => {
+it('takes a MiB for the keys of a small log, whatever is allowed, and frees it', () => {
   const config = { 'segment.bytes': '200', 'cleanup.policy': 'compact' }
   const manager = open(temporaryFolder(), { configOf: () => config, dedupeBufferBytes: 2 ** 40 })
   const { log } = manager.create({ topic: 'orders', partition: 0 }, TOPIC_ID)
@@ -316,7 +316,9 @@ it('takes a MiB for the keys of a small log, whatever is allowed', () => {
   const alloc = vi.spyOn(Buffer, 'alloc')
   onTestFinished(() => alloc.mockRestore())
   expect(inOneGo(manager.cleanDirty())).toEqual(['orders-0'])
-  expect(Math.max(...alloc.mock.calls.map(([size]) => size))).toBeLessThanOrEqual(2 ** 20)
+  const sizes = alloc.mock.calls.map(([size]) => size)
+  expect(Math.max(...sizes)).toBeLessThanOrEqual(2 ** 20)
+  expect(alloc.mock.results[sizes.indexOf(Math.max(...sizes))]?.value).toHaveLength(0)
   manager.close()
 })
 
