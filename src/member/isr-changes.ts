@@ -2,10 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { ERROR_CODES, errorName, type ErrorName } from '../error-codes.ts'
 import { BrokerUnreachableError } from '../errors.ts'
 import type { TopicData } from '../protocol/messages/alter-partition-request.ts'
-import type {
-  AlterPartitionResponse,
-  PartitionData,
-} from '../protocol/messages/alter-partition-response.ts'
+import type { AlterPartitionResponse } from '../protocol/messages/alter-partition-response.ts'
 import type { ControllerLink } from './controller-link.ts'
 import { ALTER_PARTITION } from './exchanges.ts'
 import type { LedPartition } from './led-partition.ts'
@@ -87,8 +84,8 @@ export class IsrChanges {
           { brokerId: this.#nodeId, brokerEpoch: this.#brokerEpoch(), topics },
           { isElsewhere: isNotController, giveUpMs: ANSWER_MS },
         )
-        if (answer.errorCode === ERROR_CODES.NONE) this.#take(answer, sent)
-        else await this.#again(sent)
+        const left = answer.errorCode === ERROR_CODES.NONE ? take(answer, sent) : sent
+        if (left.size > 0) await this.#again(left)
       } catch (error) {
         if (!(error instanceof BrokerUnreachableError)) this.#onFailure(error)
         await this.#again(sent)
@@ -99,26 +96,29 @@ export class IsrChanges {
 
   async #again(sent: ReadonlyMap<string, PlacedPartition>): Promise<void> {
     await sleep(RETRY_MS)
+    // One that has resigned must not take the place of its successor's proposal.
     for (const [key, placed] of sent) if (!this.#waiting.has(key)) this.#waiting.set(key, placed)
   }
+}
 
-  #take({ topics }: AlterPartitionResponse, sent: ReadonlyMap<string, PlacedPartition>): void {
-    for (const { topicId = '', partitions } of topics) {
-      for (const answer of partitions) {
-        const placed = sent.get(keyOf(topicId, answer.partitionIndex))
-        if (placed !== undefined) this.#settle(placed, answer)
-      }
+/** @returns those that have to be sent again */
+function take(
+  { topics }: AlterPartitionResponse,
+  sent: ReadonlyMap<string, PlacedPartition>,
+): ReadonlyMap<string, PlacedPartition> {
+  const left = new Map<string, PlacedPartition>()
+  for (const { topicId = '', partitions } of topics) {
+    for (const { partitionIndex, errorCode, isr, leaderEpoch, partitionEpoch } of partitions) {
+      const key = keyOf(topicId, partitionIndex)
+      const placed = sent.get(key)
+      if (placed === undefined) continue
+      const name = errorName(errorCode)
+      if (name === 'NONE') placed.led.accepted({ isr, leaderEpoch, partitionEpoch })
+      else if (DECLINED.includes(name)) placed.led.declined()
+      else if (!OVERTAKEN.includes(name)) left.set(key, placed)
     }
   }
-
-  #settle(placed: PlacedPartition, answer: PartitionData): void {
-    const { isr, leaderEpoch, partitionEpoch } = answer
-    const name = errorName(answer.errorCode)
-    if (name === 'NONE') placed.led.accepted({ isr, leaderEpoch, partitionEpoch })
-    else if (DECLINED.includes(name)) placed.led.declined()
-    // One that has resigned would take the place of its successor's proposal.
-    else if (!OVERTAKEN.includes(name) && placed.led.proposal !== undefined) this.submit(placed)
-  }
+  return left
 }
 
 function topicsOf(all: Iterable<PlacedPartition>): TopicData[] {
