@@ -270,7 +270,8 @@ export class KraftMetadataStore implements FallibleStore {
 
   cutRefused(): void {
     const refused = this.#refused
-    if (refused === undefined || !this.#fs.exists(refused.path)) return
+    // A shorter one is still being copied back.
+    if (refused === undefined || (this.#fs.stat(refused.path)?.size ?? -1) < refused.size) return
     const file = this.#fs.open(refused.path, 'read-write')
     try {
       file.truncate(refused.size)

@@ -179,16 +179,15 @@ export class ReopeningMetadataStore implements MetadataStore {
   *#reopen(): Steps<FallibleStore> {
     if (this.#isClosed) throw new StorageIoError('the metadata log is closed')
     if (this.#store?.isOpen === true) return this.#store
+    if (!this.#isThere()) throw new StorageIoError('the folder of the metadata log is gone')
     if (this.#store !== undefined) {
+      this.#displaced ??= this.#store.displaced
+      yield* this.#displaced?.ensureBack() ?? []
       this.#store.cutRefused()
       this.#image = this.#store.image
-      this.#displaced = this.#store.displaced
       this.#store.abandon()
-      this.#store = undefined
+      this.#store = this.#displaced = undefined
     }
-    if (!this.#isThere()) throw new StorageIoError('the folder of the metadata log is gone')
-    yield* this.#displaced?.ensureBack() ?? []
-    this.#displaced = undefined
     this.#store = yield* this.#open(false)
     return this.#store
   }

@@ -276,13 +276,11 @@ export class ReplicaManager {
       }
     }
     return () => {
-      const refused = this.#refusalOfAll(partition)
-      if (refused !== undefined) return Promise.resolve(refused)
       const slow = logAppendOf(partition, options, slowLimits(maxBatchBytes))
       const appending = this.#waiting.holdPrepared(
         log,
         this.#preparation.until(client?.signal),
-        (thread) => log.appendPrepared(records, slow, thread, () => this.#ensureLed(partition)),
+        (thread) => log.appendPrepared(records, slow, thread, () => this.#beforeWrite(partition)),
       )
       return this.#whenAppended(partition, appending)
     }
@@ -297,7 +295,9 @@ export class ReplicaManager {
     const refused = this.#refusalOfAll(partition)
     if (refused !== undefined) return refused
     try {
-      const info = partition.log.appendPatiently(records, options, () => this.#ensureLed(partition))
+      const info = partition.log.appendPatiently(records, options, () =>
+        this.#beforeWrite(partition),
+      )
       return info instanceof Promise
         ? this.#whenAppended(partition, info)
         : this.#accepted(partition, info)
@@ -387,10 +387,11 @@ export class ReplicaManager {
     )
   }
 
-  #ensureLed(partition: Partition): void {
+  #beforeWrite(partition: Partition): void {
     // A single node raises its epochs when it opens its metadata log again, and a later batch may have passed this one.
     const { leaderEpoch } = this.#partitions.get(partition.key) ?? partition
     if (!this.#isLed(partition) || leaderEpoch > partition.leaderEpoch) throw new NoLongerLed()
+    if (partition.log.isOpen) this.#ensureInPlace(partition.log)
   }
 
   #appended({ topic, partition }: Partition): void {

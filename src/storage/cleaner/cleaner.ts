@@ -1,4 +1,5 @@
 import { MAX_INT32 } from '../../bytes/limits.ts'
+import { StorageIoError } from '../../errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
@@ -286,6 +287,9 @@ export class Cleaner {
       else for (const file of cleaned.filesToFlush()) yield* this.#sync(file)
       yield
       setSegmentModified(context, cleaned, last.modifiedMs)
+      // The swap passes over missing files, and would succeed in memory only.
+      if (!cleaned.isInPlace)
+        throw new StorageIoError(`${cleaned.logPath} is gone`, { file: cleaned.logPath })
       isWhole = true
     } finally {
       if (!isWhole) cleaned.deleteFiles()

@@ -1,7 +1,14 @@
 import { StorageIoError } from '../../errors.ts'
 import type { FileSystem } from '../files/file-system.ts'
+import { pathIn } from '../files/path-in.ts'
 import type { Steps } from '../segments/in-one-go.ts'
 import type { Log } from './log.ts'
+
+interface KnownFile {
+  readonly path: string
+  readonly bytes: number
+  readonly inode: number | undefined
+}
 
 /**
  * The `.log` files of a log that somebody else has moved, removed or cut. To open it before all are back, as during a copy, would give out
@@ -9,12 +16,17 @@ import type { Log } from './log.ts'
  */
 export class DisplacedSegments {
   readonly #fs: FileSystem
-  readonly #files: readonly { readonly path: string; readonly bytes: number }[]
+  readonly #dir: string
+  readonly #files: readonly KnownFile[]
+  /** Of the last look at a copy. */
+  #extent: number | undefined
 
-  private constructor(fs: FileSystem, { segments }: Log, cutBytes: number) {
+  private constructor(fs: FileSystem, { dir, segments }: Log, cutBytes: number) {
     this.#fs = fs
-    this.#files = segments.map(({ logPath, size }, i) => ({
+    this.#dir = dir
+    this.#files = segments.map(({ logPath, size, file }, i) => ({
       path: logPath,
+      inode: file.inode,
       bytes: i === segments.length - 1 ? size - cutBytes : size,
     }))
   }
@@ -33,16 +45,33 @@ export class DisplacedSegments {
     return new DisplacedSegments(fs, log, cutBytes)
   }
 
-  /** @throws StorageIoError for the first that is missing or shorter than it was */
+  /** @throws StorageIoError if one is missing or shorter than it was, or if they are copies and their folder has grown since the last call */
   *ensureBack(): Steps<void> {
-    for (const { path, bytes } of this.#files) {
-      if ((this.#fs.stat(path)?.size ?? -1) < bytes) {
+    let isCopy = false
+    for (const { path, bytes, inode } of this.#files) {
+      const stat = this.#fs.stat(path)
+      if (stat === undefined || stat.size < bytes) {
         throw new StorageIoError(`${path} had ${bytes} bytes, and is gone or shorter`, {
           file: path,
           hint: 'put the file back, or restart to continue with what is there',
         })
       }
+      isCopy ||= stat.inode !== inode
       yield
     }
+    if (isCopy && (yield* this.#hasChanged()))
+      throw new StorageIoError(`the copy to ${this.#dir} may not have ended`, { file: this.#dir })
+  }
+
+  /** Indexes and snapshots may come after the segments. */
+  *#hasChanged(): Steps<boolean> {
+    const before = this.#extent
+    let extent = 0
+    for (const name of this.#fs.list(this.#dir)) {
+      extent += 1 + (this.#fs.stat(pathIn(this.#dir, name))?.size ?? 0)
+      yield
+    }
+    this.#extent = extent
+    return extent !== before
   }
 }

@@ -130,7 +130,8 @@ export class LogManager {
       options.onLocked?.()
       const manager = new LogManager(path, pooled, lock)
       markOpen(fs, path)
-      manager.#openAll(options.ahead)
+      // A recovery may need the space of what it removes.
+      pooled.fs.freeAtOnce(() => manager.#openAll(options.ahead))
       return manager
     } catch (error) {
       lock.release()

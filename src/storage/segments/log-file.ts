@@ -76,8 +76,8 @@ export class LogFile {
   /** Durably: if the cut were lost in a power failure, old bytes could follow newer batches as if they belonged there. */
   cut(position: number): void {
     this.file.truncate(position)
-    this.file.sync()
     this.#size = position
+    this.file.sync()
   }
 
   /** Cuts off what was preallocated. */

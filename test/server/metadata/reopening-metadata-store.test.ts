@@ -11,7 +11,7 @@ import {
   unlessStillFull,
 } from '../../../src/server/metadata/reopening-metadata-store.ts'
 import { storageIoError } from '../../../src/storage/files/io-errors.ts'
-import { inOneGo, type Steps } from '../../../src/storage/index.ts'
+import { inOneGo, type Log, type Steps } from '../../../src/storage/index.ts'
 import { HeldSyncs } from '../../storage/aside/held-syncs.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
@@ -65,7 +65,27 @@ it('begins no other log in a folder that is being copied back', () => {
   inOneGo(store.retry())
   expect(readdirSync(dir)).toEqual([])
   cpSync(away, dir, { recursive: true })
+  expect(() => store.apply(creationOf('b'))).toThrow('may not have ended')
   expect([...store.apply(creationOf('b')).topics.keys()]).toEqual(['a', 'b'])
+  store.close()
+})
+
+it('a change whose sync failed while the folder was away does not count when that is back', () => {
+  const root = temporaryFolder()
+  const [dir, away] = [join(root, '__cluster_metadata-0'), join(root, 'away')]
+  const opening = {
+    open: () => KraftMetadataStore.openInSteps(root),
+    isThere: () => existsSync(dir),
+  }
+  const store = ReopeningMetadataStore.open(opening, undefined)
+  vi.spyOn(store.log ?? expect.fail('no log'), 'flush').mockImplementation(function (this: Log) {
+    renameSync(dir, away)
+    this.ensureInPlace()
+  })
+  expect(() => store.apply(creationOf('refused'))).toThrow(StorageIoError)
+  inOneGo(store.retry())
+  renameSync(away, dir)
+  expect([...store.apply(creationOf('b')).topics.keys()]).toEqual(['b'])
   store.close()
 })
 

@@ -20,6 +20,7 @@ import { storageIoError } from '../../../src/storage/files/io-errors.ts'
 import type { OpenFile, OpenMode } from '../../../src/storage/files/file-system.ts'
 import { Retries } from '../../../src/storage/root/retries.ts'
 import { LogManager } from '../../../src/storage/root/manager.ts'
+import { atEndOfTest } from '../../support/cleanup.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const TOPIC_ID = 'AAECAwQFBgcICQoLDA0ODw'
@@ -74,9 +75,9 @@ function session(): Session {
   return { disk, root, clock, open }
 }
 
-function append(log: Log, value: string): void {
+function append(log: Log, value: string, key = 'key'): void {
   const builder = new BatchBuilder({})
-  builder.append(NOW, { key: Buffer.from('key'), value: Buffer.alloc(300, value) })
+  builder.append(NOW, { key: Buffer.from(key), value: Buffer.alloc(300, value) })
   log.appendAsLeader(builder.build() ?? Buffer.alloc(0))
 }
 
@@ -214,10 +215,38 @@ describe('a partition folder', () => {
     truncateSync(logPath, 100)
     clock.now += 60_000n
     expect(reopened(manager)).toEqual([])
-    cpSync(away, log.dir, { recursive: true })
+    for (const lacksIndex of [true, false]) {
+      cpSync(away, log.dir, { recursive: true })
+      if (lacksIndex) rmSync(logPath.replace(/log$/, 'index'))
+      clock.now += 60_000n
+      expect(reopened(manager)).toEqual([])
+    }
     clock.now += 60_000n
     expect([reopened(manager), orders(manager).logEndOffset]).toEqual([['orders-0'], 3n])
     manager.close()
+  })
+
+  it('that is moved at any step of a compaction is opened again when it is back', () => {
+    for (let moment = 0; ; moment++) {
+      const { root, clock, open } = session()
+      const manager = open()
+      atEndOfTest(() => manager.abandon())
+      const { log } = manager.create(ORDERS, TOPIC_ID)
+      for (const key of 'ab') {
+        append(log, 'v', key)
+        log.roll()
+      }
+      const steps = log.cleanInSteps({ firstDirtyOffset: 0n, firstUncleanableOffset: 2n })
+      for (let i = 0; i < moment; i++)
+        if (steps.next().done === true) return expect(moment).toBeGreaterThan(5)
+      renameSync(log.dir, join(root, 'elsewhere'))
+      expect(() => [inOneGo(steps), log.ensureInPlace()]).toThrow(StorageIoError)
+      expect(reopened(manager)).toEqual([])
+      renameSync(join(root, 'elsewhere'), log.dir)
+      clock.now += 60_000n
+      expect(reopened(manager)).toEqual(['orders-0'])
+      expect([...orders(manager).batches()]).toHaveLength(2)
+    }
   })
 
   it('that is a symbolic link is offline, and the others are served', () => {
