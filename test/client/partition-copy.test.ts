@@ -1,6 +1,11 @@
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { PartitionCopy } from '../../src/client/following/partition-copy.ts'
+import { Log } from '../../src/storage/index.ts'
 import { batch, heldLog } from '../storage/aside/held-syncs.ts'
+import { atEndOfTest } from '../support/cleanup.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
 
 it('other threads sync a full segment before the copy begins the next', async () => {
   const { log, syncs } = heldLog()
@@ -29,5 +34,15 @@ it('refuses a batch after which no fetch could name an offset', () => {
   records.writeBigInt64BE(2n ** 63n - 1n)
   const answer = { partitionIndex: 0, errorCode: 0, highWatermark: 0n, records }
   expect(() => copy.take(answer)).toThrow('leaves none for the log end')
+  expect(log.logEndOffset).toBe(0n)
+})
+
+it('copies nothing into a folder that is gone', () => {
+  const log = Log.open(join(temporaryFolder(), 'orders-0'), { create: true })
+  atEndOfTest(() => log.abandon())
+  const copy = new PartitionCopy({ topic: 'orders', partition: 0, topicId: '', log })
+  rmSync(log.dir, { recursive: true })
+  const answer = { partitionIndex: 0, errorCode: 0, highWatermark: 0n, records: batch(0) }
+  expect(() => copy.take(answer)).toThrow('was removed, moved or replaced')
   expect(log.logEndOffset).toBe(0n)
 })

@@ -97,6 +97,8 @@ export class PartitionCopy {
     }
     let appended = 0
     if (Buffer.isBuffer(records) && records.length > 0) {
+      // The next fetch tells the leader that they are kept.
+      if (log.isOpen) log.ensureInPlace()
       this.#beginInsideBatch(records)
       appended = this.#append(records)
     }
