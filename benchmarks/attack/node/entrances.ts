@@ -106,9 +106,10 @@ export const ATTACKS_AT_ENTRANCES: readonly Attack[] = [
         size.writeInt32BE(bytes)
         socket.resume().write(size)
         await sleep(30)
-        if (socket.destroyed) bytes /= 2
-        else count++
+        // Small frames are never refused.
+        if (socket.destroyed || (++count % 10 === 0 && bytes <= 2048)) bytes /= 2
       }
+      assert.ok(await isAnswered(), `${count} strangers keep it out`)
       await sleep(12_000)
       assert.ok(await isAnswered(), `${count} strangers keep it out after 12 s`)
       return 'answered'

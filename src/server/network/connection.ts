@@ -46,7 +46,7 @@ export interface ConnectionLimits {
 export interface ConnectionOptions {
   readonly id: number
   readonly budget: RequestBudget
-  /** The budget until {@link Connection.authenticated}; a frame without room in it ends the connection. */
+  /** The budget until {@link Connection.authenticated}; a large frame without room in it ends the connection. */
   readonly unauthenticatedBudget?: RequestBudget | undefined
   readonly limits: ConnectionLimits
   readonly responses: ResponseBudget
@@ -65,6 +65,8 @@ const TLS_PIECE_READS = 8
 const READ_BYTES = 262_144
 /** About the time of such a call. */
 const READ_MS = 0.1
+/** Enough for a login, which nobody can keep out by taking the memory. Every connection may read so much ahead anyway. */
+const LOGIN_FRAME_BYTES = 2048
 /** How long a request waits while its socket is not read, and nobody would see the client leave. */
 const UNSEEN_MS = 3000
 /** How long a request waits for other clients after its own has closed its side: a join could keep its place for minutes. */
@@ -239,6 +241,10 @@ export class Connection {
     })
   }
 
+  get #isStranger(): boolean {
+    return this.#budget === this.#options.unauthenticatedBudget
+  }
+
   get #isMuted(): boolean {
     return this.#cancelMute !== undefined
   }
@@ -275,10 +281,9 @@ export class Connection {
   }
 
   #isTooSlow(now: number): boolean {
-    const frame = this.#incoming
-    if (frame?.state !== 'admitted' || this.#budget.waitingCount === 0) return false
-    if (this.#isWaiting || this.#isResting) return false
-    return this.#deadline.hasPassed(now)
+    if (this.#incoming?.state !== 'admitted' || this.#isWaiting || this.#isResting) return false
+    // Strangers never wait for memory: they are refused.
+    return (this.#isStranger || this.#budget.waitingCount > 0) && this.#deadline.hasPassed(now)
   }
 
   /** The rest of the frame waits for memory, or for a turn. */
@@ -437,7 +442,10 @@ export class Connection {
       this.#readOrPause()
     }
     const { apiKey } = this.#assembler
-    const frame = this.#budget.admit(bytes, onAdmitted, apiKey, !this.#responseBytes.has(apiKey))
+    const frame =
+      this.#isStranger && bytes <= LOGIN_FRAME_BYTES
+        ? this.#budget.hold(bytes)
+        : this.#budget.admit(bytes, onAdmitted, apiKey, !this.#responseBytes.has(apiKey))
     if (frame.state === 'refused') throw new RequestRefusedError(bytes)
     this.#incoming = frame
     this.#deadline.begin(since)
