@@ -60,7 +60,7 @@ export class Listener {
   readonly #connections = new Set<Connection>()
   readonly #perAddress: Map<string, number>
   /** Sockets without a TLS session yet, by {@link peerOf}. */
-  readonly #handshaking = new Map<string, Socket>()
+  readonly #handshaking = new Map<string, { socket: Socket; forget: () => void }>()
   readonly #sweeper: NodeJS.Timeout
   readonly #responses: ResponseBudget
   #nextId = 1
@@ -76,7 +76,7 @@ export class Listener {
       new Handshakes(
         options.tls,
         (socket) => {
-          this.#handshaking.delete(peerOf(socket))
+          this.#handshaking.get(peerOf(socket))?.forget()
           accept(socket)
         },
         (reason, address) => options.onHandshakeFailure?.(reason, address),
@@ -132,7 +132,7 @@ export class Listener {
     const closed = once(this.#server, 'close')
     this.#server.close()
     for (const connection of this.#connections) connection.closeWhenAnswered()
-    for (const socket of this.#handshaking.values()) socket.destroy()
+    for (const { socket } of this.#handshaking.values()) socket.destroy()
     const timer = setTimeout(() => {
       for (const connection of this.#connections) connection.close()
     }, graceMs)
@@ -140,31 +140,40 @@ export class Listener {
     clearTimeout(timer)
   }
 
-  #admitsHandshake(socket: Socket): boolean {
-    const { maxConnections } = this.#options
-    if (this.#connections.size + this.#handshaking.size >= maxConnections) {
-      socket.destroy()
-      return false
+  /** Counts a socket for its address, or closes it if there are too many. @returns what ends the counting, to be called once */
+  #admit(socket: Socket): (() => void) | undefined {
+    const { maxConnections, maxConnectionsPerAddress } = this.#options
+    const address = socket.remoteAddress
+    // It has left already. Access control lists can deny an address, so one without an address is not served.
+    if (address === undefined) return void socket.destroy()
+    const fromThere = this.#perAddress.get(address) ?? 0
+    const all = this.#connections.size + this.#handshaking.size
+    if (all >= maxConnections || fromThere >= maxConnectionsPerAddress) return void socket.destroy()
+    this.#perAddress.set(address, fromThere + 1)
+    return () => {
+      const left = (this.#perAddress.get(address) ?? 1) - 1
+      if (left === 0) this.#perAddress.delete(address)
+      else this.#perAddress.set(address, left)
     }
+  }
+
+  #admitsHandshake(socket: Socket): boolean {
+    const release = this.#admit(socket)
+    if (release === undefined) return false
     const peer = peerOf(socket)
-    this.#handshaking.set(peer, socket)
-    socket.once('close', () => this.#handshaking.delete(peer))
+    const forget = (): void => {
+      socket.off('close', forget)
+      this.#handshaking.delete(peer)
+      release()
+    }
+    this.#handshaking.set(peer, { socket, forget })
+    socket.once('close', forget)
     return true
   }
 
   #accept(socket: Socket): void {
-    const { maxConnections, maxConnectionsPerAddress } = this.#options
-    const address = socket.remoteAddress
-    // It has left already. Access control lists can deny an address, so one without an address is not served.
-    if (address === undefined) {
-      socket.destroy()
-      return
-    }
-    const fromThere = this.#perAddress.get(address) ?? 0
-    if (this.#connections.size >= maxConnections || fromThere >= maxConnectionsPerAddress) {
-      socket.destroy()
-      return
-    }
+    const release = this.#admit(socket)
+    if (release === undefined) return
     const { budget, unauthenticatedBudget, limits, handler, onFailure } = this.#options
     const connection = new Connection(socket, {
       id: this.#nextId++,
@@ -179,12 +188,9 @@ export class Listener {
     // Asked once, the new socket knows its address for ever.
     if (connection.socket.remoteAddress === undefined) connection.close()
     this.#connections.add(connection)
-    this.#perAddress.set(address, fromThere + 1)
     const forget = (): void => {
       this.#connections.delete(connection)
-      const left = (this.#perAddress.get(address) ?? 1) - 1
-      if (left === 0) this.#perAddress.delete(address)
-      else this.#perAddress.set(address, left)
+      release()
     }
     connection.socket.once('close', () => connection.whenUnused(forget))
   }

@@ -1,8 +1,12 @@
+import { once } from 'node:events'
+import { connect } from 'node:tls'
 import { expect, it } from 'vitest'
 import type { Connection } from '../../../src/server/network/connection.ts'
 import { Listener, type ListenerOptions } from '../../../src/server/network/listener.ts'
 import { RequestBudget } from '../../../src/server/network/request-budget.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
+import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { makeCertificate } from '../../support/server/certificate.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
 
 const MIB = 1_048_576
@@ -58,4 +62,28 @@ it('the frame of a stranger has a deadline although nobody waits', async () => {
   await expect.poll(() => connection.socket.isPaused()).toBe(false)
   connection.sweep(performance.now() + 11_000)
   expect(connection.isClosed).toBe(true)
+})
+
+it('a handshake of TLS counts as one connection of its address, however it ends', async () => {
+  const { cert, key } = makeCertificate(temporaryFolder())
+  const perAddress = new Map<string, number>()
+  const listener = await listen({ tls: { cert, key }, maxConnectionsPerAddress: 2, perAddress })
+  const count = (): number | undefined => perAddress.get('127.0.0.1')
+  const silent = await clientOf(listener)
+  await expect.poll(count).toBe(1)
+  // The broker has no such cipher.
+  await once(
+    connect({ ...listener.address, maxVersion: 'TLSv1.2', ciphers: 'AES128-SHA' }),
+    'error',
+  )
+  await expect.poll(count).toBe(1)
+  const secure = connect({ ...listener.address, ca: cert })
+  secure.write(FRAME)
+  await once(secure, 'data')
+  expect(await (await clientOf(listener)).receive()).toBeUndefined()
+  expect(count()).toBe(2)
+  secure.destroy()
+  await expect.poll(count).toBe(1)
+  silent.close()
+  await expect.poll(count).toBeUndefined()
 })
