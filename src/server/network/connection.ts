@@ -3,6 +3,7 @@ import { KafkatsError } from '../../errors.ts'
 import type { Clock } from '../clock.ts'
 import { FrameAssembler } from './frame-assembler.ts'
 import { FrameDeadline } from './frame-deadline.ts'
+import { LoginDeadline } from './login-deadline.ts'
 import type { Admission, RequestBudget } from './request-budget.ts'
 import type { ResponseBudget, UnsentResponse } from './response-budget.ts'
 import {
@@ -115,6 +116,7 @@ export class Connection {
   /** The frame that is being received, if it did not arrive in one piece. */
   #incoming: Admission | undefined
   readonly #deadline = new FrameDeadline()
+  readonly #login = new LoginDeadline()
   /** The frame of the request in progress. */
   #held: Admission | undefined
   /** Its handler has that frame. Then it counts, and so does the connection, even after a close. */
@@ -264,7 +266,9 @@ export class Connection {
     // What a throttled client has sent before it left is not taken any later.
     const isReceiving = !this.#busy && (this.#ended || !this.#isMuted) && this.#assembler.bytes > 0
     const isAbandoned = this.#ended && this.#busy && !this.#isInUse && !isSending
-    if ((isSending || isReceiving) && still > stalledMs) this.close()
+    const waitsForBroker = this.#isWaiting || this.#isHeldBack || (this.#busy && !isSending)
+    if (this.#isStranger && this.#login.hasPassed(now, waitsForBroker)) this.close()
+    else if ((isSending || isReceiving) && still > stalledMs) this.close()
     else if (!this.#busy && !isSending && still > idleMs) this.close()
     else if (this.#isTooSlow(now) || (isAbandoned && still > ABANDONED_MS)) this.close()
     else if (this.#busy && !isSending && this.socket.isPaused() && still > UNSEEN_MS)
@@ -389,6 +393,7 @@ export class Connection {
         this.#held = this.#incoming ?? this.#budget.hold(frame.length)
         this.#incoming = undefined
         this.#busy = this.#isInUse = true
+        if (this.#isStranger) this.#login.countRequest()
         this.#handle(frame)
       } catch (error) {
         this.#fail(error)

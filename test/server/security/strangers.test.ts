@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { connect } from 'node:tls'
-import { expect, it } from 'vitest'
-import type { Connection } from '../../../src/server/network/connection.ts'
+import { expect, it, vi } from 'vitest'
+import type { Answer, Connection } from '../../../src/server/network/connection.ts'
 import { Listener, type ListenerOptions } from '../../../src/server/network/listener.ts'
 import { RequestBudget } from '../../../src/server/network/request-budget.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
@@ -86,4 +86,63 @@ it('a handshake of TLS counts as one connection of its address, however it ends'
   await expect.poll(count).toBe(1)
   silent.close()
   await expect.poll(count).toBeUndefined()
+})
+
+/** A stranger whose listener does not sweep. `survives` lets seconds pass, with a sweep after each step. */
+async function timed(options: Partial<ListenerOptions> = {}): Promise<{
+  readonly client: RawClient
+  readonly connection: Connection
+  readonly survives: (seconds: number, step?: number) => boolean
+}> {
+  vi.useFakeTimers({ toFake: ['setInterval'] })
+  const opening = stranger(options)
+  vi.useRealTimers()
+  const [client, connection] = await opening
+  let now = performance.now()
+  connection.sweep(now)
+  const survives = (seconds: number, step = 1): boolean => {
+    for (let i = 0; i < seconds; i += step) connection.sweep((now += step * 1000))
+    return !connection.isClosed
+  }
+  return { client, connection, survives }
+}
+
+it('a login has 30 s, and a request gives it no more', async () => {
+  const { client, survives } = await timed()
+  expect(survives(29)).toBe(true)
+  client.socket.write(FRAME)
+  await client.receive()
+  expect(survives(2)).toBe(false)
+})
+
+it('who has logged in, or need not, has no such limit', async () => {
+  const { connection, survives } = await timed()
+  connection.authenticated(MIB)
+  expect(survives(100)).toBe(true)
+  expect((await timed({ unauthenticatedBudget: undefined })).survives(100)).toBe(true)
+})
+
+it('a login is not charged for a broker that is slow or stands still', async () => {
+  let answer: (answer: Answer) => void = () => undefined
+  const { client, connection, survives } = await timed({
+    handler: () => new Promise((resolve) => (answer = resolve)),
+  })
+  client.socket.write(FRAME)
+  await expect.poll(() => connection.isBusy).toBe(true)
+  expect(survives(100)).toBe(true)
+  answer({ parts: [FRAME] })
+  await client.receive()
+  expect(survives(100, 100)).toBe(true)
+  expect(survives(27)).toBe(true)
+  expect(survives(4)).toBe(false)
+})
+
+it('a stranger gains no time by keeping the broker busy', async () => {
+  let count = 0
+  const { client, survives } = await timed({
+    handler: () => (++count < 20 ? 'none' : new Promise(() => undefined)),
+  })
+  for (let i = 0; i < 20; i++) client.socket.write(FRAME)
+  await expect.poll(() => count).toBe(20)
+  expect(survives(31)).toBe(false)
 })
