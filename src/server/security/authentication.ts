@@ -6,7 +6,8 @@ import type { Answer, Connection } from '../network/connection.ts'
 import type { RequestGate } from '../network/request-dispatcher.ts'
 import type { ClientSession, RequestContext } from '../network/request-context.ts'
 import { AuthenticationAttempts } from './attempts.ts'
-import type { SaslExchange } from './sasl-exchange.ts'
+import { CheckQueue } from './check-queue.ts'
+import type { SaslExchange, SaslStep } from './sasl-exchange.ts'
 import { Users, type SaslMechanism, type SaslUser, type StoredVerifiers } from './users.ts'
 
 /** How clients of a listener prove who they are. */
@@ -49,6 +50,8 @@ export interface SaslAnswer {
 
 const NO_BYTES = Buffer.alloc(0)
 const REFUSED = { kind: 'failed', user: undefined } as const
+/** PLAIN derives a key in the threads that also sync files. One queue for all listeners leaves the other threads free. */
+const PLAIN_CHECKS = new CheckQueue()
 
 /**
  * The authentication of a listener; undefined if clients need not authenticate.
@@ -90,7 +93,7 @@ export class Authentication implements RequestGate {
   readonly #maxFrameBytes: number
   readonly #onFailure: ((error: unknown, connection: Connection) => void) | undefined
   readonly #states = new WeakMap<Connection, State>()
-  readonly #attempts = new AuthenticationAttempts()
+  readonly #attempts: AuthenticationAttempts
 
   constructor(options: {
     readonly users: Users
@@ -98,7 +101,9 @@ export class Authentication implements RequestGate {
     /** Of those who have authenticated. */
     readonly maxFrameBytes: number
     readonly onFailure?: ((error: unknown, connection: Connection) => void) | undefined
+    readonly attempts?: AuthenticationAttempts
   }) {
+    this.#attempts = options.attempts ?? new AuthenticationAttempts()
     this.#users = options.users
     this.mechanisms = options.mechanisms
     this.#maxFrameBytes = options.maxFrameBytes
@@ -164,7 +169,7 @@ export class Authentication implements RequestGate {
     }
     const address = addressOf(connection)
     const mayTry = this.#attempts.mayTry(address) && token.length <= MAX_TOKEN_BYTES
-    const step = mayTry ? await state.exchange.step(token) : REFUSED
+    const step = mayTry ? await this.#step(state, token, connection) : REFUSED
     switch (step.kind) {
       case 'challenge':
         return { errorCode: ERROR_CODES.NONE, errorMessage: null, authBytes: step.token }
@@ -174,7 +179,6 @@ export class Authentication implements RequestGate {
         connection.authenticated(this.#maxFrameBytes)
         return { errorCode: ERROR_CODES.NONE, errorMessage: null, authBytes: step.token }
       case 'failed': {
-        if (mayTry) this.#attempts.failed(address, step.user)
         const user = step.user === undefined ? '' : ` of user ${quoted(step.user)}`
         this.#tell(`authentication${user} by ${state.mechanism} failed`, connection)
         await sleep(FAILURE_DELAY_MS)
@@ -188,6 +192,33 @@ export class Authentication implements RequestGate {
           authBytes: NO_BYTES,
         }
       }
+    }
+  }
+
+  /** A password is tried only if the limits allow it at that moment, and a failure is counted before the next is tried. */
+  async #step(
+    { exchange }: Extract<State, { phase: 'exchange' }>,
+    token: Buffer,
+    connection: Connection,
+  ): Promise<SaslStep> {
+    const address = addressOf(connection)
+    const counted = async (): Promise<SaslStep> => {
+      const step = await exchange.step(token)
+      if (step.kind === 'failed') this.#attempts.failed(address, step.user)
+      return step
+    }
+    const user = exchange.nameTried?.(token)
+    if (user === undefined) return counted()
+    for (let hasWaited = false; ; hasWaited = true) {
+      const outcome = await PLAIN_CHECKS.run(address, async () => {
+        const hasLeft = connection.isClosed || connection.leaving.aborted
+        if (hasLeft || !this.#attempts.mayTry(address)) return undefined
+        const waitMs = hasWaited ? 0 : this.#attempts.waitMs(address, user)
+        return waitMs === 0 ? counted() : waitMs
+      })
+      if (typeof outcome !== 'number') return outcome ?? { kind: 'failed', user }
+      // The name has failed too often. It waits outside of the queue.
+      await sleep(outcome, undefined, { ref: false })
     }
   }
 

@@ -12,6 +12,11 @@ export class PlainExchange implements SaslExchange {
     this.#isPassword = isPassword
   }
 
+  nameTried(token: Buffer): string {
+    // A part of a string keeps the whole.
+    return Buffer.from(token.toString('utf8').split('\0', 2)[1] ?? '').toString()
+  }
+
   async step(token: Buffer): Promise<SaslStep> {
     const [authzid = '', user = '', password = '', ...more] = token.toString('utf8').split('\0')
     const isValid =

@@ -107,15 +107,13 @@ export class Users {
     this.ready = this.#makeVerifiers()
   }
 
-  /** @param mayTry is asked before any work for a name */
+  /** @param mayTry is asked before any work of SCRAM for a name */
   exchange(
     mechanism: SaslMechanism,
     mayTry: (name: string) => Promise<boolean> = () => Promise.resolve(true),
   ): SaslExchange {
     return mechanism === 'PLAIN'
-      ? new PlainExchange(
-          async (name, password) => (await mayTry(name)) && this.#isPassword(name, password),
-        )
+      ? new PlainExchange((name, password) => this.#isPassword(name, password))
       : new ScramExchange(mechanism, async (name) =>
           (await mayTry(name)) ? this.#verifierOf(name, mechanism) : undefined,
         )
