@@ -52,6 +52,8 @@ const NO_BYTES = Buffer.alloc(0)
 const REFUSED = { kind: 'failed', user: undefined } as const
 /** PLAIN derives a key in the threads that also sync files. One queue for all listeners leaves the other threads free. */
 const PLAIN_CHECKS = new CheckQueue()
+/** Proofs cost little, and do not wait for those keys. */
+const SCRAM_CHECKS = new CheckQueue()
 
 /**
  * The authentication of a listener; undefined if clients need not authenticate.
@@ -149,7 +151,7 @@ export class Authentication implements RequestGate {
       phase: 'exchange',
       raw: apiVersion === 0,
       mechanism: known,
-      exchange: this.#users.exchange(known, (name) => this.#mayTry(connection, name)),
+      exchange: this.#users.exchange(known),
     })
     return ERROR_CODES.NONE
   }
@@ -197,7 +199,7 @@ export class Authentication implements RequestGate {
 
   /** A password is tried only if the limits allow it at that moment, and a failure is counted before the next is tried. */
   async #step(
-    { exchange }: Extract<State, { phase: 'exchange' }>,
+    { exchange, mechanism }: Extract<State, { phase: 'exchange' }>,
     token: Buffer,
     connection: Connection,
   ): Promise<SaslStep> {
@@ -207,10 +209,11 @@ export class Authentication implements RequestGate {
       if (step.kind === 'failed') this.#attempts.failed(address, step.user)
       return step
     }
-    const user = exchange.nameTried?.(token)
+    const user = exchange.nameTried(token)
     if (user === undefined) return counted()
+    const checks = mechanism === 'PLAIN' ? PLAIN_CHECKS : SCRAM_CHECKS
     for (let hasWaited = false; ; hasWaited = true) {
-      const outcome = await PLAIN_CHECKS.run(address, async () => {
+      const outcome = await checks.run(address, async () => {
         const hasLeft = connection.isClosed || connection.leaving.aborted
         if (hasLeft || !this.#attempts.mayTry(address)) return undefined
         const waitMs = hasWaited ? 0 : this.#attempts.waitMs(address, user)
@@ -220,13 +223,6 @@ export class Authentication implements RequestGate {
       // The name has failed too often. It waits outside of the queue.
       await sleep(outcome, undefined, { ref: false })
     }
-  }
-
-  /** Waits for the turn of the name, if somebody at this address has failed with it too often. */
-  async #mayTry(connection: Connection, name: string): Promise<boolean> {
-    const waitMs = this.#attempts.waitMs(addressOf(connection), name)
-    if (waitMs !== undefined && waitMs > 0) await sleep(waitMs, undefined, { ref: false })
-    return waitMs !== undefined
   }
 
   async #raw(token: Buffer, connection: Connection, session: ClientSession): Promise<Answer> {

@@ -13,6 +13,6 @@ export type SaslStep =
 /** The server's side of one authentication, from the first token to its end. */
 export interface SaslExchange {
   /** The name whose password the token would try; undefined if it tries none. */
-  nameTried?(token: Buffer): string | undefined
+  nameTried(token: Buffer): string | undefined
   step(token: Buffer): SaslStep | Promise<SaslStep>
 }

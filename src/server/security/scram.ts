@@ -120,20 +120,24 @@ interface Asked {
  */
 export class ScramExchange implements SaslExchange {
   readonly #mechanism: ScramMechanism
-  readonly #verifierOf: (name: string) => Promise<ScramVerifier | undefined>
+  readonly #verifierOf: (name: string) => Promise<ScramVerifier>
   readonly #serverNonce: string
   #asked: Asked | undefined
   #isOver = false
 
-  /** @param verifierOf returns a verifier that no password matches for an unknown name, so that names cannot be probed; undefined refuses the attempt */
+  /** @param verifierOf returns a verifier that no password matches for an unknown name, so that names cannot be probed */
   constructor(
     mechanism: ScramMechanism,
-    verifierOf: (name: string) => Promise<ScramVerifier | undefined>,
+    verifierOf: (name: string) => Promise<ScramVerifier>,
     serverNonce: string = randomBytes(NONCE_BYTES).toString('base64'),
   ) {
     this.#mechanism = mechanism
     this.#verifierOf = verifierOf
     this.#serverNonce = serverNonce
+  }
+
+  nameTried(): string | undefined {
+    return this.#asked?.name
   }
 
   step(token: Buffer): Promise<SaslStep> | SaslStep {
@@ -156,7 +160,6 @@ export class ScramExchange implements SaslExchange {
     if (authzid !== undefined && decodeName(authzid) !== name) return failed(name)
     if (extensions?.includes('tokenauth=true') === true) return failed(name)
     const verifier = await this.#verifierOf(name)
-    if (verifier === undefined) return failed(name)
     const nonce = clientNonce + this.#serverNonce
     const answer = `r=${nonce},s=${verifier.salt.toString('base64')},i=${verifier.iterations}`
     const begun = (key: Buffer): Hmac =>

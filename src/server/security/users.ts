@@ -107,16 +107,10 @@ export class Users {
     this.ready = this.#makeVerifiers()
   }
 
-  /** @param mayTry is asked before any work of SCRAM for a name */
-  exchange(
-    mechanism: SaslMechanism,
-    mayTry: (name: string) => Promise<boolean> = () => Promise.resolve(true),
-  ): SaslExchange {
+  exchange(mechanism: SaslMechanism): SaslExchange {
     return mechanism === 'PLAIN'
       ? new PlainExchange((name, password) => this.#isPassword(name, password))
-      : new ScramExchange(mechanism, async (name) =>
-          (await mayTry(name)) ? this.#verifierOf(name, mechanism) : undefined,
-        )
+      : new ScramExchange(mechanism, (name) => this.#verifierOf(name, mechanism))
   }
 
   /** One after the other, so that logins meanwhile do not wait for all. */

@@ -3,8 +3,9 @@ import { expect, it, vi } from 'vitest'
 import type { RequestContext } from '../../../src/server/network/request-context.ts'
 import { AuthenticationAttempts } from '../../../src/server/security/attempts.ts'
 import { Authentication } from '../../../src/server/security/authentication.ts'
-import { verifierOfSalted } from '../../../src/server/security/scram.ts'
+import { ScramExchange, verifierOfSalted } from '../../../src/server/security/scram.ts'
 import { Users, type SaslMechanism } from '../../../src/server/security/users.ts'
+import { atEndOfTest } from '../../support/cleanup.ts'
 
 // A login that has to wait for its turn does not take that long.
 vi.mock('node:timers/promises', async (original) => ({
@@ -96,3 +97,17 @@ it.each([
   await Promise.all(Array.from({ length: 1200 }, (_, i) => logins.plain(nameOf(i), 'wrong')))
   expect(logins.derived.length).toBe(tries)
 })
+
+it.each(['ada', 'unknown'])(
+  'exchanges of SCRAM that were opened in advance keep the limit of %s',
+  async (name) => {
+    const logins = new Logins()
+    const crowd = Array.from({ length: 2000 }, () => logins.open('SCRAM-SHA-256'))
+    for (const send of crowd) expect(await send(`n,,n=${name},r=nonce`)).toBe(0)
+    const step = vi.spyOn(ScramExchange.prototype, 'step')
+    atEndOfTest(() => step.mockRestore())
+    const codes = await Promise.all(crowd.map((send) => send('c=biws,r=nonce,p=AAAA')))
+    expect(codes).not.toContain(0)
+    expect(step.mock.calls.length).toBe(TRIES_OF_NAME)
+  },
+)
