@@ -1,13 +1,20 @@
+import { once } from 'node:events'
+import type { Socket } from 'node:net'
+import { Duplex, PassThrough } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import { connect } from 'node:tls'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { ProtocolWriter } from '../../src/protocol/writer.ts'
 import { ClassicGroup } from '../../src/server/groups/classic-group.ts'
 import { ConsumerGroup } from '../../src/server/groups/consumer/group.ts'
 import { newMember } from '../../src/server/groups/consumer/member.ts'
 import { memberRecord, memberTombstones } from '../../src/server/groups/consumer/records.ts'
 import { GroupMember } from '../../src/server/groups/member.ts'
+import { Handshakes } from '../../src/server/network/handshakes.ts'
+import { TURNS } from '../../src/server/network/turns.ts'
+import { atEndOfTest } from '../support/cleanup.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 
 setFlagsFromString('--expose-gc')
@@ -53,4 +60,23 @@ it('a classic group lets the topics go that it has read, and reads them again', 
   const topics = weakly(() => group.subscribedTopics)
   await expect.poll(() => isKept(topics), { timeout: 20_000 }).toBe(false)
   expect(group.subscribedTopics).toEqual(new Set(['orders']))
+})
+
+it('a client that leaves while its handshake waits is not kept', async () => {
+  const hello = await new Promise<Buffer>((write) => {
+    const client = connect({ socket: new Duplex({ read: () => undefined, write }) })
+    atEndOfTest(() => void client.destroy())
+  })
+  const lane = TURNS.lane('handshakes')
+  atEndOfTest(lane.stop())
+  using enter = vi.spyOn(lane, 'enter')
+  const leave = async (): Promise<WeakRef<object>> => {
+    const socket = new PassThrough()
+    new Handshakes({}, vi.fn(), vi.fn()).add(socket as Duplex as Socket)
+    socket.write(hello)
+    await expect.poll(() => enter.mock.calls.length).toBe(1)
+    await once(socket.destroy(), 'close')
+    return new WeakRef(socket)
+  }
+  expect(await isKept(await leave())).toBe(false)
 })

@@ -22,6 +22,14 @@ const GROUPS = /^3\.[0-4]\./.test(process.versions.openssl) ? 'X25519:P-256:P-38
  */
 export class Handshakes {
   readonly #begin: (socket: Socket) => void
+  /** Not in the lane, which would keep those that have left and count for no limit. */
+  readonly #waiting = new Set<() => void>()
+  readonly #beginNext = (): void => {
+    const [begin] = this.#waiting
+    if (begin === undefined) return
+    this.#waiting.delete(begin)
+    begin()
+  }
 
   /**
    * @param accept receives each client with a TLS session
@@ -78,16 +86,21 @@ export class Handshakes {
       stopTimer()
       socket.off('readable', onReadable)
       socket.unshift(received)
-      TURNS.lane('handshakes').enter(() => {
-        if (socket.destroyed) return
-        socket.off('end', onEnd)
-        this.#begin(socket)
-        // The rest of the handshake follows when the client answers.
-        TURNS.spend(TURN_MS)
-      })
+      this.#waiting.add(begin)
+      TURNS.lane('handshakes').enter(this.#beginNext)
+    }
+    const begin = (): void => {
+      if (socket.destroyed) return
+      socket.off('end', onEnd)
+      this.#begin(socket)
+      // The rest of the handshake follows when the client answers.
+      TURNS.spend(TURN_MS)
     }
     socket.on('error', () => undefined)
-    socket.once('close', stopTimer)
+    socket.once('close', () => {
+      stopTimer()
+      this.#waiting.delete(begin)
+    })
     socket.once('end', onEnd)
     socket.on('readable', onReadable)
   }
