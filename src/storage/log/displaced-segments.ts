@@ -34,11 +34,13 @@ export class DisplacedSegments {
   /**
    * @param log has failed
    * @param cutBytes at its end, which need not come back
-   * @returns undefined if it is in place: then a failed deletion or swap may have changed its files
+   * @returns undefined if it is in place: then a failed sync, deletion or swap may have changed its files
    */
   static of(fs: FileSystem, log: Log, cutBytes = 0): DisplacedSegments | undefined {
+    const last = log.segments.at(-1)
+    if (last?.file.inode === undefined) return undefined
     try {
-      if (log.segments.at(-1)?.isInPlace !== false) return undefined
+      if (!last.wasDisplaced && fs.stat(last.logPath)?.inode === last.file.inode) return undefined
     } catch (error) {
       if (!(error instanceof StorageIoError)) throw error
     }

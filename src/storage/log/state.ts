@@ -256,6 +256,7 @@ export class LogState {
   /** See `Log.ensureInPlace`. */
   ensureInPlace(): void {
     if (this.local.activeSegment.isInPlace) return
+    if (this.isOpen) this.local.activeSegment.wasDisplaced = true
     this.fail()
     const { dir } = this.context
     throw new StorageIoError(

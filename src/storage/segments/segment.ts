@@ -78,6 +78,8 @@ export class LogSegment {
   #createdMs: bigint
   /** By how much earlier than others this segment is rolled for its age. */
   readonly rollJitterMs: bigint
+  /** Its log has failed because it was not {@link isInPlace}. */
+  wasDisplaced = false
   #bytesSinceLastIndexEntry = 0
   #maxTimestampSoFar: TimestampOffset | undefined
   #firstBatchTimestamp: bigint | undefined

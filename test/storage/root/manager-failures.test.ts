@@ -226,6 +226,20 @@ describe('a partition folder', () => {
     manager.close()
   })
 
+  it.each([
+    ['by somebody else', []],
+    ['with a failure of the disk', ['orders-0']],
+  ])('whose last segment was cut %s opens %j again', (cause, names) => {
+    const manager = session().open()
+    atEndOfTest(() => manager.abandon())
+    const { log } = manager.create(ORDERS, TOPIC_ID)
+    append(log, 'a')
+    if (cause !== 'by somebody else') log.abandon()
+    truncateSync(log.segments[0]?.logPath ?? '')
+    expect(() => log.ensureInPlace()).toThrow(StorageIoError)
+    expect(reopened(manager)).toEqual(names)
+  })
+
   it('that is moved at any step of a compaction is opened again when it is back', () => {
     for (let moment = 0; ; moment++) {
       const { root, clock, open } = session()
