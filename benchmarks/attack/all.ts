@@ -15,6 +15,7 @@ import { ATTACKS_BY_NUMBER } from './many.ts'
 import { ATTACKS_ON_REPLICAS } from './member/replicas.ts'
 import { ATTACKS_ON_VERIFICATION } from './member/transactions.ts'
 import { ATTACKS_BY_EVENTS } from './member/events.ts'
+import { ATTACKS_BY_CYCLES } from './node/cycles.ts'
 import { ATTACKS_AT_ENTRANCES } from './node/entrances.ts'
 import { ATTACKS_BY_LEFTOVERS } from './node/leftovers.ts'
 import { ATTACKS_BY_ROLLS } from './node/rolls.ts'
@@ -71,4 +72,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_STALLS,
   ...ATTACKS_ON_UPKEEP,
   ...ATTACKS_AT_ENTRANCES,
+  ...ATTACKS_BY_CYCLES,
 ]
