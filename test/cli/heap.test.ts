@@ -80,37 +80,31 @@ it.runIf(linuxCalls())('buffers that were freed between others go back to the sy
     const before = process.memoryUsage.rss()
     for (let i = 0; i < kept.length; i++) if (i % 100 < 99) kept[i] = undefined
     gc()
+    // Small, whatever the loader of TypeScript takes.
+    process.memoryUsage.rss = () => 0
     keepHeapSmall(() => true)
     await sleep(2100)
-    console.log(String(before - process.memoryUsage.rss()))`
+    console.log(String(before - process.memoryUsage().rss))`
   const flags = ['--single-threaded-gc', '--expose-gc']
   const argv = [...flags, '--import', 'tsx', '--input-type=module', '--eval', program]
   expect(Number(execFileSync(process.execPath, argv, { encoding: 'utf8' }))).toBeGreaterThan(35e6)
 })
 
 it.each([
-  { process: 'small and busy', rss: () => 100e6, utilization: 1, costMs: 1, times: 10 },
-  { process: 'large and busy', rss: () => 400e6, utilization: 1, costMs: 1, times: 0 },
-  { process: 'large and quiet', rss: () => 400e6, utilization: 0, costMs: 20, times: 2 },
-  { process: 'out of descriptors', rss: () => expect.fail(), utilization: 1, costMs: 1, times: 0 },
-])(
-  'a process that is $process returns pages $times times in 20 s',
-  ({ rss, utilization, costMs, times }) => {
-    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval', 'Date'] })
-    atEndOfTest(() => void vi.useRealTimers().restoreAllMocks())
-    const trim = vi.fn()
-    vi.spyOn(performance, 'now').mockImplementation(
-      () => Date.now() + costMs * trim.mock.calls.length,
-    )
-    vi.spyOn(performance, 'eventLoopUtilization').mockReturnValue({
-      idle: 0,
-      active: 0,
-      utilization,
-    })
-    vi.spyOn(process.memoryUsage, 'rss').mockImplementation(rss)
-    const stop = returnFreePages(trim)
-    vi.advanceTimersByTime(20_000)
-    stop()
-    expect(trim).toHaveBeenCalledTimes(times)
-  },
-)
+  { process: 'small', rss: () => 100e6, costMs: 1, times: 10 },
+  { process: 'full of holes', rss: () => 100e6, costMs: 20, times: 2 },
+  { process: 'large', rss: () => 400e6, costMs: 1, times: 0 },
+  { process: 'out of descriptors', rss: () => expect.fail(), costMs: 1, times: 0 },
+])('a process that is $process returns pages $times times in 20 s', ({ rss, costMs, times }) => {
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval', 'Date'] })
+  atEndOfTest(() => void vi.useRealTimers().restoreAllMocks())
+  const trim = vi.fn()
+  vi.spyOn(performance, 'now').mockImplementation(
+    () => Date.now() + costMs * trim.mock.calls.length,
+  )
+  vi.spyOn(process.memoryUsage, 'rss').mockImplementation(rss)
+  const stop = returnFreePages(trim)
+  vi.advanceTimersByTime(20_000)
+  stop()
+  expect(trim).toHaveBeenCalledTimes(times)
+})
