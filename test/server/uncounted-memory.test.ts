@@ -6,6 +6,7 @@ import { connect } from 'node:tls'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { expect, it, vi } from 'vitest'
+import { MetadataState } from '../../src/cluster/metadata/state.ts'
 import { ProtocolWriter } from '../../src/protocol/writer.ts'
 import { ClassicGroup } from '../../src/server/groups/classic-group.ts'
 import { ConsumerGroup } from '../../src/server/groups/consumer/group.ts'
@@ -79,4 +80,18 @@ it('a client that leaves while its handshake waits is not kept', async () => {
     return new WeakRef(socket)
   }
   expect(await isKept(await leave())).toBe(false)
+})
+
+it('a credential keeps no more memory than its bytes', () => {
+  const state = new MetadataState()
+  const bytes = Buffer.from('16 bytes, pooled')
+  const secrets = { salt: bytes, storedKey: bytes, serverKey: bytes }
+  state.replay({
+    type: 'UserScramCredentialRecord',
+    value: { name: 'alice', mechanism: 1, iterations: 4096, ...secrets },
+  })
+  const kept = state.scramCredentials.get('alice')?.get(1) ?? expect.fail('no credential')
+  expect(kept).toMatchObject(secrets)
+  for (const { buffer } of [kept.salt, kept.storedKey, kept.serverKey])
+    expect(buffer.byteLength).toBe(16)
 })

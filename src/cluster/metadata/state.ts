@@ -1,3 +1,4 @@
+import { lastingCopy } from '../../bytes/lasting-copy.ts'
 import { AccessControlList } from './access-control-list.ts'
 import type { BrokerRegistrationChangeRecord } from '../../protocol/messages/broker-registration-change-record.ts'
 import type { ClientQuotaRecord } from '../../protocol/messages/client-quota-record.ts'
@@ -114,9 +115,9 @@ export class MetadataState {
         this.scramCredentials.set(name, own)
         // Copies: the record is a view of a buffer that is read into again.
         own.set(mechanism, {
-          salt: Buffer.from(salt),
-          storedKey: Buffer.from(storedKey),
-          serverKey: Buffer.from(serverKey),
+          salt: lastingCopy(salt),
+          storedKey: lastingCopy(storedKey),
+          serverKey: lastingCopy(serverKey),
           iterations,
         })
         return

@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto'
+import { lastingCopy } from '../../bytes/lasting-copy.ts'
 import type { ErrorName } from '../../error-codes.ts'
 import type { ClassicGroup } from './classic-group.ts'
 import type { Leaving } from './leaving.ts'
@@ -377,7 +378,7 @@ export class GroupMembership {
       return
     }
     for (const [memberId, member] of group.members) {
-      group.assign(member, Buffer.from(all.get(memberId) ?? NO_ASSIGNMENT))
+      group.assign(member, lastingCopy(all.get(memberId) ?? NO_ASSIGNMENT))
       if (member.answerSync(synced(group, member))) this.restartSession(group, member)
     }
     group.transitionTo('Stable')

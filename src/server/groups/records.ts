@@ -1,3 +1,4 @@
+import { lastingCopy } from '../../bytes/lasting-copy.ts'
 import type { CoordinatorRecord } from '../../protocol/coordinator-record.ts'
 import { writeGroupRecord } from '../../protocol/coordinator-record.ts'
 import type { GroupRecord } from '../../protocol/messages/group-records.ts'
@@ -103,11 +104,11 @@ export function loadGroup(groupId: string, value: GroupMetadataValue, clock: Clo
         clock,
         protocolType,
         // Of the protocols that a member had, the record keeps the chosen one.
-        protocols: [{ name: protocol ?? '', metadata: Buffer.from(member.subscription) }],
+        protocols: [{ name: protocol ?? '', metadata: lastingCopy(member.subscription) }],
         rebalanceTimeoutMs:
           member.rebalanceTimeout === -1 ? sessionTimeout : member.rebalanceTimeout,
         sessionTimeoutMs: sessionTimeout,
-        assignment: Buffer.from(member.assignment),
+        assignment: lastingCopy(member.assignment),
       },
     )
   })

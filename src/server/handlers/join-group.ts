@@ -1,3 +1,4 @@
+import { lastingCopy } from '../../bytes/lasting-copy.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import { ERROR_CODES } from '../../error-codes.ts'
 import { JOIN_GROUP_REQUEST } from '../../protocol/messages/join-group-request.ts'
@@ -46,7 +47,7 @@ export function joinGroupHandler({ groups }: BrokerServices): ApiHandler {
             // A member's metadata outlives the frame that it came in, unless it is refused.
             protocols: request.protocols.map(({ name, metadata }) => ({
               name,
-              metadata: isRefused ? metadata : Buffer.from(metadata),
+              metadata: isRefused ? metadata : lastingCopy(metadata),
             })),
             sessionTimeoutMs,
             rebalanceTimeoutMs:

@@ -1,3 +1,4 @@
+import { lastingCopy } from '../../bytes/lasting-copy.ts'
 import { hashMapOrder, javaStringHash } from '../../bytes/java-order.ts'
 import { ERROR_CODES } from '../../error-codes.ts'
 import { APIS } from '../../protocol/api-keys.ts'
@@ -164,7 +165,7 @@ function upserted(
     return apiError('POLICY_VIOLATION', message)
   }
   // The salt is copied, because it is a view of the request.
-  const credential = verifierOfSalted(name, saltedPassword, { iterations, salt: Buffer.from(salt) })
+  const credential = verifierOfSalted(name, saltedPassword, { iterations, salt: lastingCopy(salt) })
   return { kind: 'set-scram-credential', user, mechanism, credential }
 }
 
