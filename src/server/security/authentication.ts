@@ -96,6 +96,7 @@ export class Authentication implements RequestGate {
   readonly #onFailure: ((error: unknown, connection: Connection) => void) | undefined
   readonly #states = new WeakMap<Connection, State>()
   readonly #attempts: AuthenticationAttempts
+  readonly #waitForTurn: (ms: number) => Promise<void>
 
   constructor(options: {
     readonly users: Users
@@ -104,7 +105,9 @@ export class Authentication implements RequestGate {
     readonly maxFrameBytes: number
     readonly onFailure?: ((error: unknown, connection: Connection) => void) | undefined
     readonly attempts?: AuthenticationAttempts
+    readonly waitForTurn?: (ms: number) => Promise<void>
   }) {
+    this.#waitForTurn = options.waitForTurn ?? ((ms) => sleep(ms, undefined, { ref: false }))
     this.#attempts = options.attempts ?? new AuthenticationAttempts()
     this.#users = options.users
     this.mechanisms = options.mechanisms
@@ -221,7 +224,7 @@ export class Authentication implements RequestGate {
       })
       if (typeof outcome !== 'number') return outcome ?? { kind: 'failed', user }
       // The name has failed too often. It waits outside of the queue.
-      await sleep(outcome, undefined, { ref: false })
+      await this.#waitForTurn(outcome)
     }
   }
 

@@ -7,12 +7,6 @@ import { ScramExchange, verifierOfSalted } from '../../../src/server/security/sc
 import { Users, type SaslMechanism } from '../../../src/server/security/users.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 
-// A login that has to wait for its turn does not take that long.
-vi.mock('node:timers/promises', async (original) => ({
-  ...(await original<object>()),
-  setTimeout: () => Promise.resolve(),
-}))
-
 /** 60 at once, and those that get a turn within 10 s. */
 const TRIES_OF_NAME = 71
 const VERIFIER = verifierOfSalted('SCRAM-SHA-256', Buffer.alloc(32), {
@@ -42,6 +36,7 @@ class Logins {
     mechanisms: ['PLAIN', 'SCRAM-SHA-256'],
     maxFrameBytes: 1000,
     attempts: new AuthenticationAttempts(() => 0),
+    waitForTurn: () => Promise.resolve(),
   })
 
   /** @returns what sends a token, and gives its error code */
