@@ -59,7 +59,7 @@ export class EncryptedStream extends Duplex {
     if (stream === undefined) return reader.destroy()
     stream.#reader = reader
     stream.#hellos = undefined
-    for (const name of ['remoteAddress', 'remotePort'] as const) {
+    for (const name of ['remoteAddress', 'remotePort', 'localAddress'] as const) {
       Object.defineProperty(reader, name, { value: stream.#socket[name] })
     }
     avoidAssertions(reader, stream)

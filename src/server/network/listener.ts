@@ -217,5 +217,5 @@ function addressOf(server: Server): Endpoint {
 
 /** Identifies a TLS socket and the socket below it among all open ones. */
 function peerOf(socket: Socket): string {
-  return `${socket.remoteAddress ?? ''} ${socket.remotePort ?? 0}`
+  return `${socket.remoteAddress ?? ''} ${socket.remotePort ?? 0} ${socket.localAddress ?? ''}`
 }
