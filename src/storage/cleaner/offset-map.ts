@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto'
+import { hash as digest } from 'node:crypto'
 import { InvalidArgumentError } from '../../errors.ts'
 import { freeBuffer } from '../../bytes/free-buffer.ts'
 import { int32Key } from '../../bytes/safe-key.ts'
@@ -74,8 +74,12 @@ export class OffsetMap {
   }
 }
 
+const lastHash = Buffer.alloc(HASH_BYTES)
+
+/** Valid until the next call. A `Hash` and a buffer for each key would pile up outside of the heap until they are collected. */
 function md5(key: Uint8Array): Buffer {
-  return createHash('md5').update(key).digest()
+  lastHash.write(digest('md5', key, 'binary'), 'binary')
+  return lastHash
 }
 
 function isZero(bytes: Buffer, at: number): boolean {
