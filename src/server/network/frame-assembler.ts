@@ -1,9 +1,12 @@
 import { strict as assert } from 'node:assert'
+import { freeBuffer } from '../../bytes/free-buffer.ts'
 import { KafkatsError } from '../../errors.ts'
 
 const SIZE_BYTES = 4
 /** Enough for what producers send by default. */
 const FIRST_ROOM_BYTES = 1_100_000
+
+const skippedSize = Buffer.alloc(SIZE_BYTES)
 
 /** The broker does not accept a frame of this size: it closes the connection without an answer. */
 export class InvalidFrameSizeError extends KafkatsError {
@@ -30,6 +33,8 @@ export class FrameAssembler {
   #chunks: Buffer[] = []
   /** The read position in the first chunk. */
   #start = 0
+  /** A frame that was taken lies in the first chunk. */
+  #isLent = false
   #bytes = 0
   /** The frame that has its room: its size and the `filled` bytes are no longer in the chunks. */
   #joined: { readonly size: number; frame: Buffer; filled: number } | undefined
@@ -65,6 +70,7 @@ export class FrameAssembler {
     return frame === undefined ? this.#uint16(SIZE_BYTES) : ((frame[0] ?? 0) << 8) | (frame[1] ?? 0)
   }
 
+  /** @param chunk belongs to the assembler, which frees it if all its bytes were copied */
   push(chunk: Buffer): void {
     this.#chunks.push(chunk)
     this.#bytes += chunk.length
@@ -77,7 +83,7 @@ export class FrameAssembler {
   room(): Buffer {
     if (this.#joined === undefined) {
       const size = this.frameBytes ?? 0
-      this.#copy(Buffer.allocUnsafe(SIZE_BYTES))
+      this.#copy(skippedSize)
       this.#joined = {
         size,
         frame: Buffer.allocUnsafe(Math.min(size, FIRST_ROOM_BYTES)),
@@ -127,7 +133,7 @@ export class FrameAssembler {
       this.#bytes -= SIZE_BYTES + size
       return joined.frame
     }
-    this.#take(SIZE_BYTES)
+    this.#bytes -= this.#copy(skippedSize)
     return this.#take(size)
   }
 
@@ -136,6 +142,7 @@ export class FrameAssembler {
     const bytes = this.#bytes
     this.#chunks = []
     this.#start = 0
+    this.#isLent = false
     this.#bytes = 0
     this.#joined = undefined
     return bytes
@@ -162,7 +169,11 @@ export class FrameAssembler {
     if (first !== undefined && first.length - this.#start >= length) {
       const taken = first.subarray(this.#start, this.#start + length)
       this.#start += length
-      if (this.#start === first.length) this.#drop(1)
+      this.#isLent = true
+      if (this.#start === first.length) {
+        this.#leave(first)
+        this.#chunks.shift()
+      }
       return taken
     }
     const joined = Buffer.allocUnsafe(length)
@@ -179,15 +190,17 @@ export class FrameAssembler {
       at += copied
       this.#start += copied
       if (this.#start < chunk.length) break
-      this.#start = 0
+      this.#leave(chunk)
       used++
     }
     this.#chunks.splice(0, used)
     return at
   }
 
-  #drop(count: number): void {
-    this.#chunks.splice(0, count)
+  /** The read position moves to the chunk after this one. */
+  #leave(chunk: Buffer): void {
+    if (!this.#isLent) freeBuffer(chunk)
+    this.#isLent = false
     this.#start = 0
   }
 }

@@ -33,6 +33,17 @@ it('returns the frames that were sent, however the bytes arrive', () => {
   )
 })
 
+it('frees the chunks that it has copied, and none in which a frame lies', () => {
+  const payloads = [100_000, 10, 100_000].map((length, i) => Buffer.alloc(length, i + 1))
+  const bytes = Buffer.concat(payloads.map(frame))
+  const chunks = [0, 70_000, 140_000].map((at) => Buffer.from(bytes.subarray(at, at + 70_000)))
+  const assembler = new FrameAssembler(100_000)
+  for (const chunk of chunks) assembler.push(chunk)
+  const taken = payloads.map(() => assembler.take())
+  expect(chunks.map(({ length }) => length)).toEqual([0, 70_000, 0])
+  expect(Buffer.concat(taken).equals(Buffer.concat(payloads))).toBe(true)
+})
+
 describe('a large frame', () => {
   const chunkBytes = 65_536
 
@@ -58,7 +69,7 @@ describe('a large frame', () => {
           if (way === 'into room') {
             chunk = chunk.subarray(0, chunk.copy(assembler.room()))
             assembler.filled(chunk.length)
-          } else assembler.push(chunk)
+          } else assembler.push(Buffer.from(chunk))
           at += chunk.length
           while (assembler.isComplete) {
             expect(assembler.apiKey >> 8).toBe(payloads[taken.length]?.[0])
