@@ -1,6 +1,7 @@
 import { setImmediate } from 'node:timers'
 import { Worker } from 'node:worker_threads'
 import { workerEntry } from '../../worker-entry.ts'
+import { writeInPieces } from './write-in-pieces.ts'
 import type { HeldDescriptor, WriteJob, WriteOutcome, Writer } from './writer.ts'
 import * as ring from './writer-ring.ts'
 
@@ -8,7 +9,7 @@ import * as ring from './writer-ring.ts'
 const LEAST_BYTES = 4096
 const RING_BYTES = 4 * 1024 * 1024
 /** More would keep the ring to itself. */
-const MOST_BYTES = RING_BYTES / 2
+const PIECE_BYTES = RING_BYTES / 2
 /** From so many bytes a second on, the disk may fall behind. */
 const BUSY_BYTES = 16 * 1024 * 1024
 /** Less in one turn comes from one producer, which would wait for each hand-over: that halves its rate. */
@@ -89,7 +90,7 @@ export class WriterThread implements Writer {
   }
 
   takes(length: number): boolean {
-    if (length < LEAST_BYTES || length > MOST_BYTES) return false
+    if (length < LEAST_BYTES) return false
     const now = performance.now()
     // Several write at the same time, so none loses by the hand-over.
     if (this.#begun.length > 0) this.#takeAllFor(CROWD_MS)
@@ -121,6 +122,11 @@ export class WriterThread implements Writer {
   }
 
   write(bytes: Uint8Array, position: number, hold: () => HeldDescriptor): WriteJob {
+    if (bytes.length > PIECE_BYTES) {
+      return writeInPieces(bytes, PIECE_BYTES, (piece, at) =>
+        this.write(piece, position + at, hold),
+      )
+    }
     const job = new Job(bytes, position, hold)
     this.#waiting.add(job)
     this.#fill()

@@ -18,7 +18,7 @@ export interface Writer {
 export interface WriteJob {
   /** Never rejects. */
   readonly done: Promise<void>
-  /** Gives the write up if it has not begun, else waits for it. The file does not change afterwards. */
+  /** Gives the write up if it has not begun, else waits for it, or for its piece if it is large. The file does not change afterwards. */
   stop(): WriteOutcome
 }
 

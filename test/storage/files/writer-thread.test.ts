@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { closeSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -68,14 +69,34 @@ it('tells of a write that fails, and of a file that cannot be held', async () =>
   expect(jobs.map((job) => job.stop())).toEqual(['failed', 'not begun'])
 })
 
-it('leaves little, tiny and huge writes to the event loop', async () => {
+it('leaves little and tiny writes to the event loop', async () => {
   const quiet = new WriterThread(4)
   for (let i = 0; i < 100; i++) {
     expect(quiet.takes(16 * KIB)).toBe(false)
     await nextTurn()
   }
   const busy = await started(4)
-  expect([busy.takes(4 * KIB - 1), busy.takes(2048 * KIB + 1)]).toEqual([false, false])
+  expect(busy.takes(4 * KIB - 1)).toBe(false)
+})
+
+it('writes a batch that is larger than its memory, and others between its pieces', async () => {
+  const thread = await started(4)
+  const { path, fd } = opened()
+  const [small, large] = [randomBytes(4 * KIB), randomBytes(9000 * KIB)]
+  expect(thread.takes(large.length)).toBe(true)
+  const order: string[] = []
+  const holdFor = (name: string) => () => (order.push(name), { fd, release: () => undefined })
+  const jobs = [
+    thread.write(large, small.length, holdFor('L')),
+    thread.write(small, 0, holdFor('s')),
+  ]
+  await Promise.all(jobs.map(({ done }) => done))
+  expect([order.join(''), ...jobs.map((job) => job.stop())]).toEqual([
+    'LsLLLL',
+    'written',
+    'written',
+  ])
+  expect(readFileSync(path).equals(Buffer.concat([small, large]))).toBe(true)
 })
 
 it('leaves writes to the event loop if the system has no thread, and does not ask for each', () => {

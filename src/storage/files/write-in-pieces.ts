@@ -1,0 +1,32 @@
+import type { WriteJob, WriteOutcome } from './writer.ts'
+
+/**
+ * One job for several writes. Each begins when the one before it is written, so that a crash leaves no hole.
+ * @param write gets a piece and its place in `bytes`
+ */
+export function writeInPieces(
+  bytes: Uint8Array,
+  pieceBytes: number,
+  write: (piece: Uint8Array, start: number) => WriteJob,
+): WriteJob {
+  let start = 0
+  let isStopped = false
+  const begin = (): WriteJob => write(bytes.subarray(start, start + pieceBytes), start)
+  const isLast = (): boolean => start + pieceBytes >= bytes.length
+  let job = begin()
+  const writeRest = async (): Promise<void> => {
+    await job.done
+    while (!isStopped && !isLast() && job.stop() === 'written') {
+      start += pieceBytes
+      job = begin()
+      await job.done
+    }
+  }
+  const stop = (): WriteOutcome => {
+    isStopped = true
+    const outcome = job.stop()
+    const holdsForAll = outcome === 'written' ? isLast() : start === 0
+    return holdsForAll ? outcome : 'failed'
+  }
+  return { done: writeRest(), stop }
+}
