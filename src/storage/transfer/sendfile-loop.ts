@@ -1,4 +1,5 @@
 import { readSync } from 'node:fs'
+import { freeBuffer } from '../../bytes/free-buffer.ts'
 import { POLL_ENTRY_BYTES, polledEvents, POLLIN, POLLOUT, writePollEntry } from '../../linux.ts'
 import type { Sendfile, Sent } from './sendfile.ts'
 
@@ -6,7 +7,7 @@ import type { Sendfile, Sent } from './sendfile.ts'
 export type SendfilePart =
   { readonly fd: number; readonly position: number; readonly length: number } | Uint8Array
 
-/** Orders to the loop. Descriptors stay open until the end of the job is reported. */
+/** Orders to the loop. Descriptors stay open until the end of the job is reported. Bytes belong to the loop, which frees them. */
 export type SendfileOrder =
   | {
       readonly kind: 'send'
@@ -36,6 +37,8 @@ const TURN_BYTES = 1024 * 1024
 /** Longest sleep: a thread that sleeps in a system call cannot be ended from outside. */
 const MAX_SLEEP_MS = 200
 const BELL_BYTES = 8
+/** The thread makes so few objects that V8 may not collect for many minutes. */
+const LEAST_FREED_BYTES = 1024
 
 interface Job {
   readonly id: number
@@ -151,8 +154,9 @@ export class SendfileLoop {
     return this.#calls.sendBytes(job.socket, part.subarray(job.at, job.at + wanted), more)
   }
 
-  #end({ id, bytesSent, part, at }: Job, outcome: SendfileEnd['outcome']): void {
+  #end({ id, bytesSent, parts, part, at }: Job, outcome: SendfileEnd['outcome']): void {
     this.#tell({ id, bytesSent, outcome, part, at })
+    for (const each of parts) if (each instanceof Uint8Array) freeBuffer(each, LEAST_FREED_BYTES)
   }
 
   /** Finds out which full sockets have space, and takes orders; sleeps if no socket takes bytes. */
