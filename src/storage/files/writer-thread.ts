@@ -97,7 +97,8 @@ export class WriterThread implements Writer {
     const isBusy = this.#isBusy(now, length)
     if (now >= this.#takesAllUntilMs && !(isBusy && this.#isCrowded(length))) return false
     if (this.#idle === undefined) this.#tryToStart()
-    return this.#isReady
+    // It may be ready by the time that a large one has its turn.
+    return this.#isReady || length > PIECE_BYTES
   }
 
   #isBusy(now: number, length: number): boolean {

@@ -99,6 +99,16 @@ it('writes a batch that is larger than its memory, and others between its pieces
   expect(readFileSync(path).equals(Buffer.concat([small, large]))).toBe(true)
 })
 
+it('accepts a large batch while it starts, and gives it back if that is too early', async () => {
+  const thread = new WriterThread(4)
+  const bytes = Buffer.alloc(16 * KIB * KIB)
+  expect(thread.takes(bytes.length)).toBe(true)
+  const { fd } = opened()
+  const job = thread.write(bytes, 0, () => ({ fd, release: () => undefined }))
+  await Promise.all([job.done, once(process, 'worker')])
+  expect(job.stop()).toBe('not begun')
+})
+
 it('leaves writes to the event loop if the system has no thread, and does not ask for each', () => {
   // The constructor of a worker throws then, as it does for this address.
   const entry = vi.spyOn(entries, 'workerEntry').mockReturnValue(new URL('none:'))
