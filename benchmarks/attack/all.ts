@@ -17,7 +17,9 @@ import { ATTACKS_ON_VERIFICATION } from './member/transactions.ts'
 import { ATTACKS_BY_EVENTS } from './member/events.ts'
 import { ATTACKS_BY_CYCLES } from './node/cycles.ts'
 import { ATTACKS_AT_ENTRANCES } from './node/entrances.ts'
+import { ATTACKS_ON_LANES } from './node/lanes.ts'
 import { ATTACKS_BY_LEFTOVERS } from './node/leftovers.ts'
+import { ATTACKS_ON_RESTARTS } from './node/restarts.ts'
 import { ATTACKS_BY_ROLLS } from './node/rolls.ts'
 import { ATTACKS_BY_STALLS } from './node/stalls.ts'
 import { ATTACKS_ON_UPKEEP } from './node/upkeep.ts'
@@ -73,4 +75,6 @@ export const ALL_ATTACKS = [
   ...ATTACKS_ON_UPKEEP,
   ...ATTACKS_AT_ENTRANCES,
   ...ATTACKS_BY_CYCLES,
+  ...ATTACKS_ON_LANES,
+  ...ATTACKS_ON_RESTARTS,
 ]
