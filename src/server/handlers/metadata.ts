@@ -22,6 +22,7 @@ import { authorizedOperations, clusterOperations, type Rights } from '../securit
 import type { BrokerServices } from './broker-services.ts'
 import { MAX_PARTITIONS } from './create-topics.ts'
 import type { TopicImage } from '../../cluster/metadata/image.ts'
+import { METADATA_TOPIC } from '../../cluster/metadata/log.ts'
 import type { Steps } from '../../storage/index.ts'
 import { isInternalTopic } from '../replicas/partition.ts'
 
@@ -178,7 +179,8 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
     }
     if (!isValidTopicName(name))
       return refused('INVALID_TOPIC_EXCEPTION', name, ZERO_UUID, apiVersion)
-    if (!createsHere) return refused('UNKNOWN_TOPIC_OR_PARTITION', name, ZERO_UUID, apiVersion)
+    if (!createsHere || name === METADATA_TOPIC)
+      return refused('UNKNOWN_TOPIC_OR_PARTITION', name, ZERO_UUID, apiVersion)
     const isInternal = name === '__consumer_offsets' || name === '__transaction_state'
     if (!isInternal && topics.collision(name) !== undefined) {
       return refused('INVALID_TOPIC_EXCEPTION', name, ZERO_UUID, apiVersion)

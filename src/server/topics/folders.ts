@@ -1,4 +1,5 @@
 import type { TopicImage } from '../../cluster/metadata/image.ts'
+import { METADATA_TOPIC } from '../../cluster/metadata/log.ts'
 import { StorageIoError } from '../../errors.ts'
 import type { BrokerLogs, TopicPartition } from '../../storage/index.ts'
 
@@ -48,6 +49,8 @@ export function reconcileFolders(
     }
   }
   for (const topic of topics.values()) {
+    // The metadata log has its folder. Such a topic can only be deleted.
+    if (topic.name === METADATA_TOPIC) continue
     for (const partition of topic.partitions.keys()) {
       const wanted = { topic: topic.name, partition }
       if (isMissing(logs, wanted)) orOffline(logs, wanted, () => logs.create(wanted, topic.topicId))

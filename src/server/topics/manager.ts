@@ -23,6 +23,7 @@ import type {
   NewTopic,
   TopicImage,
 } from '../../cluster/metadata/image.ts'
+import { METADATA_TOPIC } from '../../cluster/metadata/log.ts'
 import type { ReplicaManager } from '../replicas/manager.ts'
 import { isInternalTopic } from '../replicas/partition.ts'
 import { TOPIC_CONFIGS } from '../config/topic-config-table.ts'
@@ -97,6 +98,8 @@ export class TopicManager {
     durability: Durability = 'awaited',
   ): Steps<TopicImage | undefined> {
     const { name, partitionCount } = change
+    if (name === METADATA_TOPIC)
+      throw new InvalidArgumentError(`${name} is the name of the metadata log; choose another`)
     const isTaken = (): boolean => this.#metadata.image.topics.has(name)
     const isFree = (): boolean => !isTaken() && !this.#deletions.has(name)
     do {
