@@ -29,6 +29,7 @@ import { FileRecords } from '../network/file-records.ts'
 import { failedRead, type ReadResult } from '../replicas/manager.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { inOwnTurn, mapInSlices } from '../network/slices.ts'
+import { TURNS } from '../network/turns.ts'
 import { keptName } from '../long-names.ts'
 import { endpointsOf } from '../nodes.ts'
 import { int32Key } from '../../bytes/safe-key.ts'
@@ -205,6 +206,7 @@ function answerOrWait(
     signal: connection.signal,
     hurry: connection.leaving,
     lane: connection.lane,
+    laterLane: TURNS.lane('fetch retries'),
   })
   return answered
 }

@@ -18,7 +18,9 @@ export interface DelayedOperation {
 interface Waiting {
   readonly operation: DelayedOperation
   readonly timer: NodeJS.Timeout
-  readonly lane: Pick<Lane, 'run'>
+  /** Of its next event. */
+  lane: Pick<Lane, 'run'>
+  readonly laterLane: Pick<Lane, 'run'>
   /** The keys of events that it was not tried for yet. */
   events: Set<string> | undefined
   /** Stops listening to the signals. */
@@ -58,6 +60,7 @@ export class Purgatory {
    * @param options.signal its abort drops the operation
    * @param options.hurry its abort ends the delay
    * @param options.lane in which it is tried and expires
+   * @param options.laterLane in which it is tried after an event that has not completed it: each append may try a crowd in vain
    */
   tryCompleteElseWatch(
     operation: DelayedOperation,
@@ -66,9 +69,10 @@ export class Purgatory {
       readonly signal?: AbortSignal | undefined
       readonly hurry?: AbortSignal | undefined
       readonly lane?: Pick<Lane, 'run'>
+      readonly laterLane?: Pick<Lane, 'run'>
     } = {},
   ): void {
-    const { signal, hurry, lane = this.#lane } = options
+    const { signal, hurry, lane = this.#lane, laterLane = lane } = options
     if (signal?.aborted === true || attempt(operation, () => operation.tryComplete())) return
     if (this.#isStopped) {
       attempt(operation, () => operation.expire())
@@ -79,6 +83,7 @@ export class Purgatory {
     const waiting: Waiting = {
       operation,
       lane,
+      laterLane,
       events: undefined,
       timer: setTimeout(expire, hurry?.aborted === true ? 0 : delayMs),
       forget: () => {
@@ -137,6 +142,7 @@ export class Purgatory {
    */
   #try(waiting: Waiting, then?: () => void, left = waiting.events?.size ?? 0): void {
     const { operation, events, lane } = waiting
+    waiting.lane = waiting.laterLane
     const endMs = performance.now() + TURN_MS
     for (const key of events ?? []) {
       // The completion of another may have completed this one, too.
