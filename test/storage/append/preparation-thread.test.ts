@@ -1,3 +1,5 @@
+import { once } from 'node:events'
+import type { Worker } from 'node:worker_threads'
 import { join } from 'node:path'
 import { afterAll, expect, it, vi } from 'vitest'
 import { KafkatsError } from '../../../src/errors.ts'
@@ -92,7 +94,7 @@ it('a batch that takes too long is given up, and the next one gets a new thread'
 })
 
 it('an ordinary batch does not wait for a queue of huge ones', async () => {
-  const log = openLog()
+  const log = openLog({ 'compression.type': 'zstd' })
   const huge = batch('zstd', ['x'.repeat(9_000_000)])
   // Without time neither kind is ahead.
   const clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now())
@@ -115,4 +117,34 @@ it('a thread that cannot be started costs one batch', async () => {
   expect(log.logEndOffset).toBe(1n)
   own.close()
   log.close()
+})
+
+/** Begins an append whose thread never answers. */
+async function stuck(own: PreparationThread, log: Log) {
+  const silent = new URL('data:text/javascript,setInterval(() => {}, 1000)')
+  const entry = vi.spyOn(entries, 'workerEntry').mockReturnValueOnce(silent)
+  const end = log.appendPrepared(batch('zstd', ['a']), {}, own).catch(String)
+  entry.mockRestore()
+  const [worker] = (await once(process, 'worker')) as [Worker]
+  return { end, worker }
+}
+
+it('a batch that stays as it is does not wait for one that is compressed', async () => {
+  const own = new PreparationThread()
+  const [packed, other] = [openLog({ 'compression.type': 'gzip' }), openLog()]
+  const { end } = await stuck(own, packed)
+  await other.appendPrepared(batch('zstd', ['a']), {}, own)
+  for (const each of [own, packed, other]) each.close()
+  expect(await end).toContain('the broker stops')
+})
+
+it('the late answer of a thread that was given up is not taken for the next batch', async () => {
+  const [own, log] = [new PreparationThread(), openLog()]
+  const { end, worker } = await stuck(own, log)
+  const next = log.appendPrepared(batch('gzip', ['a', 'b']), {}, own)
+  worker.emit('error', new Error('out of memory'))
+  worker.emit('message', { result: undefined })
+  await Promise.all([end, next])
+  expect(log.logEndOffset).toBe(2n)
+  for (const each of [own, log]) each.close()
 })
