@@ -74,6 +74,8 @@ export class WriterThread implements Writer {
   readonly #begun: Job[] = []
   #room: Promise<void> | undefined
   #onRoom: (() => void) | undefined
+  /** How many of those that wait it is for. */
+  #beforeRoom = 0
   #nextSlot = 0
   /** Where the bytes of the last of them end. */
   #end = 0
@@ -136,6 +138,7 @@ export class WriterThread implements Writer {
 
   get room(): Promise<void> | undefined {
     if (this.#waiting.size === 0) return undefined
+    if (this.#room === undefined) this.#beforeRoom = this.#waiting.size
     return (this.#room ??= new Promise((resolve) => (this.#onRoom = resolve)))
   }
 
@@ -202,10 +205,13 @@ export class WriterThread implements Writer {
   #fill(): void {
     for (const job of this.#waiting) {
       const start = this.#placeFor(job.bytes.length)
-      if (start === undefined) return
+      if (start === undefined) break
+      this.#beforeRoom--
       this.#waiting.delete(job)
       if (!job.isOver) this.#begin(job, start)
     }
+    // Not for later ones: the pieces of large batches follow each other for long.
+    if (this.#beforeRoom > 0) return
     this.#onRoom?.()
     this.#room = this.#onRoom = undefined
   }

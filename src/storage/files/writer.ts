@@ -10,7 +10,7 @@ export interface Writer {
    * @param hold called when the write has its turn; if it throws, nothing is written
    */
   write(bytes: Uint8Array, position: number, hold: () => HeldDescriptor): WriteJob
-  /** Resolves when no write waits to be handed over, and never rejects; undefined if none does. */
+  /** Resolves when the writes that waited at the first call are handed over, and never rejects; undefined if none waits. */
   readonly room: Promise<void> | undefined
 }
 

@@ -132,3 +132,16 @@ it('gives its writes back if the thread dies', async () => {
   expect(jobs.slice(2).map((job) => job.stop())).toEqual(['not begun', 'not begun'])
   expect([held, thread.takes(4 * KIB)]).toEqual([0, false])
 })
+
+it('has room after a piece of each large batch, and not only after all', async () => {
+  const thread = await started(1)
+  const { fd } = opened()
+  let pieces = 0
+  const hold = () => (pieces++, { fd, release: () => undefined })
+  const bytes = Buffer.alloc(8 * KIB * KIB)
+  const jobs = [0, 1, 2, 3].map(() => thread.write(bytes, 0, hold))
+  await thread.room
+  const before = pieces
+  await Promise.all(jobs.map(({ done }) => done))
+  expect([before, pieces]).toEqual([4, 16])
+})
