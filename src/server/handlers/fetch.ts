@@ -12,7 +12,7 @@ import { NO_BYTES } from '../../protocol/reader.ts'
 import { ProtocolWriter } from '../../protocol/writer.ts'
 import type { Isolation, OpenFile } from '../../storage/index.ts'
 import { STEADY_CLOCK } from '../clock.ts'
-import { ELEMENT_BYTES, serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { ELEMENT_BYTES, FEW_ELEMENTS, serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { BrokerServices } from './broker-services.ts'
 import {
   DelayedFetch,
@@ -206,7 +206,7 @@ function answerOrWait(
     signal: connection.signal,
     hurry: connection.leaving,
     lane: connection.lane,
-    laterLane: TURNS.lane('fetch retries'),
+    laterLane: TURNS.lane(parts.length > FEW_ELEMENTS ? 'wide fetch retries' : 'fetch retries'),
   })
   return answered
 }

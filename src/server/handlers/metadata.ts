@@ -48,7 +48,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
       const wanted = asksForAll(request, apiVersion) ? null : request.topics
       const { image } = metadata
       const found = wanted?.map(({ name, topicId }) =>
-        name === null ? image.topicsById.get(topicId) : image.topics.get(name),
+        topicId === ZERO_UUID ? image.topics.get(name ?? '') : image.topicsById.get(topicId),
       )
       let partitions = 0
       for (const topic of found ?? image.topics.values())

@@ -45,6 +45,8 @@ const LEADER_VERSION = 10
 const MAX_UNPACKING_MS = 30_000
 /** Partitions of the requests that wait for replicas. Above it none begins to wait for one that lags, which leaves memory to other topics. */
 const MANY_WAITING = 10_000
+/** The shortest record that is not compressed. */
+const BYTES_A_RECORD_ERROR = 7
 
 const REPLICA_BEHIND: AppendResult = {
   ...refused('NOT_ENOUGH_REPLICAS'),
@@ -99,7 +101,7 @@ export function produceHandler(services: BrokerServices): ApiHandler {
     parts: readonly Part[],
   ): Reply<ProduceResponse> | Promise<Reply<ProduceResponse>> {
     const { connection } = context
-    const shorten = recordErrorLimit()
+    const shorten = recordErrorLimit(context.requestBytes)
     const answer = (): Reply<ProduceResponse> | Promise<Reply<ProduceResponse>> =>
       inOwnTurn(connection, parts.length, () =>
         mapInSlices(
@@ -250,8 +252,10 @@ function partsOf({ topicData }: ProduceRequest): readonly Part[] {
 }
 
 /** The batches of a request share the errors of single records that one may have; after that each keeps its first. */
-function recordErrorLimit(): (result: AppendResult) => AppendResult {
-  let left = MAX_RECORD_ERRORS
+function recordErrorLimit(requestBytes: number): (result: AppendResult) => AppendResult {
+  // Short requests must have short answers, or their lane would stop.
+  const worth = Math.max(FEW_ELEMENTS, Math.floor(requestBytes / BYTES_A_RECORD_ERROR))
+  let left = Math.min(MAX_RECORD_ERRORS, worth)
   return (result) => {
     if (result.recordErrors === undefined) return result
     const recordErrors = result.recordErrors.slice(0, Math.max(1, left))

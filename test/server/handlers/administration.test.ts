@@ -115,6 +115,9 @@ describe('the answer to refused records', () => {
     const many = await produce(client, 10_001)
     expect(many.recordErrors).toHaveLength(10_000)
     expect(many.errorMessage).toContain('10001 record errors')
+    const short = await produce(client, 200, { compressionType: 'zstd' })
+    expect(short.recordErrors).toHaveLength(100)
+    expect(short.errorMessage).toContain('200 record errors')
   })
 
   it('those that are too far ahead', async () => {
