@@ -9,9 +9,10 @@ import { DESCRIBE_GROUPS, JOIN_GROUP, LEAVE_GROUP, METADATA, SYNC_GROUP } from '
 import { staticJoin } from '../groups.ts'
 import { metadataOf } from './lanes.ts'
 
-/** Joins as the leader and assigns, which writes the group. @returns the member's id */
+/** Joins as the leader and assigns, which writes the group. @returns the member's id, or '' if there is no room */
 async function settle(client: AttackClient, request: JoinGroupRequest): Promise<string> {
   const joined = await client.call(JOIN_GROUP, 9, request)
+  if (joined?.errorCode === ERROR_CODES.GROUP_MAX_SIZE_REACHED) return ''
   assert.equal(joined?.errorCode, 0)
   const { memberId, generationId } = joined
   const sync = { ...request, memberId, generationId, protocolName: 'range', assignments: [] }
@@ -54,6 +55,7 @@ export const ATTACKS_ON_RESTARTS: readonly Attack[] = [
       for (const i of range(800)) {
         const request = { ...staticJoin(0), groupId: `g${i}` }
         const memberId = await settle(client, { ...request, protocols })
+        if (memberId === '') return
         await client.call(JOIN_GROUP, 9, { ...request, memberId })
       }
     },
@@ -77,8 +79,11 @@ export const ATTACKS_ON_RESTARTS: readonly Attack[] = [
           each.call(JOIN_GROUP, 9, { ...staticJoin(i), groupId }),
         )
         const query = { groups: [groupId], includeAuthorizedOperations: false }
-        do await sleep(20)
-        while ((await leader.call(DESCRIBE_GROUPS, 5, query))?.groups[0]?.members.length !== 1001)
+        // Only a refused join is answered before the leader's.
+        const refusal = Promise.race(joins).then(() => true)
+        do {
+          if (await Promise.race([refusal, sleep(20, false)])) return
+        } while ((await leader.call(DESCRIBE_GROUPS, 5, query))?.groups[0]?.members.length !== 1001)
         await settle(leader, { ...request, memberId })
         await Promise.all(joins)
         await leader.call(LEAVE_GROUP, 5, { groupId, memberId: '', members })

@@ -1,6 +1,6 @@
 import { strict as assert } from 'node:assert'
 import type { ErrorName } from '../../error-codes.ts'
-import type { JoinedMember } from './answers.ts'
+import type { GroupAssignments, JoinedMember } from './answers.ts'
 import { refusedJoin, refusedSync } from './answers.ts'
 import { RestartableTimer, type Clock } from '../clock.ts'
 import { GroupMember, sizeOfProtocols, type GroupProtocol } from './member.ts'
@@ -98,6 +98,8 @@ export class ClassicGroup {
   #topics: WeakRef<ReadonlySet<string>> | undefined
   #protocolBytes = 0
   #subscriptionBytes = 0
+  #recordedBytes = 0
+  #recordedMemberCount = 0
   /** A member joined during the initial delay, which is therefore extended. */
   newMemberAdded = false
 
@@ -127,6 +129,8 @@ export class ClassicGroup {
       group.leader = group.#firstMember()
     }
     group.#keepSubscriptions()
+    group.#recordedBytes = group.#protocolBytes
+    group.#recordedMemberCount = group.members.size
     return group
   }
 
@@ -187,6 +191,32 @@ export class ClassicGroup {
   get protocolBytes(): number {
     // The generation's subscriptions are kept although members say less by now.
     return Math.max(this.#protocolBytes, this.#subscriptionBytes)
+  }
+
+  /** {@link protocolBytes}, or those of its last record if they are more. */
+  get countedBytes(): number {
+    return Math.max(this.protocolBytes, this.#recordedBytes)
+  }
+
+  /** What its members can add before they have more than its last record. */
+  get spareBytes(): number {
+    return Math.max(0, this.#recordedBytes - this.#protocolBytes)
+  }
+
+  /** The members in its last record. */
+  get recordedMemberCount(): number {
+    return this.#recordedMemberCount
+  }
+
+  /** Its record has been written, with these assignments. */
+  markRecorded(assignments: GroupAssignments): void {
+    const { members, protocolName } = this
+    this.#recordedMemberCount = members.size
+    this.#recordedBytes = members.size * (protocolName?.length ?? 0)
+    for (const [memberId, member] of members) {
+      const assignedBytes = assignments.get(memberId)?.length ?? 0
+      this.#recordedBytes += member.metadata(protocolName).length + assignedBytes
+    }
   }
 
   /** Undefined if the members' metadata does not show it. */
@@ -256,6 +286,13 @@ export class ClassicGroup {
   /** Id of the static member with this instance id. */
   staticMember(groupInstanceId: string): string | undefined {
     return this.#roster?.staticMembers.get(groupInstanceId)
+  }
+
+  /** The member that a join comes from, or whose place it takes. */
+  findJoining(who: Pick<GroupMember, 'memberId' | 'groupInstanceId'>): GroupMember | undefined {
+    const { memberId, groupInstanceId } = who
+    const isReturning = memberId === '' && groupInstanceId !== null
+    return this.members.get(isReturning ? (this.staticMember(groupInstanceId) ?? '') : memberId)
   }
 
   transitionTo(state: GroupState): void {

@@ -245,12 +245,10 @@ export class GroupCoordinator {
     if (known === undefined && memberId !== '') return refuse('UNKNOWN_MEMBER_ID')
     const bytes = sizeOfProtocols(request.protocols)
     if (bytes > MAX_METADATA_BYTES || hasLongName(request)) return refuse('UNKNOWN_SERVER_ERROR')
-    const before = known?.type === 'classic' ? known.members.get(memberId)?.protocols : undefined
-    const isLarger = bytes > sizeOfProtocols(before ?? [])
-    if (isLarger && this.#table.protocolBytes + bytes > this.#maxProtocolBytes) {
-      return refuse('GROUP_MAX_SIZE_REACHED')
-    }
-    if (memberId === '' && !this.#table.makeRoomForMember(groupId))
+    const before = known?.type === 'classic' ? known.findJoining(request) : undefined
+    const addedBytes = bytes - sizeOfProtocols(before?.protocols ?? [])
+    if (!this.#hasRoomFor(known, addedBytes)) return refuse('GROUP_MAX_SIZE_REACHED')
+    if (memberId === '' && before === undefined && !this.#table.makeRoomForMember(groupId))
       return refuse('GROUP_MAX_SIZE_REACHED')
     if (known?.type === 'consumer' && known.members.size > 0) {
       try {
@@ -267,6 +265,11 @@ export class GroupCoordinator {
     if (typeof group === 'string') return refuse(group)
     this.#table.occupy(group)
     this.#membership.join(group, request, answer)
+  }
+
+  #hasRoomFor(group: Group | undefined, addedBytes: number): boolean {
+    const neededBytes = addedBytes - (group?.type === 'classic' ? group.spareBytes : 0)
+    return neededBytes <= 0 || this.#table.protocolBytes + neededBytes <= this.#maxProtocolBytes
   }
 
   /** The group that a first member joins. A new one is written first, with what takes away the group that had its name. */
@@ -573,10 +576,11 @@ export class GroupCoordinator {
       if (recordBytes > mostBytes) return TOO_LARGE
       addedBytes += assignedBytes - member.assignment.length
     }
-    const isFull = addedBytes > 0 && this.#table.protocolBytes + addedBytes > this.#maxProtocolBytes
-    if (isFull) return TOO_LARGE
+    if (!this.#hasRoomFor(group, addedBytes)) return TOO_LARGE
     const appended = log.append(partition, [groupRecord(group, assignments)])
-    return typeof appended === 'string' ? appended : undefined
+    if (typeof appended === 'string') return appended
+    group.markRecorded(assignments)
+    return undefined
   }
 }
 

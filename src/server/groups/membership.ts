@@ -93,7 +93,7 @@ export class GroupMembership {
 
   /** Resumes a loaded group: its members have one session timeout to send a heartbeat. */
   resume(group: ClassicGroup): void {
-    for (const member of group.members.values()) this.restartSession(group, member)
+    this.#startSessions(group, [...group.members.values()])
     if (group.members.size > this.#settings.maxGroupSize) this.#prepareRebalance(group)
   }
 

@@ -25,6 +25,7 @@ import { OffsetStore, type OffsetTransaction } from '../../cluster/groups/offset
 import { inOneGo, type Steps } from '../../storage/index.ts'
 import { isLongName, MAX_NAME_LENGTH } from '../long-names.ts'
 import { PARTITIONS_A_SLICE, RECORDS_A_SLICE, weightOf } from './load-slices.ts'
+import { hasSparePlace, Occupancy } from './occupancy.ts'
 import type { SlicedReader } from './sliced-reader.ts'
 
 /** A group of either protocol. */
@@ -35,6 +36,9 @@ const CONSUMER_VERSION = 0
 
 /** Groups that are forgotten at a time. */
 const GROUPS_A_SLICE = 2000
+
+/** Loaded groups are resumed until they have so many members together. */
+const MEMBERS_A_SLICE = 500
 
 /** After the disk has refused to give records. */
 const READ_AGAIN_MS = 5000
@@ -66,8 +70,9 @@ export class GroupTable {
   readonly offsets = new OffsetStore()
   readonly clock: Clock
   readonly #groups = new Map<string, Group>()
-  /** Among them all that have members: most only keep offsets, and a join must not look at each. */
-  readonly #occupied = new Set<Group>()
+  readonly #occupied = new Occupancy((group) => this.#isLeftover(group))
+  /** Loaded groups for which `onLoaded` is still to be called. */
+  readonly #unresumed = new Set<Group>()
   /** Keys of live records of share and streams groups, by group. */
   readonly #otherKeys = new Map<string, Map<string, Buffer>>()
   readonly #partitions = new Map<number, Loading>()
@@ -95,7 +100,7 @@ export class GroupTable {
     readonly maxMembers: number
     /** Takes back an id with which nobody has joined. */
     readonly expirePending: (group: ClassicGroup, memberId: string) => void
-    /** Called for each loaded group that has members. */
+    /** Called for each loaded group that has members, at the latest when it is asked for. */
     readonly onLoaded: (group: Group) => void
     /** Called when there is work for {@link loadNext}. */
     readonly onWaiting: () => void
@@ -127,7 +132,10 @@ export class GroupTable {
     const partition = this.log.partitionFor(groupId)
     const isRead = this.#load(partition, RECORDS_A_SLICE)
     if (!this.#serves(partition)) return 'NOT_COORDINATOR'
-    if (isRead) return undefined
+    if (isRead) {
+      this.#resume(this.#groups.get(groupId))
+      return undefined
+    }
     this.#onWaiting()
     return 'COORDINATOR_LOAD_IN_PROGRESS'
   }
@@ -186,25 +194,14 @@ export class GroupTable {
     this.#occupied.add(group)
   }
 
-  *#withMembers(): Generator<Group, void, void> {
-    for (const group of this.#occupied) {
-      if (memberCount(group) === 0 || this.#isLeftover(group)) this.#occupied.delete(group)
-      else yield group
-    }
-  }
-
   /**
    * Whether a member can be added to a group. Ids that were asked for and never used do not keep other groups out: the group with
    * the most loses its oldest, whose client would ask again. If there is no room, stderr says so.
    */
   makeRoomForMember(groupId: string): boolean {
-    let count = 0
-    let most: ClassicGroup | undefined
-    for (const group of this.#withMembers()) {
-      count += memberCount(group)
-      if (group.type === 'classic' && group.pendingCount > (most?.pendingCount ?? 0)) most = group
-    }
-    if (count < this.#maxMembers) return true
+    if (hasSparePlace(this.find(groupId))) return true
+    if (this.#occupied.memberCount < this.#maxMembers) return true
+    const most = this.#occupied.findMostPending()
     if (most !== undefined && most.groupId !== groupId) {
       const [oldest = ''] = most.pendingMembers.keys()
       this.#expirePending(most, oldest)
@@ -219,9 +216,7 @@ export class GroupTable {
 
   /** What all members say of their protocols and subscriptions. */
   get protocolBytes(): number {
-    let bytes = 0
-    for (const group of this.#withMembers()) bytes += group.protocolBytes
-    return bytes
+    return this.#occupied.protocolBytes
   }
 
   /** @returns undefined if there are too many groups already */
@@ -265,7 +260,7 @@ export class GroupTable {
 
   /** Settles ended transactions and reads on, first what clients have asked for. @returns false when all is done */
   loadNext(): boolean {
-    if (this.offsets.settleNext() || !this.#forgetLeftovers()) return true
+    if (this.offsets.settleNext() || !this.#forgetLeftovers() || !this.#resumeSome()) return true
     for (const partition of [
       ...this.#partitions.keys(),
       ...Array(this.log.partitionCount).keys(),
@@ -339,6 +334,7 @@ export class GroupTable {
     if (group === undefined) return
     group.stopTimers()
     this.#occupied.delete(group)
+    this.#unresumed.delete(group)
     this.#groups.delete(groupId)
     this.#idChars -= groupId.length
   }
@@ -445,10 +441,27 @@ export class GroupTable {
       const group = this.#groups.get(groupId)
       if (group === undefined) continue
       this.occupy(group)
-      this.#onLoaded(group)
+      this.#unresumed.add(group)
     }
+    if (found.size > 0 && !this.#resumeSome()) this.#onWaiting()
     found.clear()
     return true
+  }
+
+  /** @returns whether none is left */
+  #resumeSome(): boolean {
+    let left = MEMBERS_A_SLICE
+    for (const group of this.#unresumed) {
+      if (left <= 0) return false
+      left -= group.members.size
+      this.#resume(group)
+    }
+    return true
+  }
+
+  #resume(group: Group | undefined): void {
+    if (group === undefined || !this.#unresumed.delete(group)) return
+    if (!this.#isLeftover(group)) this.#onLoaded(group)
   }
 
   /** Its groups would get offsets that are too old, or none, and their consumers would read again or skip. */
@@ -562,11 +575,6 @@ export class GroupTable {
       this.#add(new ClassicGroup(groupId, this.clock))
     }
   }
-}
-
-/** Those that have an id and have not joined with it yet count, too. */
-function memberCount(group: Group): number {
-  return group.members.size + (group.type === 'classic' ? group.pendingCount : 0)
 }
 
 function encoded(record: GroupRecord): CoordinatorRecord {

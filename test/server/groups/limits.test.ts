@@ -8,7 +8,7 @@ import { GroupMember } from '../../../src/server/groups/member.ts'
 import type { JoinRequest } from '../../../src/server/groups/membership.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
-import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
+import { GroupLog, OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
 import { inOneGo, parseLogConfig } from '../../../src/storage/index.ts'
 
 function harness(options: ConstructorParameters<typeof GroupHarness>[0] = {}): GroupHarness {
@@ -338,4 +338,57 @@ it("a classic group's record has 16 MiB at most, whatever the topic allows", () 
   // With the ids.
   expect(sync(16 * 1024 * 1024 - 30)).toBe('UNKNOWN_SERVER_ERROR')
   expect(sync(10_000_000)).toBe('NONE')
+})
+
+const FULL = 'GROUP_MAX_SIZE_REACHED'
+
+it.each([false, true])('a group counts with the bytes of its record; loaded: %s', (isLoaded) => {
+  const groups = harness({ maxProtocolBytes: 1008 })
+  const protocols = [{ name: 'range', metadata: Buffer.alloc(1000) }]
+  const memberId = groups.stable('g', { protocols })
+  if (isLoaded) groups.restart()
+  groups.join('g', { memberId })
+  expect(groups.join('other')?.error).toBe(FULL)
+  groups.stable('g', { memberId, protocols })
+  groups.stable('g', { memberId })
+  expect(groups.join('other')?.error).toBe('NONE')
+})
+
+it('assignments that a failed generation has dropped count while the record has them', () => {
+  const groups = harness({ maxProtocolBytes: 44 })
+  const memberId = groups.stable('g')
+  groups.join('g', { memberId })
+  groups.coordinator.rebalance('g')
+  expect(groups.join('other')?.error).toBe(FULL)
+})
+
+it('the place of a member that has left is kept for its group until that is written', () => {
+  const groups = harness({ config: { 'kafkats.max.group.members': '2' } })
+  const memberId = groups.stable('g')
+  groups.join('g', { groupInstanceId: 'i' })
+  groups.stable('g', { memberId })
+  groups.coordinator.leave('g', [{ memberId: '', groupInstanceId: 'i' }])
+  expect(groups.join('other')?.error).toBe(FULL)
+  expect(groups.join('g', { apiVersion: 4 })?.error).toBe('MEMBER_ID_REQUIRED')
+  // To take that id back would make no room.
+  expect(groups.join('other')?.error).toBe(FULL)
+  groups.clock.advance(10_000)
+  for (const groupId of ['a', 'b']) expect(groups.join(groupId)?.error).toBe('NONE')
+})
+
+it('a static member comes back at the limits', () => {
+  const groups = harness({ config: { 'kafkats.max.group.members': '1' }, maxProtocolBytes: 24 })
+  groups.stable('g', { groupInstanceId: 'i' })
+  expect(groups.join('g', { groupInstanceId: 'i' })?.error).toBe('NONE')
+})
+
+it('a group that could not be written empty counts until it is deleted', () => {
+  const groups = harness({ config: { 'kafkats.max.group.members': '1' } })
+  const memberId = groups.stable('g')
+  const append = vi.spyOn(GroupLog.prototype, 'append').mockReturnValue('NOT_COORDINATOR')
+  groups.coordinator.leave('g', [{ memberId, groupInstanceId: null }])
+  append.mockRestore()
+  expect(groups.join('other')?.error).toBe(FULL)
+  inOneGo(groups.coordinator.delete('g'))
+  expect(groups.join('other')?.error).toBe('NONE')
 })

@@ -166,3 +166,19 @@ it('a step of the deletion of a topic writes to one partition, which may wait fo
   }
   expect(counts.filter((count) => count > 0)).toEqual([1, 1, 1])
 })
+
+it('loaded groups are resumed in slices, and one that is asked for at once', () => {
+  const groups = new GroupHarness({ config: { 'offsets.topic.num.partitions': '1' } })
+  onTestFinished(() => groups.close())
+  for (let i = 0; i < 1200; i++) groups.stable(`g${i}`)
+  let resumed: string[] = []
+  const table = tableOver(groups, ({ groupId }) => resumed.push(groupId))
+  table.unload(0)
+  resumed = []
+  while (table.finishedReading(0) === undefined) table.loadNext()
+  expect(resumed).toHaveLength(500)
+  expect(table.refusal('g1199')).toBeUndefined()
+  expect(resumed.slice(500)).toEqual(['g1199'])
+  while (table.loadNext());
+  expect(resumed).toHaveLength(1200)
+})
