@@ -127,7 +127,7 @@ export class Connection {
   readonly #onRelease: (() => void)[] = []
   #lastProgress = performance.now()
   #sentBefore = 0
-  /** The size of its last response of each api, by key; an unknown key ends the connection. */
+  /** The size of its responses of each api, by key, which halves with each short one; an unknown key ends the connection. */
   readonly #responseBytes = new Map<number, number>()
   /** Of the request in progress. */
   #apiKey = 0
@@ -477,7 +477,9 @@ export class Connection {
   #answer(answer: Answer): void {
     this.releaseFrame()
     this.#dropUnsent()
-    this.#responseBytes.set(this.#apiKey, typeof answer === 'string' ? 0 : lengthOf(answer.parts))
+    const bytes = typeof answer === 'string' ? 0 : lengthOf(answer.parts)
+    const before = this.#responseBytes.get(this.#apiKey) ?? 0
+    this.#responseBytes.set(this.#apiKey, Math.max(bytes, before >>> 1))
     if (answer === 'close') {
       this.close()
       return

@@ -116,8 +116,10 @@ export async function transferParts(
 ): Promise<void> {
   const { signal, pace, onProgress } = options
   const bytes = lengthOf(parts)
-  pace.begin()
-  const isShort = bytes <= pace.pieceBytes && parts.length <= PIECE_PARTS
+  // Its request may have come by a lane of short ones.
+  const waits = bytes >= FIRST_PIECE_BYTES && !SENDING.mayGoOn()
+  pace.startedAt = waits ? undefined : performance.now()
+  const isShort = !waits && bytes <= pace.pieceBytes && parts.length <= PIECE_PARTS
   const whole = isShort ? writeWhole(socket, parts, bytes) : undefined
   if (whole !== undefined) {
     await whole
@@ -130,7 +132,8 @@ export async function transferParts(
   try {
     const rest = new Rest(parts)
     for (let left = bytes; left > 0;) {
-      if (left < bytes && !SENDING.mayGoOn()) await new Promise<void>((goOn) => SENDING.wait(goOn))
+      if (left < bytes ? !SENDING.mayGoOn() : waits)
+        await new Promise<void>((goOn) => SENDING.wait(goOn))
       signal.throwIfAborted()
       pace.begin()
       const sent = await sendPiece(socket, rest, pace.pieceBytes, signal)

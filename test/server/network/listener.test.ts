@@ -9,7 +9,7 @@ import type { RequestHandler } from '../../../src/server/network/connection.ts'
 import { freeBuffer } from '../../../src/bytes/free-buffer.ts'
 import { Listener, type ListenerOptions } from '../../../src/server/network/listener.ts'
 import { RequestBudget } from '../../../src/server/network/request-budget.ts'
-import { requestLane } from '../../../src/server/network/turns.ts'
+import { requestLane, TURNS } from '../../../src/server/network/turns.ts'
 import { DescriptorPool } from '../../../src/storage/files/descriptor-pool.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
@@ -692,7 +692,7 @@ it('the same request has other lanes as the first of a connection, and after a l
     client.send('same')
     await client.receive()
   }
-  expect(lanes.map((lane) => lanes.indexOf(lane))).toEqual([0, 1, 1, 3, 1])
+  expect(lanes.map((lane) => lanes.indexOf(lane))).toEqual([0, 1, 1, 3, 4])
 })
 
 it('a request that waits is hurried if so much follows it that a close would not be seen', async () => {
@@ -731,4 +731,38 @@ it.each([
   expect(connection.isClosed).toBe(false)
   connection.sweep(performance.now() + afterMs + 1)
   expect(connection.isClosed).toBe(true)
+})
+
+/** Answers with 4 KiB times the third byte. */
+const sized: RequestHandler = (frame, connection) =>
+  echo(Buffer.alloc(1 + 4096 * (frame[2] ?? 0)), connection)
+
+it('a connection returns to the lane of short requests step by step', async () => {
+  const lanes: unknown[] = []
+  const client = new Client(await listen((frame, own) => (lanes.push(own.lane), sized(frame, own))))
+  for (const size of [1, 0, 0, 0, 0, 0, 0]) {
+    client.send(Buffer.of(0, 0, size))
+    await client.receive()
+  }
+  for (const [i, bytes] of [4096, 2048, 1024, 512, 256, 128].entries())
+    expect(lanes[i + 1] === requestLane(0, bytes), `${bytes}`).toBe(true)
+})
+
+it('a long answer begins in the lane of sending if that is busy', async () => {
+  const listener = await listen(sized)
+  const sending = TURNS.lane('sending')
+  const mayGoOn = vi.spyOn(sending, 'mayGoOn').mockReturnValue(false)
+  const sentBytes: unknown[] = []
+  const wait = vi.spyOn(sending, 'wait').mockImplementation((work) => {
+    sentBytes.push([...listener.connections][0]?.socket.bytesWritten)
+    work()
+  })
+  opened.push(
+    () => mayGoOn.mockRestore(),
+    () => wait.mockRestore(),
+  )
+  const client = new Client(listener)
+  client.send(Buffer.of(0, 0, 100))
+  expect(await client.receive()).toHaveLength(409_601)
+  expect(sentBytes[0]).toBe(0)
 })
