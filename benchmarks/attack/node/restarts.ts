@@ -14,7 +14,7 @@ async function settle(client: AttackClient, request: JoinGroupRequest): Promise<
   const joined = await client.call(JOIN_GROUP, 9, request)
   if (joined?.errorCode === ERROR_CODES.GROUP_MAX_SIZE_REACHED) return ''
   assert.equal(joined?.errorCode, 0)
-  const { memberId, generationId } = joined
+  const { memberId, generationId = -1 } = joined
   const sync = { ...request, memberId, generationId, protocolName: 'range', assignments: [] }
   assert.equal((await client.call(SYNC_GROUP, 5, sync))?.errorCode, 0)
   return memberId
