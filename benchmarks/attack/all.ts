@@ -22,6 +22,7 @@ import { ATTACKS_BY_LEFTOVERS } from './node/leftovers.ts'
 import { ATTACKS_ON_RESTARTS } from './node/restarts.ts'
 import { ATTACKS_BY_ROLLS } from './node/rolls.ts'
 import { ATTACKS_BY_STALLS } from './node/stalls.ts'
+import { ATTACKS_BY_SURPRISES } from './node/surprises.ts'
 import { ATTACKS_ON_UPKEEP } from './node/upkeep.ts'
 import { ATTACKS_BY_WAITING } from './node/waiting.ts'
 import { ATTACKS_BY_VALUES } from './node/values.ts'
@@ -77,4 +78,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_CYCLES,
   ...ATTACKS_ON_LANES,
   ...ATTACKS_ON_RESTARTS,
+  ...ATTACKS_BY_SURPRISES,
 ]
