@@ -25,6 +25,7 @@ const SKIP_ASSIGNMENT_VERSION = 9
 const NEW_MEMBER_JOIN_TIMEOUT_MS = 300_000
 /** A rebalance timeout of 0 would keep the broker busy until the member's session is over. */
 const LEAST_RETRY_MS = 1000
+const WRITE_AGAIN_MS = 5000
 /** The timers of so many take a millisecond or two. */
 const SESSIONS_AT_ONCE = 500
 
@@ -300,7 +301,7 @@ export class GroupMembership {
     }
     group.beginGeneration()
     if (group.state === 'Empty') {
-      this.#write(group, new Map())
+      this.#writeEmpty(group)
       return
     }
     const members = [...group.members.values()]
@@ -313,6 +314,14 @@ export class GroupMembership {
     this.#startSessions(group, members)
     const { generation } = group
     group.syncTimer.start(group.rebalanceTimeoutMs, () => this.#expireSync(group, generation))
+  }
+
+  /** Until that succeeds, the members in its last record count for the limits. */
+  #writeEmpty(group: ClassicGroup): void {
+    if (group.state !== 'Empty') return
+    this.#write(group, new Map())
+    if (group.recordedMemberCount > 0)
+      group.joinTimer.start(WRITE_AGAIN_MS, () => this.#writeEmpty(group))
   }
 
   /** Starts the sessions of members, those of a large group some at a time. Who has gone or was heard of meanwhile is left out. */

@@ -382,13 +382,17 @@ it('a static member comes back at the limits', () => {
   expect(groups.join('g', { groupInstanceId: 'i' })?.error).toBe('NONE')
 })
 
-it('a group that could not be written empty counts until it is deleted', () => {
-  const groups = harness({ config: { 'kafkats.max.group.members': '1' } })
-  const memberId = groups.stable('g')
-  const append = vi.spyOn(GroupLog.prototype, 'append').mockReturnValue('NOT_COORDINATOR')
-  groups.coordinator.leave('g', [{ memberId, groupInstanceId: null }])
-  append.mockRestore()
-  expect(groups.join('other')?.error).toBe(FULL)
-  inOneGo(groups.coordinator.delete('g'))
-  expect(groups.join('other')?.error).toBe('NONE')
-})
+it.each(['deleted', 'written again'])(
+  'a group that could not be written empty counts until it is %s',
+  (end) => {
+    const groups = harness({ config: { 'kafkats.max.group.members': '1' } })
+    const memberId = groups.stable('g')
+    const append = vi.spyOn(GroupLog.prototype, 'append').mockReturnValue('NOT_COORDINATOR')
+    groups.coordinator.leave('g', [{ memberId, groupInstanceId: null }])
+    append.mockRestore()
+    expect(groups.join('other')?.error).toBe(FULL)
+    if (end === 'deleted') inOneGo(groups.coordinator.delete('g'))
+    else groups.clock.advance(5000)
+    expect(groups.join('other')?.error).toBe('NONE')
+  },
+)
