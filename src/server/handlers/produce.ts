@@ -24,6 +24,7 @@ import { endpointsOf } from '../nodes.ts'
 import type { BrokerServices } from './broker-services.ts'
 import { isInternalTopic, type Partition } from '../replicas/partition.ts'
 import { checkProducedRecords, type ProducedBatch } from '../replicas/produce-records.ts'
+import { withoutLongRest } from '../replicas/client-batches.ts'
 import { whenReplicated } from '../replicas/delayed-produce.ts'
 import type { AppendResult } from '../replicas/manager.ts'
 import { WAITING_PARTITION_BYTES } from '../replicas/delayed-outcomes.ts'
@@ -175,7 +176,7 @@ export function produceHandler(services: BrokerServices): ApiHandler {
         ? refused('INVALID_RECORD')
         : replicas.appendFromClient(
             partition,
-            data.records,
+            withoutLongRest(data.records),
             { requireVerified, maxBatchBytes },
             connection,
           )

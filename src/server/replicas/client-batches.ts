@@ -3,6 +3,7 @@ import {
   COMPRESSION_MASK,
   LOG_OVERHEAD_BYTES,
   LOW_ATTRIBUTES_POSITION,
+  RECORD_BATCH_OVERHEAD,
   RECORDS_COUNT_POSITION,
   SIZE_POSITION,
 } from '../../records/layout.ts'
@@ -41,6 +42,12 @@ export function quickLimits(records: Buffer, batchBytes: number): BatchLimits {
     },
     maxDecompressedBytes: isCompressed(records) ? QUICK_DECOMPRESSED_BYTES : undefined,
   }
+}
+
+/** An incomplete batch of any length may follow the first. The log only looks at its header. */
+export function withoutLongRest(records: Buffer): Buffer {
+  const end = records.readInt32BE(SIZE_POSITION) + LOG_OVERHEAD_BYTES + RECORD_BATCH_OVERHEAD
+  return records.length > end ? records.subarray(0, end) : records
 }
 
 /** Whether its header lets the event loop try it. One that is too large is refused for that alone, which is quick. */

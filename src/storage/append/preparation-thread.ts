@@ -12,6 +12,9 @@ import type { PreparationParams, PreparedAppend } from './prepared.ts'
 const MAX_MS = 15_000
 /** Producers fill a batch to a MB at most, which seldom unpacks to more. */
 const ORDINARY_BYTES = 8 * 1024 * 1024
+/** Times its size: short requests must not take long. */
+const ORDINARY_GROWTH = 100
+const ORDINARY_HEADERS = 200_000
 /** Of an ordinary batch that is rebuilt. */
 const ORDINARY_ITEMS = 100_000
 /** Of one that has to be compressed. */
@@ -52,11 +55,11 @@ export class PreparationThread implements BatchCodecs {
         limited && 'ordinary',
       )
     const slowly = (): Promise<SentAppend | undefined> =>
-      attempt(this.#slow, ordinary(params, ORDINARY_COMPRESSED_BYTES)).catch(
+      attempt(this.#slow, ordinary(bytes, params, ORDINARY_COMPRESSED_BYTES)).catch(
         ifTooLarge(() => attempt(this.#slow)),
       )
     const prepared = await (['producer', 'none'].includes(params.config.compressionType)
-      ? attempt(this.#quick, ordinary(params, COMPRESSED_A_STEP)).catch(ifTooLarge(slowly))
+      ? attempt(this.#quick, ordinary(bytes, params, COMPRESSED_A_STEP)).catch(ifTooLarge(slowly))
       : slowly())
     return prepared && { ...prepared, bytes: asBuffer(prepared.bytes) }
   }
@@ -97,13 +100,18 @@ export class PreparationThread implements BatchCodecs {
   }
 }
 
-function ordinary(params: PreparationParams, compressedBytes: number): PreparationParams {
+function ordinary(
+  { length }: Buffer,
+  params: PreparationParams,
+  compressedBytes: number,
+): PreparationParams {
   const { maxDecompressedBytes = Infinity, bounds } = params
   return {
     ...params,
-    maxDecompressedBytes: Math.min(maxDecompressedBytes, ORDINARY_BYTES),
+    maxDecompressedBytes: Math.min(maxDecompressedBytes, ORDINARY_BYTES, ORDINARY_GROWTH * length),
     bounds: bounds && {
       compressedBytes,
+      batchHeaders: ORDINARY_HEADERS,
       ...bounds,
       rebuiltItems: Math.min(bounds.rebuiltItems, ORDINARY_ITEMS),
     },
