@@ -15,6 +15,7 @@ import { STEADY_CLOCK } from '../clock.ts'
 import { ELEMENT_BYTES, FEW_ELEMENTS, serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { BrokerServices } from './broker-services.ts'
 import {
+  currentPart,
   DelayedFetch,
   fetchable,
   type FetchLimits,
@@ -29,7 +30,7 @@ import { FileRecords } from '../network/file-records.ts'
 import { failedRead, type ReadResult } from '../replicas/manager.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { inOwnTurn, mapInSlices } from '../network/slices.ts'
-import { TURNS } from '../network/turns.ts'
+import { type Lane, requestLane, TURNS } from '../network/turns.ts'
 import { keptName } from '../long-names.ts'
 import { endpointsOf } from '../nodes.ts'
 import { int32Key } from '../../bytes/safe-key.ts'
@@ -145,9 +146,29 @@ function readOrWait(
     isolation: isolationOf(request, follower),
     rackId: fetch.rackId,
   }
-  return readFetch({ replicas, connection: context.connection, follower }, parts, limits, (read) =>
-    answerOrWait(services, fetch, limits, read),
-  )
+  const { connection } = context
+  // Made here, so that it does not keep what was read.
+  const again = (lane: Lane): Promise<FetchResponse> =>
+    new Promise<void>((goOn) => lane.enter(goOn)).then(() =>
+      readOrWait(services, {
+        ...fetch,
+        parts: parts.map((part) => currentPart(replicas, limits, part)),
+      }),
+    )
+  return readFetch({ replicas, connection, follower }, parts, limits, (read) => {
+    const lane =
+      read.hasManyAborted && (read.isComplete || request.maxWaitMs <= 0)
+        ? longLane(parts, context)
+        : connection.lane
+    const waits = lane !== connection.lane && !lane.mayBegin()
+    connection.lane = lane
+    return waits ? again(lane) : answerOrWait(services, fetch, limits, read)
+  })
+}
+
+/** For an answer whose slow readers would stop the lane of short fetches. A wide fetch would keep too much while it waits there. */
+function longLane(parts: readonly FetchPart[], { connection }: RequestContext): Lane {
+  return parts.length > FEW_ELEMENTS ? connection.lane : requestLane(APIS.Fetch.key, Infinity)
 }
 
 function answerOrWait(
@@ -196,6 +217,7 @@ function answerOrWait(
     replicas,
     connection,
     parts,
+    longLane: longLane(parts, context),
     found: results,
     limits,
     complete: (found) =>

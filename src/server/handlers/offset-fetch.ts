@@ -16,6 +16,7 @@ import {
 import { ELEMENT_BYTES, serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { partitionsWithoutRepetitions, withoutRepetitions } from '../network/repetitions.ts'
 import { inSlices, MANY_ELEMENTS } from '../network/slices.ts'
+import { TURNS } from '../network/turns.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from './broker-services.ts'
 import type { FetchedOffset } from '../groups/offsets.ts'
@@ -32,6 +33,7 @@ const BATCH_VERSION = 8
 const TOPIC_ID_VERSION = 10
 /** Offsets, for the size of an answer: no request has as many elements by default. */
 const MOST_COUNTED = 50_000
+const LITTLE_METADATA_CHARS = 4096
 
 interface WantedTopic {
   readonly name: string
@@ -132,8 +134,23 @@ export function offsetFetchHandler({ groups, metadata }: BrokerServices): ApiHan
         if (count < MOST_COUNTED) count += groups.offsetCount(groupId)
       return count * ELEMENT_BYTES
     },
-    handle: (request, context) => inSlices(context.connection, answer(request, context)),
+    handle: (request, context) => inSlices(context.connection, answerUnlessLong(request, context)),
   })
+
+  /** Slow readers of much metadata must not stop the lanes that every consumer needs. */
+  function* answerUnlessLong(
+    request: OffsetFetchRequest,
+    context: RequestContext,
+  ): Steps<OffsetFetchResponse | Promise<OffsetFetchResponse>> {
+    const response = yield* answer(request, context)
+    if (!hasMuchMetadata(response)) return response
+    const { connection } = context
+    const lane = (connection.lane = TURNS.lane('offsets with metadata'))
+    if (lane.mayBegin()) return response
+    return new Promise<void>((goOn) => lane.enter(goOn)).then(() =>
+      inSlices(connection, answer(request, context)),
+    )
+  }
 
   function* answer(
     request: OffsetFetchRequest,
@@ -165,6 +182,19 @@ export function offsetFetchHandler({ groups, metadata }: BrokerServices): ApiHan
     }
     return { topics: [], groups: found }
   }
+}
+
+/** False for very many offsets, which are in a lane of long requests anyway. */
+function hasMuchMetadata({ topics, groups }: OffsetFetchResponse): boolean {
+  let [count, chars] = [0, 0]
+  for (const group of [{ topics }, ...groups]) {
+    for (const { partitions } of group.topics) {
+      count += partitions.length
+      if (count > MANY_ELEMENTS) return false
+      for (const { metadata } of partitions) chars += metadata?.length ?? 0
+    }
+  }
+  return chars > LITTLE_METADATA_CHARS
 }
 
 const NO_OFFSET = { offset: -1n, leaderEpoch: -1, metadata: '' }

@@ -5,7 +5,7 @@ import { FrameAssembler } from './frame-assembler.ts'
 import { FrameDeadline } from './frame-deadline.ts'
 import { LoginDeadline } from './login-deadline.ts'
 import type { Admission, RequestBudget } from './request-budget.ts'
-import type { ResponseBudget, UnsentResponse } from './response-budget.ts'
+import { laneOfGrown, type ResponseBudget, type UnsentResponse } from './response-budget.ts'
 import {
   lengthOf,
   memoryOf,
@@ -563,7 +563,8 @@ export class Connection {
   #countUnsent(answer: Exclude<Answer, string>, unreadSince: () => number | undefined): void {
     // A tail keeps what it is written from.
     const bytes = memoryOf(answer.parts) + (answer.tail?.length ?? 0)
-    this.#unsent = { bytes, lane: this.lane, unreadSince, close: () => this.close() }
+    const longLane = laneOfGrown(this.#apiKey, bytes)
+    this.#unsent = { bytes, lane: this.lane, longLane, unreadSince, close: () => this.close() }
     this.#options.responses.add(this.#unsent)
   }
 

@@ -1,4 +1,5 @@
-import type { Lane } from './turns.ts'
+import { APIS } from '../../protocol/api-keys.ts'
+import { type Lane, requestLane } from './turns.ts'
 
 /** A response that its socket has not taken at once. */
 export interface UnsentResponse {
@@ -6,6 +7,8 @@ export interface UnsentResponse {
   readonly bytes: number
   /** Of its request. */
   readonly lane: Pick<Lane, 'stop'>
+  /** Takes the blame instead, while that keeps the memory within {@link MOST_EXCESS}. */
+  readonly longLane?: Pick<Lane, 'stop'> | undefined
   /** Since when it waits for the client to read, as `performance.now()`; undefined while it waits for the broker. */
   readonly unreadSince: () => number | undefined
   readonly close: () => void
@@ -17,6 +20,8 @@ const SMALL_BYTES = 16_384
 const UNREAD_MS = 1000
 /** A lane whose responses take less of the limit is not to blame. */
 const SMALL_SHARE = 1 / 8
+/** Times the limit. */
+const MOST_EXCESS = 3
 
 interface LaneResponses {
   readonly responses: Set<UnsentResponse>
@@ -40,16 +45,20 @@ export class ResponseBudget {
 
   add(response: UnsentResponse): void {
     if (response.bytes < SMALL_BYTES) return
-    const own = this.#lanes.get(response.lane) ?? { responses: new Set(), bytes: 0 }
-    this.#lanes.set(response.lane, own)
+    const { lane, longLane = lane } = response
+    const blamed = this.#bytes < MOST_EXCESS * this.#limitBytes ? longLane : lane
+    const own = this.#lanes.get(blamed) ?? { responses: new Set(), bytes: 0 }
+    this.#lanes.set(blamed, own)
     own.responses.add(response)
     this.#count(own, this.#counted(response))
   }
 
   /** It was sent, or never will be. */
   remove(response: UnsentResponse): void {
-    const own = this.#lanes.get(response.lane)
-    if (own?.responses.delete(response) === true) this.#count(own, -this.#counted(response))
+    for (const lane of [response.lane, response.longLane]) {
+      const own = lane && this.#lanes.get(lane)
+      if (own?.responses.delete(response) === true) this.#count(own, -this.#counted(response))
+    }
   }
 
   /** Called periodically. It makes room for half of the limit. @param now as `performance.now()` */
@@ -81,4 +90,10 @@ export class ResponseBudget {
   #counted({ bytes }: UnsentResponse): number {
     return Math.min(bytes, this.#limitBytes / 2)
   }
+}
+
+/** A group may grow while a short join or sync waits. Its later requests come by this lane. Undefined for other apis. */
+export function laneOfGrown(apiKey: number, bytes: number): Lane | undefined {
+  const mayGrow = apiKey === APIS.JoinGroup.key || apiKey === APIS.SyncGroup.key
+  return mayGrow ? requestLane(apiKey, bytes) : undefined
 }

@@ -41,6 +41,8 @@ export interface FetchRead {
   readonly results: readonly ReadResult[]
   /** Enough bytes, an error, a diverging epoch or another replica to ask: waiting would not improve the answer. */
   readonly isComplete: boolean
+  /** They make the answer take much memory. */
+  readonly hasManyAborted: boolean
 }
 
 /**
@@ -85,7 +87,11 @@ export function readFetch<Whole>(
         mayWait &&= performance.now() < endMs
         return mayWait ? read(part) : result
       })
-      return finish({ results, isComplete: !mayWait || isRefused || reader.isComplete })
+      return finish({
+        results,
+        isComplete: !mayWait || isRefused || reader.isComplete,
+        hasManyAborted: reader.hasManyAborted,
+      })
     },
   )
 }
@@ -198,7 +204,7 @@ export function recordsBytes({ data }: ReadResult): number {
 }
 
 interface Waiter {
-  readonly lane: Pick<Lane, 'wait' | 'enter'>
+  lane: Pick<Lane, 'wait' | 'enter'>
 }
 
 /**
@@ -211,6 +217,7 @@ export class DelayedFetch implements DelayedOperation {
   readonly keys: readonly string[]
   readonly #replicas: ReplicaManager
   readonly #connection: Waiter
+  readonly #longLane: Waiter['lane']
   readonly #parts: readonly FetchPart[]
   readonly #limits: FetchLimits
   readonly #complete: (results: readonly ReadResult[] | Promise<readonly ReadResult[]>) => void
@@ -227,6 +234,8 @@ export class DelayedFetch implements DelayedOperation {
     readonly replicas: ReplicaManager
     /** Many partitions are read in turns of their own. */
     readonly connection: Waiter
+    /** It moves there with many aborted transactions. */
+    readonly longLane?: Waiter['lane']
     readonly parts: readonly FetchPart[]
     /** What there was a moment ago, by part. */
     readonly found: readonly ReadResult[]
@@ -236,6 +245,7 @@ export class DelayedFetch implements DelayedOperation {
   }) {
     this.#replicas = options.replicas
     this.#connection = options.connection
+    this.#longLane = options.longLane ?? options.connection.lane
     this.#parts = options.parts
     this.#limits = options.limits
     this.#complete = options.complete
@@ -258,7 +268,7 @@ export class DelayedFetch implements DelayedOperation {
     if (place === undefined || part === undefined) return false
     this.#unchanged[place] = undefined
     const reader = new FetchReader(this.#replicas, this.#limits)
-    const result = reader.read(this.#current(part))
+    const result = reader.read(currentPart(this.#replicas, this.#limits, part))
     const bytes = recordsBytes(result)
     this.#bytes += bytes - (this.#partBytes[place] ?? 0)
     this.#partBytes[place] = bytes
@@ -275,7 +285,8 @@ export class DelayedFetch implements DelayedOperation {
 
   /** Thousands may end together. One that finds many aborted transactions drops them, and enters its lane as a new request does. */
   async #readAsNew(): Promise<readonly ReadResult[]> {
-    await new Promise<void>((goOn) => this.#connection.lane.enter(goOn))
+    this.#connection.lane = this.#longLane
+    await new Promise<void>((goOn) => this.#longLane.enter(goOn))
     return this.#readAll({ hasEntered: true })
   }
 
@@ -288,7 +299,7 @@ export class DelayedFetch implements DelayedOperation {
     const isGivenUp = (): boolean => !hasEntered && reader.hasManyAborted
     const read = (part: FetchPart, place: number): ReadResult => {
       if (isGivenUp()) return DROPPED
-      const now = this.#current(part)
+      const now = currentPart(this.#replicas, this.#limits, part)
       const unchanged = now.partition === part.partition ? this.#unchanged[place] : undefined
       const result = unchanged ?? reader.read(now)
       return isGivenUp() ? DROPPED : result
@@ -305,15 +316,19 @@ export class DelayedFetch implements DelayedOperation {
   fail(error: unknown): void {
     this.#fail(error)
   }
+}
 
-  /** The current partition: it may have been deleted, or have a new leader epoch, since the fetch arrived. */
-  #current(part: FetchPart): FetchPart {
-    const { partition, target } = part
-    if (!('log' in partition)) return part
-    const now = fetchable(this.#replicas, this.#limits, partition.topic, partition.partition)
-    if (typeof now === 'string') return { target, partition: failedRead(now) }
-    if (now === partition) return part
-    const isSame = now.topicId === partition.topicId
-    return { target, partition: isSame ? now : failedRead('UNKNOWN_TOPIC_ID') }
-  }
+/** The current partition: it may have been deleted, or have a new leader epoch, since the fetch arrived. */
+export function currentPart(
+  replicas: ReplicaManager,
+  limits: FetchLimits,
+  part: FetchPart,
+): FetchPart {
+  const { partition, target } = part
+  if (!('log' in partition)) return part
+  const now = fetchable(replicas, limits, partition.topic, partition.partition)
+  if (typeof now === 'string') return { target, partition: failedRead(now) }
+  if (now === partition) return part
+  const isSame = now.topicId === partition.topicId
+  return { target, partition: isSame ? now : failedRead('UNKNOWN_TOPIC_ID') }
 }

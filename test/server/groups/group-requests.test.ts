@@ -42,7 +42,7 @@ import {
   type SyncGroupResponse,
 } from '../../../src/protocol/messages/sync-group-response.ts'
 import { ZERO_UUID } from '../../../src/protocol/reader.ts'
-import { requestLane } from '../../../src/server/network/turns.ts'
+import { requestLane, TURNS } from '../../../src/server/network/turns.ts'
 import { startBroker, type Broker, type BrokerOptions } from '../../../src/server/index.ts'
 import { inOneGo, type Steps } from '../../../src/storage/index.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
@@ -519,14 +519,25 @@ it('a join that has waited behind a heartbeat gives its frame back while it wait
   expect(groups.describe('g')).toMatchObject({ state: 'PreparingRebalance' })
 })
 
-it.each(['JoinGroup', 'SyncGroup', 'OffsetFetch'] as const)(
-  'a short %s for a long answer waits behind slow readers, and one for a short answer does not',
-  async (api) => {
+it.each([
+  ['JoinGroup', 0],
+  ['SyncGroup', 0],
+  ['OffsetFetch', 0],
+  ['OffsetFetch', 10],
+] as const)(
+  'a short %s for a long answer waits behind slow readers, and one for a short answer does not; metadata of %i',
+  async (api, chars) => {
     const { broker, client } = await prepared()
     const protocols = [{ name: 'range', metadata: Buffer.alloc(20_000) }]
     const member = await joinOnce(client, 3, { groupId: 'large', protocols })
     const { topicId } = broker.services.topics.create('wide', 600, new Map())
-    const offset = { topic: 'wide', topicId, offset: 1n, leaderEpoch: -1, metadata: '' }
+    const offset = {
+      topic: 'wide',
+      topicId,
+      offset: 1n,
+      leaderEpoch: -1,
+      metadata: 'm'.repeat(chars),
+    }
     await sync(client, 3, 'large', member)
     inOneGo(
       broker.services.groups.commitOffsets({
@@ -541,7 +552,8 @@ it.each(['JoinGroup', 'SyncGroup', 'OffsetFetch'] as const)(
       if (api === 'SyncGroup') return sync(own, 3, groupId, member)
       return fetchOffsets(own, 8, groupId, { all: true })
     }
-    const lane = requestLane(APIS[api].key, 20_000)
+    const lane =
+      chars > 0 ? TURNS.lane('offsets with metadata') : requestLane(APIS[api].key, 20_000)
     const enter = vi.spyOn(lane, 'enter')
     opened.push(() => enter.mockRestore())
     const goOn = lane.stop()

@@ -63,3 +63,22 @@ it('slow readers of one kind neither stop nor close those of another', () => {
   all.budget.sweep(5000)
   expect([all.closed, all.stops]).toEqual([[], 1])
 })
+
+it('a grown answer stops the lane of its size, and its own only far above the limit', () => {
+  const stopped = new Set<string>()
+  const named = (name: string) => ({
+    stop: () => (stopped.add(name), () => void stopped.delete(name)),
+  })
+  const grown = {
+    lane: named('own'),
+    longLane: named('long'),
+    unreadSince: () => undefined,
+    close: () => undefined,
+  }
+  const responses = Array.from({ length: 7 }, () => ({ ...grown, bytes: 500_000 }))
+  const budget = new ResponseBudget(1_000_000)
+  const states = responses.map((each) => (budget.add(each), [...stopped].join()))
+  expect(states).toEqual(['', '', 'long', 'long', 'long', 'long', 'long,own'])
+  for (const each of responses) budget.remove(each)
+  expect(stopped.size).toBe(0)
+})

@@ -2,7 +2,7 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { expect, it, vi } from 'vitest'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
-import { TURNS } from '../../../src/server/network/turns.ts'
+import { requestLane, TURNS } from '../../../src/server/network/turns.ts'
 import {
   DelayedFetch,
   readFetch,
@@ -208,3 +208,39 @@ it('an answer is full with 20,000 aborted transactions', async () => {
   expect(results.map(({ data }) => data?.slice?.length ?? 0).slice(3)).toEqual([0, 0])
   expect(isComplete).toBe(true)
 })
+
+it.each(['before', 'after'])(
+  'a short fetch %s many aborts waits behind slow readers of long answers',
+  async (when) => {
+    const broker = await served({ topics: { orders: {} } })
+    const { replicas } = broker.services
+    const partition = replicas.partition('orders', 0)
+    if (typeof partition === 'string') expect.fail(partition)
+    const client = await connected(broker)
+    if (when === 'after') abortMany(replicas, partition, 101)
+    const lane = requestLane(1, Infinity)
+    const [enter, goOn] = [vi.spyOn(lane, 'enter'), lane.stop()]
+    const epochs = { currentLeaderEpoch: -1, lastFetchedEpoch: -1 }
+    const partitions = [
+      { partition: 0, fetchOffset: 0, partitionMaxBytes: 1e6, logStartOffset: -1, ...epochs },
+    ]
+    const limits = { maxWaitMs: 60_000, minBytes: 1, maxBytes: 1e6, isolationLevel: 1 }
+    const answer = callJson(client, 'Fetch', 12, {
+      ...{ sessionId: 0, sessionEpoch: -1, forgottenTopicsData: [], rackId: '' },
+      ...limits,
+      replicaId: -1,
+      topics: [{ topic: 'orders', partitions }],
+    })
+    try {
+      if (when === 'before') {
+        await expect.poll(() => replicas.fetches.size).toBe(1)
+        abortMany(replicas, partition, 101)
+      }
+      await expect.poll(() => enter.mock.calls.length).toBe(1)
+    } finally {
+      enter.mockRestore()
+      goOn()
+    }
+    expect(await answer).toHaveProperty('responses.0.partitions.0.abortedTransactions.length', 101)
+  },
+)
