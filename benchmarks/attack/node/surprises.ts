@@ -48,7 +48,7 @@ async function settle(client: AttackClient, request: JoinGroupRequest): Promise<
   await client.call(SYNC_GROUP, 5, {
     ...request,
     memberId,
-    generationId,
+    generationId: generationId ?? -1,
     protocolName: 'range',
     assignments: [],
   })

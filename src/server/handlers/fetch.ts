@@ -53,6 +53,7 @@ const MAX_WAIT_MS = 300_000
 const FETCHED_PARTITION_BYTES = 512
 /** A consumer whose fetch may not wait gets its next answer after this time. */
 const POLL_MS = 500
+const SLOW_READS = TURNS.lane('slow reads')
 
 /**
  * Answers with the available records, or waits up to `max.wait` for `min.bytes`. A response refers to records by their
@@ -155,6 +156,15 @@ function readOrWait(
         parts: parts.map((part) => currentPart(replicas, limits, part)),
       }),
     )
+  // Producers wait for followers, which therefore wait for no crowd of consumers.
+  if (
+    follower === undefined &&
+    mayMove(parts, context) &&
+    parts.some(({ partition }) => 'log' in partition && replicas.slowReads.isSlow(partition.log))
+  ) {
+    connection.lane = SLOW_READS
+    return again(SLOW_READS)
+  }
   return readFetch({ replicas, connection, follower }, parts, limits, (read) => {
     const lane =
       read.hasManyAborted && (read.isComplete || request.maxWaitMs <= 0)
@@ -166,9 +176,14 @@ function readOrWait(
   })
 }
 
-/** For an answer whose slow readers would stop the lane of short fetches. A wide fetch would keep too much while it waits there. */
-function longLane(parts: readonly FetchPart[], { connection }: RequestContext): Lane {
-  return parts.length > FEW_ELEMENTS ? connection.lane : requestLane(APIS.Fetch.key, Infinity)
+/** A wide fetch would keep too much while it waits in another lane. */
+function mayMove(parts: readonly FetchPart[], { connection }: RequestContext): boolean {
+  return parts.length <= FEW_ELEMENTS && connection.lane !== SLOW_READS
+}
+
+/** For an answer whose slow readers would stop the lane of short fetches. */
+function longLane(parts: readonly FetchPart[], context: RequestContext): Lane {
+  return mayMove(parts, context) ? requestLane(APIS.Fetch.key, Infinity) : context.connection.lane
 }
 
 function answerOrWait(

@@ -162,6 +162,7 @@ class FetchReader {
     const isFull = this.#aborted > MOST_ABORTED && this.#bytes > 0
     this.#isSettled ||= isFull
     const leftBytes = isFull ? 0 : maxBytes - this.#bytes
+    const startMs = performance.now()
     const result = this.#replicas.read({
       partition,
       fetchOffset: target.fetchOffset,
@@ -172,6 +173,7 @@ class FetchReader {
       lastFetchedEpoch: target.lastFetchedEpoch,
       rackId,
     })
+    this.#replicas.slowReads.note(partition.log, performance.now() - startMs)
     this.#bytes += recordsBytes(result)
     const { errorCode, data, divergingEpoch, preferredReadReplica } = result
     if (errorCode !== 0 || divergingEpoch !== undefined || preferredReadReplica !== undefined) {

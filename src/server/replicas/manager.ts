@@ -26,6 +26,7 @@ import { Traffic } from '../metrics/traffic.ts'
 import { ProducerLimit } from './producer-limit.ts'
 import { LongWalks } from './long-walks.ts'
 import { Purgatory } from './purgatory.ts'
+import { SlowReads } from './slow-reads.ts'
 
 /** Segments that go in one step. */
 const DELETED_AT_ONCE = 5
@@ -116,6 +117,7 @@ export class ReplicaManager {
   readonly walks = new LongWalks()
   /** Fetches that wait for data, keyed by `topic-partition`. */
   readonly fetches = new Purgatory()
+  readonly slowReads = new SlowReads()
   readonly traffic = new Traffic()
   readonly producers: ProducerLimit
   readonly #logs: BrokerLogs

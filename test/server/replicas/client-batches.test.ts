@@ -11,7 +11,7 @@ const PRODUCE = { request: PRODUCE_REQUEST, response: PRODUCE_RESPONSE }
 
 function batch(compressionType: CompressionType, valueBytes: number, headerCount = 0): Buffer {
   const builder = new BatchBuilder({ compressionType })
-  const headers = Array.from({ length: headerCount }, () => ({ key: '', value: null }))
+  const headers = Array.from({ length: headerCount }, () => ({ key: Buffer.of(), value: null }))
   for (let i = 0; i < 25; i++)
     builder.append(0n, { key: null, value: Buffer.alloc(valueBytes), headers })
   return builder.build() ?? expect.fail('no batch')

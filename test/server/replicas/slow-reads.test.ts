@@ -1,0 +1,46 @@
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { TURNS } from '../../../src/server/network/turns.ts'
+import { SlowReads } from '../../../src/server/replicas/slow-reads.ts'
+import { callJson } from '../../support/protocol/json-requests.ts'
+import { connected, served } from '../../support/server/served.ts'
+
+it.each([
+  ['two long pauses', [500, 500], false],
+  ['slow reads between quick ones', [2, 0, 2, 0, 2], true],
+  [
+    'many slow reads, and then quick ones',
+    [...Array<number>(99).fill(2), ...Array<number>(26).fill(0)],
+    false,
+  ],
+])('a log after %s', (_, times, isSlow) => {
+  const [reads, log] = [new SlowReads(), {}]
+  for (const ms of times) reads.note(log, ms)
+  expect(reads.isSlow(log)).toBe(isSlow)
+})
+
+it('fetches of a slow log wait in a lane of their own, and those of others do not', async () => {
+  const broker = await served({ topics: { orders: { partitions: 2 } } })
+  const { replicas } = broker.services
+  const read = replicas.read.bind(replicas)
+  replicas.read = (request) => {
+    for (const endMs = performance.now() + 2; performance.now() < endMs;);
+    return read(request)
+  }
+  const fetch = async (partition: number): Promise<unknown> => {
+    const wanted = { partition, fetchOffset: 0, partitionMaxBytes: 1, logStartOffset: -1 }
+    const partitions = [{ ...wanted, currentLeaderEpoch: -1, lastFetchedEpoch: -1 }]
+    return callJson(await connected(broker), 'Fetch', 12, {
+      ...{ replicaId: -1, maxWaitMs: 0, minBytes: 1, maxBytes: 1, isolationLevel: 0 },
+      ...{ sessionId: 0, sessionEpoch: -1, forgottenTopicsData: [], rackId: '' },
+      topics: [{ topic: 'orders', partitions }],
+    })
+  }
+  const enter = vi.spyOn(TURNS.lane('slow reads'), 'enter')
+  onTestFinished(() => enter.mockRestore())
+  const counts = []
+  for (const partition of [0, 0, 0, 0, 1]) {
+    expect(await fetch(partition)).toHaveProperty('responses.0.partitions.0.errorCode', 0)
+    counts.push(enter.mock.calls.length)
+  }
+  expect(counts).toEqual([0, 0, 0, 1, 1])
+})
