@@ -156,12 +156,7 @@ function readOrWait(
         parts: parts.map((part) => currentPart(replicas, limits, part)),
       }),
     )
-  // Producers wait for followers, which therefore wait for no crowd of consumers.
-  if (
-    follower === undefined &&
-    mayMove(parts, context) &&
-    parts.some(({ partition }) => 'log' in partition && replicas.slowReads.isSlow(partition.log))
-  ) {
+  if (isSlow(services, fetch)) {
     connection.lane = SLOW_READS
     return again(SLOW_READS)
   }
@@ -174,6 +169,17 @@ function readOrWait(
     connection.lane = lane
     return waits ? again(lane) : answerOrWait(services, fetch, limits, read)
   })
+}
+
+/** Whether it belongs among the slow reads, and is not there yet. No follower does: producers wait for it. */
+function isSlow(
+  { replicas }: BrokerServices,
+  { parts, context, follower }: Pick<ResolvedFetch, 'parts' | 'context' | 'follower'>,
+): boolean {
+  if (follower !== undefined || !mayMove(parts, context)) return false
+  return parts.some(
+    ({ partition }) => 'log' in partition && replicas.slowReads.isSlow(partition.log),
+  )
 }
 
 /** A wide fetch would keep too much while it waits in another lane. */
@@ -239,10 +245,16 @@ function answerOrWait(
       done(found instanceof Promise ? found.then(answerInTurn) : answerInTurn(found)),
     fail: (error) => fail(error),
   })
+  // The first of a crowd that wakes may find that the log is slow.
+  const run = (work: () => void): void =>
+    connection.lane.run(() => {
+      if (!isSlow(services, { parts, context, follower })) return work()
+      SLOW_READS.wait(work)
+    })
   replicas.fetches.tryCompleteElseWatch(operation, Math.min(maxWaitMs, MAX_WAIT_MS), {
     signal: connection.signal,
     hurry: connection.leaving,
-    lane: connection.lane,
+    lane: { run },
     laterLane: TURNS.lane(parts.length > FEW_ELEMENTS ? 'wide fetch retries' : 'fetch retries'),
   })
   return answered
