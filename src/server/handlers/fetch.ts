@@ -30,7 +30,7 @@ import { FileRecords } from '../network/file-records.ts'
 import { failedRead, type ReadResult } from '../replicas/manager.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { inOwnTurn, mapInSlices } from '../network/slices.ts'
-import { type Lane, requestLane, TURNS } from '../network/turns.ts'
+import { type Lane, TURNS } from '../network/turns.ts'
 import { keptName } from '../long-names.ts'
 import { endpointsOf } from '../nodes.ts'
 import { int32Key } from '../../bytes/safe-key.ts'
@@ -111,16 +111,19 @@ function handleFetch(
   const isConsumer = follower === undefined
   const rackId =
     isConsumer && apiVersion >= RACK_VERSION ? keptName(request.rackId ?? '') : undefined
+  const { maxWaitMs, minBytes, maxBytes, isolationLevel } = request
+  const kept = { maxWaitMs, minBytes, maxBytes, isolationLevel }
   return mapInSlices(
     connection,
     session.targets,
     (target) => resolve(services, target, context, { isConsumer, rackId }),
-    (parts) => readOrWait(services, { request, context, session, parts, follower, rackId }),
+    (parts) => readOrWait(services, { request: kept, context, session, parts, follower, rackId }),
   )
 }
 
 interface ResolvedFetch {
-  readonly request: FetchRequest
+  /** Without its arrays, which must not stay while it waits. */
+  readonly request: Pick<FetchRequest, 'maxWaitMs' | 'minBytes' | 'maxBytes' | 'isolationLevel'>
   readonly context: RequestContext
   readonly session: FetchContext
   readonly parts: readonly FetchPart[]
@@ -151,10 +154,12 @@ function readOrWait(
   // Made here, so that it does not keep what was read.
   const again = (lane: Lane): Promise<FetchResponse> =>
     new Promise<void>((goOn) => lane.enter(goOn)).then(() =>
-      readOrWait(services, {
-        ...fetch,
-        parts: parts.map((part) => currentPart(replicas, limits, part)),
-      }),
+      connection.isClosed
+        ? { responses: [] }
+        : readOrWait(services, {
+            ...fetch,
+            parts: parts.map((part) => currentPart(replicas, limits, part)),
+          }),
     )
   if (isSlow(services, fetch)) {
     connection.lane = SLOW_READS
@@ -189,7 +194,7 @@ function mayMove(parts: readonly FetchPart[], { connection }: RequestContext): b
 
 /** For an answer whose slow readers would stop the lane of short fetches. */
 function longLane(parts: readonly FetchPart[], context: RequestContext): Lane {
-  return mayMove(parts, context) ? requestLane(APIS.Fetch.key, Infinity) : context.connection.lane
+  return mayMove(parts, context) ? TURNS.lane('aborted transactions') : context.connection.lane
 }
 
 function answerOrWait(
@@ -219,7 +224,6 @@ function answerOrWait(
   const { results, isComplete } = read
   const answerInTurn = (found: readonly ReadResult[]): FetchResponse | Promise<FetchResponse> =>
     inOwnTurn(connection, parts.length, () => answer(found))
-  // What waits must not keep the request alive.
   const { maxWaitMs } = request
   if (isComplete || maxWaitMs <= 0) return answerInTurn(results)
   // A limit of memory for all fetches together. One of them may have half of what is left.
@@ -246,16 +250,19 @@ function answerOrWait(
     fail: (error) => fail(error),
   })
   // The first of a crowd that wakes may find that the log is slow.
-  const run = (work: () => void): void =>
-    connection.lane.run(() => {
-      if (!isSlow(services, { parts, context, follower })) return work()
-      SLOW_READS.wait(work)
-    })
+  const unlessSlow = (lane: Lane): Pick<Lane, 'run'> => ({
+    run: (work) =>
+      lane.run(() =>
+        isSlow(services, { parts, context, follower }) ? SLOW_READS.wait(work) : work(),
+      ),
+  })
+  const retries = TURNS.lane(parts.length > FEW_ELEMENTS ? 'wide fetch retries' : 'fetch retries')
+  const stays = follower !== undefined || connection.lane === SLOW_READS
   replicas.fetches.tryCompleteElseWatch(operation, Math.min(maxWaitMs, MAX_WAIT_MS), {
     signal: connection.signal,
     hurry: connection.leaving,
-    lane: { run },
-    laterLane: TURNS.lane(parts.length > FEW_ELEMENTS ? 'wide fetch retries' : 'fetch retries'),
+    lane: unlessSlow(connection.lane),
+    laterLane: stays ? connection.lane : unlessSlow(retries),
   })
   return answered
 }
@@ -315,7 +322,7 @@ function followerOf(request: FetchRequest, apiVersion: number): Follower | undef
 }
 
 /** Replicas, and clients that ask as one, read to the log end. */
-function isolationOf(request: FetchRequest, follower: Follower | undefined): Isolation {
+function isolationOf(request: ResolvedFetch['request'], follower: Follower | undefined): Isolation {
   if (follower !== undefined) return 'log_end'
   return request.isolationLevel === 1 ? 'read_committed' : 'read_uncommitted'
 }

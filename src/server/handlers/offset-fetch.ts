@@ -147,6 +147,7 @@ export function offsetFetchHandler({ groups, metadata }: BrokerServices): ApiHan
     const { connection } = context
     const lane = (connection.lane = TURNS.lane('offsets with metadata'))
     if (lane.mayBegin()) return response
+    connection.leavePlace?.()
     return new Promise<void>((goOn) => lane.enter(goOn)).then(() =>
       inSlices(connection, answer(request, context)),
     )

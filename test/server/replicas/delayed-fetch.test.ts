@@ -2,7 +2,7 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { expect, it, vi } from 'vitest'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
-import { requestLane, TURNS } from '../../../src/server/network/turns.ts'
+import { TURNS } from '../../../src/server/network/turns.ts'
 import {
   DelayedFetch,
   readFetch,
@@ -218,7 +218,7 @@ it.each(['before', 'after'])(
     if (typeof partition === 'string') expect.fail(partition)
     const client = await connected(broker)
     if (when === 'after') abortMany(replicas, partition, 101)
-    const lane = requestLane(1, Infinity)
+    const lane = TURNS.lane('aborted transactions')
     const [enter, goOn] = [vi.spyOn(lane, 'enter'), lane.stop()]
     const epochs = { currentLeaderEpoch: -1, lastFetchedEpoch: -1 }
     const partitions = [

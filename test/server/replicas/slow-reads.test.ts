@@ -49,8 +49,12 @@ it('fetches of a slow log wait in a lane of their own, and those of others do no
   await fetch(1)
   const wait = vi.spyOn(TURNS.lane('slow reads'), 'wait')
   onTestFinished(() => wait.mockRestore())
-  replicas.fetches.check('orders-1')
-  await expect.poll(() => wait.mock.calls.length).toBe(1)
+  const reads = vi.spyOn(replicas, 'read')
+  for (const count of [1, 2]) {
+    replicas.fetches.check('orders-1')
+    await expect.poll(() => reads.mock.calls.length).toBe(count)
+    expect(wait).toHaveBeenCalledTimes(count)
+  }
   replicas.fetches.expireAll()
   await waiting
 })
