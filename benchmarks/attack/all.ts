@@ -17,6 +17,7 @@ import { ATTACKS_ON_VERIFICATION } from './member/transactions.ts'
 import { ATTACKS_BY_EVENTS } from './member/events.ts'
 import { ATTACKS_BY_CYCLES } from './node/cycles.ts'
 import { ATTACKS_AT_ENTRANCES } from './node/entrances.ts'
+import { ATTACKS_BY_HEAPS } from './node/heaps.ts'
 import { ATTACKS_ON_LANES } from './node/lanes.ts'
 import { ATTACKS_BY_LEFTOVERS } from './node/leftovers.ts'
 import { ATTACKS_ON_RESTARTS } from './node/restarts.ts'
@@ -79,4 +80,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_ON_LANES,
   ...ATTACKS_ON_RESTARTS,
   ...ATTACKS_BY_SURPRISES,
+  ...ATTACKS_BY_HEAPS,
 ]

@@ -33,7 +33,7 @@ async function timed(who: string, answer: Promise<unknown>): Promise<string> {
 }
 
 /** At 2 MB/s. */
-function readSlowly({ socket }: AttackClient): void {
+export function readSlowly({ socket }: AttackClient): void {
   socket.removeAllListeners('data').on('data', ({ length }: Buffer) => {
     socket.pause()
     setTimeout(() => socket.resume(), length / 2000)
