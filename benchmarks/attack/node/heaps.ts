@@ -41,9 +41,10 @@ const ODD_FIELDS: Record<string, (records: Buffer) => unknown> = {
 
 async function produce(
   client: AttackClient,
+  name: string,
   records: Buffer | undefined,
 ): Promise<number | undefined> {
-  const answer = await client.call(PRODUCE, 9, produceTo([{ name: 't', records: records ?? null }]))
+  const answer = await client.call(PRODUCE, 9, produceTo([{ name, records: records ?? null }]))
   return answer?.responses[0]?.partitionResponses[0]?.errorCode
 }
 
@@ -65,8 +66,13 @@ export const ATTACKS_BY_HEAPS: readonly Attack[] = [
       for (const { socket } of await connectAll(port, 3000))
         socket.write(frameOf(FETCH.request, 12, request))
       for (const { socket } of crowd) socket.write(frame)
-      for (let i = 0; i < 70 && !client.isClosed; i++) await sleep(1000)
-      return `frames of ${frame.length} bytes`
+      await sleep(15_000)
+      const startMs = performance.now()
+      await client.call(FETCH, 12, fetchOf('t', [19], { fetchOffset: 14_999n }))
+      const ms = Math.round(performance.now() - startMs)
+      assert.ok(ms < 1000, `a fetch of another slow log took ${ms} ms`)
+      await sleep(55_000)
+      return `a fetch of another slow log took ${ms} ms`
     },
   },
   {
@@ -105,24 +111,26 @@ export const ATTACKS_BY_HEAPS: readonly Attack[] = [
     },
   },
   ...Object.entries(ODD_FIELDS).map(([what, change]): Attack => ({
-    name: `heaps: compaction behind a tombstone with ${what}`,
+    name: `heaps: compaction beside a topic that has a tombstone with ${what}`,
     run: async (port, root) => {
-      await createTopics(port, ['t'], 1, COMPACTED_AT_ONCE)
+      await createTopics(port, ['t', 'sound'], 1, COMPACTED_AT_ONCE)
       const client = await AttackClient.connect(port)
       const builder = new BatchBuilder()
       builder.append(0n, { key: Buffer.from('gone'), value: null })
       const records = builder.build() ?? KEY
       change(records)
       records.writeUInt32BE(crc32c(records.subarray(ATTRIBUTES_POSITION)), CRC_POSITION)
-      const code = await produce(client, records)
+      const code = await produce(client, 't', records)
       for (let i = 0; i < 30; i++) {
         await sleep(3)
-        await produce(client, batch(1, 'none', KEY))
+        for (const name of ['t', 'sound']) await produce(client, name, batch(1, 'none', KEY))
       }
       await sleep(3000)
-      const { length } = readdirSync(`${root}/t-0`).filter((name) => name.endsWith('.log'))
-      const outcome = `error code ${code}, ${length} segments are left`
-      assert.ok(length < 10, outcome)
+      const left = (topic: string): number =>
+        readdirSync(`${root}/${topic}-0`).filter((name) => name.endsWith('.log')).length
+      // Kafka, too, takes such a batch, and then cannot compact its partition.
+      const outcome = `error code ${code}; that topic keeps ${left('t')} segments, the other ${left('sound')}`
+      assert.ok(left('sound') < 10, outcome)
       return outcome
     },
   })),

@@ -26,11 +26,12 @@ import {
   recordsBytes,
 } from '../replicas/delayed-fetch.ts'
 import type { FetchContext, FetchOutcome, FetchTarget } from '../replicas/fetch-session.ts'
+import { Rotation } from '../replicas/rotation.ts'
 import { FileRecords } from '../network/file-records.ts'
 import { failedRead, type ReadResult } from '../replicas/manager.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { inOwnTurn, mapInSlices } from '../network/slices.ts'
-import { type Lane, TURNS } from '../network/turns.ts'
+import { type Lane, TURNS, type Work } from '../network/turns.ts'
 import { keptName } from '../long-names.ts'
 import { endpointsOf } from '../nodes.ts'
 import { int32Key } from '../../bytes/safe-key.ts'
@@ -54,6 +55,9 @@ const FETCHED_PARTITION_BYTES = 512
 /** A consumer whose fetch may not wait gets its next answer after this time. */
 const POLL_MS = 500
 const SLOW_READS = TURNS.lane('slow reads')
+/** By log: pauses of the process may make a sound one seem slow. */
+const SLOW_ARRIVALS = new Rotation((work) => SLOW_READS.enter(work))
+const SLOW_RETRIES = new Rotation((work) => SLOW_READS.wait(work))
 
 /**
  * Answers with the available records, or waits up to `max.wait` for `min.bytes`. A response refers to records by their
@@ -152,8 +156,8 @@ function readOrWait(
   }
   const { connection } = context
   // Made here, so that it does not keep what was read.
-  const again = (lane: Lane): Promise<FetchResponse> =>
-    new Promise<void>((goOn) => lane.enter(goOn)).then(() =>
+  const again = (enter: (work: Work) => void): Promise<FetchResponse> =>
+    new Promise<void>(enter).then(() =>
       connection.isClosed
         ? { responses: [] }
         : readOrWait(services, {
@@ -161,9 +165,10 @@ function readOrWait(
             parts: parts.map((part) => currentPart(replicas, limits, part)),
           }),
     )
-  if (isSlow(services, fetch)) {
+  const slowLog = mayMove(parts, context) ? slowLogOf(services, fetch) : undefined
+  if (slowLog !== undefined) {
     connection.lane = SLOW_READS
-    return again(SLOW_READS)
+    return again((work) => SLOW_ARRIVALS.push(slowLog, work))
   }
   return readFetch({ replicas, connection, follower }, parts, limits, (read) => {
     const lane =
@@ -172,19 +177,21 @@ function readOrWait(
         : connection.lane
     const waits = lane !== connection.lane && !lane.mayBegin()
     connection.lane = lane
-    return waits ? again(lane) : answerOrWait(services, fetch, limits, read)
+    return waits ? again((work) => lane.enter(work)) : answerOrWait(services, fetch, limits, read)
   })
 }
 
-/** Whether it belongs among the slow reads, and is not there yet. No follower does: producers wait for it. */
-function isSlow(
+/** The log for which it belongs among the slow reads. No follower does, since producers wait for it; a single node has none. */
+function slowLogOf(
   { replicas }: BrokerServices,
-  { parts, context, follower }: Pick<ResolvedFetch, 'parts' | 'context' | 'follower'>,
-): boolean {
-  if (follower !== undefined || !mayMove(parts, context)) return false
-  return parts.some(
-    ({ partition }) => 'log' in partition && replicas.slowReads.isSlow(partition.log),
-  )
+  { parts, follower }: Pick<ResolvedFetch, 'parts' | 'follower'>,
+): object | undefined {
+  if (parts.length > FEW_ELEMENTS) return undefined
+  if (follower !== undefined && replicas.followers !== undefined) return undefined
+  for (const { partition } of parts) {
+    if ('log' in partition && replicas.slowReads.isSlow(partition.log)) return partition.log
+  }
+  return undefined
 }
 
 /** A wide fetch would keep too much while it waits in another lane. */
@@ -252,17 +259,18 @@ function answerOrWait(
   // The first of a crowd that wakes may find that the log is slow.
   const unlessSlow = (lane: Lane): Pick<Lane, 'run'> => ({
     run: (work) =>
-      lane.run(() =>
-        isSlow(services, { parts, context, follower }) ? SLOW_READS.wait(work) : work(),
-      ),
+      lane.run(() => {
+        const slowLog = slowLogOf(services, { parts, follower })
+        if (slowLog === undefined) work()
+        else SLOW_RETRIES.push(slowLog, work)
+      }),
   })
   const retries = TURNS.lane(parts.length > FEW_ELEMENTS ? 'wide fetch retries' : 'fetch retries')
-  const stays = follower !== undefined || connection.lane === SLOW_READS
   replicas.fetches.tryCompleteElseWatch(operation, Math.min(maxWaitMs, MAX_WAIT_MS), {
     signal: connection.signal,
     hurry: connection.leaving,
-    lane: unlessSlow(connection.lane),
-    laterLane: stays ? connection.lane : unlessSlow(retries),
+    lane: unlessSlow(connection.lane === SLOW_READS ? retries : connection.lane),
+    laterLane: follower === undefined ? unlessSlow(retries) : connection.lane,
   })
   return answered
 }

@@ -7,7 +7,7 @@ export const TURN_MS = 2
 const MAX_BEGUN = 4
 
 /** It must not throw. */
-type Work = () => void
+export type Work = () => void
 
 /** What {@link Turns} needs of the event loop. */
 export interface EventLoop {
@@ -205,7 +205,7 @@ export class Lane {
 }
 
 /** `Array.shift` moves all elements of a long array. */
-class Queue {
+export class Queue {
   #back: Work[] = []
   /** The next one last. */
   #front: Work[] = []

@@ -26,11 +26,11 @@ it('fetches of a slow log wait in a lane of their own, and those of others do no
     for (const endMs = performance.now() + 2; performance.now() < endMs;);
     return read(request)
   }
-  const fetch = async (partition: number, maxWaitMs = 0): Promise<unknown> => {
+  const fetch = async (partition: number, maxWaitMs = 0, replicaId = -1): Promise<unknown> => {
     const wanted = { partition, fetchOffset: 0, partitionMaxBytes: 1, logStartOffset: -1 }
     const partitions = [{ ...wanted, currentLeaderEpoch: -1, lastFetchedEpoch: -1 }]
     return callJson(await connected(broker), 'Fetch', 12, {
-      ...{ replicaId: -1, maxWaitMs, minBytes: 1, maxBytes: 1, isolationLevel: 0 },
+      ...{ replicaId, maxWaitMs, minBytes: 1, maxBytes: 1, isolationLevel: 0 },
       ...{ sessionId: 0, sessionEpoch: -1, forgottenTopicsData: [], rackId: '' },
       topics: [{ topic: 'orders', partitions }],
     })
@@ -43,6 +43,9 @@ it('fetches of a slow log wait in a lane of their own, and those of others do no
     counts.push(enter.mock.calls.length)
   }
   expect(counts).toEqual([0, 0, 0, 1, 1])
+  // A single node has no followers, whatever a client says.
+  expect(await fetch(0, 0, 7)).toHaveProperty('responses.0.partitions.0.errorCode', 6)
+  expect(enter).toHaveBeenCalledTimes(2)
 
   const waiting = fetch(1, 60_000)
   await expect.poll(() => replicas.fetches.size).toBe(1)
