@@ -115,6 +115,8 @@ export const ATTACKS_BY_HEAPS: readonly Attack[] = [
     run: async (port, root) => {
       await createTopics(port, ['t', 'sound'], 1, COMPACTED_AT_ONCE)
       const client = await AttackClient.connect(port)
+      // Kafka begins to lead a moment later.
+      await sleep(1000)
       const builder = new BatchBuilder()
       builder.append(0n, { key: Buffer.from('gone'), value: null })
       const records = builder.build() ?? KEY
