@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ZERO_UUID } from '../bytes/uuid.ts'
-import { METADATA_TOPIC_ID } from '../cluster/metadata/log.ts'
+import { METADATA_TOPIC, METADATA_TOPIC_ID } from '../cluster/metadata/log.ts'
 import { type LogEnd, ObservedLog } from '../cluster/metadata/observed-log.ts'
 import { ERROR_CODES, errorName, type ErrorName } from '../error-codes.ts'
 import { BrokerRefusedError, BrokerUnreachableError, type KafkatsError } from '../errors.ts'
@@ -36,7 +36,6 @@ const FETCH_SNAPSHOT = {
   lastVersion: 1,
 } as const
 
-const METADATA_TOPIC = '__cluster_metadata'
 const CONTROLLERS = 2
 /** Not a replica: the leader does not list it among the observers. */
 const NO_REPLICA = -1

@@ -1,6 +1,6 @@
 import { join, resolve } from 'node:path'
 import { randomUuid } from '../bytes/uuid.ts'
-import { METADATA_FOLDER } from '../cluster/metadata/log.ts'
+import { METADATA_TOPIC, METADATA_FOLDER } from '../cluster/metadata/log.ts'
 import { QUORUM_STATE_NAME, readQuorumState } from '../cluster/metadata/quorum-state.ts'
 import { ERROR_CODES } from '../error-codes.ts'
 import { InvalidArgumentError } from '../errors.ts'
@@ -95,7 +95,7 @@ function stoppedEpochIn(root: string): bigint {
   return BigInt(epoch ?? -1)
 }
 
-const METADATA_PARTITION = { topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] }
+const METADATA_PARTITION = { topicName: METADATA_TOPIC, partitions: [{ partitionIndex: 0 }] }
 
 /**
  * Brokers and controllers share one range of ids. Kafka's controllers do not check that.

@@ -1,8 +1,7 @@
 import { basename, dirname } from 'node:path'
+import { METADATA_TOPIC } from '../../cluster/metadata/log.ts'
 import { dataRootOf, diskFileSystem, parsePartitionFolder } from '../../storage/index.ts'
 import { metadataOf } from '../locate/cluster-metadata.ts'
-
-const METADATA_TOPIC = '__cluster_metadata'
 
 /**
  * A note on partition folders of one data root that its metadata log does not know, because a broker does not serve them;

@@ -1,4 +1,5 @@
 import { basename, dirname, resolve } from 'node:path'
+import { METADATA_TOPIC } from '../../cluster/metadata/log.ts'
 import { CorruptBatchError, CorruptIndexError, KafkatsError, StorageIoError } from '../../errors.ts'
 import { type FileSystem, parseFileName, parsePartitionFolder } from '../../storage/index.ts'
 import { dumpEntries, indexUse } from './entries.ts'
@@ -15,8 +16,6 @@ export function topicOf(target: DumpTarget): string {
   const folder = basename(dirname(resolve(target.path)))
   return parsePartitionFolder(folder)?.topic ?? folder
 }
-
-const METADATA_TOPIC = '__cluster_metadata'
 
 export interface FileDumpOptions extends DumpFormatOptions {
   /** As Kafka's tool does: batches with a wrong checksum are shown, and those zero slots of an index that it shows. */

@@ -1,4 +1,5 @@
 import { basename, dirname, join, resolve } from 'node:path'
+import { METADATA_TOPIC } from '../../cluster/metadata/log.ts'
 import { randomUuid } from '../../bytes/uuid.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import type { MetadataImage } from '../../cluster/metadata/image.ts'
@@ -29,9 +30,6 @@ export const CHECKPOINTS = [
   REPLICATION_OFFSET_CHECKPOINT_NAME,
   CLEANER_OFFSET_CHECKPOINT_NAME,
 ] as const
-
-/** Belongs to the node it was written by. */
-const METADATA_TOPIC = '__cluster_metadata'
 
 /** A partition folder that is to be brought into another data root. */
 export interface Source extends TopicPartition {
