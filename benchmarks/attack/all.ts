@@ -20,6 +20,7 @@ import { ATTACKS_AT_ENTRANCES } from './node/entrances.ts'
 import { ATTACKS_BY_HEAPS } from './node/heaps.ts'
 import { ATTACKS_ON_LANES } from './node/lanes.ts'
 import { ATTACKS_BY_LEFTOVERS } from './node/leftovers.ts'
+import { ATTACKS_BY_LOOPHOLES } from './node/loopholes.ts'
 import { ATTACKS_ON_RESTARTS } from './node/restarts.ts'
 import { ATTACKS_BY_ROLLS } from './node/rolls.ts'
 import { ATTACKS_BY_STALLS } from './node/stalls.ts'
@@ -81,4 +82,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_ON_RESTARTS,
   ...ATTACKS_BY_SURPRISES,
   ...ATTACKS_BY_HEAPS,
+  ...ATTACKS_BY_LOOPHOLES,
 ]
