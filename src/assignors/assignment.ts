@@ -78,3 +78,9 @@ export function lookupIn(assignment: Assignment): (topic: string, partition: num
     return set.has(partition)
   }
 }
+
+export function partitionCountOf(assignment = NOTHING_ASSIGNED): number {
+  let count = 0
+  for (const { length } of assignment.values()) count += length
+  return count
+}

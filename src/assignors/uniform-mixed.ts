@@ -43,7 +43,8 @@ export function* assignMixed({ members, partitionCounts }: SubscribedGroup): Ass
 
   yield
   const targets = members.map(() => new Map<string, number[]>())
-  for (const { id, owners } of topics) {
+  for (const { id, index, owners } of topics) {
+    if (index % TOPICS_A_STEP === 0) yield
     owners.forEach((owner, partition) => {
       const target = targets[owner]
       if (target !== undefined) assign(target, id, partition)
@@ -137,8 +138,12 @@ function* subscribedTopics(
     for (const [id, partitions] of assigned) {
       const topic = byId.get(id)
       if (topic?.subscribers.at(-1) !== member) continue
-      loads[member] = (loads[member] ?? 0) + partitions.length
-      for (const partition of partitions) topic.owners[partition] = member
+      for (const partition of partitions) {
+        // The leader of a classic group may have assigned any.
+        if (partition >= topic.partitionCount) continue
+        loads[member] = (loads[member] ?? 0) + 1
+        topic.owners[partition] = member
+      }
     }
   }
   return topics

@@ -17,3 +17,13 @@ export function int32Key(value: number): number {
 export function int64Key(value: bigint): string {
   return `#${value}`
 }
+
+/** An int32 that a client cannot choose by its text. @param before the hash of the texts before it */
+export function secretHash(text: string, before = 0): number {
+  let hash = int32Key(before + text.length)
+  for (let i = 0; i < text.length; i++) {
+    hash = Math.imul(hash ^ (hash >>> 15), 0x85ebca6b)
+    hash = int32Key(hash ^ (hash >>> 13) ^ text.charCodeAt(i))
+  }
+  return Math.imul(hash ^ (hash >>> 16), 0xc2b2ae35)
+}

@@ -1,5 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { CONSUMER_PROTOCOL_SUBSCRIPTION } from '../../../src/protocol/messages/consumer-protocol-subscription.ts'
+import { assignUniformly } from '../../../src/assignors/uniform.ts'
 import { randomUuid } from '../../../src/bytes/uuid.ts'
 import { ProtocolWriter } from '../../../src/protocol/writer.ts'
 import { ClassicGroup } from '../../../src/server/groups/classic-group.ts'
@@ -396,3 +397,88 @@ it.each(['deleted', 'written again'])(
     expect(groups.join('other')?.error).toBe('NONE')
   },
 )
+
+const naming = (subscribedTopicNames: string[]) => ({ ...JOINING, subscribedTopicNames })
+
+it('members that shared their topics get no lists of their own without room', () => {
+  const groups = harness({ maxProtocolBytes: 20_000 })
+  for (const memberId of names(20)) groups.heartbeat('g', memberId, 0, naming(names(100)))
+  const dropEach = (): void => {
+    for (const [i, memberId] of names(20).entries())
+      groups.heartbeat('g', memberId, 0, naming(names(100).toSpliced(i, 1)))
+  }
+  expect(dropEach).toThrow('too many')
+  expect(groups.coordinator.protocolBytes('g')).toBeLessThan(24_000)
+})
+
+it('equal lists count once in any order, wide characters twice, and nothing after all have left', () => {
+  const groups = harness()
+  const counted = ['a', 'ā', 'a', 'ā'].map((letter, i) => {
+    groups.heartbeat('g', `m${i}`, 0, naming([letter.repeat(912)]))
+    return groups.coordinator.protocolBytes('g')
+  })
+  expect(counted).toEqual([1000, 2912, 2912, 2912])
+  for (const i of counted.keys()) groups.heartbeat('g', `m${i}`, -1)
+  expect(groups.coordinator.protocolBytes('g')).toBe(0)
+})
+
+it('targets count although their members do not take them up', () => {
+  const groups = harness({ maxProtocolBytes: 10_000 })
+  const topicId = randomUuid()
+  groups.createTopic('t', topicId, 1)
+  for (const groupId of ['a', 'b']) groups.heartbeat(groupId, 'silent', 0, JOINING)
+  groups.addPartitions(topicId, 1000)
+  groups.heartbeat('a', 'm', 0, naming([]))
+  expect(() => groups.heartbeat('b', 'm', 0, naming([]))).toThrow('too many partitions')
+})
+
+/** Makes a classic group whose one member has these partitions of each topic. */
+function loneMember(
+  groups: GroupHarness,
+  groupId: string,
+  topics: string[],
+  partitions: number[],
+): void {
+  const subscription = new ProtocolWriter().int16(0).int32(topics.length)
+  const assignment = new ProtocolWriter().int16(0).int32(topics.length)
+  for (const topic of topics) {
+    subscription.string(topic)
+    assignment.string(topic).int32(partitions.length)
+    for (const partition of partitions) assignment.int32(partition)
+  }
+  const says = { groupInstanceId: 'i', protocolType: 'consumer' }
+  const protocols = [{ name: 'range', metadata: subscription.int32(-1).view() }]
+  const { memberId = '', generation = 0 } = groups.join(groupId, { ...says, protocols }) ?? {}
+  const assignments = new Map([[memberId, assignment.int32(-1).view()]])
+  const synced = vi.fn()
+  groups.coordinator.sync(
+    groupId,
+    { ...says, memberId, generation, protocolName: null, assignments },
+    synced,
+  )
+  expect(synced).toHaveBeenCalledWith(expect.objectContaining({ error: 'NONE' }))
+}
+
+it('no group is upgraded without room', () => {
+  const groups = harness({ maxProtocolBytes: 8000 })
+  for (const groupId of ['a', 'b']) loneMember(groups, groupId, names(100), [])
+  groups.heartbeat('a', 'm', 0, naming([]))
+  expect(() => groups.heartbeat('b', 'm', 0, naming([]))).toThrow('too many')
+})
+
+it('no group is upgraded whose member has more than 25,000 topics and partitions', () => {
+  const groups = harness()
+  loneMember(groups, 'g', names(5), [...Array(5000).keys()])
+  expect(() => groups.heartbeat('g', 'm', 0, naming([]))).toThrow('Cannot upgrade')
+})
+
+it('a partition that does not exist is in no target of members with different topics', () => {
+  const member = {
+    memberId: 'm',
+    instanceId: null,
+    topics: ['t'],
+    assigned: new Map([['t', [9999]]]),
+  }
+  const group = { members: [member], isHomogeneous: false, partitionCounts: new Map([['t', 1]]) }
+  expect(assignUniformly(group).get('m')).toEqual(new Map([['t', [0]]]))
+})

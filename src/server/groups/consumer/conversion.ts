@@ -1,4 +1,8 @@
-import { NOTHING_ASSIGNED, type Assignment } from '../../../assignors/assignment.ts'
+import {
+  NOTHING_ASSIGNED,
+  partitionCountOf,
+  type Assignment,
+} from '../../../assignors/assignment.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
 import { messageOf } from '../../../system-errors.ts'
 import type { Clock } from '../../clock.ts'
@@ -24,6 +28,8 @@ import { membershipWith, metadataHashInSteps } from './subscriptions.ts'
 /** An upgrade or downgrade is one batch, which is taken over in one step. With the default `max.message.bytes` that holds less. */
 const MAX_CONVERTED_BYTES = 2 * 1024 * 1024
 const MAX_UPGRADED_MEMBERS = 2000
+/** The topics and partitions of all assignments. */
+const MAX_UPGRADED_ASSIGNED = 50_000
 /** A downgrade is also planned in that step. */
 const MAX_DOWNGRADED_MEMBERS = 500
 /** A partition of a target takes as long as so many bytes of protocols. */
@@ -53,9 +59,7 @@ export function isTooLargeToDowngrade(
   let bytes = 0
   for (const { memberId, classic } of members) {
     bytes += sizeOfProtocols(classic?.supportedProtocols ?? [])
-    for (const { length } of group.target(memberId)?.values() ?? []) {
-      bytes += BYTES_A_PARTITION * length
-    }
+    bytes += BYTES_A_PARTITION * partitionCountOf(group.target(memberId))
     if (bytes > MAX_CONVERTED_BYTES) return true
   }
   return false
@@ -66,13 +70,18 @@ export function isTooLargeToDowngrade(
  *
  * Kafka: GroupMetadataManager.java, convertToConsumerGroup; modern/consumer/ConsumerGroup.java, fromClassicGroup
  * @returns the records of the new group
- * @throws GroupRefusal if the members' assignments hold more than partitions
+ * @throws GroupRefusal if the members' assignments hold more than partitions, or too many
  */
 export function* upgraded(classic: ClassicGroup, image: MetadataImage): Steps<GroupRecord[]> {
   const { groupId, generation } = classic
   const group = new ConsumerGroup(groupId)
+  let assignedCount = 0
   for (const member of classic.members.values()) {
     const converted = consumerMember(classic, member, image)
+    assignedCount += converted.assigned.size + partitionCountOf(converted.assigned)
+    if (assignedCount > MAX_UPGRADED_ASSIGNED)
+      throw upgradeRefusal(groupId, 'its members have too many partitions')
+    yield
     group.replay(memberRecord(groupId, converted))
     group.replay(progressRecord(groupId, converted))
     yield
@@ -88,16 +97,18 @@ export function* upgraded(classic: ClassicGroup, image: MetadataImage): Steps<Gr
   ]
 }
 
+export function upgradeRefusal(groupId: string, reason: string): GroupRefusal {
+  return new GroupRefusal(
+    'GROUP_ID_NOT_FOUND',
+    `Cannot upgrade classic group ${groupId} to consumer group because ${reason}.`,
+  )
+}
+
 function consumerMember(
   { groupId, generation, protocolName }: ClassicGroup,
   member: GroupMember,
   image: MetadataImage,
 ): ConsumerMember {
-  const refuse = (reason: string): GroupRefusal =>
-    new GroupRefusal(
-      'GROUP_ID_NOT_FOUND',
-      `Cannot upgrade classic group ${groupId} to consumer group because ${reason}`,
-    )
   // Members of a first join phase have not chosen a protocol yet.
   const chosen = protocolName ?? member.protocols[0]?.name ?? null
   const { subscription, assigned } = ((): {
@@ -110,12 +121,13 @@ function consumerMember(
         assigned: readAssignment(member.assignment, image),
       }
     } catch {
-      throw refuse('the embedded consumer protocol is malformed.')
+      throw upgradeRefusal(groupId, 'the embedded consumer protocol is malformed')
     }
   })()
   if (assigned.hasUserData) {
-    throw refuse(
-      'an unsupported custom assignor is in use. Please refer to the documentation or switch to a default assignor before re-attempting the upgrade.',
+    throw upgradeRefusal(
+      groupId,
+      'an unsupported custom assignor is in use. Please refer to the documentation or switch to a default assignor before re-attempting the upgrade',
     )
   }
   return {

@@ -21,6 +21,8 @@ import { assignmentIn } from './records.ts'
 const [, NEWEST] = CONSUMER_PROTOCOL_SUBSCRIPTION.versions
 /** Of a member: the topics that it names, and the topics and partitions that it owns. */
 const MAX_ELEMENTS = 100_000
+/** The topics and partitions of an assignment, which is read and ordered in one step. */
+const MAX_ASSIGNED = 25_000
 
 interface TopicPartitions {
   readonly topicId: string
@@ -52,13 +54,13 @@ export function withTopicIds(
   })
 }
 
-/** @throws if the bytes are not an assignment */
+/** @throws if the bytes are not an assignment, or say too much */
 export function readAssignment(
   bytes: Buffer,
   image: MetadataImage,
 ): { readonly assignment: Assignment; readonly hasUserData: boolean } {
   if (bytes.length === 0) return { assignment: NOTHING_ASSIGNED, hasUserData: false }
-  const reader = new ProtocolReader(bytes)
+  const reader = new ProtocolReader(bytes, { maxElements: MAX_ASSIGNED })
   const { assignedPartitions, userData } = CONSUMER_PROTOCOL_ASSIGNMENT.read(
     reader,
     Math.min(reader.int16(), NEWEST),

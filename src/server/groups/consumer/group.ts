@@ -1,4 +1,8 @@
-import { NOTHING_ASSIGNED, type Assignment } from '../../../assignors/assignment.ts'
+import {
+  NOTHING_ASSIGNED,
+  partitionCountOf,
+  type Assignment,
+} from '../../../assignors/assignment.ts'
 import { hashSetOrder, javaStringHash, TimelineMap } from '../../../bytes/java-order.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
 import { sizeOfProtocols } from '../member.ts'
@@ -13,6 +17,7 @@ import {
   type ConsumerMember,
 } from './member.ts'
 import { assignmentIn, type ResolvedPattern } from './records.ts'
+import { SharedLists } from './shared-lists.ts'
 import { SubscriberCounts } from './subscriber-counts.ts'
 import type { MemberTimers } from './timers.ts'
 
@@ -26,6 +31,11 @@ export type ConsumerGroupState = 'Empty' | 'Assigning' | 'Reconciling' | 'Stable
 const TOPIC_BYTES = 400
 /** Of a partition there. It is twice what stays in the heap, as the process grows by that much. */
 const PARTITION_BYTES = 128
+/** Of a topic and of a partition in a target that its member has not taken up. */
+const TARGET_TOPIC_BYTES = 112
+const TARGET_PARTITION_BYTES = 16
+/** Of a name among the {@link SubscriberCounts}. */
+const COUNT_BYTES = 64
 
 /**
  * A group of the consumer protocol (KIP-848). It changes only by its records, those that are read at the start as those that
@@ -49,9 +59,8 @@ export class ConsumerGroup {
   #topicNames = new SubscriberCounts()
   /** By topic, then partition: who has it or is giving it back. */
   readonly #holders = new Map<string, Map<number, string>>()
-  /** Of the last member that was read, while any has them: only then they are counted. */
-  #lastNames: readonly string[] = []
-  #lastNamesHolders = 0
+  readonly #lists = new SharedLists()
+  #targetBytes = 0
   /** How many members subscribe to each regular expression. */
   readonly #patternCounts = new Map<string, number>()
   /** Undefined if it has to be counted again. */
@@ -119,13 +128,32 @@ export class ConsumerGroup {
     const members = this.#members.values()
     const lists = new Set(members.map(({ topicNames }) => topicNames))
     for (const { topics } of this.#patterns.values()) lists.add(topics)
-    let bytes = 0
+    let bytes = this.#topicNames.size * COUNT_BYTES
     for (const names of lists) bytes += sizeOfNames(names)
     for (const { classic, topicPattern } of members) {
       bytes += sizeOfProtocols(classic?.supportedProtocols ?? []) + (topicPattern?.length ?? 0)
     }
-    for (const { size } of this.#holders.values()) bytes += TOPIC_BYTES + size * PARTITION_BYTES
-    return bytes
+    let held = 0
+    for (const { size } of this.#holders.values()) held += TOPIC_BYTES + size * PARTITION_BYTES
+    return bytes + Math.max(held, this.#targetBytes)
+  }
+
+  /** Whether a change of a member, with these records, adds partitions, targets, or a list of topics that others had shared. */
+  growsWith(
+    before: ConsumerMember,
+    next: ConsumerMember,
+    records: readonly GroupRecord[],
+  ): boolean {
+    if (records.length === 0) return false
+    if (partitionCountOf(next.assigned) > partitionCountOf(before.assigned)) return true
+    if (this.#lists.growsWith(before.topicNames, next.topicNames)) return true
+    let added = 0
+    for (const { type, key, value } of records) {
+      if (type !== 'ConsumerGroupTargetAssignmentMember') continue
+      for (const { partitions } of value?.topicPartitions ?? []) added += partitions.length
+      added -= partitionCountOf(this.#targets.get(key.memberId))
+    }
+    return added > 0
   }
 
   /** Regular expressions with the topics that they match. */
@@ -199,8 +227,10 @@ export class ConsumerGroup {
         this.#assignmentEpoch = record.value?.assignmentEpoch ?? -1
         break
       case 'ConsumerGroupTargetAssignmentMember':
-        if (record.value === null) this.#targets.delete(record.key.memberId)
-        else this.#targets.set(record.key.memberId, assignmentIn(record.value.topicPartitions))
+        this.#setTarget(
+          record.key.memberId,
+          record.value && assignmentIn(record.value.topicPartitions),
+        )
         break
       case 'ConsumerGroupCurrentMemberAssignment':
         this.#replayProgress(record.key.memberId, record.value)
@@ -222,6 +252,7 @@ export class ConsumerGroup {
       return
     }
     const { instanceId, rackId, clientId, clientHost, rebalanceTimeoutMs, serverAssignor } = value
+    const names = topicNamesOf(value.subscribedTopicNames)
     this.#put({
       ...(this.#members.get(memberId) ?? newMember(memberId)),
       instanceId,
@@ -230,7 +261,7 @@ export class ConsumerGroup {
       clientHost,
       rebalanceTimeoutMs,
       serverAssignor,
-      topicNames: this.#shared(topicNamesOf(value.subscribedTopicNames)),
+      topicNames: this.#lists.find(names) ?? names,
       topicPattern: value.subscribedTopicRegex,
       classic: value.classicMemberMetadata,
     })
@@ -270,19 +301,18 @@ export class ConsumerGroup {
     })
   }
 
-  /** Members of a group mostly subscribe to the same topics: they have one list then. */
-  #shared(names: readonly string[]): readonly string[] {
-    const isSame =
-      names.length === this.#lastNames.length &&
-      names.every((name, i) => name === this.#lastNames[i])
-    if (!isSame) [this.#lastNames, this.#lastNamesHolders] = [names, 0]
-    return this.#lastNames
+  #setTarget(memberId: string, target: Assignment | null): void {
+    this.#protocolBytes = undefined
+    this.#targetBytes +=
+      sizeOfTarget(target ?? undefined) - sizeOfTarget(this.#targets.get(memberId))
+    if (target === null) this.#targets.delete(memberId)
+    else this.#targets.set(memberId, target)
   }
 
   #countNames(before: readonly string[], after: readonly string[]): void {
     if (before === after) return
-    if (after === this.#lastNames) this.#lastNamesHolders++
-    if (before === this.#lastNames && --this.#lastNamesHolders === 0) this.#lastNames = []
+    this.#lists.count(before, -1)
+    this.#lists.count(after, 1)
     this.#topicNames.add(after, 1)
     this.#topicNames.add(before, -1)
   }
@@ -345,6 +375,10 @@ export class ConsumerGroup {
       }
     }
   }
+}
+
+function sizeOfTarget(target = NOTHING_ASSIGNED): number {
+  return target.size * TARGET_TOPIC_BYTES + partitionCountOf(target) * TARGET_PARTITION_BYTES
 }
 
 /** The member has followed the targets of this epoch. */

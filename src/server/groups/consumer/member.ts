@@ -72,13 +72,18 @@ export function topicNamesOf(names: readonly string[]): readonly string[] {
 
 /** A string's header and the place of its address, roughly. */
 const NAME_BYTES = 24
+/** With one such character V8 takes two bytes for each. */
+const WIDE = /[\u0100-\uffff]/
 const sizes = new WeakMap<readonly string[], number>()
 
 /** The memory that a list of names takes. */
 export function sizeOfNames(names: readonly string[]): number {
   const known = sizes.get(names)
   if (known !== undefined) return known
-  const size = names.reduce((sum, { length }) => sum + NAME_BYTES + length, 0)
+  const size = names.reduce(
+    (sum, name) => sum + NAME_BYTES + name.length * (WIDE.test(name) ? 2 : 1),
+    0,
+  )
   sizes.set(names, size)
   return size
 }

@@ -13,7 +13,13 @@ import { undisturbed } from '../../steps.ts'
 import { TOO_LARGE, type GroupBatch } from '../log.ts'
 import { admit, staticMemberOf, unknownMember } from './admission.ts'
 import { advance } from './advance.ts'
-import { isTooLargeToDowngrade, isTooLargeToUpgrade, downgraded, upgraded } from './conversion.ts'
+import {
+  isTooLargeToDowngrade,
+  isTooLargeToUpgrade,
+  downgraded,
+  upgraded,
+  upgradeRefusal,
+} from './conversion.ts'
 import { ConsumerGroup } from './group.ts'
 import { HeartbeatQueue } from './heartbeat-queue.ts'
 import {
@@ -181,7 +187,8 @@ export class ConsumerMembership {
     const batch = yield* table.encode(groupId, records)
     // Other groups may have taken the room meanwhile.
     this.#checkRoom(group, request)
-    this.#checkGrowth(group, member, next)
+    if (classic !== undefined || group.growsWith(member, next, records))
+      this.#checkGrowth(group, member)
     const isStale = patterns.isStale(group, member, updated)
     const written = this.write(group, records, { batch, image })
     if (classic !== undefined) this.#converted(classic, written)
@@ -223,11 +230,7 @@ export class ConsumerMembership {
     if (known === undefined) return { group: new ConsumerGroup(groupId) }
     records.push(...table.otherTombstonesOf(groupId), groupTombstone(groupId))
     if (known.state === 'Empty') return { group: new ConsumerGroup(groupId) }
-    const refuse = (reason: string): GroupRefusal =>
-      new GroupRefusal(
-        'GROUP_ID_NOT_FOUND',
-        `Cannot upgrade classic group ${groupId} to consumer group because ${reason}.`,
-      )
+    const refuse = (reason: string): GroupRefusal => upgradeRefusal(groupId, reason)
     if (!settings.allows('upgrade')) throw refuse('online upgrade is disabled')
     if (!known.usesConsumerProtocol) {
       throw refuse('the group does not use the consumer embedded protocol')
@@ -266,15 +269,14 @@ export class ConsumerMembership {
     this.checkSize(group, memberId)
   }
 
-  /** Topics grow, too. @throws GroupRefusal if there is no room for more partitions: the member keeps what it has, and asks again */
-  #checkGrowth(group: ConsumerGroup, before: ConsumerMember, next: ConsumerMember): void {
+  /** A group also grows without a new name. @throws GroupRefusal if there is no room: the member keeps what it has, and asks again */
+  #checkGrowth(group: ConsumerGroup, before: ConsumerMember): void {
     const { table, maxProtocolBytes } = this.options
-    if (next.assigned === before.assigned) return
-    const isMore = sizeOfAssignment(next.assigned) > sizeOfAssignment(before.assigned)
-    if (!isMore || table.protocolBytes <= maxProtocolBytes) return
+    if (table.protocolBytes <= maxProtocolBytes) return
     const limit = 'the members of all groups have too many partitions, and get no more'
     table.tellLimit(limit, 'stop some consumers')
-    if (group.members.has(before.memberId)) this.restartSession(group, before)
+    const isMember = table.find(group.groupId) === group && group.members.has(before.memberId)
+    if (isMember) this.restartSession(group, before)
     throw new GroupRefusal('COORDINATOR_LOAD_IN_PROGRESS', 'Groups have too many partitions.')
   }
 
@@ -499,12 +501,6 @@ export class ConsumerMembership {
       this.#limitRevocation(group, { ...member }, member)
     }
   }
-}
-
-function sizeOfAssignment(assignment: Assignment): number {
-  let count = 0
-  for (const { length } of assignment.values()) count += length
-  return count
 }
 
 /** A member with what its heartbeat says; what that leaves out stays. */

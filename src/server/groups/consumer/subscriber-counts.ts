@@ -1,6 +1,5 @@
-import { javaStringHash } from '../../../bytes/java-order.ts'
+import { secretHash } from '../../../bytes/safe-key.ts'
 
-/** A power of two. */
 const PARTS = 64
 
 /**
@@ -24,12 +23,13 @@ export class SubscriberCounts {
   /** @param by 1 for who comes, −1 for who leaves */
   add(names: readonly string[], by: 1 | -1): void {
     for (const name of names) {
-      const part = (this.#parts[partOf(name)] ??= new Map<string, number>())
+      const place = partOf(name)
+      const part = (this.#parts[place] ??= new Map<string, number>())
       const before = part.get(name) ?? 0
       const count = before + by
       if (count > 0) part.set(name, count)
       else part.delete(name)
-      if (part.size === 0) this.#parts[partOf(name)] = undefined
+      if (part.size === 0) this.#parts[place] = undefined
       this.#size += Number(count > 0) - Number(before > 0)
     }
   }
@@ -39,6 +39,7 @@ export class SubscriberCounts {
   }
 }
 
+/** The last part gets twice as many as the first. Equal parts would all grow at the same moment. */
 function partOf(name: string): number {
-  return javaStringHash(name) & (PARTS - 1)
+  return Math.floor(PARTS * Math.log2(1 + (secretHash(name) >>> 0) / 2 ** 32))
 }
