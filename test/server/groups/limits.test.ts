@@ -482,3 +482,24 @@ it('a partition that does not exist is in no target of members with different to
   const group = { members: [member], isHomogeneous: false, partitionCounts: new Map([['t', 1]]) }
   expect(assignUniformly(group).get('m')).toEqual(new Map([['t', [0]]]))
 })
+
+it('partitions of an earlier topic take the place of none after an upgrade', () => {
+  const groups = harness()
+  const topicId = randomUuid()
+  groups.createTopic('t', topicId, 2)
+  loneMember(groups, 'g', ['t'], [2, 3])
+  groups.heartbeat('g', 'm', 0, JOINING)
+  const described = groups.coordinator.describeConsumerGroup('g')
+  if (typeof described !== 'object') return expect.fail(described)
+  expect(described.members.flatMap(({ target }) => target.get(topicId)).sort()).toEqual([0, 1])
+})
+
+it('without room a member that gets no more continues after another has left', () => {
+  const groups = harness({ maxProtocolBytes: 10_000 })
+  groups.createTopic('t', randomUuid(), 10)
+  groups.createTopic('wide', randomUuid(), 1000)
+  for (const memberId of ['m', 'gone']) groups.heartbeat('g', memberId, 0, JOINING)
+  groups.heartbeat('other', 'm', 0, naming(['wide']))
+  groups.heartbeat('g', 'gone', -1)
+  expect(groups.heartbeat('g', 'm', 1).memberEpoch).toBe(3)
+})

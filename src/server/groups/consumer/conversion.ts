@@ -91,10 +91,25 @@ export function* upgraded(classic: ClassicGroup, image: MetadataImage): Steps<Gr
   return [
     ...(yield* mapInSteps(members, (member) => memberRecord(groupId, member))),
     epochRecord(groupId, generation, hash),
-    ...(yield* mapInSteps(members, (each) => targetRecord(groupId, each.memberId, each.assigned))),
+    ...(yield* mapInSteps(members, (each) =>
+      targetRecord(groupId, each.memberId, existing(each.assigned, image)),
+    )),
     targetEpochRecord(groupId, generation),
     ...(yield* mapInSteps(members, (member) => progressRecord(groupId, member))),
   ]
+}
+
+/** Unlike in Kafka. A partition of an earlier topic of the same name would take the place of one that exists. */
+function existing(assigned: Assignment, { topicsById }: MetadataImage): Assignment {
+  const target = new Map<string, readonly number[]>()
+  for (const [topicId, partitions] of assigned) {
+    const count = topicsById.get(topicId)?.partitions.length ?? 0
+    target.set(
+      topicId,
+      partitions.filter((partition) => partition < count),
+    )
+  }
+  return target
 }
 
 export function upgradeRefusal(groupId: string, reason: string): GroupRefusal {

@@ -61,6 +61,8 @@ export class ConsumerGroup {
   readonly #holders = new Map<string, Map<number, string>>()
   readonly #lists = new SharedLists()
   #targetBytes = 0
+  /** Counted as targets are. A classic leader may have given one partition to several members, and it has one holder. */
+  #assignedBytes = 0
   /** How many members subscribe to each regular expression. */
   readonly #patternCounts = new Map<string, number>()
   /** Undefined if it has to be counted again. */
@@ -133,9 +135,13 @@ export class ConsumerGroup {
     for (const { classic, topicPattern } of members) {
       bytes += sizeOfProtocols(classic?.supportedProtocols ?? []) + (topicPattern?.length ?? 0)
     }
+    return bytes + this.#partitionBytes
+  }
+
+  get #partitionBytes(): number {
     let held = 0
     for (const { size } of this.#holders.values()) held += TOPIC_BYTES + size * PARTITION_BYTES
-    return bytes + Math.max(held, this.#targetBytes)
+    return Math.max(held, this.#targetBytes, this.#assignedBytes)
   }
 
   /** Whether a change of a member, with these records, adds partitions, targets, or a list of topics that others had shared. */
@@ -147,13 +153,14 @@ export class ConsumerGroup {
     if (records.length === 0) return false
     if (partitionCountOf(next.assigned) > partitionCountOf(before.assigned)) return true
     if (this.#lists.growsWith(before.topicNames, next.topicNames)) return true
-    let added = 0
+    const sizes = new Map<string, number>()
     for (const { type, key, value } of records) {
       if (type !== 'ConsumerGroupTargetAssignmentMember') continue
-      for (const { partitions } of value?.topicPartitions ?? []) added += partitions.length
-      added -= partitionCountOf(this.#targets.get(key.memberId))
+      sizes.set(key.memberId, sizeOfTarget(assignmentIn(value?.topicPartitions ?? [])))
     }
-    return added > 0
+    let bytes = this.#targetBytes
+    for (const [memberId, size] of sizes) bytes += size - sizeOfTarget(this.#targets.get(memberId))
+    return bytes > this.#targetBytes && bytes > this.#partitionBytes
   }
 
   /** Regular expressions with the topics that they match. */
@@ -334,6 +341,7 @@ export class ConsumerGroup {
     this.#members.set(memberId, member)
     if (instanceId !== null) this.#staticMembers.set(instanceId, memberId)
     for (const assignment of [member.assigned, member.revoking]) {
+      this.#assignedBytes += sizeOfTarget(assignment)
       for (const [topicId, partitions] of assignment) {
         let holders = this.#holders.get(topicId)
         if (holders === undefined) this.#holders.set(topicId, (holders = new Map<number, string>()))
@@ -366,6 +374,7 @@ export class ConsumerGroup {
       this.#staticMembers.delete(instanceId)
     }
     for (const assignment of [member.assigned, member.revoking]) {
+      this.#assignedBytes -= sizeOfTarget(assignment)
       for (const [topicId, partitions] of assignment) {
         const holders = this.#holders.get(topicId)
         for (const partition of partitions) {

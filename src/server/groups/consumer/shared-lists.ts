@@ -1,4 +1,5 @@
 import { secretHash } from '../../../bytes/safe-key.ts'
+import { isSameSet } from './member.ts'
 
 type Names = readonly string[]
 
@@ -16,10 +17,10 @@ export class SharedLists {
     return isSame ? known : undefined
   }
 
-  /** Whether there is one more list after a member has changed its own. */
+  /** Whether there may be one more list after a member has changed its own. */
   growsWith(before: Names, after: Names): boolean {
     if (before === after || after.length === 0) return false
-    return (this.#held?.get(hashOf(before))?.holders ?? 0) > 1 && this.find(after) === undefined
+    return (this.#held?.get(hashOf(before))?.holders ?? 0) > 1 && !isSameSet(before, after)
   }
 
   /** @param by 1 for who takes the list, −1 for who gives it up */
