@@ -15,6 +15,7 @@ import { ATTACKS_BY_NUMBER } from './many.ts'
 import { ATTACKS_ON_REPLICAS } from './member/replicas.ts'
 import { ATTACKS_ON_VERIFICATION } from './member/transactions.ts'
 import { ATTACKS_BY_EVENTS } from './member/events.ts'
+import { ATTACKS_BY_COPIES } from './node/copies.ts'
 import { ATTACKS_BY_CYCLES } from './node/cycles.ts'
 import { ATTACKS_AT_ENTRANCES } from './node/entrances.ts'
 import { ATTACKS_BY_HEAPS } from './node/heaps.ts'
@@ -83,4 +84,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_SURPRISES,
   ...ATTACKS_BY_HEAPS,
   ...ATTACKS_BY_LOOPHOLES,
+  ...ATTACKS_BY_COPIES,
 ]
