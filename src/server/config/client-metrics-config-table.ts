@@ -17,6 +17,8 @@ export const CLIENT_METRICS_CONFIGS: ReadonlyMap<string, ConfigKey> = new Map<st
 
 const MIN_INTERVAL_MS = 100
 const MAX_INTERVAL_MS = 3_600_000
+/** V8's time to parse one may grow with the square of its length. Kafka has no limit. */
+const MAX_PATTERN_LENGTH = 1024
 const MATCHED: readonly string[] = [
   ...['client_instance_id', 'client_id', 'client_software_name', 'client_software_version'],
   ...['client_source_address', 'client_source_port'],
@@ -43,6 +45,12 @@ export function clientMetricsConfigFault(
       }
     }
     const patterns = name === 'match' && typeof parsed.value === 'object' ? parsed.value : []
+    if (patterns.some(({ length }) => length > MAX_PATTERN_LENGTH)) {
+      return apiError(
+        'INVALID_CONFIG',
+        `A client matching pattern has more than ${MAX_PATTERN_LENGTH} characters.`,
+      )
+    }
     const illegal = patterns.find((pattern) => !isPattern(pattern))
     if (illegal !== undefined) {
       return apiError('INVALID_CONFIG', `Illegal client matching pattern: ${illegal}`)
