@@ -14,3 +14,8 @@ export function keptName(name: string): string {
   // A slice would keep the whole.
   return isLongName(name) ? Buffer.from(name.slice(0, MAX_NAME_LENGTH + 1)).toString() : name
 }
+
+/** Whether V8 takes two bytes for each of its characters. */
+export function isWide(name: string): boolean {
+  return /[\u0100-\uffff]/.test(name)
+}

@@ -1,4 +1,5 @@
 import { randomInt } from 'node:crypto'
+import { isWide } from '../long-names.ts'
 import { MAX_TOPIC_NAME_LENGTH } from '../../storage/index.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 
@@ -183,17 +184,26 @@ export class FetchSessionCache {
     if (session === undefined) return 'FETCH_SESSION_ID_NOT_FOUND'
     if (session.epoch !== request.sessionEpoch) return 'INVALID_FETCH_SESSION_EPOCH'
     if (session.usesTopicIds !== request.usesTopicIds) return 'FETCH_SESSION_TOPIC_ID_ERROR'
+    // The client sends a full fetch next, which gets a session if there is room.
+    const end = (): FetchSessionError => {
+      this.#delete(session.id)
+      return 'FETCH_SESSION_ID_NOT_FOUND'
+    }
+    if (request.targets.some(isImpossible)) return end()
     const { partitions } = session
     const countBefore = partitions.size
     for (const target of request.targets) {
-      const cached = partitions.get(keyOf(target))
+      const key = keyOf(target)
+      const cached = partitions.get(key)
       if (cached === undefined) {
-        partitions.set(keyOf(target), { target, highWatermark: -1n, logStartOffset: -1n })
+        partitions.set(key, { target, highWatermark: -1n, logStartOffset: -1n })
       } else {
         cached.target = target
       }
     }
-    for (const forgotten of request.forgotten) partitions.delete(keyOf(forgotten))
+    for (const forgotten of request.forgotten) {
+      if (!isImpossible(forgotten)) partitions.delete(keyOf(forgotten))
+    }
     this.#partitionCount += partitions.size - countBefore
     if (partitions.size === 0) {
       this.#delete(session.id)
@@ -201,11 +211,7 @@ export class FetchSessionCache {
     }
     const isTooLarge =
       this.#partitionCount > this.#maxPartitions || partitions.size > this.#maxOwnPartitions
-    if (isTooLarge || request.targets.some(isImpossible)) {
-      // The client sends a full fetch next, which gets a session if there is room.
-      this.#delete(session.id)
-      return 'FETCH_SESSION_ID_NOT_FOUND'
-    }
+    if (isTooLarge) return end()
     session.epoch = session.epoch === MAX_INT32 ? 1 : session.epoch + 1
     session.usedMs = this.#now()
     const cached = [...partitions.values()]
@@ -321,12 +327,11 @@ function isNews(partition: CachedPartition, outcome: FetchOutcome): boolean {
   )
 }
 
-/** A session would keep its name, of whatever length. */
-function isImpossible({ topic }: FetchTarget): boolean {
-  return topic.length > MAX_TOPIC_NAME_LENGTH
+/** A session would keep its name, of whatever length, and with two bytes a character. */
+function isImpossible({ topic }: Pick<FetchTarget, 'topic'>): boolean {
+  return topic.length > MAX_TOPIC_NAME_LENGTH || isWide(topic)
 }
 
 function keyOf(target: Pick<FetchTarget, 'topic' | 'topicId' | 'partition'>): string {
-  // A key for each partition would repeat a long name thousands of times.
-  return `${target.topic.slice(0, MAX_TOPIC_NAME_LENGTH + 1)}/${target.topicId}/${target.partition}`
+  return `${target.topic}/${target.topicId}/${target.partition}`
 }

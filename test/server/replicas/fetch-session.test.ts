@@ -122,6 +122,8 @@ it('a session grows no larger than a full fetch can be', () => {
 
 it('a session keeps no name that is too long for a topic', () => {
   const sessions = new Sessions(100)
+  const wide = targets(1).map((target) => ({ ...target, topic: '€' }))
+  expect(sessions.open(sessions.full(10), 1, wide)).toBe('FETCH_SESSION_ID_NOT_FOUND')
   const impossible = targets(1).map((target) => ({ ...target, topic: 'x'.repeat(250) }))
   expect(sessions.open(sessions.full(10), 1, impossible)).toBe('FETCH_SESSION_ID_NOT_FOUND')
   const full = sessions.open(0, 0, [...targets(10), ...impossible]) as FetchContext

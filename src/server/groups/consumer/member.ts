@@ -1,6 +1,7 @@
 import type { Assignment } from '../../../assignors/assignment.ts'
 import { isSameAssignment, NOTHING_ASSIGNED } from '../../../assignors/assignment.ts'
 import { hashSetOrder, javaStringHash } from '../../../bytes/java-order.ts'
+import { isWide } from '../../long-names.ts'
 import type { ClassicMemberMetadata } from '../../../protocol/messages/consumer-group-member-metadata-value.ts'
 
 /** How far a member has followed its target, by the numbers in its record. Kafka: coordinator/group/modern/MemberState.java */
@@ -72,8 +73,6 @@ export function topicNamesOf(names: readonly string[]): readonly string[] {
 
 /** A string's header and the place of its address, roughly. */
 const NAME_BYTES = 24
-/** With one such character V8 takes two bytes for each. */
-const WIDE = /[\u0100-\uffff]/
 const sizes = new WeakMap<readonly string[], number>()
 
 /** The memory that a list of names takes. */
@@ -81,7 +80,7 @@ export function sizeOfNames(names: readonly string[]): number {
   const known = sizes.get(names)
   if (known !== undefined) return known
   const size = names.reduce(
-    (sum, name) => sum + NAME_BYTES + name.length * (WIDE.test(name) ? 2 : 1),
+    (sum, name) => sum + NAME_BYTES + name.length * (isWide(name) ? 2 : 1),
     0,
   )
   sizes.set(names, size)
