@@ -235,7 +235,9 @@ export class GroupOffsets {
     transaction: OffsetTransaction | undefined,
   ): ErrorName | undefined {
     const { log, offsets: store } = this.#table
-    const { groupId, offsets, guard } = commit
+    const { offsets, guard } = commit
+    // Each transaction would keep the copy of its request.
+    const { groupId } = group
     const appended = log.appendBatch(log.partitionFor(groupId), batch, guard)
     if (typeof appended === 'string') return appended
     group.commitCount++

@@ -511,7 +511,10 @@ export class GroupTable {
     }
     const committed = committedOffset(value, offset)
     if (producerId === undefined) this.offsets.commit(key, committed)
-    else this.offsets.commitInTransaction({ producerId, coordinatorPartition }, key, committed)
+    else {
+      const shared = { ...key, group: this.#groups.get(key.group)?.groupId ?? key.group }
+      this.offsets.commitInTransaction({ producerId, coordinatorPartition }, shared, committed)
+    }
   }
 
   /** @returns the id of the record's group */

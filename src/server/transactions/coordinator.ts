@@ -25,7 +25,6 @@ import {
 import { isLongName } from '../long-names.ts'
 import { TURN_MS } from '../network/turns.ts'
 import type { Steps } from '../../storage/index.ts'
-import { mapInSteps } from '../steps.ts'
 import { listTransactions, type TransactionFilter } from './listing.ts'
 import { TransactionLog } from './log.ts'
 import {
@@ -365,8 +364,7 @@ export class TransactionCoordinator {
   *list(filter: TransactionFilter): Steps<ErrorName | readonly Transaction[]> {
     const refusal = yield* this.#table.listRefusal()
     if (refusal !== undefined) return refusal
-    const all = yield* mapInSteps(this.#table.loaded(), ([, transaction]) => transaction)
-    return yield* listTransactions(all, filter, this.#now, this.#patterns)
+    return yield* listTransactions(this.#table.loaded(), filter, this.#now, this.#patterns)
   }
 
   /** Resolves when an open transaction can be completed in the step that ends it; undefined if there is nothing to wait for. */

@@ -2,7 +2,7 @@ import type { ErrorName } from '../../error-codes.ts'
 import { GroupRefusal } from '../groups/consumer/refusal.ts'
 import type { TopicPatterns } from '../groups/consumer/topic-patterns.ts'
 import { resultOf, type Steps } from '../../storage/index.ts'
-import { filterInSteps } from '../steps.ts'
+import { eachInSteps } from '../steps.ts'
 import type { Transaction } from './transaction.ts'
 import { int64Key } from '../../bytes/safe-key.ts'
 
@@ -24,25 +24,27 @@ export interface TransactionFilter {
 
 /**
  * The transactions that pass every filter.
+ * @param transactions not an array, which each waiting request would keep
  * @param patterns matches ids as it does the topics of groups
  *
  * Kafka: coordinator/transaction/TransactionStateManager.scala, listTransactionStates
  */
 export function* listTransactions(
-  transactions: readonly Transaction[],
+  transactions: Iterable<readonly [partition: number, Transaction]>,
   filter: TransactionFilter,
   now: bigint,
   patterns: Pick<TopicPatterns, 'match'>,
 ): Steps<readonly Transaction[] | ErrorName> {
   const { durationMs, idPattern } = filter
   const [states, producerIds] = [new Set(filter.states), new Set(filter.producerIds.map(int64Key))]
-  const listed = yield* filterInSteps(
-    transactions,
-    ({ state, producerId, startMs }) =>
-      (states.size === 0 || states.has(state)) &&
-      (producerIds.size === 0 || producerIds.has(int64Key(producerId))) &&
-      (durationMs < 0n || now - startMs > durationMs),
-  )
+  const passes = ({ state, producerId, startMs }: Transaction): boolean =>
+    (states.size === 0 || states.has(state)) &&
+    (producerIds.size === 0 || producerIds.has(int64Key(producerId))) &&
+    (durationMs < 0n || now - startMs > durationMs)
+  const listed: Transaction[] = []
+  yield* eachInSteps(transactions, ([, transaction]) => {
+    if (passes(transaction)) listed.push(transaction)
+  })
   if (idPattern === null || idPattern === '') return listed
   const matching: Transaction[] = []
   const endMs = performance.now() + LIMIT_MS
