@@ -95,3 +95,15 @@ it('a credential keeps no more memory than its bytes', () => {
   for (const { buffer } of [kept.salt, kept.storedKey, kept.serverKey])
     expect(buffer.byteLength).toBe(16)
 })
+
+it('a classic member of a consumer group keeps nothing of the buffer that its record was read into', () => {
+  const group = new ConsumerGroup('g')
+  const read = Buffer.alloc(100_000, 'a')
+  const supportedProtocols = [{ name: 'range', metadata: read.subarray(0, 3) }]
+  group.replay(
+    memberRecord('g', { ...newMember('m'), classic: { sessionTimeoutMs: 1, supportedProtocols } }),
+  )
+  read.fill('b')
+  const { metadata } = group.members.get('m')?.classic?.supportedProtocols[0] ?? {}
+  expect([metadata?.toString(), metadata?.buffer.byteLength]).toEqual(['aaa', 3])
+})

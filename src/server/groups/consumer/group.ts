@@ -4,6 +4,7 @@ import {
   type Assignment,
 } from '../../../assignors/assignment.ts'
 import { hashSetOrder, javaStringHash, TimelineMap } from '../../../bytes/java-order.ts'
+import { lastingCopy } from '../../../bytes/lasting-copy.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
 import { sizeOfProtocols } from '../member.ts'
 import { coordinatorHash } from '../coordinator-partition.ts'
@@ -260,6 +261,7 @@ export class ConsumerGroup {
     }
     const { instanceId, rackId, clientId, clientHost, rebalanceTimeoutMs, serverAssignor } = value
     const names = topicNamesOf(value.subscribedTopicNames)
+    const classic = value.classicMemberMetadata
     this.#put({
       ...(this.#members.get(memberId) ?? newMember(memberId)),
       instanceId,
@@ -270,7 +272,14 @@ export class ConsumerGroup {
       serverAssignor,
       topicNames: this.#lists.find(names) ?? names,
       topicPattern: value.subscribedTopicRegex,
-      classic: value.classicMemberMetadata,
+      classic: classic && {
+        ...classic,
+        // In a record that was read they are part of a buffer that the next read fills.
+        supportedProtocols: classic.supportedProtocols.map(({ name, metadata }) => ({
+          name,
+          metadata: lastingCopy(metadata),
+        })),
+      },
     })
   }
 
