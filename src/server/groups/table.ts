@@ -1,3 +1,4 @@
+import { lastingCopy } from '../../bytes/lasting-copy.ts'
 import {
   readGroupRecord,
   writeGroupRecord,
@@ -573,7 +574,7 @@ export class GroupTable {
       return
     }
     if (keys === undefined) this.#otherKeys.set(groupId, (keys = new Map<string, Buffer>()))
-    keys.set(name, Buffer.from(key))
+    keys.set(name, lastingCopy(key))
     if (!this.#groups.has(groupId)) {
       this.#add(new ClassicGroup(groupId, this.clock))
     }

@@ -4,6 +4,12 @@ import { assignUniformly } from '../../../src/assignors/uniform.ts'
 import { randomUuid } from '../../../src/bytes/uuid.ts'
 import { ProtocolWriter } from '../../../src/protocol/writer.ts'
 import { ClassicGroup } from '../../../src/server/groups/classic-group.ts'
+import { ConsumerGroup } from '../../../src/server/groups/consumer/group.ts'
+import { newMember } from '../../../src/server/groups/consumer/member.ts'
+import { memberRecord } from '../../../src/server/groups/consumer/records.ts'
+import { membershipWith } from '../../../src/server/groups/consumer/subscriptions.ts'
+import { computeTargets } from '../../../src/server/groups/consumer/target.ts'
+import { emptyImage } from '../../../src/server/metadata/apply-change.ts'
 import { topicsIn } from '../../../src/server/groups/subscribed-topics.ts'
 import { GroupMember } from '../../../src/server/groups/member.ts'
 import type { JoinRequest } from '../../../src/server/groups/membership.ts'
@@ -502,4 +508,32 @@ it('without room a member that gets no more continues after another has left', (
   groups.heartbeat('other', 'm', 0, naming(['wide']))
   groups.heartbeat('g', 'gone', -1)
   expect(groups.heartbeat('g', 'm', 1).memberEpoch).toBe(3)
+})
+
+it('without room no member gets a list of its own by taking the place of a static one', () => {
+  const groups = harness({ maxProtocolBytes: 20_000 })
+  for (const memberId of names(20)) groups.heartbeat('g', memberId, 0, naming(names(100)))
+  const replaceEach = (): void => {
+    for (const [i, instanceId] of names(20).entries()) {
+      groups.heartbeat('g', 'static', 0, { ...naming([]), instanceId })
+      groups.heartbeat('g', 'static', -2, { instanceId })
+      groups.heartbeat('g', instanceId, 0, { ...naming(names(100).toSpliced(i, 1)), instanceId })
+    }
+  }
+  expect(replaceEach).toThrow('too many')
+})
+
+it('no targets are computed for more than ten million subscriptions that are not alike', () => {
+  const matched = names(10_000)
+  const topics = new Map(
+    matched.map((name) => [name, { name, topicId: randomUuid(), partitions: [] }]),
+  )
+  const group = new ConsumerGroup('g')
+  for (const id of names(1001))
+    group.replay(memberRecord('g', { ...newMember(id), topicPattern: '.*' }))
+  const updated = newMember('different')
+  const membership = { ...membershipWith(group, { updated }), topicsOf: () => matched }
+  const image = { ...emptyImage('', 1), topics }
+  const options = { updated, replaced: undefined, epoch: 1, image, fallbackAssignor: 'uniform' }
+  expect(() => inOneGo(computeTargets(group, membership, options))).toThrow('not all to the same')
 })

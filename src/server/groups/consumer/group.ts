@@ -153,7 +153,9 @@ export class ConsumerGroup {
   ): boolean {
     if (records.length === 0) return false
     if (partitionCountOf(next.assigned) > partitionCountOf(before.assigned)) return true
-    if (this.#lists.growsWith(before.topicNames, next.topicNames)) return true
+    // Not those of `before`, if it takes the place of a static member.
+    const { topicNames } = this.#members.get(next.memberId) ?? before
+    if (this.#lists.growsWith(topicNames, next.topicNames)) return true
     const sizes = new Map<string, number>()
     for (const { type, key, value } of records) {
       if (type !== 'ConsumerGroupTargetAssignmentMember') continue
@@ -310,11 +312,9 @@ export class ConsumerGroup {
     this.#patterns.delete(pattern)
     if (value === null) return
     const { topics, version, timestamp } = value
-    this.#patterns.set(pattern, {
-      topics: hashSetOrder(topics, javaStringHash),
-      version,
-      timestamp,
-    })
+    const ordered = hashSetOrder(topics, javaStringHash)
+    sizeOfNames(ordered)
+    this.#patterns.set(pattern, { topics: ordered, version, timestamp })
   }
 
   #setTarget(memberId: string, target: Assignment | null): void {
@@ -327,6 +327,8 @@ export class ConsumerGroup {
 
   #countNames(before: readonly string[], after: readonly string[]): void {
     if (before === after) return
+    // Measured now and remembered: the next count would measure all lists in one step.
+    sizeOfNames(after)
     this.#lists.count(before, -1)
     this.#lists.count(after, 1)
     this.#topicNames.add(after, 1)

@@ -16,6 +16,7 @@ import { eachInSteps, mapInSteps } from '../../steps.ts'
 import type { ConsumerGroup } from './group.ts'
 import { patternOf, type ConsumerMember } from './member.ts'
 import { prepareJavaOrder, targetEpochRecord, targetRecord } from './records.ts'
+import { GroupRefusal } from './refusal.ts'
 import {
   isHomogeneous,
   subscribedTopics,
@@ -24,6 +25,8 @@ import {
 } from './subscriptions.ts'
 
 const NAMES_A_STEP = 1000
+/** Of members times their topics, unless all have the same: each takes 20 bytes while targets are computed. */
+const MAX_MIXED_SUBSCRIPTIONS = 10_000_000
 
 /** The assignors that a broker has, by name. */
 export const SERVER_ASSIGNORS: Readonly<Record<string, (group: SubscribedGroup) => AssignorSteps>> =
@@ -56,6 +59,7 @@ export interface NewTargets {
  *
  * Kafka: modern/TargetAssignmentBuilder.java
  * @param options.replaced the id under which the joining static member was known: it takes over its target
+ * @throws GroupRefusal beyond {@link MAX_MIXED_SUBSCRIPTIONS}
  */
 export function* computeTargets(
   group: ConsumerGroup,
@@ -74,17 +78,24 @@ export function* computeTargets(
   const keys = group.members.keys()
   if (!group.members.has(updated.memberId)) keys.push(updated.memberId)
   const subscribed: SubscribedMember[] = []
-  let looked = 0
+  const isAlike = isHomogeneous(membership)
+  let [looked, subscriptions] = [0, 0]
   const hashed = yield* mapInSteps(keys, (id) => [id, javaStringHash(id)] as const)
   for (const [memberId] of hashMapOrder(hashed, ([, hash]) => hash)) {
     const isUpdated = memberId === updated.memberId
     const member = isUpdated ? updated : group.members.get(memberId)
     if (member === undefined || (memberId === replaced && !isUpdated)) continue
     const matched = topicsOf(patternOf(member) ?? '')
+    const topics = topicIdsOf(member, matched, image)
+    subscriptions += topics.length
+    if (!isAlike && subscriptions > MAX_MIXED_SUBSCRIPTIONS) {
+      const reason = 'Too many members subscribe to too many topics, and not all to the same.'
+      throw new GroupRefusal('GROUP_MAX_SIZE_REACHED', reason)
+    }
     subscribed.push({
       memberId,
       instanceId: member.instanceId,
-      topics: topicIdsOf(member, matched, image),
+      topics,
       assigned: group.target(isUpdated ? (replaced ?? memberId) : memberId) ?? NOTHING_ASSIGNED,
     })
     looked += 1 + member.topicNames.length + matched.length
@@ -101,7 +112,7 @@ export function* computeTargets(
   yield
   const targets = yield* assign({
     members: subscribed,
-    isHomogeneous: isHomogeneous(membership),
+    isHomogeneous: isAlike,
     partitionCounts,
   })
   const targetOf = (memberId: string): Assignment => targets.get(memberId) ?? NOTHING_ASSIGNED
