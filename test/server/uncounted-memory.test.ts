@@ -15,6 +15,7 @@ import { memberRecord, memberTombstones } from '../../src/server/groups/consumer
 import { GroupMember } from '../../src/server/groups/member.ts'
 import { Handshakes } from '../../src/server/network/handshakes.ts'
 import { TURNS } from '../../src/server/network/turns.ts'
+import { FetchSessionCache, type FetchContext } from '../../src/server/replicas/fetch-session.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 
@@ -106,4 +107,29 @@ it('a classic member of a consumer group keeps nothing of the buffer that its re
   read.fill('b')
   const { metadata } = group.members.get('m')?.classic?.supportedProtocols[0] ?? {}
   expect([metadata?.toString(), metadata?.buffer.byteLength]).toEqual(['aaa', 3])
+})
+
+it('a waiting fetch keeps nothing that others have added to its session before that ended', async () => {
+  const cache = new FetchSessionCache({ slots: 1, maxPartitions: 1, maxOwnPartitions: 1 })
+  const targetOf = (partition: number) => ({
+    ...{ topic: 't', topicId: '', partition, fetchOffset: 0n, partitionMaxBytes: 1 },
+    ...{ currentLeaderEpoch: -1, lastFetchedEpoch: -1, logStartOffset: -1n },
+  })
+  const open = (sessionId: number, sessionEpoch: number, target = targetOf(0)): FetchContext =>
+    cache.open({
+      sessionId,
+      sessionEpoch,
+      usesTopicIds: false,
+      targets: [target],
+      forgotten: [],
+    }) as FetchContext
+  const { sessionId } = open(0, 0).conclude([])
+  const waiting = open(sessionId, 1)
+  const added = weakly(() => {
+    const target = targetOf(1)
+    expect(open(sessionId, 2, target)).toBe('FETCH_SESSION_ID_NOT_FOUND')
+    return target
+  })
+  await expect.poll(() => isKept(added), { timeout: 20_000 }).toBe(false)
+  expect(waiting.conclude([]).sessionId).toBe(sessionId)
 })

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { ZERO_UUID } from '../../../src/protocol/reader.ts'
 import { RESOURCE_TYPES } from '../../../src/server/config/resource.ts'
 import { type Attack, connectAll, createTopics, createWide, fetchOf, range } from '../attacks.ts'
 import { AttackClient, frameOf } from '../client.ts'
@@ -14,10 +15,12 @@ import {
   sendMany,
 } from '../coordinators.ts'
 import {
+  ALTER_USER_SCRAM_CREDENTIALS,
   FETCH,
   INCREMENTAL_ALTER_CONFIGS,
   INIT_PRODUCER_ID,
   LIST_TRANSACTIONS,
+  METADATA,
   TXN_OFFSET_COMMIT,
 } from '../exchanges.ts'
 
@@ -114,6 +117,52 @@ export const ATTACKS_BY_COPIES: readonly Attack[] = [
       await sleep(60_000)
       for (const each of few) each.close()
       return `${answered} answered`
+    },
+  },
+  {
+    name: 'copies: 500 clients that alter one of 36,000 users, twice',
+    run: async (port) => {
+      const secret = { salt: Buffer.alloc(16), saltedPassword: Buffer.alloc(32) }
+      const alter = async (client: AttackClient, users: readonly number[]): Promise<void> => {
+        const upsertions = users.map((i) => ({
+          name: `user-${i}`,
+          mechanism: 1,
+          iterations: 4096,
+          ...secret,
+        }))
+        const answer = await client.call(ALTER_USER_SCRAM_CREDENTIALS, 0, {
+          deletions: [],
+          upsertions,
+        })
+        assert.equal(answer?.results[0]?.errorCode, 0)
+      }
+      const first = await AttackClient.connect(port)
+      for (const part of range(4))
+        await alter(
+          first,
+          range(9000).map((i) => 9000 * part + i),
+        )
+      const crowd = await connectAll(port, 500)
+      await Promise.all(crowd.map((client, i) => alter(client, [i]).then(() => alter(client, [i]))))
+      return 'done'
+    },
+  },
+  {
+    name: 'copies: 1000 clients whose Metadata creates two topics, beside 4000',
+    run: async (port) => {
+      await createTopics(
+        port,
+        range(4000).map((i) => `t${i}`),
+      )
+      const ask = (client: AttackClient, i: number) =>
+        client.call(METADATA, 12, {
+          topics: [`a${i}`, `b${i}`].map((name) => ({ name, topicId: ZERO_UUID })),
+          allowAutoTopicCreation: true,
+          includeClusterAuthorizedOperations: false,
+          includeTopicAuthorizedOperations: false,
+        })
+      const answers = await Promise.all((await connectAll(port, 1000)).map(ask))
+      return `${answers.filter(Boolean).length} answered`
     },
   },
 ]

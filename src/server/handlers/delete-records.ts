@@ -63,7 +63,7 @@ export function deleteRecordsHandler({ metadata, replicas }: BrokerServices): Ap
     response: DELETE_RECORDS_RESPONSE,
     namesPartitions: true,
     writes: true,
-    handle: ({ topics, timeoutMs }, { connection, rights }) => {
+    handle: ({ topics, timeoutMs }, { connection, requestBytes, rights }) => {
       const answer = (
         parts: readonly (DeletionOutcome | Deletion)[],
         deleted: readonly DeletionOutcome[],
@@ -92,7 +92,7 @@ export function deleteRecordsHandler({ metadata, replicas }: BrokerServices): Ap
         }
         const deletions = parts.filter((part) => 'offset' in part)
         if (deletions.length === 0) return answer(parts, [])
-        connection.releaseFrame(parts.length * WAITING_PARTITION_BYTES)
+        connection.releaseFrame(requestBytes + parts.length * WAITING_PARTITION_BYTES)
         return whenDeleted(replicas, deletions, timeoutMs, connection.signal).then((late) =>
           answer(parts, late),
         )

@@ -158,9 +158,9 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
     },
   ): Steps<TopicImage | MetadataResponseTopic> {
     const { mayCreate, createsHere, apiVersion, rights } = options
-    const { image } = store
+    // No variable holds the image: each of a crowd that waits would keep another one.
     if (apiVersion >= TOPIC_ID_VERSION && wanted.topicId !== ZERO_UUID) {
-      const topic = image.topicsById.get(wanted.topicId)
+      const topic = store.image.topicsById.get(wanted.topicId)
       if (topic === undefined) return refused('UNKNOWN_TOPIC_ID', null, wanted.topicId, apiVersion)
       return rights.may('describe', 'topic', topic.name)
         ? topic
@@ -172,7 +172,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
       const answer = refused('TOPIC_AUTHORIZATION_FAILED', name, ZERO_UUID, apiVersion)
       return { ...answer, isInternal: false }
     }
-    const topic = image.topics.get(name)
+    const topic = store.image.topics.get(name)
     if (topic !== undefined) return topic
     if (mayCreate && !rights.may('create', 'cluster') && !rights.may('create', 'topic', name)) {
       return refused('TOPIC_AUTHORIZATION_FAILED', name, ZERO_UUID, apiVersion)

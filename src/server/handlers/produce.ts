@@ -350,11 +350,12 @@ function errorOfAll(
   parts: readonly Part[],
 ): ErrorName | undefined {
   const producers = new Set<string>()
+  let isAllowed: boolean | undefined
   for (const { batch } of parts) {
     if (typeof batch === 'string' || !batch.isTransactional) continue
-    if (transactionalId === null || !rights.may('write', 'transactionalId', transactionalId)) {
-      return 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED'
-    }
+    isAllowed ??=
+      transactionalId !== null && rights.may('write', 'transactionalId', transactionalId)
+    if (!isAllowed) return 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED'
     const { producerId, producerEpoch } = batch
     if (producerId >= 0n) producers.add(`${producerId}/${producerEpoch}`)
   }

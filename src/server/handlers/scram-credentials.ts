@@ -79,9 +79,9 @@ function* altered(
 ): Steps<AlterUserScramCredentialsResponse> {
   const outcomes = new Map<string, Outcome>()
   for (const asked of users) {
-    const { image } = metadata
+    // No variable holds the image: each of a crowd that waits would keep another one.
     const decision = (): Outcome =>
-      'salt' in asked ? upserted(asked, image) : deleted(asked, image)
+      'salt' in asked ? upserted(asked, metadata.image) : deleted(asked, metadata.image)
     outcomes.set(asked.name, outcomes.has(asked.name) ? TWICE : decision())
     yield
   }

@@ -230,7 +230,7 @@ export class FetchSessionCache {
           if (outcome === undefined || !take(partition, outcome)) continue
           answered.push(i)
           const key = keyOf(partition.target)
-          // No other request can have changed the session meanwhile: it would need the session's epoch.
+          // Another connection may have changed the session meanwhile.
           if (outcome.recordsBytes > 0 && partitions.delete(key)) partitions.set(key, partition)
         }
         return { sessionId: session.id, answered }
@@ -278,7 +278,10 @@ export class FetchSessionCache {
   }
 
   #delete(id: number): boolean {
-    this.#partitionCount -= this.#sessions.get(id)?.partitions.size ?? 0
+    const { partitions } = this.#sessions.get(id) ?? {}
+    this.#partitionCount -= partitions?.size ?? 0
+    // A fetch that waits keeps the map, with all that others have added.
+    partitions?.clear()
     return this.#sessions.delete(id)
   }
 }
