@@ -11,6 +11,7 @@ import {
   type BatchFilter,
   type BatchRetention,
 } from './batch-filter.ts'
+import { AbortReader } from './abort-reader.ts'
 import { CleanedTransactions } from './cleaned-transactions.ts'
 import type { OpenFile } from '../files/file-system.ts'
 import type { LocalLog } from '../segments/local-log.ts'
@@ -130,30 +131,25 @@ export class Cleaner {
     return { endOffset, segmentsBefore: before.length, segmentsAfter, bytesBefore, bytesAfter }
   }
 
-  /**
-   * Adds the aborted transactions that begin below `upperBound`, from the segment of `startOffset` on. There may be millions.
-   * @param firstMarker those that end below it are left out
-   */
-  *#addAborted(
+  /** Begins to add the aborted transactions of a range; see `AbortRange`. */
+  *#readAborts(
     transactions: CleanedTransactions,
     startOffset: bigint,
     upperBound: bigint,
     firstMarker = this.#logStartOffset,
-  ): Steps<void> {
+  ): Steps<AbortReader> {
     const { segments } = this.#local
-    let count = 0
-    for (
-      let segment = segments.floor(startOffset);
-      segment !== undefined;
-      segment = segments.higher(segment.baseOffset)
-    ) {
-      for (const txn of segment.txnIndex.checkedTxns()) {
-        if (txn.lastOffset >= firstMarker && txn.firstOffset < upperBound) transactions.add(txn)
-        if (txn.lastStableOffset >= upperBound) return
-        if (++count % RECORDS_A_STEP === 0) yield
-      }
-      if (++count % RECORDS_A_STEP === 0) yield
-    }
+    const aborts = new AbortReader(transactions, {
+      ...{ startOffset, upperBound, firstMarker },
+      *indexesFrom(offset) {
+        let segment = segments.floor(offset)
+        for (; segment !== undefined; segment = segments.higher(segment.baseOffset)) {
+          yield segment.txnIndex.checkedTxns()
+        }
+      },
+    })
+    yield* aborts.givePart()
+    return aborts
   }
 
   /** Maps the keys of the dirty part, until the map is full; `latestOffset` then shows how far it came. */
@@ -163,11 +159,16 @@ export class Cleaner {
     const transactions = new CleanedTransactions()
     // Kafka also takes the aborts whose markers it does not read. Their producers' later batches then count as aborted, and replace nothing.
     const firstMarker = firstDirtyOffset > this.#logStartOffset ? firstDirtyOffset : undefined
-    yield* this.#addAborted(transactions, firstDirtyOffset, firstUncleanableOffset, firstMarker)
+    const aborts = yield* this.#readAborts(
+      transactions,
+      firstDirtyOffset,
+      firstUncleanableOffset,
+      firstMarker,
+    )
     for (const [index, segment] of dirty.entries()) {
       const next = dirty[index + 1]?.baseOffset ?? firstUncleanableOffset
       yield
-      const isFull = yield* this.#mapSegment(segment, transactions)
+      const isFull = yield* this.#mapSegment(segment, transactions, aborts)
       // No checksum covers the offset of a batch, and the pass must not reach the active segment.
       if (!isFull || this.#map.latestOffset >= next) this.#map.latestOffset = next - 1n
       if (isFull) return
@@ -175,7 +176,11 @@ export class Cleaner {
   }
 
   /** @returns whether the map is full */
-  *#mapSegment(segment: LogSegment, transactions: CleanedTransactions): Steps<boolean> {
+  *#mapSegment(
+    segment: LogSegment,
+    transactions: CleanedTransactions,
+    aborts: AbortReader,
+  ): Steps<boolean> {
     const map = this.#map
     const { firstDirtyOffset } = this.#params
     const limit = Math.floor(map.slotCount * LOAD_FACTOR)
@@ -183,8 +188,7 @@ export class Cleaner {
     const scanner = segment.scanner({ start, read: 'buffered' })
     try {
       for (let batch; (batch = yield* this.#next(scanner)) !== undefined;) {
-        do yield
-        while (transactions.catchUp(batch.lastOffset))
+        yield* aborts.catchUp(batch.lastOffset)
         if (batch.isControl) transactions.onControlBatch(batch)
         else if (!transactions.onDataBatch(batch)) {
           const whole = batch
@@ -277,9 +281,14 @@ export class Cleaner {
       transactions.cleanedIndex = cleaned.txnIndex
       for (const [index, segment] of group.entries()) {
         const upperBound = group[index + 1]?.baseOffset ?? (yield* readNextOffset(segment))
-        yield* this.#addAborted(transactions, segment.baseOffset, upperBound)
+        const aborts = yield* this.#readAborts(transactions, segment.baseOffset, upperBound)
         const retainsLegacyTombstones = segment.modifiedMs > legacyHorizonMs
-        yield* this.#cleanSegment(segment, cleaned, transactions, retainsLegacyTombstones)
+        yield* this.#cleanSegment(
+          segment,
+          cleaned,
+          { transactions, aborts },
+          retainsLegacyTombstones,
+        )
       }
       cleaned.onBecomeInactiveSegment()
       yield* this.#sync(cleaned.file)
@@ -318,7 +327,10 @@ export class Cleaner {
   *#cleanSegment(
     source: LogSegment,
     target: LogSegment,
-    transactions: CleanedTransactions,
+    {
+      transactions,
+      aborts,
+    }: { readonly transactions: CleanedTransactions; readonly aborts: AbortReader },
     retainsLegacyTombstones: boolean,
   ): Steps<void> {
     const filter = new CleanerFilter({
@@ -337,8 +349,7 @@ export class Cleaner {
     const scanner = source.scanner({ read: 'buffered' })
     try {
       for (let batch; (batch = yield* this.#next(scanner)) !== undefined;) {
-        do yield
-        while (transactions.catchUp(batch.lastOffset))
+        yield* aborts.catchUp(batch.lastOffset)
         const bytes = yield* filterBatch(batch, filter, this.#params.codecs)
         if (bytes === undefined) continue
         yield* target.appendInSteps(batchAt(bytes))
