@@ -16,6 +16,7 @@ import { GroupMember } from '../../src/server/groups/member.ts'
 import { Handshakes } from '../../src/server/network/handshakes.ts'
 import { TURNS } from '../../src/server/network/turns.ts'
 import { FetchSessionCache, type FetchContext } from '../../src/server/replicas/fetch-session.ts'
+import { transfer } from '../../src/storage/index.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 
@@ -132,4 +133,13 @@ it('a waiting fetch keeps nothing that others have added to its session before t
   })
   await expect.poll(() => isKept(added), { timeout: 20_000 }).toBe(false)
   expect(waiting.conclude([]).sessionId).toBe(sessionId)
+})
+
+it('a stream keeps nothing of its past transfers', async () => {
+  const to = new PassThrough().resume()
+  const send = async () => new WeakRef(await transfer({ to, parts: [Buffer.from('a')] }))
+  const first = await send()
+  await send()
+  await expect.poll(() => isKept(first), { timeout: 20_000 }).toBe(false)
+  to.end()
 })

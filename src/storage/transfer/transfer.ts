@@ -44,7 +44,7 @@ export interface TransferResult {
 export const SENDFILE_FROM_BYTES = 256 * 1024
 
 /** By target: when the last transfer to it settles. */
-const queues = new WeakMap<Writable, Promise<unknown>>()
+const queues = new WeakMap<Writable, Promise<undefined>>()
 
 /**
  * Sends ranges of files to a socket or stream, as fast as it takes them and never ahead of it. What was written to it before
@@ -78,7 +78,11 @@ export async function transfer(options: TransferOptions): Promise<TransferResult
     }
   })()
   // If one is cancelled while it waits, those after it still wait for those before it.
-  queues.set(to, Promise.allSettled([before, work]))
+  // The outcomes are dropped: each would keep those before it for as long as the stream lives.
+  queues.set(
+    to,
+    Promise.allSettled([before, work]).then(() => undefined),
+  )
   return work
 }
 
