@@ -21,7 +21,9 @@ interface ComingAppend {
 export function shouldRoll(local: LocalLog, append: ComingAppend): boolean {
   const { activeSegment: segment, context, segments } = local
   if (isSpent(local, append)) {
-    const isSmall = segment.size + append.appendBytes <= CROWDED_SEGMENT_BYTES
+    // A large batch may be refused after the roll, and fill no segment.
+    const comingBytes = Math.min(append.appendBytes, CROWDED_SEGMENT_BYTES / 2)
+    const isSmall = segment.size + comingBytes <= CROWDED_SEGMENT_BYTES
     if (!isSmall || context.isCrowded?.(segments.count) !== true) return true
   }
   return !segment.canConvertToRelativeOffset(append.lastOffset)

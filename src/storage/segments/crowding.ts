@@ -6,6 +6,8 @@ const HEAP_BYTES_A_SEGMENT = 20_000
 const MOST_OF_A_LOG = 2000
 /** To count them takes a look at every log. */
 const COUNT_MS = 1000
+/** Logs keep the larger shares that they had among fewer. At so many times the limit no log has a share. */
+const MOST_EXCESS = 1.25
 
 /**
  * Returns `LogOptions.isCrowded` for each log of a data root, by its `topic-partition`. With `segment.ms=1` each batch begins a segment; Kafka
@@ -23,13 +25,13 @@ export function crowding(
   let countedAtMs = -Infinity
   const isCrowded = (segmentCount: number): boolean => {
     if (segmentCount >= MOST_OF_A_LOG) return true
-    if (segmentCount <= Math.max(2, most / logs.size)) return false
+    if (segmentCount <= 2) return false
     if (performance.now() - countedAtMs >= COUNT_MS) {
       countedAtMs = performance.now()
       total = 0
       for (const { log } of logs.values()) total += log.segments.length
     }
-    return total >= most
+    return total >= (segmentCount > most / logs.size ? most : most * MOST_EXCESS)
   }
   return (name) => (segmentCount) => {
     if (!isCrowded(segmentCount)) return false

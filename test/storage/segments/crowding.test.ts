@@ -62,3 +62,17 @@ it('each log keeps its share when all together have too many, and the operator h
   expect(told).toEqual([expect.stringMatching(/^a-0 has 9 segments, and each further one/)])
   expect([9, 1999, 2000].map(crowding(logs, tell, 11)('a-0'))).toEqual([false, false, true])
 })
+
+it('far above the limit a log has no share', () => {
+  const logs = new Map([['a-0', { log: { segments: new Array<never>(13) } }]])
+  expect([2, 3].map(crowding(logs, () => undefined, 10)('a-0'))).toEqual([false, true])
+})
+
+it('a large batch, which might be refused, leaves a crowded log no small segment', () => {
+  const config = { 'segment.index.bytes': '4', 'max.message.bytes': '20000000' }
+  const log = Log.open(`${temporaryFolder()}/orders-0`, { config, isCrowded: () => true })
+  append(log, 1)
+  append(log, 1, 17_000_000)
+  expect(log.segments).toHaveLength(1)
+  log.abandon()
+})
