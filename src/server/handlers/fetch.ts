@@ -54,6 +54,8 @@ const MAX_WAIT_MS = 300_000
 const FETCHED_PARTITION_BYTES = 512
 /** A consumer whose fetch may not wait gets its next answer after this time. */
 const POLL_MS = 500
+/** Beyond the limit of waiting fetches. Without ACLs any client may say that it is a follower. */
+const FOLLOWER_PARTITIONS = 400_000
 const SLOW_READS = TURNS.lane('slow reads')
 /** By log: pauses of the process may make a sound one seem slow. */
 const SLOW_ARRIVALS = new Rotation((work) => SLOW_READS.enter(work))
@@ -235,7 +237,7 @@ function answerOrWait(
   if (isComplete || maxWaitMs <= 0) return answerInTurn(results)
   // A limit of memory for all fetches together. One of them may have half of what is left.
   const room = config.number('kafkats.max.fetch.partitions') - replicas.fetches.keyCount
-  if (follower === undefined && parts.length > room / 2) {
+  if (parts.length > (room + (follower === undefined ? 0 : FOLLOWER_PARTITIONS)) / 2) {
     connection.mute(Math.min(maxWaitMs, POLL_MS), STEADY_CLOCK)
     return answerInTurn(results)
   }
@@ -252,8 +254,10 @@ function answerOrWait(
     longLane: longLane(parts, context),
     found: results,
     limits,
-    complete: (found) =>
-      done(found instanceof Promise ? found.then(answerInTurn) : answerInTurn(found)),
+    complete: (found) => {
+      connection.markInUse()
+      done(found instanceof Promise ? found.then(answerInTurn) : answerInTurn(found))
+    },
     fail: (error) => fail(error),
   })
   // The first of a crowd that wakes may find that the log is slow.

@@ -214,6 +214,11 @@ export class Connection {
     this.#onUnused = undefined
   }
 
+  /** Its request has waited, and now queues in a lane: it counts until it is answered, even after a close. */
+  markInUse(): void {
+    this.#isInUse = true
+  }
+
   /** The answer to the request in progress is made, and has to wait. Until it is given, it counts as a response that is not sent. */
   withhold(answer: Answer): void {
     if (typeof answer !== 'string' && !this.#closed) this.#countUnsent(answer, () => undefined)
