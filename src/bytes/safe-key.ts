@@ -1,8 +1,8 @@
 /**
- * Keys for numbers that a client chooses. V8 hashes numbers without a secret, so 24,000 that were chosen to collide make a Map take
+ * Keys for numbers and texts that a client chooses. V8 hashes numbers without a secret, so 24,000 that were chosen to collide make a Map take
  * seconds.
  */
-import { randomBytes } from 'node:crypto'
+import { createHash, randomBytes } from 'node:crypto'
 
 const SECRET = randomBytes(8)
 const MASK = SECRET.readInt32BE(0)
@@ -26,4 +26,13 @@ export function secretHash(text: string, before = 0): number {
     hash = int32Key(hash ^ (hash >>> 13) ^ text.charCodeAt(i))
   }
   return Math.imul(hash ^ (hash >>> 16), 0xc2b2ae35)
+}
+
+/** V8 hashes a longer text by its length alone, so that a look into a map compares all of that length. */
+export const HASHED_CHARS = 16_383
+
+/** @param text does not begin with `#` */
+export function textKey(text: string): string {
+  if (text.length <= HASHED_CHARS) return text
+  return `#${createHash('sha256').update(text, 'utf16le').digest('base64')}`
 }

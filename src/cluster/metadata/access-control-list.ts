@@ -1,4 +1,5 @@
 import { randomInt } from 'node:crypto'
+import { textKey } from '../../bytes/safe-key.ts'
 import type { AccessControlEntryRecord } from '../../protocol/messages/access-control-entry-record.ts'
 import type { Steps } from '../../storage/index.ts'
 
@@ -249,7 +250,7 @@ function* entriesIn(
 }
 
 function keyOf(pattern: 'literal' | 'prefixed', resourceType: number, name: string): string {
-  return `${pattern} ${resourceType} ${name}`
+  return textKey(`${pattern} ${resourceType} ${name}`)
 }
 
 function keyOfEntry(entry: AccessControlEntryRecord): string {
@@ -262,7 +263,7 @@ function isPrefix({ patternType }: AccessControlEntryRecord): boolean {
 
 /** Whom an entry is for. Both may have any characters. */
 function holderOf(principal: string, host: string): string {
-  return `${host.length} ${host}${principal}`
+  return textKey(`${host.length} ${host}${principal}`)
 }
 
 function count<Key>(counts: Map<Key, number>, key: Key, by: 1 | -1): void {

@@ -1,3 +1,4 @@
+import { textKey } from '../../bytes/safe-key.ts'
 import type { Steps } from '../../storage/index.ts'
 
 /** A partition as the cluster knows it. On a single node leader, replicas and ISR are always that node. */
@@ -145,5 +146,5 @@ export interface MetadataStore {
 
 /** The same text for the same entity, whatever the order of its types. */
 export function quotaKey(entity: QuotaEntity): string {
-  return JSON.stringify([...entity].sort(([a], [b]) => (a < b ? -1 : 1)))
+  return textKey(JSON.stringify([...entity].sort(([a], [b]) => (a < b ? -1 : 1))))
 }

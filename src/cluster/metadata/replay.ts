@@ -1,3 +1,4 @@
+import { HASHED_CHARS } from '../../bytes/safe-key.ts'
 import { CorruptBatchError, KafkatsError } from '../../errors.ts'
 import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts'
 import { readAnyMetadataRecord } from '../../protocol/metadata-record.ts'
@@ -61,7 +62,7 @@ export class MetadataReplay {
     this.lastTimestamp = batch.maxTimestamp
     let count = 0
     for (const record of batch.records()) {
-      if (count++ % RECORDS_A_STEP === 0) yield
+      if (count++ % RECORDS_A_STEP === 0 || (record.value?.length ?? 0) > HASHED_CHARS) yield
       try {
         if (batch.isControl) {
           const control = readKraftControl(record, place)

@@ -1,3 +1,4 @@
+import { HASHED_CHARS } from '../../bytes/safe-key.ts'
 import { lastingCopy } from '../../bytes/lasting-copy.ts'
 import { AccessControlList } from './access-control-list.ts'
 import type { BrokerRegistrationChangeRecord } from '../../protocol/messages/broker-registration-change-record.ts'
@@ -341,7 +342,7 @@ function* merged<Value>(
   for (const map of maps) {
     for (const [key, value] of map ?? []) {
       all.set(key, value)
-      if (++count % ENTRIES_A_STEP === 0) yield
+      if (++count % ENTRIES_A_STEP === 0 || key.length > HASHED_CHARS) yield
     }
   }
   return all
