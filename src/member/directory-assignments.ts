@@ -90,14 +90,14 @@ export class DirectoryAssignments {
 function byDirectory(assignments: readonly DirectoryAssignment[]): DirectoryData[] {
   const ids = [...new Set(assignments.map(({ directoryId }) => directoryId))]
   return ids.map((id) => {
-    const here = assignments.filter(({ directoryId }) => directoryId === id)
-    const topicIds = [...new Set(here.map(({ topicId }) => topicId))]
-    const topics = topicIds.map((topicId) => ({
-      topicId,
-      partitions: here
-        .filter((each) => each.topicId === topicId)
-        .map(({ partition: partitionIndex }) => ({ partitionIndex })),
-    }))
+    const byTopic = new Map<string, { readonly partitionIndex: number }[]>()
+    for (const { directoryId, topicId, partition } of assignments) {
+      if (directoryId !== id) continue
+      const partitions = byTopic.get(topicId) ?? []
+      byTopic.set(topicId, partitions)
+      partitions.push({ partitionIndex: partition })
+    }
+    const topics = Array.from(byTopic, ([topicId, partitions]) => ({ topicId, partitions }))
     return { id, topics }
   })
 }

@@ -22,6 +22,9 @@ import { type ClusterImage, partitionsOf } from './metadata.ts'
 
 /** Of one request. A broker closes the connection above `kafkats.max.request.partitions`, which counts markers and topics, too. */
 const PARTITIONS_AT_ONCE = 2000
+/** Of this broker's own partitions whose markers wait for replicas, about 1 KB each. Beyond it larger transactions try again later. */
+const MAX_WAITING = 100_000
+const FEW_PARTITIONS = 8
 const MARKING = { lane: TURNS.lane('markers') }
 
 type Places = Parameters<WriteMarkers>[1]
@@ -64,12 +67,20 @@ export function markersToLeaders(options: {
     topics.some(({ name, partitionIndexes }) =>
       partitionIndexes.some((index) => partitionsOf(now(), name)[index]?.leader !== leader),
     )
+  let waitingCount = 0
   const send = async (leader: number, marker: WritableTxnMarker): Promise<Answer | undefined> => {
     if (isMisdirected(leader, marker)) return undefined
     if (leader !== nodeId) return outboxes.send(leader, marker)
-    // In a request it would wait for the replicas of other transactions, too.
-    const steps = writeAsLeader(own(), [marker])
-    return byProducer(await inLaterTurn(MARKING, () => inSlices(MARKING, steps)))
+    const { length } = marker.topics
+    if (length > FEW_PARTITIONS && waitingCount + length > MAX_WAITING) return undefined
+    waitingCount += length
+    try {
+      // In a request it would wait for the replicas of other transactions, too.
+      const steps = writeAsLeader(own(), [marker])
+      return byProducer(await inLaterTurn(MARKING, () => inSlices(MARKING, steps)))
+    } finally {
+      waitingCount -= length
+    }
   }
   const ask = async (
     leader: number,
