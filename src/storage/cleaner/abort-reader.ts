@@ -73,7 +73,8 @@ export class AbortReader {
           txns = txns.filter(({ firstOffset }) => firstOffset < middle)
           yield
         }
-        if (txn.lastStableOffset >= end) return { txns, end }
+        // Not at `end`: within an append of several batches an entry may name too high a stable offset, as in Kafka.
+        if (txn.lastStableOffset >= upperBound) return { txns, end }
         if (++count % RECORDS_A_STEP === 0) yield
       }
       if (++count % RECORDS_A_STEP === 0) yield

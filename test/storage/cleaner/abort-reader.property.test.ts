@@ -53,3 +53,18 @@ it('each aborted transaction is given once, in time, and few ahead of it', () =>
     ),
   )
 })
+
+it('none is missed behind one whose stable offset is that of the end of its append', () => {
+  const all = abortsOf(Array<bigint>(20).fill(1n)).map((txn) => ({ ...txn, lastStableOffset: 20n }))
+  const given: AbortedTxn[] = []
+  const transactions = { add: (txn: AbortedTxn) => given.push(txn), catchUp: () => false }
+  // The first of them began last, so a part ends before all that belong to it were read.
+  const range = {
+    startOffset: 0n,
+    upperBound: 21n,
+    firstMarker: 0n,
+    indexesFrom: () => [all.toReversed()],
+  }
+  inOneGo(new AbortReader(transactions, range, 2).catchUp(20n))
+  expect(given).toHaveLength(10)
+})
