@@ -6,6 +6,7 @@ import { connect } from 'node:tls'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { expect, it, vi } from 'vitest'
+import { OffsetStore } from '../../src/cluster/groups/offset-store.ts'
 import { MetadataState } from '../../src/cluster/metadata/state.ts'
 import { ProtocolWriter } from '../../src/protocol/writer.ts'
 import { ClassicGroup } from '../../src/server/groups/classic-group.ts'
@@ -142,4 +143,19 @@ it('a stream keeps nothing of its past transfers', async () => {
   await send()
   await expect.poll(() => isKept(first), { timeout: 20_000 }).toBe(false)
   to.end()
+})
+
+it('an open transaction is forgotten with the last of its groups', () => {
+  const store = new OffsetStore()
+  const transaction = { producerId: 1n, coordinatorPartition: 0 }
+  const offset = {
+    ...{ offset: 0n, leaderEpoch: -1, metadata: '', topicId: '' },
+    ...{ commitTimestamp: 0n, expireTimestamp: -1n, recordOffset: 0n },
+  }
+  for (const group of 'ab')
+    store.commitInTransaction(transaction, { group, topic: 't', partition: 0 }, offset)
+  store.removeGroup('a')
+  expect(store.pendingOf(transaction)).toBeDefined()
+  store.removeGroup('b')
+  expect(store.pendingOf(transaction)).toBeUndefined()
 })

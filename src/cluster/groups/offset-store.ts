@@ -125,6 +125,13 @@ interface CopiedOffsets {
 class PendingOffsets extends OffsetMap<CommittedOffset> {
   /** Those that were replaced or removed count, too. */
   writtenCount = 0
+  /** Its {@link transactionKey}. */
+  readonly owner: string
+
+  constructor(owner: string) {
+    super()
+    this.owner = owner
+  }
 }
 
 /** The transactions over one offset, if there are several. */
@@ -218,7 +225,7 @@ export class OffsetStore {
   ): void {
     const owner = transactionKey(transaction)
     let offsets = this.#pending.get(owner)
-    if (offsets === undefined) this.#pending.set(owner, (offsets = new PendingOffsets()))
+    if (offsets === undefined) this.#pending.set(owner, (offsets = new PendingOffsets(owner)))
     // Transactions that have ended must not pile up over an offset.
     this.#settleKey(key)
     const before = offsets.get(key)
@@ -357,7 +364,10 @@ export class OffsetStore {
     this.#transactions.groups.delete(group)
     for (const offsets of transactions) {
       this.#drop(offsets, group)
-      if (offsets.groups.size === 0) this.#ended.delete(offsets)
+      if (offsets.groups.size > 0) continue
+      this.#ended.delete(offsets)
+      // Its marker may go to another coordinator.
+      if (this.#pending.get(offsets.owner) === offsets) this.#pending.delete(offsets.owner)
     }
   }
 

@@ -224,7 +224,8 @@ function answerOrWait(
     for (const [i, result] of found.entries()) {
       const bytes = recordsBytes(result)
       const partition = parts[i]?.partition
-      if (bytes > 0 && partition !== undefined && 'topic' in partition) {
+      // A topic that was deleted since the read would get a counter for ever.
+      if (bytes > 0 && partition !== undefined && 'log' in partition && partition.log.isOpen) {
         replicas.traffic.sent(partition.topic, bytes)
       }
     }

@@ -166,10 +166,11 @@ class PatternThread {
       const end = (answer: PatternAnswer[] | string): void => {
         for (const timer of timers) clearTimeout(timer)
         worker.removeAllListeners('message')
-        worker.removeAllListeners('exit')
+        worker.off('exit', onExit)
         if (typeof answer === 'string') this.close()
         resolve(answer)
       }
+      const onExit = (): void => end('it could not be checked')
       const endAfter = (ms: number): void => {
         timers.push(setTimeout(() => end('it takes too long'), ms).unref())
       }
@@ -191,7 +192,7 @@ class PatternThread {
         if (message === 'ready') begin()
         else end(message.map((answer) => withNames(answer, topics)))
       })
-      worker.on('exit', () => end('it could not be checked'))
+      worker.on('exit', onExit)
       ask(0)
     })
   }
