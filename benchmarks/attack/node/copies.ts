@@ -41,7 +41,7 @@ export const ATTACKS_BY_COPIES: readonly Attack[] = [
           )?.responses[0]?.partitions.length
         }
       }
-      return `${count} partitions answered`
+      return count === undefined ? 'the session has ended' : `${count} partitions answered`
     },
   },
   {
