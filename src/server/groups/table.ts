@@ -507,13 +507,13 @@ export class GroupTable {
       this.offsets.remove(key)
       return
     }
-    if (!this.#groups.has(key.group)) {
-      this.#add(new ClassicGroup(key.group, this.clock))
-    }
+    const known = this.#groups.get(key.group)
+    if (known === undefined) this.#add(new ClassicGroup(key.group, this.clock))
     const committed = committedOffset(value, offset)
     if (producerId === undefined) this.offsets.commit(key, committed)
     else {
-      const shared = { ...key, group: this.#groups.get(key.group)?.groupId ?? key.group }
+      // Each transaction would keep the copy of its record.
+      const shared = { ...key, group: known?.groupId ?? key.group }
       this.offsets.commitInTransaction({ producerId, coordinatorPartition }, shared, committed)
     }
   }

@@ -158,7 +158,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
     },
   ): Steps<TopicImage | MetadataResponseTopic> {
     const { mayCreate, createsHere, apiVersion, rights } = options
-    // No variable holds the image: each of a crowd that waits would keep another one.
+    // No variable holds the image: each of a crowd that waits might keep another one.
     if (apiVersion >= TOPIC_ID_VERSION && wanted.topicId !== ZERO_UUID) {
       const topic = store.image.topicsById.get(wanted.topicId)
       if (topic === undefined) return refused('UNKNOWN_TOPIC_ID', null, wanted.topicId, apiVersion)

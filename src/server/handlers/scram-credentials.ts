@@ -79,7 +79,7 @@ function* altered(
 ): Steps<AlterUserScramCredentialsResponse> {
   const outcomes = new Map<string, Outcome>()
   for (const asked of users) {
-    // No variable holds the image: each of a crowd that waits would keep another one.
+    // No variable holds the image: each of a crowd that waits might keep another one.
     const decision = (): Outcome =>
       'salt' in asked ? upserted(asked, metadata.image) : deleted(asked, metadata.image)
     outcomes.set(asked.name, outcomes.has(asked.name) ? TWICE : decision())

@@ -313,6 +313,7 @@ export class ConsumerGroup {
     if (value === null) return
     const { topics, version, timestamp } = value
     const ordered = hashSetOrder(topics, javaStringHash)
+    // Measured now and remembered, as the lists of members are.
     sizeOfNames(ordered)
     this.#patterns.set(pattern, { topics: ordered, version, timestamp })
   }
