@@ -87,12 +87,14 @@ function snapshotBytes(
   fs: FileSystem,
   dir: string,
   names: readonly string[],
-  recoveryPoint = MAX_INT64,
+  recoveryPoint: bigint | undefined,
 ): number {
-  const firstStem = offsetInFileName(recoveryPoint)
+  const point = offsetInFileName(recoveryPoint ?? MAX_INT64)
+  const begins = (name: string): boolean => name.endsWith(LOG_SUFFIX) && name <= point + LOG_SUFFIX
+  const first = recoveryPoint === undefined ? point : (names.findLast(begins) ?? '')
   return names
     .filter((name) => name.endsWith(SNAPSHOT_SUFFIX))
-    .filter((name, i, all) => name >= firstStem || i === all.length - 1)
+    .filter((name, i, all) => name >= first || i === all.length - 1)
     .reduce((sum, name) => sum + (fs.stat(`${dir}/${name}`)?.size ?? 0), 0)
 }
 

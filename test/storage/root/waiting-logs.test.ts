@@ -10,6 +10,7 @@ import {
   type LogManagerOptions,
   UntouchedFileSystem,
 } from '../../../src/storage/index.ts'
+import { writeSnapshotFile } from '../../../src/storage/producers/snapshot.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const TOPIC_ID = 'AAECAwQFBgcICQoLDA0ODw'
@@ -238,6 +239,24 @@ describe('the logs of a large root that was not closed', () => {
     harm(join(root, 'orders-1', `${'2'.padStart(20, '0')}.snapshot`))
     const manager = openKilled(root)
     expect(openedIn(manager)).toEqual(opened)
+    manager.close()
+  })
+
+  it('do not wait with a large snapshot at the base of the segment that has the recovery point', () => {
+    const root = killed()
+    const log = Log.open(join(root, 'orders-1'))
+    log.roll()
+    append(log)
+    log.close()
+    writeFileSync(join(root, 'recovery-point-offset-checkpoint'), '0\n1\norders 1 3\n')
+    const expired = Array.from({ length: 12_000 }, (_, id) => ({
+      ...{ producerId: BigInt(id), producerEpoch: 0, lastSequence: 0, lastOffset: 0n },
+      ...{ offsetDelta: 0, timestamp: 5n, coordinatorEpoch: -1, currentTxnFirstOffset: -1n },
+    }))
+    const path = join(log.dir, `${'2'.padStart(20, '0')}.snapshot`)
+    writeSnapshotFile(diskFileSystem, path, expired, { sync: false })
+    const manager = openKilled(root)
+    expect(openedIn(manager)).toEqual(['orders-1'])
     manager.close()
   })
 
