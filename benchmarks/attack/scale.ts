@@ -224,6 +224,17 @@ export const ATTACKS_BY_SCALE: readonly Attack[] = [
     },
   },
   {
+    name: 'expressions of a few kilobytes that count to a million',
+    run: async (port) => {
+      const client = await connectToCoordinators(port)
+      const patterns = ['a{1000}'.repeat(1300), `^${'\\pL{1000}'.repeat(300)}$`]
+      const codes = []
+      for (const subscribedTopicRegex of patterns)
+        codes.push((await heartbeat(client, { subscribedTopicRegex }))?.errorCode)
+      return `error codes ${codes.join(', ')}`
+    },
+  },
+  {
     name: 'an expression that matches 80,000 topics whose names fit a batch',
     cluster: withTopics(80_000),
     run: async (port) => {

@@ -144,3 +144,19 @@ it('a short expression takes the place of the longest, and every second turn', a
   await Promise.all(['the-running', 'longest', ...long, 'a', 'b'].map(search))
   expect(ended.slice(0, 6)).toEqual(['not longest', 'not long', 'the-running', 'a', 'long', 'b'])
 })
+
+it('the memory of a thread holds the longest names of all topics, and not a million instructions', async () => {
+  const patient = new TopicPatterns(60_000)
+  onTestFinished(() => patient.close())
+  expect(await patient.check('(a|b){0,999}'.repeat(300))).toBe('it could not be checked')
+  const topics = Array.from({ length: 100_000 }, (_, i) => `${i}`.padEnd(249, 'x'))
+  expect(await patient.match(['77777x+'], topics)).toEqual([{ topics: [topics[77_777]] }])
+})
+
+it('a thread that ends before it is ready makes no expression invalid', async () => {
+  const fresh = new TopicPatterns()
+  onTestFinished(() => fresh.close())
+  process.once('worker', (worker) => void worker.terminate())
+  await expect(fresh.check('a.*')).rejects.toMatchObject({ code: 'COORDINATOR_LOAD_IN_PROGRESS' })
+  expect(await fresh.check('a.*')).toBeUndefined()
+})

@@ -2,6 +2,7 @@ import { createRequire } from 'node:module'
 import { Worker } from 'node:worker_threads'
 import { TURNS } from '../../network/turns.ts'
 import { PatternQueue } from './pattern-queue.ts'
+import { GroupRefusal } from './refusal.ts'
 
 /** What the thread is asked: whether expressions are valid, and which of the topics each matches as a whole. */
 interface Question {
@@ -30,6 +31,12 @@ type ThreadAnswer = string | readonly number[]
 const require = createRequire(import.meta.url)
 
 /**
+ * An alternative that never matches. For an expression that begins with `^`, `re2js` copies a class of characters for each
+ * repetition, outside the heap: 5 MB for `\pL{1000}`.
+ */
+const NOTHING_OR = String.raw`\b\B|`
+
+/**
  * The program of the thread. `re2js` has RE2's syntax and needs time proportional to text and expression, which can still
  * be minutes if the expression counts to a thousand a few hundred times.
  */
@@ -48,7 +55,7 @@ parentPort.on('message', ({ someTopics, patterns, most }) => {
   parentPort.postMessage(patterns.map((pattern) => {
     try {
       if (isFull) return '${TOO_MANY_MATCHES}'
-      const compiled = RE2JS.compile(pattern)
+      const compiled = RE2JS.compile(pattern.includes('{') ? ${JSON.stringify(NOTHING_OR)} + pattern : pattern)
       const matched = indexes.filter((i) => compiled.matches(topics[i]))
       const ownChars = matched.reduce((sum, i) => sum + topics[i].length, 0)
       if (matched.length > most.alone?.topics || ownChars > most.alone?.chars) return '${TOO_MANY_MATCHES}'
@@ -72,6 +79,8 @@ const LIMIT_MS = 5000
 const QUICK_MS = 100
 /** Of a group's new expression. They are keys of maps; see `long-names.ts`. */
 const MAX_LENGTH = 16_000
+/** Of a thread. The names of all topics take up to 30 MB. */
+const HEAP = { maxOldGenerationSizeMb: 96, maxYoungGenerationSizeMb: 8 }
 /** More are refused: each may take its whole time. */
 const MAX_WAITING = 20
 const MAX_SLOW = 5
@@ -80,7 +89,7 @@ const PLAIN = /^(?![^]*(?:\{|\\[pP]))[ -~]{0,256}$/
 
 /**
  * Regular expressions with the meaning that Kafka gives them (RE2), in threads of their own: however long one takes, the
- * broker answers others meanwhile. A thread starts with the first expression, and is ended if one exceeds its time.
+ * broker answers others meanwhile. A thread starts with the first expression, and is ended if one exceeds its time or memory.
  */
 export class TopicPatterns {
   readonly #limitMs: number
@@ -103,7 +112,7 @@ export class TopicPatterns {
 
   /**
    * Which topics each expression matches. Questions are answered one after the other.
-   * @throws GroupRefusal if too many wait, which says nothing about the expressions: clients ask again
+   * @throws GroupRefusal if too many wait or no thread starts, which says nothing about the expressions: clients ask again
    */
   async match(
     patterns: readonly string[],
@@ -161,7 +170,7 @@ class PatternThread {
   #answer(question: Question, { limitMs, workMs }: Limits): Promise<PatternAnswer[] | string> {
     const { patterns, topics, most } = question
     const worker = (this.#worker ??= this.#start())
-    return new Promise((resolve) => {
+    return new Promise((resolve, reject) => {
       const timers: NodeJS.Timeout[] = []
       const end = (answer: PatternAnswer[] | string): void => {
         for (const timer of timers) clearTimeout(timer)
@@ -170,7 +179,12 @@ class PatternThread {
         if (typeof answer === 'string') this.close()
         resolve(answer)
       }
-      const onExit = (): void => end('it could not be checked')
+      const onExit = (): void => {
+        // A thread that cannot start says nothing about the expressions.
+        if (this.#worker === worker && !this.#isReady)
+          reject(new GroupRefusal('COORDINATOR_LOAD_IN_PROGRESS', 'No thread could be started.'))
+        end('it could not be checked')
+      }
       const endAfter = (ms: number): void => {
         timers.push(setTimeout(() => end('it takes too long'), ms).unref())
       }
@@ -203,6 +217,7 @@ class PatternThread {
       eval: true,
       name: 'topic patterns',
       workerData: require.resolve('re2js'),
+      resourceLimits: HEAP,
     })
     // An end is noticed by its exit.
     worker.on('error', () => undefined)
