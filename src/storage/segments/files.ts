@@ -94,6 +94,20 @@ export function removeSegmentFiles(
   }
 }
 
+/** Lets a new segment take the place of an empty one. Its `.log` file stays: that name may be all that tells where the log ends. */
+export function takeOutEmpty(
+  { fs, dir }: SegmentContext,
+  segments: LogSegments,
+  segment: LogSegment,
+): void {
+  segment.file.truncate(0)
+  segments.remove(segment.baseOffset)
+  segment.closeHandles()
+  for (const name of [offsetIndexFileName, timeIndexFileName, txnIndexFileName]) {
+    fs.remove(join(dir, name(segment.baseOffset)))
+  }
+}
+
 /** Sets the modification time of a segment's log and indexes. */
 export function setSegmentModified(
   context: SegmentContext,

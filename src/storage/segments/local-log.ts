@@ -2,7 +2,7 @@ import assert from 'node:assert'
 import { InvalidArgumentError } from '../../errors.ts'
 import type { OpenFile } from '../files/file-system.ts'
 import { locateOffset, type OffsetMetadata } from './fetch.ts'
-import { deleteSegments, removeSegmentFiles } from './files.ts'
+import { deleteSegments, removeSegmentFiles, takeOutEmpty } from './files.ts'
 import { LogSegment, type SegmentContext } from './segment.ts'
 import type { LogSegments } from './segments.ts'
 import type { TimestampOffset } from './time-index.ts'
@@ -99,7 +99,7 @@ export class LocalLog {
    */
   roll(base: bigint, leavesIndexes = false): void {
     const active = this.activeSegment
-    if (active.baseOffset === base) deleteSegments(this.segments, [active])
+    if (active.baseOffset === base) takeOutEmpty(this.context, this.segments, active)
     else {
       removeSegmentFiles(this.context, base, '')
       active.onBecomeInactiveSegment()
