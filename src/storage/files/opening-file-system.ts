@@ -23,6 +23,7 @@ export class OpeningFileSystem extends ForwardingFileSystem {
   /** Undefined once the opening has succeeded. */
   #files: OpenFile[] | undefined = []
   #listed: Map<string, EntryKind> | undefined
+  #isSorted = true
   readonly #examined = new Map<string, FileStat | undefined>()
   /** Files that were opened for writing: their sizes change without a call here. */
   readonly #writable = new Set<string>()
@@ -62,6 +63,13 @@ export class OpeningFileSystem extends ForwardingFileSystem {
     return (this.#listed ??= new Map(entriesOf(this.below, this.#dir)))
   }
 
+  #sortedNames(): FolderEntries {
+    if (!this.#isSorted)
+      this.#listed = new Map([...this.#names()].sort(([a], [b]) => (a < b ? -1 : 1)))
+    this.#isSorted = true
+    return this.#names()
+  }
+
   /** Undefined for a path that is not in the folder. */
   #nameOf(path: string): string | undefined {
     if (!path.startsWith(this.#prefix)) return undefined
@@ -71,11 +79,11 @@ export class OpeningFileSystem extends ForwardingFileSystem {
 
   override list(dir: string): string[] {
     if (this.#files === undefined || dir !== this.#dir) return super.list(dir)
-    return [...this.#names().keys()]
+    return [...this.#sortedNames().keys()]
   }
 
   override entries(dir: string): FolderEntries | undefined {
-    return this.#files === undefined || dir !== this.#dir ? super.entries(dir) : this.#names()
+    return this.#files === undefined || dir !== this.#dir ? super.entries(dir) : this.#sortedNames()
   }
 
   override exists(path: string): boolean {
@@ -109,9 +117,8 @@ export class OpeningFileSystem extends ForwardingFileSystem {
     this.#forget()
     const file = this.#open(path, mode)
     if (name !== undefined && listed !== undefined) {
-      this.#listed = new Map(
-        [...listed, [name, 'file'] as const].sort(([a], [b]) => (a < b ? -1 : 1)),
-      )
+      this.#listed = listed.set(name, 'file')
+      this.#isSorted = false
     }
     return file
   }

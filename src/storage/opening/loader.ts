@@ -36,7 +36,7 @@ export interface LoadParams {
   readonly leaderEpochs: LeaderEpochs
   readonly producerState: ProducerState
   /** For the producer states that recovery replays on the side. */
-  readonly newProducerState: () => ProducerState
+  readonly newProducerState: (before: ProducerState | undefined) => ProducerState
   readonly hadCleanShutdown: boolean
   /** 0 if none is known. */
   readonly logStartOffsetCheckpoint: bigint
@@ -77,6 +77,8 @@ export class LogLoader {
   /** The segment that is being recovered while it is not yet among the loaded ones. */
   #loading: LogSegment | undefined
   readonly #recovered = new Set<LogSegment>()
+  /** Of the segment that was recovered last, until something else removes a snapshot. */
+  #replayed: ProducerState | undefined
 
   constructor(params: LoadParams) {
     this.#params = params
@@ -96,6 +98,7 @@ export class LogLoader {
     const { recoveryPoint, nextOffset } = yield* this.#retryOnOffsetOverflow(() =>
       this.#recoverLog(),
     )
+    this.#replayed = undefined
     const active = segments.last
     if (active === undefined)
       throw new StorageIoError('no segment was loaded', { file: context.dir })
@@ -202,6 +205,7 @@ export class LogLoader {
         if (segment?.logPath !== error.file || !segment.hasOverflow()) throw error
         const path = segment.logPath
         const created = splitOverflowedSegment(context, segments, segment, producerState)
+        this.#replayed = undefined
         const cuts = created
           .map(({ baseOffset }) => baseOffset)
           .filter((base) => base > segment.baseOffset)
@@ -252,7 +256,8 @@ export class LogLoader {
    */
   *#recoverSegment(segment: LogSegment, beforeCut: () => void = () => undefined): Steps<number> {
     const { segments, leaderEpochs, logStartOffsetCheckpoint, newProducerState } = this.#params
-    const producerState = newProducerState()
+    const producerState = newProducerState(this.#replayed)
+    this.#replayed = producerState
     yield* rebuildProducerState({
       producerState,
       segments,
@@ -261,7 +266,7 @@ export class LogLoader {
       reloadFromCleanShutdown: false,
     })
     if (this.#isWalked(segment, producerState)) {
-      producerState.takeSnapshot()
+      yield* producerState.takeSnapshotInSteps()
       return 0
     }
     const truncated = yield* segment.recover(producerState, leaderEpochs, (bytes, reason) => {
@@ -269,7 +274,7 @@ export class LogLoader {
       this.#reportLoss(segment.logPath, `cut at byte ${position}: ${reason}`, bytes, position)
       beforeCut()
     })
-    producerState.takeSnapshot()
+    yield* producerState.takeSnapshotInSteps()
     this.#recovered.add(segment)
     return truncated
   }
@@ -333,7 +338,9 @@ export class LogLoader {
       }
       // After the segment's own snapshot was taken, which may have the same offset: Kafka removes it, too.
       for (const { baseOffset } of deleted) producerState.removeSnapshotOf(baseOffset)
+      if (deleted.length > 0) this.#replayed = undefined
       if (truncated > 0) return
+      yield
     }
   }
 

@@ -96,15 +96,22 @@ function isParsed(config: ConfigProperties | LogConfig | undefined): config is L
   return config !== undefined && typeof config['segmentBytes'] === 'number'
 }
 
-function newProducerState(context: SegmentContext, options: LogOptions): ProducerState {
+function newProducerState(
+  context: SegmentContext,
+  options: LogOptions,
+  before?: ProducerState,
+): ProducerState {
   const { fs, dir, now, readOnly } = context
   const expiration = options.producerIdExpirationMs ?? DEFAULT_PRODUCER_ID_EXPIRATION_MS
-  return new ProducerState({
-    ...{ fs, dir, now, readOnly },
-    get producerIdExpirationMs() {
-      return typeof expiration === 'function' ? expiration() : expiration
+  return new ProducerState(
+    {
+      ...{ fs, dir, now, readOnly },
+      get producerIdExpirationMs() {
+        return typeof expiration === 'function' ? expiration() : expiration
+      },
     },
-  })
+    before,
+  )
 }
 
 function* openForWriting(context: SegmentContext, options: LogOptions): Steps<OpenedLog> {
@@ -123,7 +130,7 @@ function* openForWriting(context: SegmentContext, options: LogOptions): Steps<Op
       segments,
       leaderEpochs,
       producerState,
-      newProducerState: () => newProducerState(context, options),
+      newProducerState: (before) => newProducerState(context, options, before),
       hadCleanShutdown,
       logStartOffsetCheckpoint: options.logStartOffset ?? 0n,
       recoveryPointCheckpoint: options.recoveryPoint ?? 0n,

@@ -53,7 +53,7 @@ export function* rebuildProducerState(params: RebuildParams): Steps<void> {
     for (const segment of segments.range(producerState.mapEndOffset, lastOffset)) {
       const startOffset = max(segment.baseOffset, producerState.mapEndOffset, logStartOffset)
       producerState.updateMapEndOffset(startOffset)
-      if (snapshotAt.has(segment.baseOffset)) producerState.takeSnapshot()
+      if (snapshotAt.has(segment.baseOffset)) yield* producerState.takeSnapshotInSteps()
       const end =
         segment === lastSegment
           ? (segment.translateOffsetAsKafka(lastOffset)?.position ?? segment.size)
@@ -63,7 +63,9 @@ export function* rebuildProducerState(params: RebuildParams): Steps<void> {
     }
   }
   producerState.updateMapEndOffset(lastOffset)
-  const snapshot = producerState.takeSnapshot({ sync: params.syncLater === undefined })
+  const snapshot = yield* producerState.takeSnapshotInSteps({
+    sync: params.syncLater === undefined,
+  })
   if (snapshot !== undefined) params.syncLater?.(snapshot)
 }
 

@@ -66,9 +66,10 @@ export class ProducerState {
   #mapEndOffset = 0n
   #lastSnapshotOffset = 0n
 
-  constructor(options: ProducerStateOptions) {
+  /** @param before a state that knows all snapshots of the folder, and is of no use afterwards; it saves a listing */
+  constructor(options: ProducerStateOptions, before?: ProducerState) {
     this.#options = options
-    this.#snapshots = this.#listSnapshots()
+    this.#snapshots = before === undefined ? this.#listSnapshots() : before.#snapshots
   }
 
   /** The state covers offsets below this one. */
@@ -323,6 +324,13 @@ export class ProducerState {
     return path
   }
 
+  /** {@link takeSnapshot} of a state that nobody changes meanwhile. */
+  *takeSnapshotInSteps(options = { sync: true }): Generator<void, string | undefined, void> {
+    if (this.#mapEndOffset > this.#lastSnapshotOffset && this.#options.readOnly !== true)
+      yield* this.prepareSnapshot()
+    return this.takeSnapshot(options)
+  }
+
   /** Whether {@link prepareSnapshot} has work to do. */
   get needsPreparation(): boolean {
     return this.#producers.size >= PRODUCERS_A_STEP && this.#prepared === undefined
@@ -388,7 +396,9 @@ export class ProducerState {
    */
   *truncateAndReload(logStartOffset: bigint, logEndOffset: bigint): Generator<void, void, void> {
     for (const offset of this.snapshotOffsets) {
-      if (offset > logEndOffset || offset <= logStartOffset) this.#removeSnapshot(offset)
+      if (offset <= logEndOffset && offset > logStartOffset) continue
+      this.#removeSnapshot(offset)
+      yield
     }
     if (logEndOffset === this.#mapEndOffset) {
       this.onLogStartOffsetIncremented(logStartOffset)
