@@ -94,8 +94,14 @@ export interface CollectedTxns<Txn = AbortedTxn> {
   readonly isComplete: boolean
 }
 
+interface EntryPlace {
+  readonly bytes: DataView
+  readonly at: number
+}
+
 /** Entries read at a time. */
 const CHUNK_ENTRIES = 240
+const SCANNED = new Uint8Array(CHUNK_ENTRIES * ABORTED_TXN_BYTES)
 const CHUNKS_A_STEP = 20
 /** Entries of one search whose markers do not rise. Zeros are such, and Kafka lists each as a transaction at offset 0. */
 const MOST_OUT_OF_ORDER = 10_000
@@ -252,10 +258,7 @@ export class TransactionIndex {
   }
 
   /** Where entries are, from `first` up to `end` (excluded), in chunks that were read. The object is the same each time. */
-  *#places(
-    first: number,
-    end = this.#entries,
-  ): Generator<{ readonly bytes: DataView; readonly at: number }> {
+  *#places(first: number, end = this.#entries): Generator<EntryPlace> {
     const file = this.#file
     if (file === undefined) return
     const chunk = Buffer.allocUnsafe(Math.min(CHUNK_ENTRIES, end - first) * ABORTED_TXN_BYTES)
@@ -304,7 +307,12 @@ export class TransactionIndex {
         n = end
         continue
       }
-      for (const { bytes, at } of this.#places(n, end)) {
+      const isPlain = chunk !== undefined && end <= this.#rising.count
+      const found =
+        isPlain && chunk.greatestStableOffset < upperBoundOffset
+          ? this.#begunUpTo(upperBoundOffset, n, end)
+          : this.#places(n, end)
+      for (const { bytes, at } of found) {
         const first = bytes.getBigInt64(at + firstOffset)
         const stable = bytes.getBigInt64(at + lastStableOffset)
         const last = bytes.getBigInt64(at + lastOffset)
@@ -319,6 +327,25 @@ export class TransactionIndex {
       n = end
     }
     return { abortedTxns, isComplete: false }
+  }
+
+  /**
+   * Of {@link #places} in one chunk that was checked before, at least those whose transactions began up to `offset`. Each long
+   * transaction may end in a chunk of its own, so a search can meet thousands of these. They are valid until the next call.
+   */
+  #begunUpTo(offset: bigint, first: number, end: number): Iterable<EntryPlace> {
+    const length = (end - first) * ABORTED_TXN_BYTES
+    if (this.#file?.read(SCANNED, 0, length, first * ABORTED_TXN_BYTES) !== length)
+      return this.#places(first, end)
+    const bytes = new DataView(SCANNED.buffer)
+    const most = Number(offset)
+    const found = []
+    for (let at = 0; at < length; at += ABORTED_TXN_BYTES) {
+      const field = at + ABORTED_TXN_LAYOUT.firstOffset
+      if (bytes.getInt32(field) * 2 ** 32 + bytes.getUint32(field + 4) <= most)
+        found.push({ bytes, at })
+    }
+    return found
   }
 
   /**
