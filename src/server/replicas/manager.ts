@@ -423,8 +423,8 @@ export class ReplicaManager {
     const { topic, partition: index, log, writeFailure } = partition
     if (writeFailure === undefined) {
       if (log.deleteRecords(offset)) this.changed(partition)
-      if (this.#unwritable.size > 0)
-        while (log.isOpen && log.deleteOldSegments({ most: DELETED_AT_ONCE }) > 0) yield
+      const some = { most: DELETED_AT_ONCE, mayRoll: false }
+      if (this.#unwritable.size > 0) while (log.isOpen && log.deleteOldSegments(some) > 0) yield
       return log.logStartOffset
     }
     const start = offset === -1n ? log.highWatermark : offset

@@ -545,10 +545,10 @@ export class Log {
 
   /**
    * Removes the oldest segments that lie below the log start, exceed `retention.bytes` or `retention.ms`, up to `most`. Returns
-   * how many.
+   * how many. With `mayRoll: false` the active segment stays.
    */
-  deleteOldSegments({ most = Infinity }: { readonly most?: number } = {}): number {
-    return deleteOldSegments(this.#state, this, most)
+  deleteOldSegments({ most = Infinity, mayRoll = true } = {}): number {
+    return deleteOldSegments(this.#state, this, most, mayRoll)
   }
 
   /** {@link deleteOldSegments}; with `LogOptions.aside` other threads wait for the disk. */
