@@ -54,14 +54,19 @@ export class SendfileThread {
     process.on('exit', this.#stop)
   }
 
-  /** Undefined if the calls cannot be made in this process. @param entry what the thread runs; for tests */
+  /** Undefined if the calls cannot be made in this process, or no thread starts. @param entry what the thread runs; for tests */
   static start(
     entry: URL = workerEntry(new URL('./sendfile-worker.js', import.meta.url)),
   ): SendfileThread | undefined {
     const native = Sendfile.load()
     const bell = native?.openBell()
     if (native === undefined || bell === undefined) return undefined
-    return new SendfileThread(native, bell, entry)
+    try {
+      return new SendfileThread(native, bell, entry)
+    } catch {
+      native.close(bell)
+      return undefined
+    }
   }
 
   /** It has ended, and takes no more jobs. */

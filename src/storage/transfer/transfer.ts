@@ -146,17 +146,19 @@ function socketFd(to: Writable): number | undefined {
   return typeof handle?.fd === 'number' && handle.fd >= 0 ? handle.fd : undefined
 }
 
+/** After a start that failed: the process may have had no descriptor or thread left. */
+const RESTART_MS = 60_000
+
 let shared: SendfileThread | undefined
-let isUnavailable = false
+let nextStartMs = 0
 
 /** The thread that all transfers share, started when it is first needed, and again after it has died. */
 async function readyThread(): Promise<SendfileThread | undefined> {
-  if (isUnavailable) return undefined
+  if (performance.now() < nextStartMs) return undefined
   if (shared === undefined || shared.isOver) shared = SendfileThread.start()
   const thread = shared
   if (thread !== undefined && (await thread.ready)) return thread
-  // One that never came to work would not the next time either.
-  isUnavailable = true
+  nextStartMs = performance.now() + RESTART_MS
   return undefined
 }
 

@@ -84,3 +84,9 @@ onLinux('ends in the middle of its work, while it sleeps for a reader', async ()
   await thread?.close()
   expect(await job?.end).toMatchObject({ outcome: 'died' })
 })
+
+onLinux('one that cannot be started keeps no descriptor', () => {
+  const before = descriptors()
+  expect(SendfileThread.start(new URL('https://example.invalid'))).toBeUndefined()
+  expect(descriptors()).toBe(before)
+})
