@@ -158,10 +158,10 @@ export class Interceptors {
   ): Intervention | Promise<Intervention> {
     if (!(intervention instanceof Promise)) return intervention
     const { signal } = this.#stopped
-    if (signal.aborted) return 'close'
     return new Promise((resolve, reject) => {
       const close = (): void => resolve('close')
-      signal.addEventListener('abort', close, { once: true })
+      if (signal.aborted) close()
+      else signal.addEventListener('abort', close, { once: true })
       intervention.then(resolve, reject).finally(() => signal.removeEventListener('abort', close))
     })
   }
