@@ -16,6 +16,7 @@ import { ATTACKS_ON_REPLICAS } from './member/replicas.ts'
 import { ATTACKS_ON_VERIFICATION } from './member/transactions.ts'
 import { ATTACKS_BY_EVENTS } from './member/events.ts'
 import { ATTACKS_BY_COPIES } from './node/copies.ts'
+import { ATTACKS_BY_REMAINS } from './node/remains.ts'
 import { ATTACKS_BY_CYCLES } from './node/cycles.ts'
 import { ATTACKS_AT_ENTRANCES } from './node/entrances.ts'
 import { ATTACKS_BY_HEAPS } from './node/heaps.ts'
@@ -85,4 +86,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_HEAPS,
   ...ATTACKS_BY_LOOPHOLES,
   ...ATTACKS_BY_COPIES,
+  ...ATTACKS_BY_REMAINS,
 ]
