@@ -27,7 +27,8 @@ export const SYSTEM_CLOCK: Clock = {
     timer.unref()
     return () => {
       isWanted = false
-      clearTimeout(timer)
+      // Node has a list for each delay. That of a timer without a reference would stay until it is due.
+      clearTimeout(timer.ref())
     }
   },
 }

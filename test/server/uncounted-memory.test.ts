@@ -9,6 +9,7 @@ import { expect, it, vi } from 'vitest'
 import { OffsetStore } from '../../src/cluster/groups/offset-store.ts'
 import { MetadataState } from '../../src/cluster/metadata/state.ts'
 import { ProtocolWriter } from '../../src/protocol/writer.ts'
+import { SYSTEM_CLOCK } from '../../src/server/clock.ts'
 import { ClassicGroup } from '../../src/server/groups/classic-group.ts'
 import { ConsumerGroup } from '../../src/server/groups/consumer/group.ts'
 import { newMember } from '../../src/server/groups/consumer/member.ts'
@@ -158,4 +159,12 @@ it('an open transaction is forgotten with the last of its groups', () => {
   expect(store.pendingOf(transaction)).toBeDefined()
   store.removeGroup('b')
   expect(store.pendingOf(transaction)).toBeUndefined()
+})
+
+it('timers that are taken back leave nothing, whatever their delays', () => {
+  gc()
+  const before = process.memoryUsage().heapUsed
+  for (let i = 0; i < 200_000; i++) SYSTEM_CLOCK.after(2e9 - i, () => undefined)()
+  gc()
+  expect(process.memoryUsage().heapUsed - before).toBeLessThan(5e6)
 })
