@@ -2,6 +2,7 @@
  * Hash codes of Java and the order in which its hash tables list their keys. Kafka's decisions depend on it: which member
  * an assignor serves first, and which of two equal protocols wins a vote.
  */
+import { ChurnedMap } from './churned-map.ts'
 
 /** `String.hashCode`: s[0]·31^(n−1) + … + s[n−1] over UTF-16 units, in 32 bits. */
 export function javaStringHash(text: string): number {
@@ -110,7 +111,7 @@ interface TimelineEntry<Value> {
  * Kafka: server-common, timeline/BaseHashTable.java
  */
 export class TimelineMap<Value> {
-  readonly #entries = new Map<string, TimelineEntry<Value>>()
+  readonly #entries = new ChurnedMap<string, TimelineEntry<Value>>()
   /** In the order of the list. No slot is kept: those of a group that was large would stay. */
   readonly #listed: TimelineEntry<Value>[] = []
   /** There are 2 to the power of this many slots. */

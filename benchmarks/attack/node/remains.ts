@@ -1,12 +1,23 @@
 // What stays of timers and groups, and what an expression takes.
-import type { Attack } from '../attacks.ts'
+import { type Attack, createTopics, range } from '../attacks.ts'
 import { AttackClient, frameOf } from '../client.ts'
-import { ALL_TRANSACTIONS, NEW_PRODUCER, connectToCoordinators, sendMany } from '../coordinators.ts'
+import {
+  ALL_TRANSACTIONS,
+  NEW_PRODUCER,
+  offsetsOf,
+  OUTSIDER,
+  connectToCoordinators,
+  sendMany,
+} from '../coordinators.ts'
 import {
   CONSUMER_GROUP_HEARTBEAT,
+  DELETE_GROUPS,
+  DESCRIBE_GROUPS,
   INIT_PRODUCER_ID,
   LIST_TRANSACTIONS,
   JOIN_GROUP,
+  OFFSET_COMMIT,
+  OFFSET_FETCH,
 } from '../exchanges.ts'
 import { staticJoin } from '../groups.ts'
 
@@ -39,6 +50,34 @@ const JOINING = {
 }
 
 export const ATTACKS_BY_REMAINS: readonly Attack[] = [
+  {
+    name: 'remains: a group among 33,000 that came and went 30,000 times, named again and again',
+    run: async (port) => {
+      await createTopics(port, ['wide'])
+      const client = await connectToCoordinators(port)
+      const commit = (groupId: string): Buffer =>
+        frameOf(OFFSET_COMMIT.request, 8, {
+          ...OUTSIDER,
+          groupId,
+          retentionTimeMs: -1n,
+          topics: offsetsOf([0]),
+        })
+      await sendMany(client, 33_000, (i) => commit(`g${i}`))
+      const deletion = frameOf(DELETE_GROUPS.request, 2, { groupsNames: ['g'] })
+      await sendMany(client, 60_000, (i) => (i % 2 === 0 ? commit('g') : deletion))
+      const groups = range(9000).map(() => 'g')
+      await client.call(DESCRIBE_GROUPS, 5, { groups, includeAuthorizedOperations: false })
+      await client.call(CONSUMER_GROUP_HEARTBEAT, 1, { ...JOINING, subscribedTopicNames: ['wide'] })
+      const topics = range(12_000).map((i) => ({ name: `t${i}`, partitionIndexes: [0] }))
+      const answer = await client.call(OFFSET_FETCH, 7, {
+        groupId: 'g',
+        groups: [],
+        topics,
+        requireStable: true,
+      })
+      return `${answer?.topics.length} topics`
+    },
+  },
   {
     name: 'remains: a member that joins for a minute, each time with another rebalance timeout',
     run: rejoining((count) => 2e9 - count),

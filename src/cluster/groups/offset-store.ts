@@ -1,3 +1,4 @@
+import { ChurnedMap } from '../../bytes/churned-map.ts'
 import { int64ToNumber } from '../../bytes/int64.ts'
 
 /** A committed offset of a group, and what was said with it. */
@@ -77,25 +78,29 @@ export type GroupOffsets = ReadonlyMap<string, ReadonlyMap<number, CommittedOffs
 const NO_OFFSETS: GroupOffsets = new Map()
 
 /** A map of three levels without empty ones. */
-class OffsetMap<Value> {
-  readonly groups = new Map<string, Map<string, Map<number, Value>>>()
+class OffsetMap<Value extends object> {
+  readonly groups = new ChurnedMap<string, Map<string, Map<number, Value>>>()
+  /** Of all that it ever had. Made-up numbers are not looked up: a client could choose them to collide. */
+  #partitionBits = 0
 
   get({ group, topic, partition }: OffsetKey): Value | undefined {
+    if ((partition & ~this.#partitionBits) !== 0) return undefined
     return this.groups.get(group)?.get(topic)?.get(partition)
   }
 
   set({ group, topic, partition }: OffsetKey, value: Value): void {
     let topics = this.groups.get(group)
     if (topics === undefined) {
-      topics = new Map<string, Map<number, Value>>()
+      topics = new ChurnedMap<string, Map<number, Value>>()
       this.groups.set(group, topics)
     }
     let partitions = topics.get(topic)
     if (partitions === undefined) {
-      partitions = new Map<number, Value>()
+      partitions = new ChurnedMap<number, Value>()
       topics.set(topic, partitions)
     }
     partitions.set(partition, value)
+    this.#partitionBits |= partition
   }
 
   /** Keys may be deleted meanwhile. */

@@ -1,4 +1,5 @@
 import { randomInt } from 'node:crypto'
+import { ChurnedMap } from '../../bytes/churned-map.ts'
 import { textKey } from '../../bytes/safe-key.ts'
 import type { AccessControlEntryRecord } from '../../protocol/messages/access-control-entry-record.ts'
 import type { Steps } from '../../storage/index.ts'
@@ -65,11 +66,11 @@ interface Candidate {
 export class AccessControlList {
   readonly #byId = new Map<string, AccessControlEntryRecord>()
   /** By {@link holderOf}, then by {@link keyOf}. */
-  readonly #byHolder = new Map<string, Map<string, Set<AccessControlEntryRecord>>>()
+  readonly #byHolder = new ChurnedMap<string, Map<string, Set<AccessControlEntryRecord>>>()
   /** Of entries, by {@link keyOf}. */
-  readonly #counts = new Map<string, number>()
+  readonly #counts = new ChurnedMap<string, number>()
   /** One entry of each prefixed resource, by the hash of its name, then by {@link keyOf}: a name is gone through once, whatever lengths they have. */
-  readonly #prefixes = new Map<number, Map<string, AccessControlEntryRecord>>()
+  readonly #prefixes = new ChurnedMap<number, Map<string, AccessControlEntryRecord>>()
   #longestPrefix = 0
   #revision = 0
 
@@ -97,7 +98,7 @@ export class AccessControlList {
     this.#revision++
     const key = keyOfEntry(entry)
     const holder = holderOf(entry.principal, entry.host)
-    const own = this.#byHolder.get(holder) ?? new Map<string, Set<typeof entry>>()
+    const own = this.#byHolder.get(holder) ?? new ChurnedMap<string, Set<typeof entry>>()
     this.#byHolder.set(holder, own.set(key, (own.get(key) ?? new Set<typeof entry>()).add(entry)))
     count(this.#counts, key, 1)
     if (!isPrefix(entry)) return

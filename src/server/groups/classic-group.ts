@@ -1,4 +1,5 @@
 import { strict as assert } from 'node:assert'
+import { ChurnedMap } from '../../bytes/churned-map.ts'
 import type { ErrorName } from '../../error-codes.ts'
 import type { GroupAssignments, JoinedMember } from './answers.ts'
 import { refusedJoin, refusedSync } from './answers.ts'
@@ -42,12 +43,12 @@ interface Support {
 
 /** Who is in a group, and what it waits for. */
 class Roster {
-  readonly members = new Map<string, GroupMember>()
-  readonly staticMembers = new Map<string, string>()
-  readonly pendingMembers = new Map<string, RestartableTimer>()
+  readonly members = new ChurnedMap<string, GroupMember>()
+  readonly staticMembers = new ChurnedMap<string, string>()
+  readonly pendingMembers = new ChurnedMap<string, RestartableTimer>()
   readonly pendingSync = new Set<string>()
   /** By name of a protocol. */
-  readonly supporters = new Map<string, Support>()
+  readonly supporters = new ChurnedMap<string, Support>()
   /** By a member's protocols. Thousands may be taken out in one step, and long names are slow to look up. */
   readonly supported = new WeakMap<readonly GroupProtocol[], readonly Support[]>()
   readonly joinTimer: RestartableTimer

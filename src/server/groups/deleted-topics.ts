@@ -1,3 +1,4 @@
+import { ChurnedMap } from '../../bytes/churned-map.ts'
 import type { CommittedOffset, OffsetKey } from '../../cluster/groups/offset-store.ts'
 import type { MetadataImage } from '../../cluster/metadata/image.ts'
 import { REMEMBERED_REMOVALS } from '../../cluster/metadata/state.ts'
@@ -27,7 +28,7 @@ export class DeletedTopics {
   readonly #image: () => MetadataImage
   readonly #retry: RestartableTimer
   /** The number of the last deletion of each name, in rising order. A name stays until all partitions are cleared of it. */
-  readonly #numbers = new Map<string, number>()
+  readonly #numbers = new ChurnedMap<string, number>()
   /** By partition. */
   readonly #clearedUpTo = new Map<number, number>()
   #lastNumber = 0

@@ -1,3 +1,4 @@
+import { ChurnedMap } from '../../bytes/churned-map.ts'
 import { lastingCopy } from '../../bytes/lasting-copy.ts'
 import {
   readGroupRecord,
@@ -70,7 +71,7 @@ export class GroupTable {
   readonly log: GroupLog
   readonly offsets = new OffsetStore()
   readonly clock: Clock
-  readonly #groups = new Map<string, Group>()
+  readonly #groups = new ChurnedMap<string, Group>()
   readonly #occupied = new Occupancy((group) => this.#isLeftover(group))
   /** Loaded groups for which `onLoaded` is still to be called. */
   readonly #unresumed = new Set<Group>()
@@ -228,8 +229,9 @@ export class GroupTable {
     return group
   }
 
-  /** No group may have its id. */
+  /** A group with its id is replaced, not deleted: see {@link ChurnedMap}. */
   #add(group: Group): void {
+    this.#release(group.groupId)
     this.#groups.set(group.groupId, group)
     this.#idChars += group.groupId.length
   }
@@ -331,12 +333,16 @@ export class GroupTable {
 
   /** Forgets the group, not its offsets. */
   remove(groupId: string): void {
+    this.#release(groupId)
+    this.#groups.delete(groupId)
+  }
+
+  #release(groupId: string): void {
     const group = this.#groups.get(groupId)
     if (group === undefined) return
     group.stopTimers()
     this.#occupied.delete(group)
     this.#unresumed.delete(group)
-    this.#groups.delete(groupId)
     this.#idChars -= groupId.length
   }
 
@@ -526,10 +532,8 @@ export class GroupTable {
         return record.key.group
       case 'GroupMetadata': {
         const { group: groupId } = record.key
-        this.remove(groupId)
-        if (record.value !== null) {
-          this.#add(loadGroup(groupId, record.value, this.clock))
-        }
+        if (record.value === null) this.remove(groupId)
+        else this.#add(loadGroup(groupId, record.value, this.clock))
         return groupId
       }
       case 'ConsumerGroupMetadata':

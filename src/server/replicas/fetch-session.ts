@@ -1,4 +1,5 @@
 import { randomInt } from 'node:crypto'
+import { ChurnedMap } from '../../bytes/churned-map.ts'
 import { isWide } from '../long-names.ts'
 import { MAX_TOPIC_NAME_LENGTH } from '../../storage/index.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
@@ -169,7 +170,7 @@ export class FetchSessionCache {
         if (targets.length === 0 || failed > targets.length / 2 || targets.some(isImpossible)) {
           return { sessionId: NO_SESSION, answered }
         }
-        const partitions = new Map<string, CachedPartition>()
+        const partitions = new ChurnedMap<string, CachedPartition>()
         for (const [i, target] of targets.entries()) {
           const { highWatermark = -1n, logStartOffset = -1n } = outcomes[i] ?? {}
           partitions.set(keyOf(target), { target, highWatermark, logStartOffset })

@@ -1,3 +1,4 @@
+import { ChurnedMap } from '../../bytes/churned-map.ts'
 import type { Batch } from '../../records/batch.ts'
 import { int64Key } from '../../bytes/safe-key.ts'
 
@@ -40,7 +41,7 @@ interface VerificationEntry {
  * Kafka: storage/internals/log/VerificationStateEntry.java, ProducerStateManager.java
  */
 export class Verifications {
-  readonly #entries = new Map<string, VerificationEntry>()
+  readonly #entries = new ChurnedMap<string, VerificationEntry>()
 
   get size(): number {
     return this.#entries.size

@@ -1,3 +1,4 @@
+import { ChurnedMap } from '../../../bytes/churned-map.ts'
 import {
   NOTHING_ASSIGNED,
   partitionCountOf,
@@ -52,14 +53,14 @@ export class ConsumerGroup {
   /** `coordinatorHash` of its id. */
   readonly idHash: number
   readonly #members = new TimelineMap<ConsumerMember>()
-  readonly #staticMembers = new Map<string, string>()
+  readonly #staticMembers = new ChurnedMap<string, string>()
   readonly #targets = new Map<string, Assignment>()
   readonly #patterns = new TimelineMap<ResolvedPattern>()
   /** What they match together, once it was asked for: there may be thousands of them, and each offset's topic is asked about. */
   #matched: ReadonlySet<string> | undefined
   #topicNames = new SubscriberCounts()
   /** By topic, then partition: who has it or is giving it back. */
-  readonly #holders = new Map<string, Map<number, string>>()
+  readonly #holders = new ChurnedMap<string, Map<number, string>>()
   readonly #lists = new SharedLists()
   #targetBytes = 0
   /** Counted as targets are. A classic leader may have given one partition to several members, and it has one holder. */
