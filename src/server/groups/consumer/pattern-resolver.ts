@@ -4,7 +4,7 @@ import type { MetadataImage, TopicImage } from '../../../cluster/metadata/image.
 import type { Steps } from '../../../storage/index.ts'
 import { inSlices } from '../../network/slices.ts'
 import { TURNS } from '../../network/turns.ts'
-import { undisturbed } from '../../steps.ts'
+import { filterInSteps, undisturbed } from '../../steps.ts'
 import type { GroupTable } from '../table.ts'
 import type { ConsumerGroup } from './group.ts'
 import { isSameSet, patternOf, sizeOfNames, type ConsumerMember } from './member.ts'
@@ -167,17 +167,22 @@ export class PatternResolver {
             'give its consumers the same one, or one that matches fewer',
           )
         }
-        const resolved = patterns.map((pattern, i): [string, ResolvedPattern] => {
-          const answer = answers[i]
-          // One that took too long this time, or matched too much, matches what it did.
-          const topics =
-            answer !== undefined && 'topics' in answer
-              ? answer.topics.filter(maySee)
-              : matchedBy(group, pattern)
-          return [pattern, { ...found, topics }]
-        })
+        const resolved = new Map<string, ResolvedPattern>()
+        function* takeAnswers(from: ConsumerGroup): Steps<void> {
+          for (const [i, pattern] of patterns.entries()) {
+            const answer = answers[i]
+            // One that took too long this time, or matched too much, matches what it did.
+            const topics =
+              answer !== undefined && 'topics' in answer
+                ? yield* filterInSteps(answer.topics, maySee)
+                : matchedBy(from, pattern)
+            resolved.set(pattern, { ...found, topics })
+            yield
+          }
+        }
+        await inSlices(BACKGROUND, takeAnswers(group))
         const stateOf = (): readonly unknown[] => this.#table.stateOf(groupId)
-        const write = (): Steps<void> => this.#write(groupId, new Map(resolved))
+        const write = (): Steps<void> => this.#write(groupId, resolved)
         await inSlices(BACKGROUND, undisturbed(stateOf, write, refuseChangingGroup))
         this.#resolving.delete(groupId)
       })
