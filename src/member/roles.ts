@@ -1,3 +1,4 @@
+import { MAX_INT32 } from '../bytes/limits.ts'
 import { isDeepStrictEqual } from 'node:util'
 import {
   type CopyOptions,
@@ -143,11 +144,14 @@ export class Roles {
     this.#options = options
     this.#now = now
     const maxLagMs = options.config.number('replica.lag.time.max.ms')
-    this.#lagTimer = setInterval(() => {
-      stepsInTurns(this.#checkLags(maxLagMs), () => this.#lagTimer === undefined).catch(
-        (error: unknown) => options.onFailure('in-sync replicas', error),
-      )
-    }, maxLagMs / 2)
+    this.#lagTimer = setInterval(
+      () => {
+        stepsInTurns(this.#checkLags(maxLagMs), () => this.#lagTimer === undefined).catch(
+          (error: unknown) => options.onFailure('in-sync replicas', error),
+        )
+      },
+      Math.min(maxLagMs / 2, MAX_INT32),
+    )
     this.#lagTimer.unref()
   }
 
