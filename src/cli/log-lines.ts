@@ -1,6 +1,8 @@
 const MAX_LINES = 20
 const WINDOW_MS = 10_000
 const MAX_LENGTH = 500
+/** Node keeps in memory what the reader of a pipe does not take. */
+const MAX_UNREAD_BYTES = 8 * 1024 * 1024
 
 /** `plain` is the message alone, `text` has time and level before it, `json` is an object a line. */
 export const LOG_FORMATS = ['plain', 'text', 'json'] as const
@@ -20,10 +22,7 @@ export class LogLines {
   #count = 0
   format: LogFormat = 'plain'
 
-  constructor(
-    write: (line: string) => void = (line) => void process.stderr.write(line),
-    now: () => number = Date.now,
-  ) {
+  constructor(write: (line: string) => void = writeUnlessUnread, now: () => number = Date.now) {
     this.#write = write
     this.#now = now
   }
@@ -42,7 +41,7 @@ export class LogLines {
     this.tell(line.length > MAX_LENGTH ? `${line.slice(0, MAX_LENGTH)}…` : line, level)
   }
 
-  /** A line that is always printed, whole. */
+  /** A line that is neither counted nor cut. */
   tell(text: string, level: LogLevel = 'info'): void {
     this.#write(`${this.#formatted(oneLine(text), level)}\n`)
   }
@@ -61,6 +60,10 @@ export class LogLines {
       ? JSON.stringify({ time, level, message })
       : `${time} ${level.toUpperCase().padEnd(5)} ${message}`
   }
+}
+
+function writeUnlessUnread(line: string): void {
+  if (process.stderr.writableLength < MAX_UNREAD_BYTES) process.stderr.write(line)
 }
 
 function oneLine(text: string): string {

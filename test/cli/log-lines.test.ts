@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { LogLines } from '../../src/cli/log-lines.ts'
 
 it('prints 20 lines per ten seconds, and counts the rest', () => {
@@ -41,4 +41,15 @@ it('has time and level in front, or is an object a line', () => {
     '2026-01-01T00:00:00.000Z INFO  opened\n',
     '{"time":"2026-01-01T00:00:00.000Z","level":"warn","message":"a \\"quoted\\" reason"}\n',
   ])
+})
+
+it('drops lines while megabytes wait for the reader of stderr', () => {
+  const stderr = { writableLength: 1e7, write: vi.fn() }
+  const spy = vi.spyOn(process, 'stderr', 'get').mockReturnValue(stderr as never)
+  onTestFinished(() => spy.mockRestore())
+  const log = new LogLines()
+  log.say('dropped')
+  stderr.writableLength = 0
+  log.say('printed')
+  expect(stderr.write.mock.calls).toEqual([['printed\n']])
 })
