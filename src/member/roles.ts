@@ -1,5 +1,5 @@
-import { MAX_INT32 } from '../bytes/limits.ts'
 import { isDeepStrictEqual } from 'node:util'
+import { MAX_INT32 } from '../bytes/limits.ts'
 import {
   type CopyOptions,
   divergingEpochOf,
