@@ -227,7 +227,11 @@ export const ATTACKS_BY_SCALE: readonly Attack[] = [
     name: 'expressions of a few kilobytes that count to a million',
     run: async (port) => {
       const client = await connectToCoordinators(port)
-      const patterns = ['a{1000}'.repeat(1300), `^${'\\pL{1000}'.repeat(300)}$`]
+      const patterns = [
+        'a{1000}'.repeat(1300),
+        `^${'\\pL{1000}'.repeat(120)}$`,
+        '\\pL|'.repeat(3419) + 'a',
+      ]
       const codes = []
       for (const subscribedTopicRegex of patterns)
         codes.push((await heartbeat(client, { subscribedTopicRegex }))?.errorCode)

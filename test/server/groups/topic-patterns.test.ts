@@ -145,13 +145,20 @@ it('a short expression takes the place of the longest, and every second turn', a
   expect(ended.slice(0, 6)).toEqual(['not longest', 'not long', 'the-running', 'a', 'long', 'b'])
 })
 
-it('the memory of a thread holds the longest names of all topics, and not a million instructions', async () => {
-  const patient = new TopicPatterns(60_000)
-  onTestFinished(() => patient.close())
-  expect(await patient.check('(a|b){0,999}'.repeat(300))).toBe('it could not be checked')
-  const topics = Array.from({ length: 100_000 }, (_, i) => `${i}`.padEnd(249, 'x'))
-  expect(await patient.match(['77777x+'], topics)).toEqual([{ topics: [topics[77_777]] }])
-})
+it.each([
+  ['counts', 'a{1000}'.repeat(1000)],
+  ['a counted group', `(${'a'.repeat(1000)}){1,1000}`],
+  ['counts inside each other', `((${'a'.repeat(1000)}){30}){30,}`],
+  ['a count after an empty quotation', `(${'a'.repeat(1000)})\\Q\\E{1000}`],
+  ['classes of Unicode', '\\pL|'.repeat(3419)],
+])(
+  'an expression that is too large by %s is refused, and the next one matches',
+  async (_, large) => {
+    const usual = `${'[0-9a-f]{8}-\\pL{1,249}|'.repeat(50)}(a){2}`
+    const answers = await matcher.match([large, usual], ['a', 'aa'])
+    expect(answers).toEqual([{ fault: 'it is too large' }, { topics: ['aa'] }])
+  },
+)
 
 it('a thread that ends before it is ready makes no expression invalid', async () => {
   const fresh = new TopicPatterns()

@@ -2,11 +2,13 @@ import { createRequire } from 'node:module'
 import { Worker } from 'node:worker_threads'
 import { TURNS } from '../../network/turns.ts'
 import { PatternQueue } from './pattern-queue.ts'
+import { isTooLarge } from './pattern-size.ts'
 import { GroupRefusal } from './refusal.ts'
 
 /** What the thread is asked: whether expressions are valid, and which of the topics each matches as a whole. */
 interface Question {
-  readonly patterns: readonly string[]
+  /** Null for one that is too large. */
+  readonly patterns: readonly (string | null)[]
   readonly topics: readonly string[]
   readonly most: MostMatched
 }
@@ -55,6 +57,7 @@ parentPort.on('message', ({ someTopics, patterns, most }) => {
   parentPort.postMessage(patterns.map((pattern) => {
     try {
       if (isFull) return '${TOO_MANY_MATCHES}'
+      if (pattern === null) return 'it is too large'
       const compiled = RE2JS.compile(pattern.includes('{') ? ${JSON.stringify(NOTHING_OR)} + pattern : pattern)
       const matched = indexes.filter((i) => compiled.matches(topics[i]))
       const ownChars = matched.reduce((sum, i) => sum + topics[i].length, 0)
@@ -79,8 +82,6 @@ const LIMIT_MS = 5000
 const QUICK_MS = 100
 /** Of a group's new expression. They are keys of maps; see `long-names.ts`. */
 const MAX_LENGTH = 16_000
-/** Of a thread. The names of all topics take up to 30 MB. */
-const HEAP = { maxOldGenerationSizeMb: 96, maxYoungGenerationSizeMb: 8 }
 /** More are refused: each may take its whole time. */
 const MAX_WAITING = 20
 const MAX_SLOW = 5
@@ -89,7 +90,7 @@ const PLAIN = /^(?![^]*(?:\{|\\[pP]))[ -~]{0,256}$/
 
 /**
  * Regular expressions with the meaning that Kafka gives them (RE2), in threads of their own: however long one takes, the
- * broker answers others meanwhile. A thread starts with the first expression, and is ended if one exceeds its time or memory.
+ * broker answers others meanwhile. A thread starts with the first expression, and is ended if one exceeds its time.
  */
 export class TopicPatterns {
   readonly #limitMs: number
@@ -119,7 +120,11 @@ export class TopicPatterns {
     topics: readonly string[],
     most: MostMatched = { topics: Infinity, chars: Infinity },
   ): Promise<PatternAnswer[]> {
-    const question = { patterns, topics, most }
+    const question = {
+      patterns: patterns.map((pattern) => (isTooLarge(pattern) ? null : pattern)),
+      topics,
+      most,
+    }
     const isPlain = patterns.every((pattern) => PLAIN.test(pattern))
     const thread = isPlain ? this.#plain : this.#quick
     // Plain checks take no place: a connection waits for one at a time.
@@ -163,7 +168,7 @@ class PatternThread {
 
   /** @returns why there is no answer, if it is text */
   ask(question: Question, limits: Limits, needsPlace = true): Promise<PatternAnswer[] | string> {
-    const chars = question.patterns.reduce((sum, { length }) => sum + length, 0)
+    const chars = question.patterns.reduce((sum, pattern) => sum + (pattern?.length ?? Infinity), 0)
     return this.#queue.run({ chars, needsPlace }, () => this.#answer(question, limits))
   }
 
@@ -217,7 +222,6 @@ class PatternThread {
       eval: true,
       name: 'topic patterns',
       workerData: require.resolve('re2js'),
-      resourceLimits: HEAP,
     })
     // An end is noticed by its exit.
     worker.on('error', () => undefined)
