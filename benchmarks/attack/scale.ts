@@ -229,7 +229,7 @@ export const ATTACKS_BY_SCALE: readonly Attack[] = [
       const client = await connectToCoordinators(port)
       const patterns = [
         'a{1000}'.repeat(1300),
-        `^${'\\pL{1000}'.repeat(120)}$`,
+        `^${'\\pL{1000}'.repeat(49)}$`,
         '\\pL|'.repeat(3419) + 'a',
       ]
       const codes = []

@@ -26,7 +26,7 @@ const { names, patterns } = JSON.parse(
 const REFUSED: Readonly<Record<string, string>> = {
   '\\é': 'invalid escape sequence',
   '(x{100}){100}': 'invalid repeat count',
-  '((a{100}){100}){100}': 'invalid repeat count',
+  '((a{100}){100}){100}': 'it is too large',
   ')': 'unexpected )',
   'a)': 'unexpected )',
 }

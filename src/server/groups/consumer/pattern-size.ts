@@ -1,5 +1,5 @@
-/** Such an expression takes up to some 150 MB. A limit on the heap of its thread would end the whole process now and then. */
-const MAX_SIZE = 250_000
+/** Such an expression takes up to some 200 MB. A limit on the heap of its thread would end the whole process now and then. */
+const MAX_SIZE = 100_000
 /** Of counts inside each other; `re2js` refuses more. */
 const MAX_COPIES = 1000
 /** A class of Unicode has up to so many ranges. Its repetitions share them. */
