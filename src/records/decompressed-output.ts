@@ -1,5 +1,9 @@
 import { CompressionFailedError, DecompressedTooLargeError, type Place } from '../errors.ts'
 
+/** A piece takes some hundred bytes beside its own, so this many are joined if they are small. */
+const JOINED_PIECES = 1000
+const SMALL_PIECE_BYTES = 4096
+
 /**
  * What one stream decompresses to, collected piece by piece and never above a limit.
  *
@@ -13,6 +17,7 @@ export class DecompressedOutput {
   /** All pieces so far, if the stream says how long it is. */
   #whole: Buffer | undefined
   #length = 0
+  #keptCount = 0
   #piecesLeft: number
 
   /** @param maxPieces more count as too large: even an empty one takes a call of the codec, and its time */
@@ -58,6 +63,14 @@ export class DecompressedOutput {
     // node:zlib returns a view of a whole chunk; kept as it is, a stream of tiny pieces would hold far more than the limit.
     const mostlyUnused = piece.buffer.byteLength > 2 * piece.length
     this.#pieces.push(mostlyUnused ? Buffer.from(piece) : piece)
+    if (++this.#keptCount % JOINED_PIECES === 0) this.#joinSmall()
+  }
+
+  #joinSmall(): void {
+    const last = this.#pieces.slice(-JOINED_PIECES)
+    const bytes = last.reduce((sum, { length }) => sum + length, 0)
+    if (bytes > JOINED_PIECES * SMALL_PIECE_BYTES) return
+    this.#pieces.splice(-JOINED_PIECES, JOINED_PIECES, Buffer.concat(last, bytes))
   }
 
   /** All bytes in one buffer. */

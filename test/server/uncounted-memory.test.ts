@@ -9,6 +9,7 @@ import { expect, it, vi } from 'vitest'
 import { OffsetStore } from '../../src/cluster/groups/offset-store.ts'
 import { MetadataState } from '../../src/cluster/metadata/state.ts'
 import { ProtocolWriter } from '../../src/protocol/writer.ts'
+import { DecompressedOutput } from '../../src/records/decompressed-output.ts'
 import { SYSTEM_CLOCK } from '../../src/server/clock.ts'
 import { ClassicGroup } from '../../src/server/groups/classic-group.ts'
 import { ConsumerGroup } from '../../src/server/groups/consumer/group.ts'
@@ -167,4 +168,16 @@ it('timers that are taken back leave nothing, whatever their delays', () => {
   for (let i = 0; i < 200_000; i++) SYSTEM_CLOCK.after(2e9 - i, () => undefined)()
   gc()
   expect(process.memoryUsage().heapUsed - before).toBeLessThan(5e6)
+})
+
+it('a stream that unpacks in tiny pieces keeps their bytes, and not the pieces', async () => {
+  const output = new DecompressedOutput(10_000, {})
+  const bytes = Buffer.from(Array.from({ length: 2500 }, (_, i) => i % 251))
+  const [first] = Array.from(bytes, (byte) => {
+    const piece = Uint8Array.of(byte)
+    output.add(piece)
+    return new WeakRef(piece)
+  })
+  await expect.poll(() => isKept(first ?? expect.fail('none')), { timeout: 20_000 }).toBe(false)
+  expect(output.join()).toEqual(bytes)
 })
