@@ -139,6 +139,17 @@ export const ATTACKS_BY_SETTINGS: readonly Attack[] = [
     },
   },
   {
+    name: 'a batch that unpacks to 70 MB, to a topic with level 22 of zstd',
+    run: async (port) => {
+      const client = await withTopic(port, {
+        'compression.type': 'zstd',
+        'compression.zstd.level': '22',
+      })
+      await produce(client, batchOf([Buffer.alloc(70_000_000)], { compressionType: 'gzip' }))
+      return 'done'
+    },
+  },
+  {
     name: 'compaction of gzip batches that unpack to 4 MB of two letters',
     run: async (port) => {
       await createTopics(port, ['t'], 1, COMPACTED_AT_ONCE)

@@ -33,6 +33,9 @@ const BLOCK_COMPRESSED = 2
 
 export const ZSTD_LEVELS = { min: -131072, max: 22, default: 3 } as const
 
+/** For more bytes, higher levels take up to 700 MB, which WebAssembly never gives back. */
+const LARGE = { aboveBytes: 8 * 1024 * 1024, maxLevel: 19 } as const
+
 let chosen: ZstdLibrary | undefined
 
 /** node:zlib's zstd from Node 22.15 on, WebAssembly before. */
@@ -42,7 +45,10 @@ function zstd(): ZstdLibrary {
 }
 
 export function writeZstd(bytes: Buffer, level: number, library: ZstdLibrary = zstd()): Buffer {
-  return library.compress(bytes, level)
+  return library.compress(
+    bytes,
+    bytes.length > LARGE.aboveBytes ? Math.min(level, LARGE.maxLevel) : level,
+  )
 }
 
 /** An empty stream has no frame and decompresses to no bytes, as in Kafka's library. */
