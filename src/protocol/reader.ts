@@ -77,6 +77,8 @@ export class ProtocolReader extends Reader {
   #tags = 0
   /** Where the message that has paused begins. */
   #paused: Progress | undefined
+  /** Of the message of the last {@link readSome}. */
+  #start: Progress | undefined
   /** What {@link readSome} has of the long arrays, by the index of their first element. */
   #arrays: Map<number, ReadElements> | undefined
 
@@ -135,6 +137,7 @@ export class ProtocolReader extends Reader {
   ): T | undefined {
     const start = this.#paused ?? this.#progress()
     this.#goTo(start)
+    this.#start = start
     this.#elementsToPause = ELEMENTS_AT_ONCE
     try {
       const message = read(this, version)
@@ -149,8 +152,9 @@ export class ProtocolReader extends Reader {
     }
   }
 
-  /** Frees what {@link readSome} has read before its pause; the next call begins again. */
+  /** Frees what {@link readSome} has read; the next call begins that message again. */
   forgetSome(): void {
+    this.#paused = this.#start
     this.#arrays = undefined
   }
 

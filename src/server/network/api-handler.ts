@@ -5,11 +5,12 @@ import type { ProtocolReader } from '../../protocol/reader.ts'
 import type { Records } from '../../protocol/writer.ts'
 import type { OpenFile, Steps } from '../../storage/index.ts'
 import type { Answer, Connection } from './connection.ts'
+import { ElementBudget } from './element-budget.ts'
 import { FileRecords } from './file-records.ts'
 import type { RequestContext } from './request-context.ts'
 import { holdFiles } from './response.ts'
 import { inLaterTurn, inOwnTurn, inSlices } from './slices.ts'
-import { type Lane, requestLane, TURNS } from './turns.ts'
+import { requestLane, TURNS } from './turns.ts'
 import type { ResponsePart } from './whole-response.ts'
 import { Lock } from '../lock.ts'
 
@@ -21,10 +22,8 @@ export type Reply<Response> = Response | typeof NO_RESPONSE | typeof CLOSE_CONNE
 
 /** Enough for apis that name groups, members, transactions or settings. */
 const DEFAULT_MAX_ELEMENTS = 10_000
-/** Requests of an api with more than a thousand elements. Those that wait for others count only above {@link ELEMENTS_AT_ONCE}. */
+/** Requests of an api with more than a thousand elements. Those that wait for others count only above the {@link ElementBudget}. */
 const LARGE_AT_ONCE = 8
-/** Of the requests of an api that are not answered yet. One that adds more stops its lane. */
-const ELEMENTS_AT_ONCE = 200_000
 /** Of apis that name single things. */
 export const FEW_ELEMENTS = 100
 
@@ -127,19 +126,7 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     }
   }
   const large = new Lock(spec.waitsForOthers === true ? Infinity : LARGE_AT_ONCE)
-  let keptElements = 0
-  const counted = (
-    reply: Promise<Reply<Response>>,
-    elements: number,
-    lane: Lane,
-  ): Promise<Reply<Response>> => {
-    keptElements += elements
-    const goOn = keptElements > ELEMENTS_AT_ONCE ? lane.stop() : undefined
-    return reply.finally(() => {
-      keptElements -= elements
-      goOn?.()
-    })
-  }
+  const kept = new ElementBudget()
   const read = (
     reader: ProtocolReader,
     context: RequestContext,
@@ -156,13 +143,23 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
           ? begin(body, elements, context)
           : before.then(() => inLaterTurn(connection, () => begin(body, elements, context)))
       const keepsMany = elements > FEW_ELEMENTS && spec.waitsForOthers !== true
-      return keepsMany && reply instanceof Promise ? counted(reply, elements, lane) : reply
+      return keepsMany && reply instanceof Promise ? kept.hold(reply, elements, lane) : reply
     }
-    const body = reader.readSome(request.read, apiVersion)
-    if (body !== undefined) return goOn(body)
-    if (large.isFull) reader.forgetSome()
-    return asLarge(connection, () =>
-      inLaterTurn(connection, () => inSlices(connection, readRest(reader, apiVersion))).then(goOn),
+    const take = (body: Request | undefined): Reply<Response> | Promise<Reply<Response>> => {
+      if (body !== undefined) return goOn(body)
+      if (large.isFull) reader.forgetSome()
+      return asLarge(connection, () =>
+        inLaterTurn(connection, () => inSlices(connection, readRest(reader, apiVersion))).then(
+          goOn,
+        ),
+      )
+    }
+    const first = reader.readSome(request.read, apiVersion)
+    const admitted = allowed - reader.elementsLeft > FEW_ELEMENTS ? kept.admit(lane) : undefined
+    if (admitted === undefined) return take(first)
+    reader.forgetSome()
+    return admitted.then(() =>
+      connection.isClosed ? CLOSE_CONNECTION : take(reader.readSome(request.read, apiVersion)),
     )
   }
   const asLarge = async (
@@ -181,7 +178,7 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     }
     // From then on it waits for others, perhaps for minutes.
     connection.leavePlace = () => {
-      if (keptElements <= ELEMENTS_AT_ONCE) leave()
+      if (!kept.isExceeded) leave()
     }
     connection.onRelease(connection.leavePlace)
     return work().finally(leave)
@@ -198,8 +195,8 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     const bytes = mayMove ? (spec.responseBytes?.(body, apiVersion) ?? 0) : 0
     if (bytes <= (hasMany ? elements : FEW_ELEMENTS) * ELEMENT_BYTES || bytes <= requestBytes)
       return inOwnTurn(connection, elements, () => handle(body, context))
-    // It looks small and is not, so it waits among those that name all they ask for. One that is counted may stop the lane that it
-    // came by, so it waits in one by which none comes.
+    // It looks small and is not, so it waits among those that name all they ask for. One that is counted must be able to end, so it
+    // waits in a lane by which none comes.
     const lane = hasMany ? TURNS.lane(`long ${api.name}`) : requestLane(api.key, bytes)
     connection.lane = lane
     return new Promise<void>((goOn) => lane.enter(goOn)).then(() =>

@@ -138,7 +138,12 @@ export class Lane {
 
   /** Whether new work may be done now; otherwise it has to {@link enter}. */
   mayBegin(): boolean {
-    return this.#new.size === 0 && this.#isOpen && this.#turns.hasTime()
+    return !this.isHeld && this.#turns.hasTime()
+  }
+
+  /** Whether new work would wait for more than time. */
+  get isHeld(): boolean {
+    return this.#new.size > 0 || !this.#isOpen
   }
 
   /** Begins new work when it is its turn. */

@@ -85,6 +85,7 @@ it.each([
   }
   let answered = 0
   while (answered < answers.length) {
+    while (waiting.length < each.atOnce) await nextTurn()
     await idle()
     expect(waiting).toHaveLength(each.atOnce)
     for (const answer of waiting.splice(0)) {
@@ -147,3 +148,37 @@ it('a large request whose client leaves waits for its place no longer', async ()
   left.abort()
   expect(await answers[8]).toBe('close')
 }, 10_000)
+
+it('above the budget wide requests wait until any has ended, and others of their lane pass', async () => {
+  const lane = TURNS.lane('mixed')
+  const seen: number[] = []
+  const waiting: (() => void)[] = []
+  const handler = serveApi({
+    ...{ api: APIS.ListGroups, request: LIST_GROUPS_REQUEST, response: FETCH_RESPONSE },
+    handle: ({ statesFilter }) => {
+      seen.push(statesFilter.length)
+      return new Promise<{ responses: [] }>((done) => waiting.push(() => done({ responses: [] })))
+    },
+  })
+  const answers = [...Array<number>(203).fill(990), 101, 100].map(async (length) => {
+    const header = { apiVersion: 4, correlationId: 1, clientId: null }
+    const request = { statesFilter: Array<string>(length).fill(''), typesFilter: [] }
+    const { reader } = readRequestStart(
+      writeRequest(LIST_GROUPS_REQUEST, header, request).subarray(4),
+    )
+    reader.limitElements(length)
+    await new Promise<void>((goOn) => lane.enter(goOn))
+    return handler.handle(reader, { apiVersion: 4, connection: { lane } } as RequestContext, 1)
+  })
+  const narrow = (): number[] => seen.filter((length) => length < 990)
+  await expect.poll(() => seen.length, { timeout: 20_000 }).toBe(204)
+  expect(narrow()).toEqual([100])
+  const goOn = lane.stop()
+  waiting.shift()?.()
+  for (let i = 0; i < 10; i++) await nextTurn()
+  expect(narrow()).toEqual([100])
+  goOn()
+  await expect.poll(narrow, { timeout: 20_000 }).toEqual([100, 101])
+  for (const end of waiting) end()
+  await Promise.all(answers)
+})
