@@ -90,14 +90,16 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
       const { controllers } = topics
       const answered = function* (): Steps<MetadataResponse> {
         const wanted = yield* once(request.topics ?? [])
-        const createsHere =
-          mayCreate &&
-          controllers === undefined &&
-          createdPartitions(services, wanted) <= MAX_PARTITIONS
+        const created =
+          mayCreate && controllers === undefined ? createdPartitions(services, wanted) : Infinity
+        let createsHere = created <= MAX_PARTITIONS
+        // Thousands of topics take minutes.
+        if (createsHere && created > 0) connection.leavePlace?.()
         // A crowd may wait for new topics: none of it has described a partition by then, and few continue at a time.
         const found: (TopicImage | MetadataResponseTopic)[] = []
         for (const topic of wanted) {
           found.push(yield* one(services, topic, { mayCreate, createsHere, apiVersion, rights }))
+          createsHere &&= !connection.isClosed
           yield
         }
         if (createsHere && found.some((each) => 'errorCode' in each)) {
