@@ -5,6 +5,8 @@ import { afterPromises } from '../../storage/index.ts'
 export const TURN_MS = 2
 /** A lane begins nothing while so many wait to go on: each keeps its memory until it is done. */
 const MAX_BEGUN = 4
+/** After a turn that was so much too long, the loop looks at its sockets before work goes on: the next step may be as long. */
+const OVERRUN_MS = 10
 
 /** It must not throw. */
 export type Work = () => void
@@ -36,6 +38,7 @@ export class Turns {
   #spentMs = 0
   #isScheduled = false
   #isAccepting = false
+  #hasOverrun = false
 
   constructor(loop: EventLoop) {
     this.#loop = loop
@@ -84,7 +87,8 @@ export class Turns {
   }
 
   readonly #begin = (): void => {
-    if (this.#isAccepting) {
+    this.#hasOverrun = !this.#hasOverrun && this.#now() > (this.#endMs ?? Infinity) + OVERRUN_MS
+    if (this.#isAccepting || this.#hasOverrun) {
       this.#isAccepting = false
       this.#loop.nextTurn(this.#begin)
       return

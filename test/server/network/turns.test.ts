@@ -146,3 +146,13 @@ it('a stop holds new work, and not what enters again', () => {
   goOn()
   expect(loop.turn()).toEqual(['a new one'])
 })
+
+it('requests that arrive during a long first step need not wait for a second one', () => {
+  const loop = new Loop()
+  loop.arrive('a0', { steps: 2, ms: 3 })
+  loop.turn()
+  loop.arrive('a1', { steps: 2, ms: 40 })
+  expect(loop.turn()).toEqual([])
+  loop.arrive('b')
+  expect(loop.turn()).toEqual(['b', 'a1'])
+})
