@@ -21,7 +21,9 @@ it('answers as a Map does', () => {
         ),
         ...map,
       ]
-      expect(run(churned(new ChurnedMap<string, number>()))).toEqual(run(churned(new Map())))
+      expect(run(churned(new ChurnedMap<string, number>()))).toEqual(
+        run(churned(new Map<string, number>())),
+      )
     }),
   )
 })

@@ -27,6 +27,6 @@ it('such a trim leaves an expired active segment to the retention, whose roll wa
   builder.append(1n, { key: null, value: null })
   partition.log.appendAsLeader(builder.build() ?? expect.fail('no batch'), { leaderEpoch: 0 })
   replicas.failed('other-0', new StorageIoError('the disk is full'))
-  Array.from(replicas.deleteRecords(partition, 0n))
+  expect([...replicas.deleteRecords(partition, 0n)]).toEqual([])
   expect(partition.log.segments.map(({ baseOffset }) => baseOffset)).toEqual([0n])
 })
