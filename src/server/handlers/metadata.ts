@@ -14,7 +14,7 @@ import {
 import { ZERO_UUID } from '../../protocol/reader.ts'
 import { isValidTopicName } from '../../storage/index.ts'
 import { errorNameOf } from '../replicas/api-error.ts'
-import { ELEMENT_BYTES, serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { ELEMENT_BYTES, FEW_ELEMENTS, serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { withoutRepetitions } from '../network/repetitions.ts'
 import { filterInSteps } from '../steps.ts'
 import { inSlices, MANY_ELEMENTS } from '../network/slices.ts'
@@ -99,7 +99,8 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
         const found: (TopicImage | MetadataResponseTopic)[] = []
         for (const topic of wanted) {
           found.push(yield* one(services, topic, { mayCreate, createsHere, apiVersion, rights }))
-          createsHere &&= !connection.isClosed
+          if (connection.isClosed || (connection.leaving.aborted && found.length > FEW_ELEMENTS))
+            createsHere = false
           yield
         }
         if (createsHere && found.some((each) => 'errorCode' in each)) {
