@@ -75,6 +75,7 @@ export function fetchHandler(services: BrokerServices): ApiHandler {
     namesPartitions: true,
     waitsForOthers: true,
     responseBytes: ({ sessionId }) => services.fetchSessions.sizeOf(sessionId) * ELEMENT_BYTES,
+    impliedElements: ({ sessionId }) => services.fetchSessions.sizeOf(sessionId),
     filesOf: filesIn,
     handle: (request, context) => {
       const targets = targetsOf(request)

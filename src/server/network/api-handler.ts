@@ -46,6 +46,8 @@ export interface ApiSpec<Request, Response> {
   readonly keepsNoBytes?: boolean
   /** About the size of the answer, if the request does not show it. Not with {@link listsAll}, which would stop the lane that it moves to. */
   readonly responseBytes?: (request: Request, apiVersion: number) => number
+  /** Elements that a request stands for, and does not name. */
+  readonly impliedElements?: (request: Request) => number
   /** The files from which a response is sent. */
   readonly filesOf?: (response: Response) => Iterable<OpenFile>
   /** Answers a request, synchronously if possible. */
@@ -133,8 +135,14 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     onRequest: RequestHook | undefined,
   ): Reply<Response> | Promise<Reply<Response>> => {
     const { apiVersion, connection } = context
-    const { lane } = connection
     const allowed = reader.elementsLeft
+    const first = reader.readSome(request.read, apiVersion)
+    const isWide =
+      spec.listsAll !== true &&
+      (first === undefined ||
+        allowed - reader.elementsLeft + (spec.impliedElements?.(first) ?? 0) > FEW_ELEMENTS)
+    if (isWide) connection.lane = connection.lane.wide
+    const { lane } = connection
     const goOn = (body: Request): Reply<Response> | Promise<Reply<Response>> => {
       const elements = allowed - reader.elementsLeft
       const before = onRequest?.(body)
@@ -154,11 +162,9 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
         ),
       )
     }
-    const first = reader.readSome(request.read, apiVersion)
-    const admitted = allowed - reader.elementsLeft > FEW_ELEMENTS ? kept.admit(lane) : undefined
-    if (admitted === undefined) return take(first)
+    if (!isWide || !lane.isHeld) return take(first)
     reader.forgetSome()
-    return admitted.then(() =>
+    return new Promise<void>((pass) => lane.enter(pass)).then(() =>
       connection.isClosed ? CLOSE_CONNECTION : take(reader.readSome(request.read, apiVersion)),
     )
   }
@@ -195,9 +201,10 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     const bytes = mayMove ? (spec.responseBytes?.(body, apiVersion) ?? 0) : 0
     if (bytes <= (hasMany ? elements : FEW_ELEMENTS) * ELEMENT_BYTES || bytes <= requestBytes)
       return inOwnTurn(connection, elements, () => handle(body, context))
-    // It looks small and is not, so it waits among those that name all they ask for. One that is counted must be able to end, so it
-    // waits in a lane by which none comes.
-    const lane = hasMany ? TURNS.lane(`long ${api.name}`) : requestLane(api.key, bytes)
+    // It looks small and is not, so it waits among those that name all they ask for. One that is counted may stop the lane that it
+    // came by, so it waits in one by which none comes.
+    const long = hasMany ? TURNS.lane(`long ${api.name}`) : requestLane(api.key, bytes)
+    const lane = spec.impliedElements === undefined ? long : long.wide
     connection.lane = lane
     return new Promise<void>((goOn) => lane.enter(goOn)).then(() =>
       connection.isClosed ? CLOSE_CONNECTION : handle(body, context),

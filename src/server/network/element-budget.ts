@@ -1,14 +1,10 @@
-import { Lane, TURNS } from './turns.ts'
+import type { Lane } from './turns.ts'
 
 const MOST_ELEMENTS = 200_000
 
-/**
- * The decoded elements of an api's wide requests that are not answered yet. One that passes the limit closes a gate beside the lane
- * that it came by. Wide requests of that lane wait there undecoded, and the others are not concerned.
- */
+/** The decoded elements of an api's wide requests that are not answered yet. */
 export class ElementBudget {
-  readonly #gates = new Map<Lane, Lane>()
-  /** Each opens a gate again. */
+  /** Each lets a lane begin requests again. */
   readonly #stops = new Set<() => void>()
   #elements = 0
 
@@ -16,37 +12,18 @@ export class ElementBudget {
     return this.#elements > MOST_ELEMENTS
   }
 
-  /** Resolves when a wide request may be decoded; undefined if it may now. */
-  admit(lane: Lane): Promise<void> | undefined {
-    const gate = this.#gates.get(lane)
-    if (gate?.isHeld !== true) return undefined
-    return new Promise((pass) => {
-      // One at a time returns to the lane, which other budgets may have stopped by then.
-      gate.enter(() => {
-        const goOn = gate.stop()
-        lane.enter(() => {
-          goOn()
-          pass()
-        })
-      })
-    })
-  }
-
-  /** Counts a request until its reply is there. */
+  /** Counts a request until its reply is there. One that passes the limit stops its lane until then, or until there is room. */
   hold<Reply>(reply: Promise<Reply>, elements: number, lane: Lane): Promise<Reply> {
     this.#elements += elements
-    const own = this.isExceeded ? [this.#stop(lane)] : []
+    const own = this.isExceeded ? lane.stop() : undefined
+    if (own !== undefined) this.#stops.add(own)
     return reply.finally(() => {
       this.#elements -= elements
-      for (const goOn of this.isExceeded ? own : this.#stops) if (this.#stops.delete(goOn)) goOn()
+      for (const goOn of this.#stops) {
+        if (this.isExceeded && goOn !== own) continue
+        this.#stops.delete(goOn)
+        goOn()
+      }
     })
-  }
-
-  #stop(lane: Lane): () => void {
-    const gate = this.#gates.get(lane) ?? new Lane(TURNS)
-    this.#gates.set(lane, gate)
-    const goOn = gate.stop()
-    this.#stops.add(goOn)
-    return goOn
   }
 }

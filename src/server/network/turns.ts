@@ -135,9 +135,15 @@ export class Lane {
   readonly #begun = new Queue()
   #lastWasNew = false
   #stops = 0
+  #wide: Lane | undefined
 
   constructor(turns: Turns) {
     this.#turns = turns
+  }
+
+  /** For those of its requests that turn out to have many elements. What stops them leaves the others alone. */
+  get wide(): Lane {
+    return (this.#wide ??= new Lane(this.#turns))
   }
 
   /** Whether new work may be done now; otherwise it has to {@link enter}. */

@@ -62,7 +62,7 @@ it.each([
     ...{ api: APIS.ListGroups, request: LIST_GROUPS_REQUEST, response: FETCH_RESPONSE },
     responseBytes: () => each.responseBytes ?? 0,
     handle: (_, { connection }) => {
-      expect(connection.lane).toBe(each.responseBytes === undefined ? lane : long)
+      expect(connection.lane).toBe(each.responseBytes === undefined ? lane.wide : long)
       if (each.waitsForOthers === true) connection.releaseFrame()
       return new Promise<{ responses: [] }>((done) => waiting.push(() => done({ responses: [] })))
     },
@@ -81,11 +81,10 @@ it.each([
   })
   const idle = async (): Promise<void> => {
     do await nextTurn()
-    while (lane.isReady || long.isReady)
+    while (lane.isReady || lane.wide.isReady || long.isReady)
   }
   let answered = 0
   while (answered < answers.length) {
-    while (waiting.length < each.atOnce) await nextTurn()
     await idle()
     expect(waiting).toHaveLength(each.atOnce)
     for (const answer of waiting.splice(0)) {
@@ -173,11 +172,7 @@ it('above the budget wide requests wait until any has ended, and others of their
   const narrow = (): number[] => seen.filter((length) => length < 990)
   await expect.poll(() => seen.length, { timeout: 20_000 }).toBe(204)
   expect(narrow()).toEqual([100])
-  const goOn = lane.stop()
   waiting.shift()?.()
-  for (let i = 0; i < 10; i++) await nextTurn()
-  expect(narrow()).toEqual([100])
-  goOn()
   await expect.poll(narrow, { timeout: 20_000 }).toEqual([100, 101])
   for (const end of waiting) end()
   await Promise.all(answers)
