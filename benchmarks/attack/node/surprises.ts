@@ -153,10 +153,10 @@ export const ATTACKS_BY_SURPRISES: readonly Attack[] = [
       return 'it has joined'
     },
   },
-  {
-    name: 'surprises: 160 slow readers of 30 MB behind 29,700 aborted transactions',
+  ...[3, 101].map((count): Attack => ({
+    name: `surprises: 160 slow readers of 30 MB behind 29,700 aborted transactions, in ${count} partitions`,
     run: async (port) => {
-      await createTopics(port, ['t'], 3)
+      await createTopics(port, ['t'], count)
       const client = await connectToCoordinators(port)
       const produce = (indexes: number[], records: Buffer | null): Promise<unknown> => {
         const partitionData = indexes.map((index) => ({ index, records }))
@@ -177,18 +177,21 @@ export const ATTACKS_BY_SURPRISES: readonly Attack[] = [
         assert.equal((await client.call(END_TXN, 5, end))?.errorCode, 0)
       }
       for (let i = 0; i < 26; i++) await produce([2], batch(1_000_000))
-      const request = { ...fetchOf('t', range(3)), isolationLevel: 1 }
+      const request = { ...fetchOf('t', range(count)), isolationLevel: 1 }
       const topics = request.topics.map((topic) => ({
         ...topic,
         partitions: topic.partitions.map((each) => ({ ...each, partitionMaxBytes: 50_000_000 })),
       }))
-      for (const each of await connectAll(port, 160)) {
-        await each.call(FETCH, 12, fetchOf('t', [0], { fetchOffset: 19_800n }))
+      const readers = await connectAll(port, 160)
+      // With it a connection's next fetch shares the lane of idle consumers, or that of busy ones.
+      const usual = fetchOf('t', [count === 3 ? 0 : 2], { fetchOffset: 19_800n })
+      for (const each of [client, ...readers]) await each.call(FETCH, 12, usual)
+      for (const each of readers) {
         readSlowly(each)
         each.socket.write(frameOf(FETCH.request, 12, { ...request, topics }))
       }
-      await sleep(20_000)
-      return 'done'
+      await sleep(5000)
+      return sleep(15_000, await timed('a consumer', client.call(FETCH, 12, usual)))
     },
-  },
+  })),
 ]
