@@ -19,6 +19,7 @@ import { ATTACKS_BY_COPIES } from './node/copies.ts'
 import { ATTACKS_BY_REMAINS } from './node/remains.ts'
 import { ATTACKS_BY_CYCLES } from './node/cycles.ts'
 import { ATTACKS_AT_ENTRANCES } from './node/entrances.ts'
+import { ATTACKS_BY_GAPS } from './node/gaps.ts'
 import { ATTACKS_BY_HEAPS } from './node/heaps.ts'
 import { ATTACKS_BY_HOSTAGES } from './node/hostages.ts'
 import { ATTACKS_ON_LANES } from './node/lanes.ts'
@@ -89,4 +90,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_COPIES,
   ...ATTACKS_BY_REMAINS,
   ...ATTACKS_BY_HOSTAGES,
+  ...ATTACKS_BY_GAPS,
 ]

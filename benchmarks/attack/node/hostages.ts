@@ -14,7 +14,7 @@ import { readSlowly } from './surprises.ts'
 const PATIENCE_MS = 20_000
 
 /** Asks for five seconds, and fails if an answer takes over one. */
-async function longestWait(ask: () => Promise<unknown>): Promise<string> {
+export async function longestWait(ask: () => Promise<unknown>): Promise<string> {
   let ms = 0
   for (const end = Date.now() + 5000; Date.now() < end; await sleep(50))
     ms = Math.max(ms, await msOf(() => Promise.race([ask(), sleep(PATIENCE_MS + 10)])))
