@@ -180,7 +180,9 @@ function readOrWait(
         : connection.lane
     const waits = lane !== connection.lane && !lane.mayBegin()
     connection.lane = lane
-    return waits ? again((work) => lane.enter(work)) : answerOrWait(services, fetch, limits, read)
+    return waits
+      ? again((work) => lane.enter(work, connection.signal))
+      : answerOrWait(services, fetch, limits, read)
   })
 }
 

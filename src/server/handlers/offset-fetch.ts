@@ -148,8 +148,10 @@ export function offsetFetchHandler({ groups, metadata }: BrokerServices): ApiHan
     const lane = (connection.lane = TURNS.lane('offsets with metadata'))
     if (lane.mayBegin()) return response
     connection.leavePlace?.()
-    return new Promise<void>((goOn) => lane.enter(goOn)).then(() =>
-      inSlices(connection, answer(request, context)),
+    return new Promise<void>((goOn) => lane.enter(goOn, connection.signal)).then(() =>
+      connection.isClosed
+        ? { topics: [], groups: [] }
+        : inSlices(connection, answer(request, context)),
     )
   }
 

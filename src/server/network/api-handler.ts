@@ -164,7 +164,7 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     }
     if (!isWide || !lane.isHeld) return take(first)
     reader.forgetSome()
-    return new Promise<void>((pass) => lane.enter(pass)).then(() =>
+    return new Promise<void>((pass) => lane.enter(pass, connection.signal)).then(() =>
       connection.isClosed ? CLOSE_CONNECTION : take(reader.readSome(request.read, apiVersion)),
     )
   }
@@ -206,7 +206,7 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     const long = hasMany ? TURNS.lane(`long ${api.name}`) : requestLane(api.key, bytes)
     const lane = spec.impliedElements === undefined ? long : long.wide
     connection.lane = lane
-    return new Promise<void>((goOn) => lane.enter(goOn)).then(() =>
+    return new Promise<void>((goOn) => lane.enter(goOn, connection.signal)).then(() =>
       connection.isClosed ? CLOSE_CONNECTION : handle(body, context),
     )
   }

@@ -425,7 +425,7 @@ export class Connection {
       this.#next()
       this.#isDue = false
       this.#readOrPause()
-    })
+    }, this.signal)
     return false
   }
 

@@ -156,9 +156,22 @@ export class Lane {
     return this.#new.size > 0 || !this.#isOpen
   }
 
-  /** Begins new work when it is its turn. */
-  enter(work: Work): void {
-    this.#new.push(work)
+  /**
+   * Begins new work when it is its turn.
+   * @param signal its abort calls `work` at once, which then only cleans up: the lane may stand still for minutes
+   */
+  enter(work: Work, signal?: AbortSignal): void {
+    if (signal?.aborted === true) return work()
+    const begin = (): void => {
+      signal?.removeEventListener('abort', leave)
+      work()
+    }
+    const leave = (): void => {
+      this.#new.remove(begin)
+      begin()
+    }
+    signal?.addEventListener('abort', leave)
+    this.#new.push(begin)
     this.#turns.wake(this)
   }
 
@@ -231,6 +244,13 @@ export class Queue {
 
   push(work: Work): void {
     this.#back.push(work)
+  }
+
+  remove(work: Work): void {
+    for (const part of [this.#front, this.#back]) {
+      const at = part.indexOf(work)
+      if (at >= 0) part.splice(at, 1)
+    }
   }
 
   shift(): Work | undefined {

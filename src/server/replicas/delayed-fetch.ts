@@ -207,6 +207,8 @@ export function recordsBytes({ data }: ReadResult): number {
 
 interface Waiter {
   lane: Pick<Lane, 'wait' | 'enter'>
+  /** Aborted when it is closed. */
+  readonly signal?: AbortSignal
 }
 
 /**
@@ -288,7 +290,9 @@ export class DelayedFetch implements DelayedOperation {
   /** Thousands may end together. One that finds many aborted transactions drops them, and enters its lane as a new request does. */
   async #readAsNew(): Promise<readonly ReadResult[]> {
     this.#connection.lane = this.#longLane
-    await new Promise<void>((goOn) => this.#longLane.enter(goOn))
+    const { signal } = this.#connection
+    await new Promise<void>((goOn) => this.#longLane.enter(goOn, signal))
+    if (signal?.aborted === true) return this.#parts.map(() => DROPPED)
     return this.#readAll({ hasEntered: true })
   }
 

@@ -491,7 +491,7 @@ it('takes no more connections than it may, in all and from one address', async (
   expect(await fourth.text()).toBe('4')
 })
 
-it('a connection that is reset counts for as long as a lane keeps it', async () => {
+it('a connection that is reset does not wait for its lane', async () => {
   const listener = await listen(echo)
   const lane = requestLane(0, 2, true)
   const enter = vi.spyOn(lane, 'enter')
@@ -503,10 +503,11 @@ it('a connection that is reset counts for as long as a lane keeps it', async () 
   const [connection = expect.fail('no connection')] = listener.connections
   client.socket.resetAndDestroy()
   await expect.poll(() => connection.socket.closed && connection.isClosed).toBe(true)
-  const counted = listener.connections.size
-  goOn()
-  expect(counted).toBe(1)
-  await expect.poll(() => listener.connections.size).toBe(0)
+  try {
+    await expect.poll(() => listener.connections.size).toBe(0)
+  } finally {
+    goOn()
+  }
 })
 
 it('a connection that is reset counts, with its frame, until its request has ended', async () => {

@@ -156,3 +156,21 @@ it('requests that arrive during a long first step need not wait for a second one
   loop.arrive('b')
   expect(loop.turn()).toEqual(['b', 'a1'])
 })
+
+it('work whose client has gone leaves a stopped lane at once, and none is called twice', () => {
+  const loop = new Loop()
+  const lane = loop.turns.lane('a')
+  const goOn = lane.stop()
+  const clients = ['a', 'b', 'c'].map((name) => {
+    const client = new AbortController()
+    lane.enter(() => loop.done.push(name), client.signal)
+    return client
+  })
+  clients[1]?.abort()
+  lane.enter(() => loop.done.push('d'), AbortSignal.abort())
+  expect(loop.done).toEqual(['b', 'd'])
+  goOn()
+  loop.turn()
+  for (const client of clients) client.abort()
+  expect(loop.done).toEqual(['b', 'd', 'a', 'c'])
+})
