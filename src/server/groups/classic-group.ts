@@ -98,6 +98,7 @@ export class ClassicGroup {
   /** Read from those. Not held: short names take 17 times the bytes that are counted. */
   #topics: WeakRef<ReadonlySet<string>> | undefined
   #protocolBytes = 0
+  #nameChars = 0
   #subscriptionBytes = 0
   #recordedBytes = 0
   #recordedMemberCount = 0
@@ -194,6 +195,11 @@ export class ClassicGroup {
     return Math.max(this.#protocolBytes, this.#subscriptionBytes)
   }
 
+  /** The ids of its members, their instances and their clients together. */
+  get nameChars(): number {
+    return this.#nameChars
+  }
+
   /** {@link protocolBytes}, or those of its last record if they are more. */
   get countedBytes(): number {
     return Math.max(this.protocolBytes, this.#recordedBytes)
@@ -231,7 +237,9 @@ export class ClassicGroup {
   }
 
   /** @param by 1 for who comes, −1 for who leaves */
-  #count({ protocols, assignment }: GroupMember, by: 1 | -1): void {
+  #count(member: GroupMember, by: 1 | -1): void {
+    const { protocols, assignment, memberId, groupInstanceId, clientId } = member
+    this.#nameChars += by * (memberId.length + (groupInstanceId?.length ?? 0) + clientId.length)
     this.#revision++
     this.#protocolBytes += by * (sizeOfProtocols(protocols) + assignment.length)
     const { supporters, supported } = this.#own
@@ -381,6 +389,7 @@ export class ClassicGroup {
       },
     )
     this.#own.members.set(newMemberId, replaced)
+    this.#nameChars += newMemberId.length - oldMemberId.length
     this.#revision++
     if (this.leader === oldMemberId) this.leader = newMemberId
     this.#own.staticMembers.set(groupInstanceId, newMemberId)

@@ -443,9 +443,10 @@ export class GroupCoordinator {
     return this.#table.offsets.roughCountOf(groupId)
   }
 
-  /** The protocols and assignments of a group's members; 0 without such a group. */
-  protocolBytes(groupId: string): number {
-    return this.#table.find(groupId)?.protocolBytes ?? 0
+  /** The protocols and assignments of a group's members, in a classic one with their ids; 0 without such a group. */
+  memberBytes(groupId: string): number {
+    const group = this.#table.find(groupId)
+    return (group?.protocolBytes ?? 0) + (group?.type === 'classic' ? group.nameChars : 0)
   }
 
   /** @param member names itself and its epoch, if it is one of a consumer group */

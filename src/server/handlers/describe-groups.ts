@@ -52,8 +52,7 @@ export function describeGroupsHandler({ groups }: BrokerServices): ApiHandler {
     api: APIS.DescribeGroups,
     request: DESCRIBE_GROUPS_REQUEST,
     response: DESCRIBE_GROUPS_RESPONSE,
-    responseBytes: (request) =>
-      request.groups.reduce((sum, id) => sum + groups.protocolBytes(id), 0),
+    responseBytes: (request) => request.groups.reduce((sum, id) => sum + groups.memberBytes(id), 0),
     handle: (request, { apiVersion, connection, rights }) => {
       const one = (groupId: string): DescribedGroup => {
         if (!rights.may('describe', 'group', groupId)) {

@@ -12,7 +12,7 @@ import { NO_BYTES } from '../../protocol/reader.ts'
 import { ProtocolWriter } from '../../protocol/writer.ts'
 import type { Isolation, OpenFile } from '../../storage/index.ts'
 import { STEADY_CLOCK } from '../clock.ts'
-import { ELEMENT_BYTES, FEW_ELEMENTS, serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { FEW_ELEMENTS, serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { BrokerServices } from './broker-services.ts'
 import {
   currentPart,
@@ -74,7 +74,6 @@ export function fetchHandler(services: BrokerServices): ApiHandler {
     response: FETCH_RESPONSE,
     namesPartitions: true,
     waitsForOthers: true,
-    responseBytes: ({ sessionId }) => services.fetchSessions.sizeOf(sessionId) * ELEMENT_BYTES,
     impliedElements: ({ sessionId }) => services.fetchSessions.sizeOf(sessionId),
     filesOf: filesIn,
     handle: (request, context) => {

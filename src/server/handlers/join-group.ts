@@ -29,7 +29,7 @@ export function joinGroupHandler({ groups }: BrokerServices): ApiHandler {
     response: JOIN_GROUP_RESPONSE,
     maxElements: FEW_ELEMENTS,
     // The leader gets the metadata of all members.
-    responseBytes: ({ groupId }) => groups.protocolBytes(groupId),
+    responseBytes: ({ groupId }) => groups.memberBytes(groupId),
     handle: (request, context) => {
       const { apiVersion, clientId, connection, rights } = context
       const { groupId, memberId, groupInstanceId, protocolType, sessionTimeoutMs } = request

@@ -18,7 +18,7 @@ export function syncGroupHandler({ groups }: BrokerServices): ApiHandler {
     request: SYNC_GROUP_REQUEST,
     response: SYNC_GROUP_RESPONSE,
     waitsForOthers: true,
-    responseBytes: ({ groupId }) => groups.protocolBytes(groupId),
+    responseBytes: ({ groupId }) => groups.memberBytes(groupId),
     handle: (request, { apiVersion, connection, rights }) => {
       const { groupId, memberId, groupInstanceId, protocolType, protocolName } = request
       if (apiVersion >= PROTOCOL_VERSION && (protocolType === null || protocolName === null)) {

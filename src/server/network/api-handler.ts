@@ -137,10 +137,13 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     const { apiVersion, connection } = context
     const allowed = reader.elementsLeft
     const first = reader.readSome(request.read, apiVersion)
+    const implied = first === undefined ? 0 : (spec.impliedElements?.(first) ?? 0)
+    const impliedBytes = implied * ELEMENT_BYTES
+    if (implied > FEW_ELEMENTS && impliedBytes > context.requestBytes)
+      connection.lane = requestLane(api.key, impliedBytes)
     const isWide =
       spec.listsAll !== true &&
-      (first === undefined ||
-        allowed - reader.elementsLeft + (spec.impliedElements?.(first) ?? 0) > FEW_ELEMENTS)
+      (first === undefined || allowed - reader.elementsLeft + implied > FEW_ELEMENTS)
     if (isWide) connection.lane = connection.lane.wide
     const { lane } = connection
     const goOn = (body: Request): Reply<Response> | Promise<Reply<Response>> => {
@@ -203,8 +206,7 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
       return inOwnTurn(connection, elements, () => handle(body, context))
     // It looks small and is not, so it waits among those that name all they ask for. One that is counted may stop the lane that it
     // came by, so it waits in one by which none comes.
-    const long = hasMany ? TURNS.lane(`long ${api.name}`) : requestLane(api.key, bytes)
-    const lane = spec.impliedElements === undefined ? long : long.wide
+    const lane = hasMany ? TURNS.lane(`long ${api.name}`) : requestLane(api.key, bytes)
     connection.lane = lane
     return new Promise<void>((goOn) => lane.enter(goOn, connection.signal)).then(() =>
       connection.isClosed ? CLOSE_CONNECTION : handle(body, context),

@@ -414,18 +414,18 @@ it('members that shared their topics get no lists of their own without room', ()
       groups.heartbeat('g', memberId, 0, naming(names(100).toSpliced(i, 1)))
   }
   expect(dropEach).toThrow('too many')
-  expect(groups.coordinator.protocolBytes('g')).toBeLessThan(24_000)
+  expect(groups.coordinator.memberBytes('g')).toBeLessThan(24_000)
 })
 
 it('equal lists count once in any order, wide characters twice, and nothing after all have left', () => {
   const groups = harness()
   const counted = ['a', 'ā', 'a', 'ā'].map((letter, i) => {
     groups.heartbeat('g', `m${i}`, 0, naming([letter.repeat(912)]))
-    return groups.coordinator.protocolBytes('g')
+    return groups.coordinator.memberBytes('g')
   })
   expect(counted).toEqual([1000, 2912, 2912, 2912])
   for (const i of counted.keys()) groups.heartbeat('g', `m${i}`, -1)
-  expect(groups.coordinator.protocolBytes('g')).toBe(0)
+  expect(groups.coordinator.memberBytes('g')).toBe(0)
 })
 
 it('targets count although their members do not take them up', () => {
