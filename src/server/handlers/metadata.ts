@@ -103,7 +103,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
             createsHere = false
           yield
         }
-        if (createsHere && found.some((each) => 'errorCode' in each)) {
+        if (created <= MAX_PARTITIONS && found.some((each) => 'errorCode' in each)) {
           yield new Promise<void>((goOn) => connection.lane.enterAgain(goOn))
         }
         const answers: MetadataResponseTopic[] = []

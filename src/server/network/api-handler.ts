@@ -143,7 +143,7 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
       connection.lane = requestLane(api.key, impliedBytes)
     const isWide =
       spec.listsAll !== true &&
-      (first === undefined || allowed - reader.elementsLeft + implied > FEW_ELEMENTS)
+      (first === undefined || Math.max(allowed - reader.elementsLeft, implied) > FEW_ELEMENTS)
     if (isWide) connection.lane = connection.lane.wide
     const { lane } = connection
     const goOn = (body: Request): Reply<Response> | Promise<Reply<Response>> => {
