@@ -1,10 +1,10 @@
 import type { Socket } from 'node:net'
-import { KafkatsError } from '../../errors.ts'
+import { APIS } from '../../protocol/api-keys.ts'
 import type { Clock } from '../clock.ts'
 import { FrameAssembler } from './frame-assembler.ts'
 import { FrameDeadline } from './frame-deadline.ts'
 import { LoginDeadline } from './login-deadline.ts'
-import type { Admission, RequestBudget } from './request-budget.ts'
+import { type Admission, type RequestBudget, RequestRefusedError } from './request-budget.ts'
 import { laneOfGrown, type ResponseBudget, type UnsentResponse } from './response-budget.ts'
 import {
   lengthOf,
@@ -264,13 +264,15 @@ export class Connection {
       this.#sentBefore = sent
       this.#lastProgress = now
     }
+    // A producer without acknowledgements may leave at once, and its records still count.
+    const isStuck = this.#ended && this.lane.isStopped && this.#apiKey !== APIS.Produce.key
     // It is not the client's fault that the broker does not read.
-    if (this.#isWaiting || this.#isHeldBack) this.#lastProgress = now
+    if ((this.#isWaiting && !isStuck) || this.#isHeldBack) this.#lastProgress = now
     const still = now - this.#lastProgress
     const isSending = this.#unsent !== undefined
     // What a throttled client has sent before it left is not taken any later.
     const isReceiving = !this.#busy && (this.#ended || !this.#isMuted) && this.#assembler.bytes > 0
-    const isAbandoned = this.#ended && this.#busy && !this.#isInUse && !isSending
+    const isAbandoned = (isStuck || (this.#ended && this.#busy && !this.#isInUse)) && !isSending
     const waitsForBroker = this.#isWaiting || this.#isHeldBack || (this.#busy && !isSending)
     if (this.#isStranger && this.#login.hasPassed(now, waitsForBroker)) this.close()
     else if ((isSending || isReceiving) && still > stalledMs) this.close()
@@ -587,14 +589,5 @@ export class Connection {
     this.#assembler.drop()
     this.#dropUnsent()
     CLOSING.run(() => this.#aborted.abort(GONE))
-  }
-}
-
-/** There is no memory for a frame, and it may not wait: its connection is closed without an answer. */
-export class RequestRefusedError extends KafkatsError {
-  constructor(bytes: number) {
-    super('KAFKATS_INVALID_REQUEST', `no memory for a request of ${bytes} bytes`, {
-      hint: 'raise queued.max.request.bytes; clients that have not authenticated share 16 MiB',
-    })
   }
 }

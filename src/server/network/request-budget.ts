@@ -1,3 +1,5 @@
+import { KafkatsError } from '../../errors.ts'
+
 /** Memory for one frame, from the moment that its size is known until its request is answered. */
 export interface Admission {
   readonly bytes: number
@@ -198,5 +200,14 @@ export class RequestBudget {
       } else leastBytes = Math.min(leastBytes, waiting.bytes)
     }
     this.#leastWaitingBytes = leastBytes
+  }
+}
+
+/** There is no memory for a frame, and it may not wait: its connection is closed without an answer. */
+export class RequestRefusedError extends KafkatsError {
+  constructor(bytes: number) {
+    super('KAFKATS_INVALID_REQUEST', `no memory for a request of ${bytes} bytes`, {
+      hint: 'raise queued.max.request.bytes; clients that have not authenticated share 16 MiB',
+    })
   }
 }

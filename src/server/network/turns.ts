@@ -151,6 +151,10 @@ export class Lane {
     return !this.isHeld && this.#turns.hasTime()
   }
 
+  get isStopped(): boolean {
+    return this.#stops > 0
+  }
+
   /** Whether new work would wait for more than time. */
   get isHeld(): boolean {
     return this.#new.size > 0 || !this.#isOpen

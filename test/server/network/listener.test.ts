@@ -510,6 +510,21 @@ it('a connection that is reset does not wait for its lane', async () => {
   }
 })
 
+it.each([
+  ['gives its place up', 3, true],
+  ['keeps its place with records', 0, false],
+])('a client that has closed its side before a stopped lane %s', async (_, apiKey, isClosed) => {
+  const listener = await listen(echo)
+  opened.push(requestLane(apiKey, 2, true).stop())
+  const client = new Client(listener)
+  client.send(Buffer.of(0, apiKey))
+  client.socket.end()
+  await expect.poll(() => [...listener.connections][0]?.leaving.aborted).toBe(true)
+  const [connection = expect.fail('no connection')] = listener.connections
+  connection.sweep(performance.now() + 40_000)
+  expect(connection.isClosed).toBe(isClosed)
+})
+
 it('a connection that is reset counts, with its frame, until its request has ended', async () => {
   const budget = new RequestBudget(8 * MIB)
   const handled: { connection: Connection; end: () => void }[] = []
