@@ -420,6 +420,8 @@ export class Connection {
       return true
     }
     this.#isWaiting = true
+    // Node makes a signal at its first use, which is too slow for thousands in one turn.
+    const signal = this.lane.isStopped ? this.signal : undefined
     this.lane.enter(() => {
       this.#isWaiting = false
       if (this.#closed) return this.releaseFrame()
@@ -427,7 +429,7 @@ export class Connection {
       this.#next()
       this.#isDue = false
       this.#readOrPause()
-    }, this.signal)
+    }, signal)
     return false
   }
 
