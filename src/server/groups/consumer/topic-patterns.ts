@@ -1,5 +1,6 @@
 import { createRequire } from 'node:module'
 import { Worker } from 'node:worker_threads'
+import { inSlices } from '../../network/slices.ts'
 import { TURNS } from '../../network/turns.ts'
 import { PatternQueue } from './pattern-queue.ts'
 import { isTooLarge } from './pattern-size.ts'
@@ -120,11 +121,8 @@ export class TopicPatterns {
     topics: readonly string[],
     most: MostMatched = { topics: Infinity, chars: Infinity },
   ): Promise<PatternAnswer[]> {
-    const question = {
-      patterns: patterns.map((pattern) => (isTooLarge(pattern) ? null : pattern)),
-      topics,
-      most,
-    }
+    const sized = inSlices({ lane: TURNS.lane('background') }, withoutTooLarge(patterns))
+    const question = { patterns: sized instanceof Promise ? await sized : sized, topics, most }
     const isPlain = patterns.every((pattern) => PLAIN.test(pattern))
     const thread = isPlain ? this.#plain : this.#quick
     // Plain checks take no place: a connection waits for one at a time.
@@ -142,6 +140,18 @@ export class TopicPatterns {
     this.#quick.close()
     this.#slow.close()
   }
+}
+
+/** A step for each: a group may have megabytes of them. */
+function* withoutTooLarge(
+  patterns: readonly string[],
+): Generator<void, Question['patterns'], void> {
+  const sized: (string | null)[] = []
+  for (const pattern of patterns) {
+    if (sized.length > 0) yield
+    sized.push(isTooLarge(pattern) ? null : pattern)
+  }
+  return sized
 }
 
 function withNames(answer: ThreadAnswer, topics: readonly string[]): PatternAnswer {
