@@ -56,6 +56,7 @@ const FETCHED_PARTITION_BYTES = 512
 const POLL_MS = 500
 /** Beyond the limit of waiting fetches. Without ACLs any client may say that it is a follower. */
 const FOLLOWER_PARTITIONS = 400_000
+const MANY_ABORTED = TURNS.lane('aborted transactions')
 const SLOW_READS = TURNS.lane('slow reads')
 /** By log: pauses of the process may make a sound one seem slow. */
 const SLOW_ARRIVALS = new Rotation((work) => SLOW_READS.enter(work))
@@ -167,7 +168,8 @@ function readOrWait(
             parts: parts.map((part) => currentPart(replicas, limits, part)),
           }),
     )
-  const slowLog = mayMove(parts, context) ? slowLogOf(services, fetch) : undefined
+  const hasMoved = connection.lane === SLOW_READS || connection.lane === MANY_ABORTED
+  const slowLog = hasMoved ? undefined : slowLogOf(services, fetch)
   if (slowLog !== undefined) {
     connection.lane = SLOW_READS
     return again((work) => SLOW_ARRIVALS.push(slowLog, work))
@@ -177,7 +179,7 @@ function readOrWait(
       read.hasManyAborted && (read.isComplete || request.maxWaitMs <= 0)
         ? longLane(parts, context)
         : connection.lane
-    const waits = lane !== connection.lane && !lane.mayBegin()
+    const waits = lane !== connection.lane && lane.isHeld
     connection.lane = lane
     return waits
       ? again((work) => lane.enter(work, connection.signal))
@@ -198,14 +200,9 @@ function slowLogOf(
   return undefined
 }
 
-/** A wide fetch would keep too much while it waits in another lane. */
-function mayMove(parts: readonly FetchPart[], { connection }: RequestContext): boolean {
-  return parts.length <= FEW_ELEMENTS && connection.lane !== SLOW_READS
-}
-
-/** For an answer whose slow readers would stop the lane of short fetches. */
-function longLane(parts: readonly FetchPart[], context: RequestContext): Lane {
-  return mayMove(parts, context) ? TURNS.lane('aborted transactions') : context.connection.lane
+/** For an answer whose slow readers would stop the lane of short fetches. A wide fetch would keep too much while it waits there. */
+function longLane(parts: readonly FetchPart[], { connection }: RequestContext): Lane {
+  return parts.length <= FEW_ELEMENTS ? MANY_ABORTED : connection.lane
 }
 
 function answerOrWait(

@@ -209,14 +209,20 @@ it('an answer is full with 20,000 aborted transactions', async () => {
   expect(isComplete).toBe(true)
 })
 
-it.each(['before', 'after'])(
-  'a short fetch %s many aborts waits behind slow readers of long answers',
-  async (when) => {
+it.each([
+  ['before', 'quick'],
+  ['after', 'quick'],
+  ['before', 'slow'],
+  ['after', 'slow'],
+])(
+  'a short fetch %s many aborts in a %s log waits behind slow readers of long answers',
+  async (when, speed) => {
     const broker = await served({ topics: { orders: {} } })
     const { replicas } = broker.services
     const partition = replicas.partition('orders', 0)
     if (typeof partition === 'string') expect.fail(partition)
     const client = await connected(broker)
+    replicas.slowReads.isSlow = () => speed === 'slow'
     if (when === 'after') abortMany(replicas, partition, 101)
     const lane = TURNS.lane('aborted transactions')
     const [enter, goOn] = [vi.spyOn(lane, 'enter'), lane.stop()]
