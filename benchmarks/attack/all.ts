@@ -20,6 +20,7 @@ import { ATTACKS_BY_REMAINS } from './node/remains.ts'
 import { ATTACKS_BY_CYCLES } from './node/cycles.ts'
 import { ATTACKS_AT_ENTRANCES } from './node/entrances.ts'
 import { ATTACKS_BY_GAPS } from './node/gaps.ts'
+import { ATTACKS_BY_GREETINGS } from './node/greetings.ts'
 import { ATTACKS_BY_HEAPS } from './node/heaps.ts'
 import { ATTACKS_BY_HOSTAGES } from './node/hostages.ts'
 import { ATTACKS_ON_LANES } from './node/lanes.ts'
@@ -91,4 +92,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_REMAINS,
   ...ATTACKS_BY_HOSTAGES,
   ...ATTACKS_BY_GAPS,
+  ...ATTACKS_BY_GREETINGS,
 ]
