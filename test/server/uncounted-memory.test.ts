@@ -78,7 +78,8 @@ it('a client that leaves while its handshake waits is not kept', async () => {
   using enter = vi.spyOn(lane, 'enter')
   const leave = async (): Promise<WeakRef<object>> => {
     const socket = new PassThrough()
-    new Handshakes({}, vi.fn(), vi.fn()).add(socket as Duplex as Socket)
+    Object.assign(socket, { setNoDelay: () => undefined })
+    new Handshakes({}, vi.fn(), vi.fn()).add(socket as Duplex as Socket, () => 0)
     socket.write(hello)
     await expect.poll(() => enter.mock.calls.length).toBe(1)
     await once(socket.destroy(), 'close')

@@ -1,34 +1,15 @@
 import { randomBytes } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { answerOf, helloOf, plainSocket } from '../../../test/support/server/hand-made-tls.ts'
+import {
+  answerOf,
+  CLOSE_NOTIFY,
+  helloOf,
+  MANY_NAMES,
+  plainSocket,
+} from '../../../test/support/server/hand-made-tls.ts'
 import { type Attack, range } from '../attacks.ts'
 import { AttackClient } from '../client.ts'
-
-const CLOSE_NOTIFY = Buffer.of(21, 3, 3, 0, 2, 1, 0)
-/** Where {@link helloOf} has the lengths of its record, its message and its extensions. */
-const LENGTHS_AT = [3, 7, 50]
-
-function sized(...parts: Buffer[]): Buffer {
-  const all = Buffer.concat([Buffer.alloc(2), ...parts])
-  all.writeUInt16BE(all.length - 2)
-  return all
-}
-
-/** `certificate_authorities` (RFC 8446, 4.2.4) and `status_request` (RFC 6066, 8), with empty names. */
-const EXTENSIONS = {
-  '4000 authorities': [Buffer.of(0, 47), sized(sized(Buffer.alloc(16_000, '00023000', 'hex')))],
-  '2680 responders': [
-    Buffer.of(0, 5),
-    sized(Buffer.of(1), sized(Buffer.alloc(16_080, '0004a1023000', 'hex')), sized()),
-  ],
-}
-
-function helloWith(extension: readonly Buffer[]): Buffer {
-  const hello = Buffer.concat([helloOf(), ...extension])
-  for (const at of LENGTHS_AT) hello.writeUInt16BE(hello.length - at - 2, at)
-  return hello
-}
 
 async function crowd(port: number, count: number): Promise<Socket[]> {
   const sockets: Socket[] = []
@@ -49,11 +30,11 @@ async function newClient(port: number): Promise<string> {
 
 /** Attacks by strangers that never complete a handshake of TLS. */
 export const ATTACKS_BY_GREETINGS: readonly Attack[] = [
-  ...Object.entries(EXTENSIONS).map(([what, extension]): Attack => ({
+  ...Object.entries(MANY_NAMES).map(([what, extension]): Attack => ({
     name: `greetings: 2000 hellos of TLS that name ${what}`,
     tls: true,
     run: async (port) => {
-      const hello = helloWith(extension)
+      const hello = helloOf(undefined, undefined, extension)
       const sockets = await crowd(port, 2000)
       const answers = await Promise.all(sockets.map((socket) => answerOf(socket, hello)))
       return `${answers.filter(([type]) => type === 22).length} answered`

@@ -1,22 +1,35 @@
 import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import type { TLSSocket } from 'node:tls'
-import { acceptsHello, HelloSizes } from './hellos.ts'
-import { CHUNK_BYTES, readSocket } from './socket-reader.ts'
+import { acceptsHello, type HelloBudget, helloIn, HelloSizes, MAX_HELLO_BYTES } from './hellos.ts'
+import { readSocket } from './socket-reader.ts'
 import { type Lane, TURNS } from './turns.ts'
 
 /** TLS gets so much at a time. It may be 300 updates of the key, of 20 µs each. */
 const PIECE_BYTES = 8192
 /** A read of less is a small request, which does not wait behind those of producers. */
 const SHORT_BYTES = 1024
+/** After a client's `close_notify` TLS drops all that follows, without an error. */
+const MAX_HANDSHAKE_BYTES = 4 * MAX_HELLO_BYTES
 
 const NOTHING = Buffer.alloc(0)
 
 const HANDSHAKES = TURNS.lane('handshakes')
+const CLOSING = TURNS.lane('closing')
 const SHORT = TURNS.lane('short decryptions')
 const LONG = TURNS.lane('long decryptions')
 
 type Done = (error?: Error | null) => void
+
+interface Options {
+  /** How much may be read at a time. */
+  readonly readAheadBytes: () => number
+  readonly budget: HelloBudget
+  /** The client's first message is there, and waits for {@link EncryptedStream.begin}. */
+  readonly onHello: () => void
+  /** The client has passed a limit, and is closed. */
+  readonly onRefusal: (reason: string, address: string | undefined) => void
+}
 
 /**
  * Lies between a socket and its TLS, and passes on what arrives when it is its turn. TLS on the socket itself works off all that
@@ -24,33 +37,44 @@ type Done = (error?: Error | null) => void
  */
 export class EncryptedStream extends Duplex {
   readonly #socket: Socket
+  readonly #options: Options
   /** Undefined during the handshake. */
   #reader: TLSSocket | undefined
   /** Was read, and not passed on. */
-  #rest: Buffer
+  #rest: Buffer = NOTHING
+  #stage: 'greeting' | 'queued' | 'begun' | 'refused' = 'greeting'
+  #handshakeBytes = 0
   #lane: Lane = HANDSHAKES
   #isWaiting = false
   #hasEnded = false
   /** Until the server has accepted a hello. */
   #hellos: HelloSizes | undefined = new HelloSizes()
 
-  /** @param accepted what it has read and nobody has taken is passed on first */
-  constructor(accepted: Socket) {
+  /** @param accepted nothing was read from it */
+  constructor(accepted: Socket, options: Options) {
     super({ allowHalfOpen: true })
-    this.#rest = (accepted.read() as Buffer | null) ?? NOTHING
+    this.#options = options
     const socket = readSocket(accepted, {
-      room: () => CHUNK_BYTES,
+      room: () => Math.max(PIECE_BYTES, options.readAheadBytes()),
       onChunk: (chunk) => this.#received(chunk),
       onFilled: () => undefined,
     })
-    this.#socket = socket.setNoDelay(true)
+    this.#socket = socket
+    socket.setNoDelay(true)
     socket.on('end', () => {
       this.#hasEnded = true
-      this.#passOn()
+      CLOSING.run(() => (this.#stage === 'begun' ? this.#passOn() : void this.destroy()))
     })
     socket.on('error', () => this.destroy())
     accepted.on('close', () => this.destroy())
+  }
+
+  /** Passes on the first message. @returns false if the client has left, or is refused */
+  begin(): boolean {
+    if (this.#hasEnded || this.#stage === 'refused') return false
+    this.#stage = 'begun'
     this.#passOn({ isDue: true })
+    return this.readableLength > 0 && !this.destroyed
   }
 
   /** Connects a TLS socket that was made of such a stream with it, after the handshake. It gets the client's address. */
@@ -75,10 +99,41 @@ export class EncryptedStream extends Duplex {
   #received(chunk: Buffer): void {
     this.#rest = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk])
     if (this.#reader !== undefined) this.#lane = chunk.length < SHORT_BYTES ? SHORT : LONG
-    this.#passOn()
+    if (this.#stage === 'begun') this.#passOn()
+    else if (this.#rest.length > MAX_HELLO_BYTES) this.#refuse('hello too long')
+    else if (this.#stage === 'greeting') this.#lookForHello()
+  }
+
+  #lookForHello(): void {
+    const hello = helloIn(this.#rest)
+    if (hello === 'refused') this.#refuse('unexpected records')
+    if (hello !== 'complete') return
+    this.#stage = 'queued'
+    this.#options.onHello()
+  }
+
+  /** Counts a piece of the handshake. @returns the limit that it passes, if any */
+  #count(piece: Buffer): string | undefined {
+    this.#handshakeBytes += piece.length
+    if (this.#handshakeBytes > MAX_HANDSHAKE_BYTES) return 'handshake too long'
+    if (this.#hellos === undefined) return undefined
+    if (!this.#hellos.allow(piece)) return 'hello too long'
+    const hasRoom = this.#options.budget.set(this, this.#hellos.keptBytes)
+    return hasRoom ? undefined : 'too many connections with long hellos'
+  }
+
+  #refuse(reason: string): void {
+    this.#socket.pause()
+    this.#rest = NOTHING
+    this.#stage = 'refused'
+    CLOSING.run(() => {
+      this.#options.onRefusal(reason, this.#socket.remoteAddress)
+      this.destroy()
+    })
   }
 
   #passOn({ isDue } = { isDue: false }): void {
+    if (this.#stage !== 'begun') return
     // A paused reader would keep a buffer for each record, which may hold one byte.
     while (this.#rest.length > 0 && !this.#isWaiting && this.#reader?.isPaused() !== true) {
       if (this.destroyed) return
@@ -86,7 +141,8 @@ export class EncryptedStream extends Duplex {
         const piece = this.#rest.subarray(0, PIECE_BYTES)
         this.#rest = piece.length < this.#rest.length ? this.#rest.subarray(PIECE_BYTES) : NOTHING
         isDue = false
-        if (this.#hellos?.allow(piece) === false) return void this.destroy()
+        const refusal = this.#reader === undefined ? this.#count(piece) : undefined
+        if (refusal !== undefined) return this.#refuse(refusal)
         this.push(piece)
       } else {
         this.#isWaiting = true
@@ -97,6 +153,7 @@ export class EncryptedStream extends Duplex {
       }
     }
     if (this.#rest.length > 0) this.#socket.pause()
+    else if (this.#hasEnded && this.#reader === undefined) this.destroy()
     else if (this.#hasEnded) this.push(null)
     else if (this.#socket.isPaused()) this.#socket.resume()
   }
@@ -119,6 +176,7 @@ export class EncryptedStream extends Duplex {
   }
 
   override _destroy(error: Error | null, done: Done): void {
+    this.#options.budget.set(this, 0)
     this.#socket.destroy()
     done(error)
   }

@@ -1,8 +1,14 @@
 import { constants } from 'node:crypto'
 import type { Socket } from 'node:net'
-import { createServer, DEFAULT_CIPHERS, type TLSSocket, type TlsOptions } from 'node:tls'
+import {
+  createServer,
+  DEFAULT_CIPHERS,
+  type Server,
+  type TLSSocket,
+  type TlsOptions,
+} from 'node:tls'
 import { EncryptedStream } from './encrypted-stream.ts'
-import { type Hello, helloIn } from './hellos.ts'
+import { HelloBudget } from './hellos.ts'
 import { TURN_MS, TURNS } from './turns.ts'
 
 /** How long a client may take for its first message, and then for the rest of the handshake. */
@@ -16,30 +22,33 @@ const CIPHERS = `${DEFAULT_CIPHERS}:!kRSA`
  */
 const GROUPS = /^3\.[0-4]\./.test(process.versions.openssl) ? 'X25519:P-256:P-384:P-521' : 'auto'
 
+type OnFailure = (reason: string, address: string | undefined) => void
+
 /**
  * Begins the TLS handshakes of a server, one in each turn of the event loop: to sign with the key of a certificate takes
  * milliseconds, and a crowd of clients would hold up all others.
  */
 export class Handshakes {
-  readonly #begin: (socket: Socket) => void
+  readonly #server: Server
+  readonly #onFailure: OnFailure
+  readonly #budget = new HelloBudget()
   /** Not in the lane, which would keep those that have left and count for no limit. */
-  readonly #waiting = new Set<() => void>()
+  readonly #waiting = new Set<EncryptedStream>()
   readonly #beginNext = (): void => {
-    const [begin] = this.#waiting
-    if (begin === undefined) return
-    this.#waiting.delete(begin)
-    begin()
+    const [stream] = this.#waiting
+    if (stream === undefined) return
+    this.#waiting.delete(stream)
+    if (!stream.begin()) return
+    this.#server.emit('connection', stream)
+    // The rest of the handshake follows when the client answers.
+    TURNS.spend(TURN_MS)
   }
 
   /**
    * @param accept receives each client with a TLS session
-   * @param onFailure called with OpenSSL's reason; not for clients that only leave, such as checks of the port
+   * @param onFailure called with OpenSSL's reason, or the limit that was passed; not for clients that only leave, such as checks of the port
    */
-  constructor(
-    options: TlsOptions,
-    accept: (socket: TLSSocket) => void,
-    onFailure: (reason: string, address: string | undefined) => void,
-  ) {
+  constructor(options: TlsOptions, accept: (socket: TLSSocket) => void, onFailure: OnFailure) {
     const server = createServer(
       {
         handshakeTimeout: HANDSHAKE_MS,
@@ -63,45 +72,29 @@ export class Handshakes {
         onFailure(reason, EncryptedStream.socketBelow(socket)?.remoteAddress)
       socket.destroy()
     })
-    this.#begin = (socket) => server.emit('connection', new EncryptedStream(socket))
+    this.#server = server
+    this.#onFailure = onFailure
   }
 
-  /** Waits for the client's first message, so that the server's answer is what a turn is for. */
-  add(socket: Socket): void {
-    let received = Buffer.alloc(0)
-    let hello: Hello = 'incomplete'
-    const timer = setTimeout(() => socket.destroy(), HANDSHAKE_MS)
-    const stopTimer = (): void => clearTimeout(timer)
-    const onEnd = (): void => void socket.destroy()
-    // The first messages of a thousand clients may arrive together.
-    const onReadable = (): void => TURNS.lane('reading').run(look)
-    const look = (): void => {
-      if (hello === 'complete') return
-      const chunk = socket.read() as Buffer | null
-      if (chunk === null) return
-      received = Buffer.concat([received, chunk])
-      hello = helloIn(received)
-      if (hello === 'refused') socket.destroy()
-      if (hello !== 'complete') return
-      stopTimer()
-      socket.off('readable', onReadable)
-      socket.unshift(received)
-      this.#waiting.add(begin)
-      TURNS.lane('handshakes').enter(this.#beginNext)
-    }
-    const begin = (): void => {
-      if (socket.destroyed) return
-      socket.off('end', onEnd)
-      this.#begin(socket)
-      // The rest of the handshake follows when the client answers.
-      TURNS.spend(TURN_MS)
-    }
-    socket.on('error', () => undefined)
-    socket.once('close', () => {
-      stopTimer()
-      this.#waiting.delete(begin)
+  /**
+   * Waits for the client's first message, so that the server's answer is what a turn is for.
+   * @param socket nothing was read from it
+   */
+  add(socket: Socket, readAheadBytes: () => number): void {
+    const stream: EncryptedStream = new EncryptedStream(socket, {
+      readAheadBytes,
+      budget: this.#budget,
+      onHello: () => {
+        clearTimeout(timer)
+        this.#waiting.add(stream)
+        TURNS.lane('handshakes').enter(this.#beginNext)
+      },
+      onRefusal: this.#onFailure,
     })
-    socket.once('end', onEnd)
-    socket.on('readable', onReadable)
+    const timer = setTimeout(() => stream.destroy(), HANDSHAKE_MS)
+    stream.once('close', () => {
+      clearTimeout(timer)
+      this.#waiting.delete(stream)
+    })
   }
 }

@@ -34,7 +34,7 @@ export interface ListenerOptions {
   readonly unauthenticatedBudget?: RequestBudget | undefined
   readonly handler: RequestHandler
   readonly onFailure?: ((error: unknown, connection: Connection) => void) | undefined
-  /** Called with OpenSSL's reason for each handshake of TLS that fails. */
+  /** Called with the reason for each handshake of TLS that fails. */
   readonly onHandshakeFailure?: ((reason: string, address: string | undefined) => void) | undefined
   /** Called if the system fails to accept a connection; the listener continues. */
   readonly onListenerFailure?: ((error: unknown) => void) | undefined
@@ -81,13 +81,12 @@ export class Listener {
         },
         (reason, address) => options.onHandshakeFailure?.(reason, address),
       )
-    const pauseOnConnect = handshakes === undefined
     this.#server = createServer(
-      { allowHalfOpen: true, keepAlive: true, pauseOnConnect },
+      { allowHalfOpen: true, keepAlive: true, pauseOnConnect: true },
       (socket) => {
         TURNS.accepted()
         if (handshakes === undefined) accept(socket)
-        else if (this.#admitsHandshake(socket)) handshakes.add(socket)
+        else if (this.#admitsHandshake(socket)) handshakes.add(socket, this.#readAheadBytes)
       },
     )
     this.#sweeper = setInterval(() => this.#sweep(), SWEEP_MS)
@@ -196,7 +195,9 @@ export class Listener {
   }
 
   readonly #readAheadBytes = (): number => {
-    const share = Math.floor(READ_AHEAD_BYTES / (this.#connections.size + 1))
+    const share = Math.floor(
+      READ_AHEAD_BYTES / (this.#connections.size + this.#handshaking.size + 1),
+    )
     return Math.min(CHUNK_BYTES, Math.max(MIN_READ_AHEAD_BYTES, share))
   }
 

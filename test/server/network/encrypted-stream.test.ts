@@ -4,18 +4,31 @@ import { type AddressInfo, createServer, type Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { TLSSocket } from 'node:tls'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { Handshakes } from '../../../src/server/network/handshakes.ts'
 import { TURN_MS, TURNS } from '../../../src/server/network/turns.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
-import { HandMadeTls, holdTls } from '../../support/server/hand-made-tls.ts'
+import {
+  answerOf,
+  CLOSE_NOTIFY,
+  HandMadeTls,
+  helloOf,
+  holdTls,
+  MANY_NAMES,
+  plainSocket,
+} from '../../support/server/hand-made-tls.ts'
 
 const { cert, key } = makeCertificate(temporaryFolder())
 
-async function listen(accept: (socket: TLSSocket) => void): Promise<number> {
-  const handshakes = new Handshakes({ cert, key }, accept, () => undefined)
-  const server = createServer({ allowHalfOpen: true }, (socket: Socket) => handshakes.add(socket))
+async function listen(
+  accept: (socket: TLSSocket) => void,
+  reasons: string[] = [],
+): Promise<number> {
+  const handshakes = new Handshakes({ cert, key }, accept, (reason) => reasons.push(reason))
+  const server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, (socket: Socket) =>
+    handshakes.add(socket, () => 65_536),
+  )
   await once(server.listen(0, '127.0.0.1'), 'listening')
   onTestFinished(() => void server.close())
   return (server.address() as AddressInfo).port
@@ -126,4 +139,65 @@ it('a bad record behind the handshake of a client that is refused throws nothing
   while (kept.length === 0) await nextTurn()
   socket.write(Buffer.concat([...kept, BAD_RECORD]))
   await closed
+})
+
+const closeOf = (socket: Socket): Promise<unknown> =>
+  new Promise((resolve) => socket.resume().once('close', resolve))
+
+it('a client that ends TLS inside its handshake and goes on sending is closed', async () => {
+  const reasons: string[] = []
+  const socket = await plainSocket(await listen(vi.fn(), reasons))
+  await answerOf(socket, helloOf())
+  socket.write(Buffer.concat([CLOSE_NOTIFY, Buffer.alloc(100_000)]))
+  await closeOf(socket)
+  expect(reasons).toEqual(['handshake too long'])
+})
+
+it('data that comes with the end of a handshake does not count for it', async () => {
+  let bytes = 0
+  const port = await listen((socket) =>
+    socket.on('data', (chunk: Buffer) => (bytes += chunk.length)),
+  )
+  const { socket, tls, kept } = await holdTls(port, {}, 1)
+  await new Promise((resolve) => tls.write(Buffer.alloc(300_000), resolve))
+  socket.end(Buffer.concat(kept))
+  await expect.poll(() => bytes).toBe(300_000)
+  socket.destroy()
+})
+
+it.each([
+  ['leaves', (socket: Socket) => socket.end(), []],
+  ['sends more', (socket: Socket) => socket.write(Buffer.alloc(20_000)), ['hello too long']],
+])('a client that %s while its hello waits is closed before its turn', async (_, act, expected) => {
+  const reasons: string[] = []
+  const socket = await plainSocket(await listen(vi.fn(), reasons))
+  onTestFinished(TURNS.lane('handshakes').stop())
+  using enter = vi.spyOn(TURNS.lane('handshakes'), 'enter')
+  socket.write(helloOf())
+  await expect.poll(() => enter.mock.calls.length).toBe(1)
+  act(socket)
+  await closeOf(socket)
+  expect(reasons).toEqual(expected)
+})
+
+it.each(Object.entries(MANY_NAMES))('hellos that name %s share a budget', async (_, names) => {
+  const reasons: string[] = []
+  const port = await listen(vi.fn(), reasons)
+  const sockets: Socket[] = []
+  onTestFinished(() => sockets.forEach((socket) => socket.destroy()))
+  const isAnswered = async (...hellos: Buffer[]): Promise<boolean> => {
+    const socket = await plainSocket(port)
+    sockets.push(socket)
+    for (const hello of hellos) if ((await answerOf(socket, hello))[0] !== 22) return false
+    return true
+  }
+  const share = randomBytes(32)
+  const long = helloOf(share, undefined, names)
+  while (await isAnswered(long)) expect(sockets.length).toBeLessThan(100)
+  expect(sockets.length).toBeGreaterThan(80)
+  expect(await isAnswered(helloOf(), long)).toBe(false)
+  expect(reasons).toEqual(Array(2).fill('too many connections with long hellos'))
+  expect(await isAnswered(helloOf(), helloOf(share))).toBe(true)
+  sockets[0]?.destroy()
+  await expect.poll(() => isAnswered(long)).toBe(true)
 })

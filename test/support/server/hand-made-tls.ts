@@ -19,14 +19,26 @@ const uint16 = (...values: number[]): Buffer =>
 const sized = (...parts: Buffer[]): Buffer =>
   Buffer.concat([uint16(Buffer.concat(parts).length), ...parts])
 
+export const CLOSE_NOTIFY = Buffer.of(21, 3, 3, 0, 2, 1, 0)
+
+/** `certificate_authorities` (RFC 8446, 4.2.4) and `status_request` (RFC 6066, 8), with empty names. */
+export const MANY_NAMES = {
+  '4000 authorities': [uint16(47), sized(sized(Buffer.alloc(16_000, '00023000', 'hex')))],
+  '2680 responders': [
+    uint16(5),
+    sized(Buffer.of(1), sized(Buffer.alloc(16_080, '0004a1023000', 'hex')), sized()),
+  ],
+}
+
 /** A hello of TLS 1.3 (RFC 8446, 4.1.2). Without a share of a key the server asks for a second one. */
-export function helloOf(share?: Buffer, group = X25519): Buffer {
+export function helloOf(share?: Buffer, group = X25519, extension: readonly Buffer[] = []): Buffer {
   const shares = share === undefined ? sized() : sized(uint16(group), sized(share))
   const extensions = sized(
     ...[uint16(43), sized(Buffer.of(2, 3, 4))], // versions
     ...[uint16(10), sized(sized(uint16(group)))], // groups
     ...[uint16(13), sized(sized(uint16(0x804, 0x403)))], // signatures
     ...[uint16(51), sized(shares)],
+    ...extension,
   )
   const start = [uint16(0x303), Buffer.alloc(32, 1), Buffer.of(0)]
   const body = sized(...start, sized(uint16(0x1302)), Buffer.of(1, 0), extensions)
