@@ -35,6 +35,7 @@ import { ATTACKS_BY_WAITING } from './node/waiting.ts'
 import { ATTACKS_BY_VALUES } from './node/values.ts'
 import { ATTACKS_BY_LEADERS } from './member/leaders.ts'
 import { ATTACKS_BY_PEERS } from './member/peers.ts'
+import { ATTACKS_ON_LINKS } from './member/links.ts'
 import { ATTACKS_BY_OUTAGES } from './member/outages.ts'
 import { ATTACKS_BY_WAITS } from './member/waits.ts'
 import { ATTACKS_ON_A_MOUNT } from './read-only.ts'
@@ -93,4 +94,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_HOSTAGES,
   ...ATTACKS_BY_GAPS,
   ...ATTACKS_BY_GREETINGS,
+  ...ATTACKS_ON_LINKS,
 ]

@@ -38,7 +38,8 @@ export type Start = (attack: Attack, work: string) => Promise<Target>
 
 /** `kafkats serve` as a user starts it. @param build a folder after `npm run build` */
 export function kafkats(build: string, options: { readonly profile: boolean }): Start {
-  return async ({ sasl, tls, metrics, diskMb, readOnly, cluster, retentionCheckMs }, work) => {
+  return async (attack, work) => {
+    const { sasl, tls, metrics, diskMb, readOnly, cluster, retentionCheckMs, nameServer } = attack
     const port = metrics === true ? await freePort() : 0
     const flags = ['--listen', `127.0.0.1:${port}`, '--broker-config', 'log.cleaner.backoff.ms=500']
     if (readOnly === true) flags.push('--read-only', '--to-end')
@@ -59,12 +60,23 @@ export function kafkats(build: string, options: { readonly profile: boolean }): 
       const controller = await MiniController.start((close) => (closeController = close))
       cluster(controller)
       flags.push('--bootstrap-controller', `127.0.0.1:${controller.address.port}`, '--node-id', '2')
+      if (sasl === true) {
+        writeFileSync(join(work, 'password'), 'secret', { mode: 0o600 })
+        flags.push('--sasl-user', 'alice', '--sasl-password-file', join(work, 'password'))
+        flags.push('--sasl-mechanism', 'PLAIN', '--controller-protocol', 'PLAINTEXT')
+        flags.push('--listener-name', 'PLAINTEXT')
+      }
     }
     const command = [join(build, 'bin/run.js'), 'serve', join(work, 'root'), ...flags]
     const env = { ...process.env, KAFKATS_ATTACK_PROFILE: options.profile ? '1' : '0' }
     const words = [process.execPath, '--import', METER, ...command]
     if (diskMb !== undefined) {
       const mounting = `mount -t tmpfs -o size=${diskMb}m disk "$0" && exec "$@"`
+      words.unshift('unshare', '-rm', 'sh', '-c', mounting, work)
+    }
+    if (nameServer !== undefined) {
+      writeFileSync(join(work, 'resolv.conf'), `nameserver ${nameServer}\n`)
+      const mounting = 'mount --bind "$0/resolv.conf" /etc/resolv.conf && exec "$@"'
       words.unshift('unshare', '-rm', 'sh', '-c', mounting, work)
     }
     const [program = '', ...rest] = words

@@ -192,7 +192,7 @@ export class MiniController {
   }
 
   /** Another broker of the cluster, without a process. */
-  addBroker(brokerId: number, port: number): void {
+  addBroker(brokerId: number, port: number, host = '127.0.0.1'): void {
     const brokerEpoch = BigInt(this.#log.length)
     this.write({
       type: 'RegisterBrokerRecord',
@@ -201,7 +201,7 @@ export class MiniController {
         isMigratingZkBroker: false,
         incarnationId: randomUuid(),
         brokerEpoch,
-        endPoints: [{ name: 'PLAINTEXT', host: '127.0.0.1', port, securityProtocol: 0 }],
+        endPoints: [{ name: 'PLAINTEXT', host, port, securityProtocol: 0 }],
         features: [],
         rack: null,
         fenced: false,
