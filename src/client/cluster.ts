@@ -76,7 +76,7 @@ export class Cluster {
       requestTimeout: REQUEST_MS,
       retries: RETRIES,
       retryDelay: RETRY_MS,
-      ...libraryOptions(options),
+      ...libraryOptions(library, options),
     })
     try {
       const apis = await client.listApis()

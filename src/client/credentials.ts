@@ -1,4 +1,5 @@
-import type { ConnectionOptions } from '@platformatic/kafka'
+import type * as Library from '@platformatic/kafka'
+import type { ConnectionOptions, SASLCustomAuthenticator } from '@platformatic/kafka'
 import { OWN_CONTEXT } from './library.ts'
 
 /** How to connect and log in to a node. */
@@ -16,16 +17,47 @@ export interface Credentials {
 
 export const CLIENT_ID = 'kafkats'
 
+/** Kafka stores 16,384 at most. They take a thread that the disk needs, too. */
+const MAX_ITERATIONS = 1_000_000
+/** The timer that renews a login overflows above it. */
+const MAX_SESSION_MS = 0x7fffffffn
+
 /** The same for the client library. */
-export function libraryOptions({
-  tlsCa,
-  sasl,
-}: Credentials): Pick<ConnectionOptions, 'tls' | 'sasl' | 'context'> {
+export function libraryOptions(
+  library: typeof Library,
+  { tlsCa, sasl }: Credentials,
+): Pick<ConnectionOptions, 'tls' | 'sasl' | 'context'> {
   return {
     context: OWN_CONTEXT,
     ...(tlsCa !== undefined && { tls: { ca: tlsCa } }),
     ...(sasl !== undefined && {
-      sasl: { mechanism: sasl.mechanism, username: sasl.user, password: sasl.password },
+      sasl: {
+        mechanism: sasl.mechanism,
+        username: sasl.user,
+        password: sasl.password,
+        authenticate: boundedLogin(library),
+      },
     }),
+  }
+}
+
+/** The library's login, with limits on what the other side chooses. */
+function boundedLogin({ saslPlain, saslScramSha }: typeof Library): SASLCustomAuthenticator {
+  const crypto: typeof saslScramSha.defaultCrypto = {
+    ...saslScramSha.defaultCrypto,
+    hi: (algorithm, password, salt, iterations) =>
+      iterations <= MAX_ITERATIONS
+        ? saslScramSha.hi(algorithm, password, salt, iterations)
+        : Promise.reject(new Error(`it asks for ${iterations} iterations of SCRAM`)),
+  }
+  return (...[mechanism, connection, api, user = '', password = '', , callback]) => {
+    const done: typeof callback = (error, answer) => {
+      if (answer && answer.sessionLifetimeMs > MAX_SESSION_MS)
+        answer.sessionLifetimeMs = MAX_SESSION_MS
+      callback(error, answer)
+    }
+    if (mechanism === 'PLAIN') return saslPlain.authenticate(api, connection, user, password, done)
+    const algorithm = mechanism === 'SCRAM-SHA-256' ? 'SHA-256' : 'SHA-512'
+    saslScramSha.authenticate(api, connection, algorithm, user, password, crypto, done)
   }
 }

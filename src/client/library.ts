@@ -11,7 +11,10 @@ export function clientLibrary(): Promise<typeof Library> {
   return (loading ??= import('@platformatic/kafka').then((library) => {
     library.connectionsConnectsChannel.end.subscribe((message) => {
       const { connection, error } = message as { connection: Library.Connection; error?: unknown }
-      if (connection.context === OWN_CONTEXT && error === undefined) guard(connection.socket)
+      if (connection.context !== OWN_CONTEXT || error !== undefined) return
+      guard(connection.socket)
+      // If the other side closes it, the library would still renew its login.
+      connection.once('close', () => void connection.close())
     })
     return library
   }))

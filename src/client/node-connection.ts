@@ -59,7 +59,7 @@ export class NodeConnection {
     const library = await clientLibrary()
     const address = `${host}:${port}`
     const connection = new library.Connection(CLIENT_ID, {
-      ...libraryOptions(credentials),
+      ...libraryOptions(library, credentials),
       connectTimeout: TIMEOUT_MS,
       requestTimeout: timeoutMs,
       maxInflights: 1,
@@ -98,6 +98,11 @@ export class NodeConnection {
     }
   }
 
+  /** By either side. Kafka closes a connection that was idle for ten minutes. */
+  get isClosed(): boolean {
+    return this.#connection.socket.destroyed
+  }
+
   /** The last version of an api that the node serves; undefined if it does not. */
   lastVersionOf(apiKey: number): number | undefined {
     return this.#versions.get(apiKey)?.max
@@ -131,6 +136,8 @@ export class NodeConnection {
     pause?: Pause,
   ): Promise<A> {
     try {
+      // Kafka closes a connection that sends a request inside a login.
+      if (this.#connection.status === 'reauthenticating') await this.#connection.ready()
       return await askOn(this.#library, this.#connection, exchange, version, value, pause)
     } catch (error) {
       throw unreachable(this.address, error, '--bootstrap-controller')

@@ -16,6 +16,8 @@ interface Link {
   /** Of the broker's registration; undefined if it was fenced. */
   readonly epoch: bigint | undefined
   readonly node: Promise<NodeConnection>
+  /** What {@link node} has resolved to. */
+  opened?: NodeConnection
   readonly closing: AbortController
 }
 
@@ -47,7 +49,8 @@ export class LeaderLinks implements Brokers {
   async ask<Q, A>(brokerId: number, exchange: Exchange<Q, A>, value: Q): Promise<A> {
     const link = this.#connectTo(brokerId)
     try {
-      return await (await link.node).ask(exchange, value, this.#pause)
+      link.opened = await link.node
+      return await link.opened.ask(exchange, value, this.#pause)
     } catch (error) {
       // Also after a refusal: the next login may pass, and the broker may have been upgraded.
       this.#drop(brokerId, link)
@@ -62,7 +65,7 @@ export class LeaderLinks implements Brokers {
     }
     const at = `${endpoint.host}:${endpoint.port}`
     const known = this.#connections.get(brokerId)
-    if (known?.at === at) return known
+    if (known?.at === at && known.opened?.isClosed !== true) return known
     if (known !== undefined) this.#drop(brokerId, known)
     const closing = new AbortController()
     const node = NodeConnection.open(endpoint, this.#credentials, this.#answerMs, closing.signal)
