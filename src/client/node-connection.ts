@@ -8,6 +8,7 @@ import { API_VERSIONS_RESPONSE } from '../protocol/messages/api-versions-respons
 import { askOn, commonVersion, type Pause, type ServedVersions } from './asking.ts'
 import { CLIENT_ID, libraryOptions, type Credentials } from './credentials.ts'
 import type { Exchange } from './exchanges.ts'
+import { HostNames } from './host-names.ts'
 import { clientLibrary } from './library.ts'
 import { refusal } from './refusal.ts'
 import { unreachable } from './unreachable.ts'
@@ -28,6 +29,7 @@ const API_VERSIONS = {
 const TIMEOUT_MS = 5000
 /** Of the requests that wait behind one that fails. */
 const FAILURES_A_TURN = 100
+const HOST_NAMES = new HostNames()
 
 /** One connection to one controller. {@link Cluster} is for brokers: it finds them by itself, which controllers do not help with. */
 export class NodeConnection {
@@ -74,6 +76,7 @@ export class NodeConnection {
       })
     })
     try {
+      await HOST_NAMES.check(host, TIMEOUT_MS, signal)
       signal?.throwIfAborted()
       await Promise.race([connection.connect(host, port), givenUp])
       signal?.throwIfAborted()

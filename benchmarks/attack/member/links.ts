@@ -96,7 +96,7 @@ export const ATTACKS_ON_LINKS: readonly Attack[] = [
     ([time, sessionLifetimeMs]): Attack => ({
       name: `links: logins that last ${time}, and transactions`,
       sasl: true,
-      cluster: (controller) => addCoordinator(controller, { sessionLifetimeMs: sessionLifetimeMs }),
+      cluster: (controller) => addCoordinator(controller, { sessionLifetimeMs }),
       run: async (port) => {
         const client = await AttackClient.connect(port)
         await client.login('secret')
@@ -110,10 +110,10 @@ export const ATTACKS_ON_LINKS: readonly Attack[] = [
     }),
   ),
   {
-    name: 'links: four leaders whose names get no answer, and a coordinator whose name is known',
+    name: 'links: four leaders whose names get no answer, and a coordinator whose name is known, 25 s later',
     nameServer: NAME_SERVER,
     cluster: (controller) => {
-      // Only root gets this port. For others the names fail at once.
+      // Only root gets this port. For others the names fail at once, and the attack says so.
       createSocket('udp4')
         .on('error', () => undefined)
         .bind(53, NAME_SERVER)
@@ -126,7 +126,9 @@ export const ATTACKS_ON_LINKS: readonly Attack[] = [
     },
     run: async (port) => {
       const client = await AttackClient.connect(port)
-      await sleep(2000)
+      assert(process.getuid?.() === 0, 'it needs root for the port of a name server')
+      // Until each name has failed once, after 10 s, they take both of Node's places for lookups.
+      await sleep(25_000)
       return soon('produced', () => untilBegun(client, 1))
     },
   },
