@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from 'node:timers/promises'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import type { Credentials } from '../client/credentials.ts'
 import type { Exchange } from '../client/exchanges.ts'
 import { type Address, NodeConnection } from '../client/node-connection.ts'
@@ -14,6 +14,7 @@ export function isNotController({ errorCode }: { readonly errorCode: number }): 
 interface Asking<A> {
   /** Whether the answer is that of a controller that does not lead. */
   readonly isElsewhere: (answer: A) => boolean
+  /** With the wait for a turn. One attempt is made in any case. */
   readonly giveUpMs: number
   /** Its abort ends the wait for a turn, or for a leader. */
   readonly signal?: AbortSignal
@@ -66,9 +67,10 @@ export class ControllerLink {
 
   /** @throws BrokerUnreachableError when no leader has answered for `giveUpMs`, or the link is closed; the reason of the signal */
   async ask<Q, A>(exchange: Exchange<Q, A>, value: Q, options: Asking<A>): Promise<A> {
+    const until = performance.now() + options.giveUpMs
     await this.#turn.take(false, options.signal)
     try {
-      return await this.#ask(exchange, value, options)
+      return await this.#ask(exchange, value, options, until)
     } finally {
       this.#turn.release()
     }
@@ -77,9 +79,9 @@ export class ControllerLink {
   async #ask<Q, A>(
     exchange: Exchange<Q, A>,
     value: Q,
-    { isElsewhere, giveUpMs, signal }: Asking<A>,
+    { isElsewhere, signal }: Asking<A>,
+    until: number,
   ): Promise<A> {
-    const until = performance.now() + giveUpMs
     let failure = new BrokerUnreachableError('no controller leads')
     while (!this.#isClosed) {
       const address = this.#leader()
@@ -98,7 +100,11 @@ export class ControllerLink {
           unwatch()
         }
       }
-      if (performance.now() >= until) throw failure
+      if (performance.now() >= until) {
+        // Thousands may wait behind it whose time is over, too.
+        await nextTurn()
+        throw failure
+      }
       await sleep(RETRY_MS)
       signal?.throwIfAborted()
     }

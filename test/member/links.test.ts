@@ -110,3 +110,13 @@ test.each(STAGES.slice(1))(
   },
   20_000,
 )
+
+test('requests that wait for a controller together give up together', async () => {
+  let now = 0
+  using _clock = vi.spyOn(performance, 'now').mockImplementation(() => now)
+  const link = new ControllerLink(() => void (now += 1000), {})
+  const ask = (): Promise<unknown> =>
+    link.ask(FETCH, REQUEST, { isElsewhere: () => false, giveUpMs: 3000 })
+  await Promise.allSettled([ask(), ask(), ask()])
+  expect(now).toBe(5000)
+})
