@@ -17,6 +17,7 @@ import { ATTACKS_ON_VERIFICATION } from './member/transactions.ts'
 import { ATTACKS_BY_EVENTS } from './member/events.ts'
 import { ATTACKS_BY_COPIES } from './node/copies.ts'
 import { ATTACKS_BY_REMAINS } from './node/remains.ts'
+import { ATTACKS_BY_CIPHERS } from './node/ciphers.ts'
 import { ATTACKS_BY_CYCLES } from './node/cycles.ts'
 import { ATTACKS_AT_ENTRANCES } from './node/entrances.ts'
 import { ATTACKS_BY_GAPS } from './node/gaps.ts'
@@ -95,4 +96,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_GAPS,
   ...ATTACKS_BY_GREETINGS,
   ...ATTACKS_ON_LINKS,
+  ...ATTACKS_BY_CIPHERS,
 ]
