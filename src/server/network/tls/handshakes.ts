@@ -9,7 +9,7 @@ import {
 } from 'node:tls'
 import { EncryptedStream } from './encrypted-stream.ts'
 import { HelloBudget } from './hellos.ts'
-import { TURN_MS, TURNS } from './turns.ts'
+import { TURN_MS, TURNS } from '../turns.ts'
 
 /** How long a client may take for its first message, and then for the rest of the handshake. */
 const HANDSHAKE_MS = 10_000

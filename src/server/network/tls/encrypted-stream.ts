@@ -2,8 +2,8 @@ import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import type { TLSSocket } from 'node:tls'
 import { acceptsHello, type HelloBudget, helloIn, HelloSizes, MAX_HELLO_BYTES } from './hellos.ts'
-import { readSocket } from './socket-reader.ts'
-import { type Lane, TURNS } from './turns.ts'
+import { readSocket } from '../socket-reader.ts'
+import { type Lane, TURNS } from '../turns.ts'
 
 /** TLS gets so much at a time. It may be 300 updates of the key, of 20 µs each. */
 const PIECE_BYTES = 8192
