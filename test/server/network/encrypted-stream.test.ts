@@ -6,6 +6,8 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { TLSSocket } from 'node:tls'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { Handshakes } from '../../../src/server/network/tls/handshakes.ts'
+import { HelloSizes } from '../../../src/server/network/tls/hellos.ts'
+import { PieceCutter } from '../../../src/server/network/tls/pieces.ts'
 import { TURN_MS, TURNS } from '../../../src/server/network/turns.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
@@ -66,7 +68,7 @@ it('a turn that has no time left decrypts no more, and nothing is lost', async (
   client.socket.end(Buffer.concat([client.keyUpdate(), byteByByte(client, sent)]))
   await once(accepted, 'end')
   expect(Buffer.concat(chunks)).toEqual(sent)
-  expect(mostInTurn).toBeLessThan(1200)
+  expect(mostInTurn).toBeLessThan(50)
 })
 
 it('a paused socket keeps few records, and gets the others when it goes on', async () => {
@@ -79,7 +81,7 @@ it('a paused socket keeps few records, and gets the others when it goes on', asy
   client.socket.end(byteByByte(client, sent))
   await once(accepted, 'pause')
   for (let i = 0; i < 20; i++) await nextTurn()
-  expect(accepted.readableLength).toBeLessThan(400)
+  expect(accepted.readableLength).toBeLessThan(16)
   await once(accepted.resume(), 'end')
   expect(Buffer.concat(chunks)).toEqual(sent)
 })
@@ -200,4 +202,27 @@ it.each(Object.entries(MANY_NAMES))('hellos that name %s share a budget', async 
   expect(await isAnswered(helloOf(), helloOf(share))).toBe(true)
   sockets[0]?.destroy()
   await expect.poll(() => isAnswered(long)).toBe(true)
+})
+
+it('names count with the bytes that they have, whatever they claim', () => {
+  const sizes = new HelloSizes()
+  sizes.allow(helloOf(undefined, undefined, [Buffer.of(0, 47, 255, 255)]))
+  expect(sizes.keptBytes).toBeGreaterThan(0)
+  expect(sizes.keptBytes).toBeLessThan(1000)
+})
+
+it.each([1, 3, 7, 5000, Infinity])('pieces find all records in reads of %d bytes', (readBytes) => {
+  const lengths = [300, ...Array<number>(40).fill(0), 16_000, ...Array<number>(40).fill(1)]
+  let rest = Buffer.concat(
+    lengths.flatMap((n) => [Buffer.of(23, 3, 3, n >> 8, n), Buffer.alloc(n, 9)]),
+  )
+  const cutter = new PieceCutter()
+  const counts: number[] = []
+  while (rest.length > 0) {
+    const { bytes, records } = cutter.next(rest.subarray(0, readBytes))
+    rest = rest.subarray(bytes)
+    counts.push(records)
+  }
+  expect(counts.reduce((sum, count) => sum + count)).toBe(lengths.length)
+  expect(Math.max(...counts)).toBeLessThanOrEqual(16)
 })

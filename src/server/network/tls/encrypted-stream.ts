@@ -2,22 +2,27 @@ import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import type { TLSSocket } from 'node:tls'
 import { acceptsHello, type HelloBudget, helloIn, HelloSizes, MAX_HELLO_BYTES } from './hellos.ts'
+import { type Piece, PIECE_BYTES, PieceCutter } from './pieces.ts'
 import { readSocket } from '../socket-reader.ts'
 import { type Lane, TURNS } from '../turns.ts'
 
-/** TLS gets so much at a time. It may be 300 updates of the key, of 20 µs each. */
-const PIECE_BYTES = 8192
+/** A piece with more is not what producers and consumers send, and takes longer. */
+const FEW_RECORDS = 5
 /** A read of less is a small request, which does not wait behind those of producers. */
 const SHORT_BYTES = 1024
 /** After a client's `close_notify` TLS drops all that follows, without an error. */
 const MAX_HANDSHAKE_BYTES = 4 * MAX_HELLO_BYTES
+/** About the time of the next read of a socket. */
+const READ_MS = 0.05
 
 const NOTHING = Buffer.alloc(0)
 
 const HANDSHAKES = TURNS.lane('handshakes')
+const HELLOS = TURNS.lane('hellos')
 const CLOSING = TURNS.lane('closing')
 const SHORT = TURNS.lane('short decryptions')
 const LONG = TURNS.lane('long decryptions')
+const DENSE = TURNS.lane('dense decryptions')
 
 type Done = (error?: Error | null) => void
 
@@ -42,6 +47,9 @@ export class EncryptedStream extends Duplex {
   #reader: TLSSocket | undefined
   /** Was read, and not passed on. */
   #rest: Buffer = NOTHING
+  readonly #cutter = new PieceCutter()
+  /** At the start of the rest, while it waits for its turn. */
+  #piece: Piece | undefined
   #stage: 'greeting' | 'queued' | 'begun' | 'refused' = 'greeting'
   #handshakeBytes = 0
   #lane: Lane = HANDSHAKES
@@ -101,7 +109,19 @@ export class EncryptedStream extends Duplex {
     if (this.#reader !== undefined) this.#lane = chunk.length < SHORT_BYTES ? SHORT : LONG
     if (this.#stage === 'begun') this.#passOn()
     else if (this.#rest.length > MAX_HELLO_BYTES) this.#refuse('hello too long')
-    else if (this.#stage === 'greeting') this.#lookForHello()
+    else if (this.#stage === 'greeting') this.#lookInTurn()
+  }
+
+  /** Thousands may send their hellos byte by byte. */
+  #lookInTurn(): void {
+    if (HELLOS.mayGoOn()) return this.#lookForHello()
+    this.#socket.pause()
+    HELLOS.wait(() => {
+      if (this.destroyed || this.#stage !== 'greeting') return
+      TURNS.spend(READ_MS)
+      this.#socket.resume()
+      this.#lookForHello()
+    })
   }
 
   #lookForHello(): void {
@@ -137,16 +157,19 @@ export class EncryptedStream extends Duplex {
     // A paused reader would keep a buffer for each record, which may hold one byte.
     while (this.#rest.length > 0 && !this.#isWaiting && this.#reader?.isPaused() !== true) {
       if (this.destroyed) return
-      if (isDue || this.#lane.mayGoOn()) {
-        const piece = this.#rest.subarray(0, PIECE_BYTES)
-        this.#rest = piece.length < this.#rest.length ? this.#rest.subarray(PIECE_BYTES) : NOTHING
+      const { bytes, records } = (this.#piece ??= this.#cutter.next(this.#rest))
+      const lane = records > FEW_RECORDS ? DENSE : this.#lane
+      if (isDue || lane.mayGoOn()) {
+        const piece = this.#rest.subarray(0, bytes)
+        this.#piece = undefined
+        this.#rest = piece.length < this.#rest.length ? this.#rest.subarray(bytes) : NOTHING
         isDue = false
         const refusal = this.#reader === undefined ? this.#count(piece) : undefined
         if (refusal !== undefined) return this.#refuse(refusal)
         this.push(piece)
       } else {
         this.#isWaiting = true
-        this.#lane.wait(() => {
+        lane.wait(() => {
           this.#isWaiting = false
           this.#passOn({ isDue: true })
         })

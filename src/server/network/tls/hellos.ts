@@ -1,9 +1,8 @@
 /** What TLS sends in the clear, as far as the limits of a hello need it. RFC 8446, 4 and 5.1 */
+import { RECORD_HEADER_BYTES } from './pieces.ts'
 
 /** Of a client's first message. Clients send about 2 KB. OpenSSL looks for each share of a key among all groups. */
 export const MAX_HELLO_BYTES = 16_384
-/** The type of a TLS record, its version, and the length of what follows. */
-const RECORD_HEADER_BYTES = 5
 const HANDSHAKE_RECORD = 22
 /** The type of a message, and its length. */
 const MESSAGE_HEADER_BYTES = 4
@@ -94,7 +93,8 @@ function keptBytesOf(hello: Buffer): number {
   const extensionsAt = compressionsAt + 1 + (hello[compressionsAt] ?? 0)
   let names = 0
   for (let at = extensionsAt + 2; at < hello.length; at += 4 + uint16(at + 2)) {
-    if (EXTENSIONS_WITH_NAMES.includes(uint16(at))) names += uint16(at + 2)
+    if (EXTENSIONS_WITH_NAMES.includes(uint16(at)))
+      names += Math.min(uint16(at + 2), hello.length - at)
   }
   return names * COST.names + (hello.length - names) * COST.other
 }

@@ -1,0 +1,37 @@
+/** The type of a TLS record, its version, and the length of what follows. RFC 8446, 5.1 */
+export const RECORD_HEADER_BYTES = 5
+export const PIECE_BYTES = 8192
+/** Each may update the key, which takes 20 µs, or become a buffer of one byte. */
+const PIECE_RECORDS = 16
+
+/** What TLS gets at a time. */
+export interface Piece {
+  readonly bytes: number
+  /** Whose headers end in it. */
+  readonly records: number
+}
+
+/** Cuts what a client sends into pieces with few bytes and few records. */
+export class PieceCutter {
+  #headerBytes = 0
+  /** The last two bytes of a header. */
+  #length = 0
+  #bodyLeft = 0
+
+  /** @param rest begins behind the last piece, and is not empty */
+  next(rest: Buffer): Piece {
+    const end = Math.min(rest.length, PIECE_BYTES)
+    let [bytes, records] = [0, 0]
+    for (;;) {
+      const body = Math.min(this.#bodyLeft, end - bytes)
+      this.#bodyLeft -= body
+      bytes += body
+      if (bytes === end || records === PIECE_RECORDS) return { bytes, records }
+      this.#length = ((this.#length << 8) | rest.readUInt8(bytes++)) & 0xffff
+      if (++this.#headerBytes < RECORD_HEADER_BYTES) continue
+      this.#headerBytes = 0
+      this.#bodyLeft = this.#length
+      records++
+    }
+  }
+}
