@@ -31,6 +31,7 @@ import { ATTACKS_ON_RESTARTS } from './node/restarts.ts'
 import { ATTACKS_BY_ROLLS } from './node/rolls.ts'
 import { ATTACKS_BY_STALLS } from './node/stalls.ts'
 import { ATTACKS_BY_SURPRISES } from './node/surprises.ts'
+import { ATTACKS_BY_SURROUNDINGS } from './node/surroundings.ts'
 import { ATTACKS_ON_UPKEEP } from './node/upkeep.ts'
 import { ATTACKS_BY_WAITING } from './node/waiting.ts'
 import { ATTACKS_BY_VALUES } from './node/values.ts'
@@ -97,4 +98,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_GREETINGS,
   ...ATTACKS_ON_LINKS,
   ...ATTACKS_BY_CIPHERS,
+  ...ATTACKS_BY_SURROUNDINGS,
 ]
