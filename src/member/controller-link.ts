@@ -14,7 +14,7 @@ export function isNotController({ errorCode }: { readonly errorCode: number }): 
 interface Asking<A> {
   /** Whether the answer is that of a controller that does not lead. */
   readonly isElsewhere: (answer: A) => boolean
-  /** With the wait for a turn. One attempt is made in any case. */
+  /** With the wait for a turn. After it one attempt is still made, unless the request before has given up. */
   readonly giveUpMs: number
   /** Its abort ends the wait for a turn, or for a leader. */
   readonly signal?: AbortSignal
@@ -39,6 +39,8 @@ export class ControllerLink {
   #opening: AbortController | undefined
   readonly #turn = new Lock()
   #isClosed = false
+  /** Why the last request gave up, if it did. */
+  #failure: BrokerUnreachableError | undefined
 
   /**
    * @param leader the controller that leads, as far as it is known
@@ -70,6 +72,12 @@ export class ControllerLink {
     const until = performance.now() + options.giveUpMs
     await this.#turn.take(false, options.signal)
     try {
+      if (this.#failure !== undefined && performance.now() >= until) {
+        // Thousands may wait behind it whose time is over, too.
+        await nextTurn()
+        throw this.#failure
+      }
+      this.#failure = undefined
       return await this.#ask(exchange, value, options, until)
     } finally {
       this.#turn.release()
@@ -100,11 +108,7 @@ export class ControllerLink {
           unwatch()
         }
       }
-      if (performance.now() >= until) {
-        // Thousands may wait behind it whose time is over, too.
-        await nextTurn()
-        throw failure
-      }
+      if (performance.now() >= until) throw (this.#failure = failure)
       await sleep(RETRY_MS)
       signal?.throwIfAborted()
     }
@@ -121,7 +125,8 @@ export class ControllerLink {
 
   async #connectTo(address: Address): Promise<NodeConnection> {
     const known = this.#connection
-    if (known !== undefined && isSame(known.address, address)) return known.node
+    if (known !== undefined && isSame(known.address, address) && !known.node.isClosed)
+      return known.node
     await this.#disconnect()
     const { signal } = (this.#opening = new AbortController())
     const node = await NodeConnection.open(address, this.#credentials, this.#timeoutMs, signal)

@@ -118,5 +118,5 @@ test('requests that wait for a controller together give up together', async () =
   const ask = (): Promise<unknown> =>
     link.ask(FETCH, REQUEST, { isElsewhere: () => false, giveUpMs: 3000 })
   await Promise.allSettled([ask(), ask(), ask()])
-  expect(now).toBe(5000)
+  expect(now).toBe(3000)
 })
