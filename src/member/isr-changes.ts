@@ -101,12 +101,12 @@ export class IsrChanges {
   }
 }
 
-/** @returns those that have to be sent again */
+/** @returns those that have to be sent again, also those that the answer leaves out */
 function take(
   { topics }: AlterPartitionResponse,
   sent: ReadonlyMap<string, PlacedPartition>,
 ): ReadonlyMap<string, PlacedPartition> {
-  const left = new Map<string, PlacedPartition>()
+  const left = new Map(sent)
   for (const { topicId = '', partitions } of topics) {
     for (const { partitionIndex, errorCode, isr, leaderEpoch, partitionEpoch } of partitions) {
       const key = keyOf(topicId, partitionIndex)
@@ -115,7 +115,8 @@ function take(
       const name = errorName(errorCode)
       if (name === 'NONE') placed.led.accepted({ isr, leaderEpoch, partitionEpoch })
       else if (DECLINED.includes(name)) placed.led.declined()
-      else if (!OVERTAKEN.includes(name)) left.set(key, placed)
+      else if (!OVERTAKEN.includes(name)) continue
+      left.delete(key)
     }
   }
   return left

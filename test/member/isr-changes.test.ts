@@ -4,14 +4,17 @@ import type { ControllerLink } from '../../src/member/controller-link.ts'
 import { IsrChanges } from '../../src/member/isr-changes.ts'
 import type { LedPartition } from '../../src/member/led-partition.ts'
 
-test('pauses before it repeats a proposal that met an unexpected error', async () => {
-  const answerOf = (errorCode: number): unknown => ({
+test.each([
+  ['met an unexpected error', 0],
+  ['got no answer', 1],
+])('pauses before it repeats a proposal that %s', async (_, answered) => {
+  const answerOf = (errorCode: number, partitionIndex = 0): unknown => ({
     errorCode: 0,
-    topics: [{ topicId: 'id', partitions: [{ partitionIndex: 0, errorCode }] }],
+    topics: [{ topicId: 'id', partitions: [{ partitionIndex, errorCode }] }],
   })
   const ask = vi
     .fn()
-    .mockResolvedValueOnce(answerOf(ERROR_CODES.UNKNOWN_SERVER_ERROR))
+    .mockResolvedValueOnce(answerOf(ERROR_CODES.UNKNOWN_SERVER_ERROR, answered))
     .mockResolvedValue(answerOf(0))
   const link = { ask } as unknown as ControllerLink
   const changes = new IsrChanges({ link, nodeId: 1, brokerEpoch: () => 1n, onFailure: vi.fn() })

@@ -241,11 +241,13 @@ test('proposes the in-sync replicas of many partitions in pieces', async () => {
   const sizes: number[] = []
   const ask = (_exchange: unknown, { topics }: AlterPartitionRequest): Promise<unknown> => {
     sizes.push(topics.flatMap(({ partitions }) => partitions).length)
-    return Promise.resolve({ errorCode: 0, topics: [] })
+    const partitions = topics[0]?.partitions.map((each) => ({ ...each, errorCode: 0 }))
+    return Promise.resolve({ errorCode: 0, topics: [{ topicId: 'id', partitions }] })
   }
   const link = { ask } as unknown as ControllerLink
   const changes = new IsrChanges({ link, nodeId: NODE, brokerEpoch: () => 1n, onFailure: vi.fn() })
   const proposing = {
+    accepted: () => undefined,
     proposal: { isr: [], leaderEpoch: 0, partitionEpoch: 0 },
   } as unknown as LedPartition
   for (const partition of range(2500)) changes.submit({ topicId: 'id', partition, led: proposing })
