@@ -1,3 +1,6 @@
+import { createWriteStream } from 'node:fs'
+import type { Writable } from 'node:stream'
+
 const MAX_LINES = 20
 const WINDOW_MS = 10_000
 const MAX_LENGTH = 500
@@ -16,7 +19,7 @@ export type LogLevel = 'info' | 'warn' | 'error'
  * lines are printed, then the number of the rest.
  */
 export class LogLines {
-  readonly #write: (line: string) => void
+  #write: (line: string) => void
   readonly #now: () => number
   #windowStart = -Infinity
   #count = 0
@@ -27,10 +30,21 @@ export class LogLines {
     this.#now = now
   }
 
+  /** From now on another thread writes to a terminal. Node would wait for one that stands still, after Ctrl-S or over a dead link. */
+  stopWaiting(): void {
+    const { isTTY, fd } = process.stderr
+    if (!isTTY) return
+    const terminal = createWriteStream('', { fd, autoClose: false }).on(
+      'error',
+      () => (this.#write = writeUnlessUnread),
+    )
+    this.#write = (line) => writeUnlessUnread(line, terminal)
+  }
+
   /** One line; line ends and control characters in it are shown as such. */
   say(text: string, level: LogLevel = 'warn'): void {
     const now = this.#now()
-    if (now - this.#windowStart >= WINDOW_MS) {
+    if (Math.abs(now - this.#windowStart) >= WINDOW_MS) {
       this.end()
       this.#windowStart = now
       this.#count = 0
@@ -62,8 +76,8 @@ export class LogLines {
   }
 }
 
-function writeUnlessUnread(line: string): void {
-  if (process.stderr.writableLength < MAX_UNREAD_BYTES) process.stderr.write(line)
+function writeUnlessUnread(line: string, to: Writable = process.stderr): void {
+  if (to.writableLength < MAX_UNREAD_BYTES) to.write(line)
 }
 
 function oneLine(text: string): string {

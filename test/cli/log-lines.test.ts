@@ -1,22 +1,28 @@
+import { closeSync, openSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { LogLines } from '../../src/cli/log-lines.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
 
-it('prints 20 lines per ten seconds, and counts the rest', () => {
-  let now = 0
-  const lines: string[] = []
-  const log = new LogLines(
-    (line) => lines.push(line),
-    () => now,
-  )
-  for (let i = 1; i <= 25; i++) log.say(`line ${i}`)
-  expect(lines).toHaveLength(20)
-  now = 10_000
-  log.say('later')
-  expect(lines.slice(20)).toEqual(['… and 5 more lines like these\n', 'later\n'])
-  for (let i = 0; i < 20; i++) log.say('more')
-  log.end()
-  expect(lines.at(-1)).toBe('… and 1 more lines like these\n')
-})
+it.each([10_000, -3_600_000])(
+  'prints 20 lines and counts the rest, until the clock has moved by %i ms',
+  (ms) => {
+    let now = 0
+    const lines: string[] = []
+    const log = new LogLines(
+      (line) => lines.push(line),
+      () => now,
+    )
+    for (let i = 1; i <= 25; i++) log.say(`line ${i}`)
+    expect(lines).toHaveLength(20)
+    now = ms
+    log.say('later')
+    expect(lines.slice(20)).toEqual(['… and 5 more lines like these\n', 'later\n'])
+    for (let i = 0; i < 20; i++) log.say('more')
+    log.end()
+    expect(lines.at(-1)).toBe('… and 1 more lines like these\n')
+  },
+)
 
 it('makes one line of anything, of bounded length', () => {
   const lines: string[] = []
@@ -52,4 +58,17 @@ it('drops lines while megabytes wait for the reader of stderr', () => {
   stderr.writableLength = 0
   log.say('printed')
   expect(stderr.write.mock.calls).toEqual([['printed\n']])
+})
+
+it('writes to a terminal past the stream that would wait for it', async () => {
+  const path = join(temporaryFolder(), 'terminal')
+  const stderr = { isTTY: true, fd: openSync(path, 'w'), writableLength: 0, write: vi.fn() }
+  onTestFinished(() => closeSync(stderr.fd))
+  using spy = vi.spyOn(process, 'stderr', 'get')
+  spy.mockReturnValue(stderr as never)
+  const log = new LogLines()
+  log.stopWaiting()
+  for (const line of 'abc') log.say(line)
+  await expect.poll(() => readFileSync(path, 'utf8')).toBe('a\nb\nc\n')
+  expect(stderr.write).not.toHaveBeenCalled()
 })

@@ -24,6 +24,7 @@ export interface RunOptions {
 export async function runServed(broker: Broker, options: RunOptions): Promise<void> {
   const { command, readyFile, advertise = broker.address, metrics, lines } = options
   if (metrics !== undefined) await serveMetrics(broker, metrics, lines)
+  lines.stopWaiting()
   // Listened for before the address is announced.
   const stopped = command === undefined ? stopSignal() : undefined
   const address = formatHostPort(broker.address)
