@@ -2,8 +2,8 @@ import { spawn } from 'node:child_process'
 import { constants } from 'node:os'
 import { InvalidArgumentError } from '../errors.ts'
 import { messageOf } from '../system-errors.ts'
+import { STOP_SIGNALS } from './signals.ts'
 
-const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 /** What shells answer for a command that is not there, and for one that cannot be started. */
 const NOT_FOUND = 127
 const NOT_STARTED = 126
@@ -39,9 +39,9 @@ export function runChild(
       // Ctrl-C in a terminal reaches the command without us; twice would make test runners give up at once.
       if (signal !== 'SIGINT' || !process.stdin.isTTY) child.kill(signal)
     }
-    for (const signal of SIGNALS) process.on(signal, pass)
+    for (const signal of STOP_SIGNALS) process.on(signal, pass)
     const finish = (status: number): void => {
-      for (const signal of SIGNALS) process.off(signal, pass)
+      for (const signal of STOP_SIGNALS) process.off(signal, pass)
       done(status)
     }
     child.once('error', (error: NodeJS.ErrnoException) => {

@@ -5,6 +5,7 @@ import { splitAtDashes } from '../cli/child-command.ts'
 import { reasonOf } from '../cli/errors.ts'
 import { DEFAULT_LISTEN, FREE_PORT, serveFlags } from '../cli/flags/serve.ts'
 import { LogLines } from '../cli/log-lines.ts'
+import { keepDebuggerClosed } from '../cli/signals.ts'
 import { runServed } from '../cli/serve/run.ts'
 import { type ServeFlags, settingsOf } from '../cli/serve/settings.ts'
 import { keepHeapSmall } from '../cli/serve/heap.ts'
@@ -77,6 +78,7 @@ verifier instead of the password.`
   #hasStarted = false
 
   override async run(): Promise<void> {
+    keepDebuggerClosed()
     const restoreHeap = keepHeapSmall(() => this.#hasStarted)
     await this.#serve().finally(restoreHeap)
   }

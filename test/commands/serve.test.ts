@@ -90,6 +90,10 @@ describe('kafkats serve', () => {
     expect(again.stderr).toMatch(/: 1 topic, 3 partitions; opened in /)
   })
 
+  it("takes SIGUSR1, which would open Node's debugger", async () => {
+    await served([temporaryFolder()], () => expect(process.listenerCount('SIGUSR1')).toBe(1))
+  })
+
   it('shows what clients did wrong, one line each', async () => {
     const run = await served([temporaryFolder()], async (port) => {
       const client = await RawClient.connect(port)
@@ -307,10 +311,12 @@ it('ends with status 0 at a signal, and at once at the second one', async () => 
     const [line] = (await once(child.stdout, 'data')) as [Buffer]
     return { child, dir, port: Number(line.toString().trim().split(':').at(-1)) }
   }
-  const first = await start()
-  first.child.kill('SIGINT')
-  expect(await once(first.child, 'exit')).toEqual([0, null])
-  expect(existsSync(join(first.dir, '.kafka_cleanshutdown'))).toBe(true)
+  for (const signal of ['SIGINT', 'SIGHUP'] as const) {
+    const first = await start()
+    first.child.kill(signal)
+    expect(await once(first.child, 'exit')).toEqual([0, null])
+    expect(existsSync(join(first.dir, '.kafka_cleanshutdown'))).toBe(true)
+  }
 
   const second = await start()
   // A client that does not end its side keeps a stop waiting.
