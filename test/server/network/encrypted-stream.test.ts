@@ -76,10 +76,11 @@ it('a paused socket keeps few records, and gets the others when it goes on', asy
   const sent = randomBytes(2500)
   const chunks: Buffer[] = []
   accepted.on('data', (chunk: Buffer) => {
-    if (chunks.push(chunk) === 1) accepted.pause()
+    if (chunks.push(chunk) <= 2) accepted.pause()
   })
   client.socket.end(byteByByte(client, sent))
   await once(accepted, 'pause')
+  await once(accepted.resume(), 'pause')
   for (let i = 0; i < 20; i++) await nextTurn()
   expect(accepted.readableLength).toBeLessThan(16)
   await once(accepted.resume(), 'end')

@@ -95,7 +95,8 @@ export class EncryptedStream extends Duplex {
       Object.defineProperty(reader, name, { value: stream.#socket[name] })
     }
     avoidAssertions(reader, stream)
-    return reader.on('resume', () => stream.#passOn())
+    // What it has kept comes first, and may pause it again.
+    return reader.on('resume', () => process.nextTick(() => stream.#passOn()))
   }
 
   /** The socket below a TLS socket that was made of such a stream; undefined once that is closed. */
