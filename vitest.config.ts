@@ -5,7 +5,7 @@ export default defineConfig({
   resolve: {
     alias: [
       {
-        find: /^\.\.\/\.\.\/worker-entry\.ts$/,
+        find: /^(?:\.\.\/){2,}worker-entry\.ts$/,
         replacement: fileURLToPath(new URL('test/support/worker-entry.ts', import.meta.url)),
       },
     ],

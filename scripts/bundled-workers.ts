@@ -8,4 +8,5 @@ export const WORKERS: Readonly<Record<string, string>> = {
   'storage/files/writer-worker': 'worker-writer',
   'storage/append/preparation-worker': 'worker-preparation',
   'server/metadata/snapshot-worker': 'worker-snapshot',
+  'server/groups/consumer/pattern-worker': 'worker-pattern',
 }

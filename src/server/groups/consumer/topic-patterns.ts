@@ -1,79 +1,17 @@
-import { createRequire } from 'node:module'
 import { Worker } from 'node:worker_threads'
+import { workerEntry } from '../../../worker-entry.ts'
 import { inSlices } from '../../network/slices.ts'
 import { TURNS } from '../../network/turns.ts'
 import { PatternQueue } from './pattern-queue.ts'
 import { isTooLarge } from './pattern-size.ts'
+import type { MostMatched, Question, ThreadAnswer } from './pattern-worker.ts'
 import { GroupRefusal } from './refusal.ts'
-
-/** What the thread is asked: whether expressions are valid, and which of the topics each matches as a whole. */
-interface Question {
-  /** Null for one that is too large. */
-  readonly patterns: readonly (string | null)[]
-  readonly topics: readonly string[]
-  readonly most: MostMatched
-}
-
-/** Of all expressions together. */
-export interface MostMatched {
-  readonly topics: number
-  readonly chars: number
-  /** Of each by itself: the only limit of the first that matches anything. */
-  readonly alone?: { readonly topics: number; readonly chars: number }
-}
 
 /** The fault of an expression that would exceed {@link MostMatched}. */
 export const TOO_MANY_MATCHES = 'it matches too many topics'
 
 /** For each expression why it is not valid, or what it matches. */
 export type PatternAnswer = { readonly fault: string } | { readonly topics: readonly string[] }
-
-/** As the thread says it: a fault, or the indexes of the topics. */
-type ThreadAnswer = string | readonly number[]
-
-const require = createRequire(import.meta.url)
-
-/**
- * An alternative that never matches. For an expression that begins with `^`, `re2js` copies a class of characters for each
- * repetition, outside the heap: 5 MB for `\pL{1000}`.
- */
-const NOTHING_OR = String.raw`\b\B|`
-
-/**
- * The program of the thread. `re2js` has RE2's syntax and needs time proportional to text and expression, which can still
- * be minutes if the expression counts to a thousand a few hundred times.
- */
-const PROGRAM = `
-const { parentPort, workerData } = require('node:worker_threads')
-const { RE2JS } = require(workerData)
-parentPort.postMessage('ready')
-let topics = []
-parentPort.on('message', ({ someTopics, patterns, most }) => {
-  topics.push(...someTopics)
-  if (patterns === undefined) return
-  const indexes = [...topics.keys()]
-  let count = 0
-  let chars = 0
-  let isFull = false
-  parentPort.postMessage(patterns.map((pattern) => {
-    try {
-      if (isFull) return '${TOO_MANY_MATCHES}'
-      if (pattern === null) return 'it is too large'
-      const compiled = RE2JS.compile(pattern.includes('{') ? ${JSON.stringify(NOTHING_OR)} + pattern : pattern)
-      const matched = indexes.filter((i) => compiled.matches(topics[i]))
-      const ownChars = matched.reduce((sum, i) => sum + topics[i].length, 0)
-      if (matched.length > most.alone?.topics || ownChars > most.alone?.chars) return '${TOO_MANY_MATCHES}'
-      const isFirst = count === 0
-      count += matched.length
-      chars += ownChars
-      isFull = !isFirst && matched.length > 0 && (count > most.topics || chars > most.chars)
-      return isFull ? '${TOO_MANY_MATCHES}' : matched
-    } catch (error) {
-      return typeof error.getDescription === 'function' ? error.getDescription() : String(error.message)
-    }
-  }))
-  topics = []
-})`
 
 /** Of one message to the thread, which copies them. */
 const TOPICS_AT_ONCE = 2000
@@ -155,9 +93,14 @@ function* withoutTooLarge(
 }
 
 function withNames(answer: ThreadAnswer, topics: readonly string[]): PatternAnswer {
+  if (answer === null) return { fault: TOO_MANY_MATCHES }
   return typeof answer === 'string'
     ? { fault: answer }
     : { topics: answer.map((i) => topics[i] ?? '') }
+}
+
+function noThread(): GroupRefusal {
+  return new GroupRefusal('COORDINATOR_LOAD_IN_PROGRESS', 'No thread could be started.')
 }
 
 interface Limits {
@@ -196,8 +139,7 @@ class PatternThread {
       }
       const onExit = (): void => {
         // A thread that cannot start says nothing about the expressions.
-        if (this.#worker === worker && !this.#isReady)
-          reject(new GroupRefusal('COORDINATOR_LOAD_IN_PROGRESS', 'No thread could be started.'))
+        if (this.#worker === worker && !this.#isReady) reject(noThread())
         end('it could not be checked')
       }
       const endAfter = (ms: number): void => {
@@ -228,15 +170,15 @@ class PatternThread {
 
   #start(): Worker {
     this.#isReady = false
-    const worker = new Worker(PROGRAM, {
-      eval: true,
-      name: 'topic patterns',
-      workerData: require.resolve('re2js'),
-    })
-    // An end is noticed by its exit.
-    worker.on('error', () => undefined)
-    worker.unref()
-    return worker
+    const entry = workerEntry(new URL('./pattern-worker.js', import.meta.url))
+    try {
+      const worker = new Worker(entry, { name: 'topic patterns' })
+      // An end is noticed by its exit.
+      worker.on('error', () => undefined).unref()
+      return worker
+    } catch {
+      throw noThread()
+    }
   }
 
   close(): void {
