@@ -1,11 +1,12 @@
 import { createRequire } from 'node:module'
+import { loadPackage, resolvePackage } from '../bytes/lazy-packages.ts'
 import { UnsupportedCompressionError } from '../errors.ts'
 
 const require = createRequire(import.meta.url)
 
 /** The path of a codec's package, or of a file beside its entry. Throws {@link UnsupportedCompressionError}. */
 export function resolveCodecLibrary(name: string): string {
-  return attempt(name, () => require.resolve(name))
+  return attempt(name, () => resolvePackage(name))
 }
 
 /**
@@ -14,7 +15,7 @@ export function resolveCodecLibrary(name: string): string {
  * has no binary for this platform.
  */
 export function loadCodecLibrary(name: string): unknown {
-  return attempt(name, () => require(name) as unknown)
+  return attempt(name, () => loadPackage(name))
 }
 
 /**

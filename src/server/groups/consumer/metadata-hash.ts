@@ -1,4 +1,4 @@
-import { createRequire } from 'node:module'
+import { loadPackage } from '../../../bytes/lazy-packages.ts'
 import { parseUuid, UUID_BYTES } from '../../../bytes/uuid.ts'
 import type { TopicImage } from '../../../cluster/metadata/image.ts'
 import type { Steps } from '../../../storage/index.ts'
@@ -6,12 +6,12 @@ import { eachInSteps, sortInSteps } from '../../steps.ts'
 
 type Xxh3 = (input: Uint8Array) => bigint
 
-const require = createRequire(import.meta.url)
 let loaded: Xxh3 | undefined
 
 /** XXH3 with 64 bits and seed 0, by a native library that is loaded when a first group needs it. */
 function hashOf(bytes: Uint8Array): bigint {
-  loaded ??= (require('@node-rs/xxhash') as { readonly xxh3: { readonly xxh64: Xxh3 } }).xxh3.xxh64
+  loaded ??= (loadPackage('@node-rs/xxhash') as { readonly xxh3: { readonly xxh64: Xxh3 } }).xxh3
+    .xxh64
   return BigInt.asIntN(64, loaded(bytes))
 }
 
