@@ -14,12 +14,14 @@ import { ATTACKS_AT_LIMITS } from './limits.ts'
 import { ATTACKS_BY_NUMBER } from './many.ts'
 import { ATTACKS_ON_REPLICAS } from './member/replicas.ts'
 import { ATTACKS_ON_VERIFICATION } from './member/transactions.ts'
+import { ATTACKS_BY_ANSWERS } from './member/answers.ts'
 import { ATTACKS_BY_EVENTS } from './member/events.ts'
 import { ATTACKS_BY_COPIES } from './node/copies.ts'
 import { ATTACKS_BY_REMAINS } from './node/remains.ts'
 import { ATTACKS_BY_CIPHERS } from './node/ciphers.ts'
 import { ATTACKS_BY_CYCLES } from './node/cycles.ts'
 import { ATTACKS_AT_ENTRANCES } from './node/entrances.ts'
+import { ATTACKS_BY_FOLDERS } from './node/folders.ts'
 import { ATTACKS_BY_GAPS } from './node/gaps.ts'
 import { ATTACKS_BY_GREETINGS } from './node/greetings.ts'
 import { ATTACKS_BY_HEAPS } from './node/heaps.ts'
@@ -99,4 +101,6 @@ export const ALL_ATTACKS = [
   ...ATTACKS_ON_LINKS,
   ...ATTACKS_BY_CIPHERS,
   ...ATTACKS_BY_SURROUNDINGS,
+  ...ATTACKS_BY_ANSWERS,
+  ...ATTACKS_BY_FOLDERS,
 ]
