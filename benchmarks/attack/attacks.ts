@@ -47,6 +47,8 @@ export interface Attack {
   readonly retentionCheckMs?: number
   /** The broker has a disk of its own with so many MB, in memory. */
   readonly diskMb?: number
+  /** The light client loses its topic with it. */
+  readonly removesRoot?: boolean
   /** The address of the broker's name server. */
   readonly nameServer?: string
   /** The broker is node 2 of a cluster, whose metadata this writes before the start. */

@@ -137,7 +137,8 @@ async function measure(attack: Attack, start: Start, work: string): Promise<Resu
     client.send('report')
     const [reported] = (await once(client, 'message')) as [LightReport]
     // A full disk refuses its records, too.
-    const light = attack.diskMb === undefined ? reported : { ...reported, failures: 0 }
+    const mayFail = attack.diskMb !== undefined || attack.removesRoot === true
+    const light = mayFail ? { ...reported, failures: 0 } : reported
     const residentBytes = mostResidentBytes(pid)
     try {
       const hangs = sleep(HANG_MS).then(() => Promise.reject(new Error('serve hangs')))

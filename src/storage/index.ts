@@ -191,6 +191,7 @@ export {
   takesTxnVersion,
   TransactionIndex,
 } from './segments/txn-index.ts'
+export { folderInode } from './root/own-root.ts'
 export { shortFileError } from './transfer/copy.ts'
 export {
   canSendfile,

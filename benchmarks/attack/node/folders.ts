@@ -52,6 +52,7 @@ export const ATTACKS_BY_FOLDERS: readonly Attack[] = [
   {
     name: 'folders: a root that is removed, and a new broker there while the old one runs',
     retentionCheckMs: 1000,
+    removesRoot: true,
     run: async (port, root) => {
       await createTopics(port, ['t'], 1, { 'retention.ms': '8000' })
       await append(port, 't', 10, 100)

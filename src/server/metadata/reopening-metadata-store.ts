@@ -179,7 +179,8 @@ export class ReopeningMetadataStore implements MetadataStore {
   *#reopen(): Steps<FallibleStore> {
     if (this.#isClosed) throw new StorageIoError('the metadata log is closed')
     if (this.#store?.isOpen === true) return this.#store
-    if (!this.#isThere()) throw new StorageIoError('the folder of the metadata log is gone')
+    if (!this.#isThere())
+      throw new StorageIoError('the folder of the metadata log is gone or was replaced')
     if (this.#store !== undefined) {
       this.#displaced ??= this.#store.displaced
       yield* this.#displaced?.ensureBack() ?? []

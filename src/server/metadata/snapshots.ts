@@ -68,13 +68,16 @@ export class MetadataSnapshots {
     if (store.log === undefined || !isDue(store.log, bytesBetween)) return
     let offset: bigint | undefined
     await this.#withLog(function* (log) {
+      log.ensureInPlace()
       yield* log.rollInSteps()
       offset = log.logEndOffset
     })
     if (offset === undefined || this.#isClosed) return
     await stepsInTurns(finishDeletions(), () => false)
+    this.#options.store.log?.ensureInPlace()
     await this.#write(offset)
     await this.#withLog(function* (log) {
+      log.ensureInPlace()
       const oldest = snapshotsIn(diskFileSystem, log.dir).at(-KEPT_SNAPSHOTS)
       if (oldest !== undefined) log.incrementLogStartOffset(oldest.offset)
       while ((yield* log.deleteOldSegmentsInSteps(1)) > 0) yield

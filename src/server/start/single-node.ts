@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { createSecureContext } from 'node:tls'
 import {
   diskFileSystem,
+  folderInode,
   LogManager,
   type LogManagerOptions,
   parseLogConfig,
@@ -151,7 +152,7 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
                 }),
               () => freeBytesOf(options.dir),
             ),
-            isThere: () => diskFileSystem.exists(join(options.dir, METADATA_FOLDER)),
+            isThere: whileOwn(options.dir),
           },
           found,
         )
@@ -299,4 +300,10 @@ function freeBytesOf(dir: string): number | undefined {
   } catch {
     return undefined
   }
+}
+
+/** Whether the folder of the metadata log is there, and not that of another root at the same path. */
+function whileOwn(root: string): () => boolean {
+  const inode = folderInode(root)
+  return () => folderInode(root) === inode && diskFileSystem.exists(join(root, METADATA_FOLDER))
 }

@@ -28,7 +28,11 @@ export class RootLock {
     } catch (error) {
       const file = isOutOfSpace(error) ? holdEmptyRootLock(fs, root, probe) : undefined
       if (file === undefined) throw error
-      return new RootLock(() => fs.remove(join(root, ROOT_LOCK_NAME)), file)
+      const path = join(root, ROOT_LOCK_NAME)
+      const remove = (): void => {
+        if (file.inode === undefined || fs.stat(path)?.inode === file.inode) fs.remove(path)
+      }
+      return new RootLock(remove, file)
     }
   }
 

@@ -79,6 +79,7 @@ export function* prepareDeletion(state: LogState, log: RetainedLog): Steps<void>
   }
   const count = deletableCount()
   if (count === 0) return
+  state.ensureInPlace()
   if (count === local.segments.count && local.activeSegment.size > 0) {
     state.ensureWritable()
     // In the line of the appends, each of which would spoil the prepared snapshot.
@@ -94,6 +95,7 @@ export function* prepareDeletion(state: LogState, log: RetainedLog): Steps<void>
 /** @param most the rest lies below the log start afterwards, and goes with the next call */
 function deletePrefix(state: LogState, candidates: readonly LogSegment[], most: number): number {
   if (candidates.length === 0) return 0
+  state.ensureInPlace()
   state.endCleaning()
   state.writing(() => {
     let doomed = candidates

@@ -165,7 +165,7 @@ export class LogDirectories implements BrokerLogs {
     const file = error instanceof KafkatsError ? error.file : undefined
     const failed =
       (partition && this.#holder(partition)) ??
-      this.#all.find(({ logs }) => file?.startsWith(`${logs.root}${sep}`) === true)
+      this.#all.find(({ logs }) => `${file ?? ''}${sep}`.startsWith(`${logs.root}${sep}`))
     if (failed === undefined || this.#online.every((each) => each === failed)) return false
     if (failed.failure !== undefined) return true
     const { root } = failed.logs

@@ -10,10 +10,9 @@ import {
   STRAY_FOLDER_SUFFIX,
   partitionFolderName,
 } from '../files/names.ts'
-import { DescriptorPool } from '../files/descriptor-pool.ts'
+import type { DescriptorPool } from '../files/descriptor-pool.ts'
 import { diskFileSystem } from '../files/disk.ts'
 import { syncFolderAside, type FileSystem } from '../files/file-system.ts'
-import { descriptorShares } from '../files/open-file-limit.ts'
 import { pathIn } from '../files/path-in.ts'
 import { tryRemoveTree } from '../files/remove-tree.ts'
 import { parseLogConfig, type ConfigProperties } from '../config/log-config.ts'
@@ -43,6 +42,7 @@ import { Checkpoints } from './checkpoints.ts'
 import { markClosed, markOpen, readRootCheckpoint } from './checkpoint-files.ts'
 import { CLEANER_OFFSET_CHECKPOINT_NAME } from '../checkpoints/offset-checkpoint.ts'
 import { writePartitionMetadata } from '../checkpoints/partition-metadata.ts'
+import { poolOf } from './own-root.ts'
 import { lockDataRoot, type RootLock } from '../locks/root-lock.ts'
 import { Upkeep } from './upkeep.ts'
 import { WaitingLogs } from './waiting-logs.ts'
@@ -116,15 +116,14 @@ export class LogManager {
   static open(root: string, options: LogManagerOptions): LogManager {
     const fs = options.fs ?? diskFileSystem
     const path = resolve(root)
-    const maxOpenFiles = options.maxOpenFiles ?? descriptorShares().logs
+    if (options.readOnly !== true) fs.makeDirectory(path)
     // The lock is an open file, which must never be closed to make room.
-    const pooled = { ...options, fs: new DescriptorPool(fs, maxOpenFiles) }
+    const pooled = { ...options, fs: poolOf(fs, path, options.maxOpenFiles) }
     if (options.readOnly === true) {
       const manager = new LogManager(path, pooled, undefined)
       manager.#openAll()
       return manager
     }
-    fs.makeDirectory(path)
     const lock = lockDataRoot(fs, path, options)
     try {
       options.onLocked?.()
@@ -153,7 +152,7 @@ export class LogManager {
     const { fs } = options
     const path = resolve(root)
     if (!fs.exists(join(path, CLEAN_SHUTDOWN_NAME))) return undefined
-    const pool = new DescriptorPool(fs, options.maxOpenFiles ?? descriptorShares().logs)
+    const pool = poolOf(fs, path, options.maxOpenFiles)
     const manager = new LogManager(path, { ...options, fs: pool }, undefined)
     manager.#untouched = fs
     try {

@@ -3,6 +3,7 @@ import {
   existsSync,
   mkdirSync,
   readdirSync,
+  readFileSync,
   renameSync,
   rmSync,
   symlinkSync,
@@ -10,6 +11,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import { StorageIoError } from '../../../src/errors.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
@@ -346,4 +348,36 @@ it('a log that has failed for hours is tried again within a minute', () => {
   const retries = new Retries()
   for (let i = 0; i < 20; i++) retries.begin('orders-0', 0n)
   expect([59_999n, 60_000n].map((now) => retries.isDue('orders-0', now))).toEqual([false, true])
+})
+
+describe('a folder in the place of one that is open', () => {
+  const filesOf = (dir: string): unknown[] =>
+    readdirSync(dir, { recursive: true, withFileTypes: true }).map((entry) => {
+      const path = join(entry.parentPath, entry.name)
+      return [path, entry.isFile() && readFileSync(path).subarray(0, 2000).toString('hex')]
+    })
+  const retain = (manager: LogManager): unknown => inOneGo(manager.deleteOldSegments())
+
+  it.each<[string, string, (manager: LogManager) => unknown]>([
+    ['orders-0', 'retention', retain],
+    ['.', 'retention', retain],
+    ['.', 'a creation', (manager) => manager.create({ ...ORDERS, partition: 1 }, TOPIC_ID)],
+    ['.', 'a deletion', (manager) => manager.delete([ORDERS])],
+    ['.', 'a checkpoint', (manager) => manager.checkpoint()],
+    ['.', 'a stop', (manager) => manager.close()],
+  ])('%s is not changed by %s', async (name, _, change) => {
+    const { root, clock, open } = session()
+    const manager = open()
+    atEndOfTest(() => manager.abandon())
+    manager.create(ORDERS, TOPIC_ID)
+    for (const value of 'abc') append(orders(manager), value)
+    const [dir, away] = [join(root, name), join(temporaryFolder(), 'away')]
+    renameSync(dir, away)
+    cpSync(away, dir, { recursive: true, filter: (path) => !path.endsWith('.lock') })
+    const before = filesOf(dir)
+    clock.now += 30n * 86_400_000n
+    await sleep(20)
+    await expect(Promise.resolve(manager).then(change)).rejects.toThrow('moved or replaced')
+    expect(filesOf(dir)).toEqual(before)
+  })
 })

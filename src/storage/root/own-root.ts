@@ -1,0 +1,93 @@
+import { StorageIoError } from '../../errors.ts'
+import { DescriptorPool } from '../files/descriptor-pool.ts'
+import { diskFileSystem } from '../files/disk.ts'
+import type { FileSystem, OpenFile, OpenMode } from '../files/file-system.ts'
+import { ForwardingFileSystem } from '../files/forwarding.ts'
+import { descriptorShares } from '../files/open-file-limit.ts'
+
+/** How long a look holds. No other broker starts in that time. */
+const LOOK_MS = 10
+
+/** Identifies the folder that a path leads to, also by a link; undefined if there is none. */
+export function folderInode(path: string): number | undefined {
+  return diskFileSystem.stat(`${path}/.`)?.inode
+}
+
+/** The file system of the logs of a data root. */
+export function poolOf(
+  fs: FileSystem,
+  root: string,
+  maxOpen = descriptorShares().logs,
+): DescriptorPool {
+  return new DescriptorPool(new OwnRoot(fs, root), maxOpen)
+}
+
+/**
+ * Refuses changes while a data root is not the folder that it was at the start. The lock has gone with that folder, so the same
+ * paths may be another broker's files.
+ */
+class OwnRoot extends ForwardingFileSystem {
+  readonly #root: string
+  /** Undefined for a root that is not on the disk. */
+  readonly #inode: number | undefined
+  #seenMs = -Infinity
+
+  constructor(below: FileSystem, root: string) {
+    super(below)
+    this.#root = root
+    this.#inode = folderInode(root)
+  }
+
+  override open(path: string, mode: OpenMode): OpenFile {
+    if (mode !== 'read') this.#ensureOwn()
+    return super.open(path, mode)
+  }
+
+  override makeDirectory(dir: string): void {
+    this.#ensureOwn()
+    super.makeDirectory(dir)
+  }
+
+  override rename(from: string, to: string): void {
+    this.#ensureOwn()
+    super.rename(from, to)
+  }
+
+  override remove(path: string): void {
+    this.#ensureOwn()
+    super.remove(path)
+  }
+
+  override removeDirectory(dir: string): void {
+    this.#ensureOwn()
+    super.removeDirectory(dir)
+  }
+
+  override link(from: string, to: string): void {
+    this.#ensureOwn()
+    super.link(from, to)
+  }
+
+  override copy(from: string, to: string): void {
+    this.#ensureOwn()
+    super.copy(from, to)
+  }
+
+  override setModified(path: string, mtimeMs: number): void {
+    this.#ensureOwn()
+    super.setModified(path, mtimeMs)
+  }
+
+  #ensureOwn(): void {
+    const now = performance.now()
+    if (this.#inode === undefined || now - this.#seenMs < LOOK_MS) return
+    const file = this.#root
+    if (folderInode(file) !== this.#inode) {
+      throw new StorageIoError(`${file} was removed, moved or replaced while it was open`, {
+        file,
+        hint: 'move the folder back, or restart to continue with what is there',
+      })
+    }
+    this.#seenMs = now
+  }
+}
