@@ -192,7 +192,7 @@ export {
   TransactionIndex,
 } from './segments/txn-index.ts'
 export { folderInode } from './root/own-root.ts'
-export { shortFileError } from './transfer/copy.ts'
+export { ensureSendable, shortFileError } from './transfer/copy.ts'
 export {
   canSendfile,
   SENDFILE_FROM_BYTES,

@@ -69,7 +69,7 @@ export function fill(buffer: Buffer, start: number, parts: readonly ResponsePart
     } else {
       const { file, position, length } = part
       const read = file.read(buffer, at, length, position)
-      if (read < length) throw shortFileError(file.path, position + read, position + length, 0)
+      if (read < length) throw shortFileError(file, position + read, position + length, 0)
     }
     at += part.length
   }

@@ -8,6 +8,7 @@ import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
 import {
   type AppendInfo,
   type BatchCodecs,
+  ensureSendable,
   type FetchData,
   type Isolation,
   type Log,
@@ -512,8 +513,9 @@ function readLog(request: ReadRequest): ReadResult {
     }
   }
   const { maxBytes, minOneMessage } = request
-  const options = { maxBytes, minOneMessage, isolation, unpacks: false }
-  return result({ data: log.read(fetchOffset, options) })
+  const data = log.read(fetchOffset, { maxBytes, minOneMessage, isolation, unpacks: false })
+  if (data.slice !== undefined) ensureSendable(data.slice)
+  return result({ data })
 }
 
 function logAppendOf(

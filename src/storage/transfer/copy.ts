@@ -1,5 +1,6 @@
 import { setImmediate } from 'node:timers/promises'
 import { TransferFailedError } from '../../errors.ts'
+import type { OpenFile } from '../files/file-system.ts'
 import { PAGE_BYTES } from '../files/io-buffer.ts'
 import type { LogSlice } from '../segments/segment.ts'
 import { acquireCopyBuffer, COPY_BYTES, releaseCopyBuffer } from './buffers.ts'
@@ -40,24 +41,39 @@ async function copySlice(copier: Copier, { file, position, length }: LogSlice): 
     // Buffer address and file position agree modulo the page size.
     const start = isSmall ? 0 : at % PAGE_BYTES
     const read = file.read(buffer, start, wanted, at)
-    if (read < wanted) throw copier.shortFile(file.path, at + read, position + length)
+    if (read < wanted) throw copier.shortFile(file, at + read, position + length)
     copier.send(buffer.subarray(start, start + wanted), isSmall ? undefined : buffer)
     done += wanted
   }
 }
 
-/** What ends a transfer of a file that does not reach as far as its range. */
+/** Those that have ended a transfer. */
+const shortFiles = new WeakSet<OpenFile>()
+
+/**
+ * Refuses a range that would end a transfer as an earlier one of its file did: somebody else has cut it.
+ * @throws TransferFailedError
+ */
+export function ensureSendable({ file, position, length }: LogSlice): void {
+  if (length === 0 || !shortFiles.has(file)) return
+  const end = position + length
+  if (file.read(Buffer.alloc(1), 0, 1, end - 1) === 0)
+    throw shortFileError(file, file.size(), end, 0)
+}
+
+/** What ends a transfer of a file that does not reach as far as its range. {@link ensureSendable} looks at the file from then on. */
 export function shortFileError(
-  file: string,
+  file: OpenFile,
   end: number,
   expected: number,
   bytesSent: number,
 ): TransferFailedError {
+  shortFiles.add(file)
   return new TransferFailedError(
-    `${file} ends at byte ${end}, while it was to be sent up to byte ${expected}`,
+    `${file.path} ends at byte ${end}, while it was to be sent up to byte ${expected}`,
     {
       bytesSent,
-      file,
+      file: file.path,
       position: end,
       kafkaError: 'KAFKA_STORAGE_ERROR',
       hint: 'the log was truncated meanwhile; what was sent ends inside a range',
@@ -112,7 +128,7 @@ class Copier {
     return this.#waitUntil(0)
   }
 
-  shortFile(file: string, end: number, expected: number): TransferFailedError {
+  shortFile(file: OpenFile, end: number, expected: number): TransferFailedError {
     return shortFileError(file, end, expected, this.#target.bytesSent)
   }
 

@@ -235,7 +235,7 @@ function errorOf(
     target.stream.destroy()
   } else if (outcome === 'short' && slice !== undefined) {
     const { file, position, length } = slice
-    return shortFileError(file.path, position + end.at, position + length, bytesSent)
+    return shortFileError(file, position + end.at, position + length, bytesSent)
   }
   return target.error
 }

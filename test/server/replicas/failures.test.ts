@@ -142,6 +142,26 @@ it('nothing is written behind the end of a segment that somebody else has cut', 
   await Promise.allSettled([broker.close()])
 })
 
+it('an older segment that somebody else has cut ends one connection, and then fails alone', async () => {
+  const broker = await served({ topics: { orders: {}, other: {} } })
+  const client = await connected(broker)
+  for (let i = 0; i < 10; i++) await produce(client, Buffer.alloc(50_000))
+  const log = logOf(broker, 'orders-0')
+  log.roll()
+  await log.pending
+  truncateSync(log.segments[0]?.logPath ?? '', 300_000)
+  const request = {
+    ...fetchOf(''),
+    topics: ['other', 'orders'].flatMap((name) => fetchOf(name).topics),
+  }
+  await expect(client.call(FETCH, 12, request)).rejects.toThrow()
+  const { responses } = await (await connected(broker)).call(FETCH, 12, request)
+  expect(responses.map(({ partitions }) => partitions[0]?.errorCode)).toEqual([
+    0,
+    ERROR_CODES.KAFKA_STORAGE_ERROR,
+  ])
+})
+
 describe('a log whose write failed', () => {
   it('answers KAFKA_STORAGE_ERROR, after which producers retry, and has no leader', async () => {
     const broker = await startBroker({ dir: temporaryFolder(), port: 0 })
