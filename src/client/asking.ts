@@ -31,7 +31,7 @@ export type Pause = () => Promise<void> | undefined
 
 /**
  * Sends a request over a connection of the library, in our own codecs. Rejects with the library's error.
- * @param pause asked before the answer is decoded
+ * @param pause asked before each piece of the answer is decoded
  */
 export async function askOn<Q, A>(
   { Writer }: typeof Library,
@@ -60,6 +60,11 @@ export async function askOn<Q, A>(
       },
     )
   })
-  await pause?.()
-  return response.read(new ProtocolReader(body), version)
+  const reader = new ProtocolReader(body)
+  if (pause === undefined) return response.read(reader, version)
+  for (;;) {
+    await pause()
+    const answer = reader.readSome(response.read, version)
+    if (answer !== undefined) return answer
+  }
 }

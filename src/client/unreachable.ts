@@ -1,4 +1,5 @@
 import { BrokerUnreachableError, KafkatsError } from '../errors.ts'
+import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
 import { systemErrorReason } from '../system-errors.ts'
 import { refusal } from './refusal.ts'
 
@@ -23,13 +24,13 @@ export function isClosedAtOnce(error: unknown): boolean {
   return [...causesOf(error)].some(({ message }) => message === 'Connection closed')
 }
 
-/** Why an address gave no answer, from an error of the client library. @param flag that names the address */
+/** Why an address gave no answer, from an error of the client library or of decoding. @param flag that names the address */
 export function unreachable(
   address: string,
   error: unknown,
   flag: '--bootstrap-server' | '--bootstrap-controller' = '--bootstrap-server',
 ): KafkatsError {
-  if (error instanceof KafkatsError) return error
+  if (error instanceof KafkatsError && !(error instanceof MalformedMessageError)) return error
   const reasons = [...causesOf(error)].map(systemErrorReason)
   const reason = reasons.filter((text) => text !== '').at(-1) ?? String(error)
   const name = brokerError(error)

@@ -70,6 +70,9 @@ export class ProducerIds {
     if (errorCode !== ERROR_CODES.NONE) {
       throw refusal(errorName(errorCode), 'the controllers give out no producer ids')
     }
-    this.#spare = { next: producerIdStart, end: producerIdStart + BigInt(producerIdLen) }
+    this.#spare = {
+      next: producerIdStart,
+      end: producerIdStart + BigInt(Math.max(0, producerIdLen)),
+    }
   }
 }

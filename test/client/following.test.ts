@@ -49,30 +49,36 @@ test('a partition that failed is followed again, also if the clock is set back m
   expect(await asked).toBe(1)
 }, 30_000)
 
-test('a broker that is too old costs a replica its partitions, and not those of other leaders', async () => {
-  const cluster: Brokers = {
-    bootstrap: 'the cluster',
-    leadersOf: () => Promise.resolve([1]),
-    ask: () => Promise.reject(refusal('UNSUPPORTED_VERSION', 'too old')),
-    close: () => Promise.resolve(),
-  }
-  const log = Log.open(join(temporaryFolder(), 'orders-0'))
-  const copy = new PartitionCopy({ topic: 'orders', partition: 0, topicId: randomUuid(), log })
-  copy.leader = 1
-  const following = new Following({
-    ...{ cluster, once: false, giveUpMs: 0, bytesPerSecond: undefined },
-    ...{ onBytes: () => undefined, onStale: () => undefined },
-    replica: { replicaId: 2, replicaEpoch: 1n },
-  })
-  atEndOfTest(async () => {
-    await following.stop()
-    log.close()
-  })
-  following.add(copy, false)
-  following.refresh()
-  await expect.poll(() => [...following.failing(0).keys()]).toEqual(['orders-0'])
-  expect(following.isOver).toBe(false)
-})
+test.each([
+  ['is too old', () => Promise.reject(refusal('UNSUPPORTED_VERSION', 'too old'))],
+  ['leaves them out', () => nextTurn({ responses: [] } as never)],
+])(
+  'a broker that %s costs a replica its partitions, and not those of other leaders',
+  async (_, ask) => {
+    const cluster: Brokers = {
+      bootstrap: 'the cluster',
+      leadersOf: () => Promise.resolve([1]),
+      ask,
+      close: () => Promise.resolve(),
+    }
+    const log = Log.open(join(temporaryFolder(), 'orders-0'))
+    const copy = new PartitionCopy({ topic: 'orders', partition: 0, topicId: randomUuid(), log })
+    copy.leader = 1
+    const following = new Following({
+      ...{ cluster, once: false, giveUpMs: 0, bytesPerSecond: undefined },
+      ...{ onBytes: () => undefined, onStale: () => undefined },
+      replica: { replicaId: 2, replicaEpoch: 1n },
+    })
+    atEndOfTest(async () => {
+      await following.stop()
+      log.close()
+    })
+    following.add(copy, false)
+    following.refresh()
+    await expect.poll(() => [...following.failing(0).keys()]).toEqual(['orders-0'])
+    expect(following.isOver).toBe(false)
+  },
+)
 
 test.each([
   ['segment', { ms: 8 * 86_400_000, epochs: 0 }],

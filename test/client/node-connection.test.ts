@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { Cluster } from '../../src/client/cluster.ts'
 import { type Address, NodeConnection } from '../../src/client/node-connection.ts'
-import { BrokerUnreachableError, KafkatsError } from '../../src/errors.ts'
+import { BrokerUnreachableError } from '../../src/errors.ts'
 import { ENVELOPE } from '../../src/member/exchanges.ts'
 import { API_VERSIONS_REQUEST } from '../../src/protocol/messages/api-versions-request.ts'
 import { API_VERSIONS_RESPONSE } from '../../src/protocol/messages/api-versions-response.ts'
@@ -73,7 +73,7 @@ test.each([
   '0000000400000009',
 ])('the answer %s ends the connection and nothing else', async (hex) => {
   const address = await listening((socket) => socket.once('data', () => socket.end(hex, 'hex')))
-  await expect(NodeConnection.open(address, {}, 600_000)).rejects.toThrow(KafkatsError)
+  await expect(NodeConnection.open(address, {}, 600_000)).rejects.toThrow(BrokerUnreachableError)
 })
 
 test.each([undefined, { mechanism: 'PLAIN', user: 'a', password: 'b' } as const])(
@@ -113,4 +113,9 @@ test('a connection that could not begin may still be given up', async () => {
   await expect(opening).rejects.toThrow(BrokerUnreachableError)
   closing.abort()
   await nextTurn()
+})
+
+test('a size that no answer has ends the connection before the rest has come', async () => {
+  const address = await listening((socket) => socket.once('data', () => socket.write('HTTP/1.1')))
+  await expect(NodeConnection.open(address, {}, 600_000)).rejects.toThrow(BrokerUnreachableError)
 })

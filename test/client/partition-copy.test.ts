@@ -1,7 +1,11 @@
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
+import { crc32c } from '../../src/bytes/checksum.ts'
 import { PartitionCopy } from '../../src/client/following/partition-copy.ts'
+import { DecompressedTooLargeError } from '../../src/errors.ts'
+import { BatchBuilder } from '../../src/records/batch-builder.ts'
+import { ATTRIBUTES_POSITION, CRC_POSITION } from '../../src/records/layout.ts'
 import { Log } from '../../src/storage/index.ts'
 import { batch, heldLog } from '../storage/aside/held-syncs.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
@@ -44,5 +48,21 @@ it('copies nothing into a folder that is gone', () => {
   rmSync(log.dir, { recursive: true })
   const answer = { partitionIndex: 0, errorCode: 0, highWatermark: 0n, records: batch(0) }
   expect(() => copy.take(answer)).toThrow('was removed, moved or replaced')
+  expect(log.logEndOffset).toBe(0n)
+})
+
+it('refuses a marker that unpacks to far more than a marker', () => {
+  const { log } = heldLog()
+  const builder = new BatchBuilder({
+    compressionType: 'gzip',
+    producerId: 1n,
+    producerEpoch: 0,
+    baseSequence: 0,
+  })
+  builder.append(0n, { key: Buffer.of(0, 0, 0, 1), value: Buffer.alloc(100_000) })
+  const marker = builder.build() ?? expect.fail('no batch')
+  marker.writeInt16BE(0x31, ATTRIBUTES_POSITION) // control, transactional, gzip
+  marker.writeUInt32BE(crc32c(marker.subarray(ATTRIBUTES_POSITION)), CRC_POSITION)
+  expect(() => log.appendAsFollower(marker, { leaderEpoch: 0 })).toThrow(DecompressedTooLargeError)
   expect(log.logEndOffset).toBe(0n)
 })

@@ -245,7 +245,11 @@ export class Following {
     for (const [index, followed] of due.entries()) {
       const answer = answers[index]
       const end = ends[index]
-      if (answer === undefined || end === undefined) continue
+      if (answer === undefined || end === undefined) {
+        const left = `broker ${leader} leaves out ${followed.copy.name}`
+        this.#failed(followed, refusal('LEADER_NOT_AVAILABLE', left))
+        continue
+      }
       const cut = cutFor(followed.copy, answer, rangeOf)
       if (cut === undefined) bytes += await this.#takeInPieces(followed, answer, end)
       else this.#cutAside(followed, end, cut)
