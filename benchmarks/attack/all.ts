@@ -27,6 +27,7 @@ import { ATTACKS_BY_GREETINGS } from './node/greetings.ts'
 import { ATTACKS_BY_HEAPS } from './node/heaps.ts'
 import { ATTACKS_BY_HOSTAGES } from './node/hostages.ts'
 import { ATTACKS_ON_LANES } from './node/lanes.ts'
+import { ATTACKS_BY_OFFERS } from './node/offers.ts'
 import { ATTACKS_BY_LEFTOVERS } from './node/leftovers.ts'
 import { ATTACKS_BY_LOOPHOLES } from './node/loopholes.ts'
 import { ATTACKS_ON_RESTARTS } from './node/restarts.ts'
@@ -100,6 +101,7 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_GREETINGS,
   ...ATTACKS_ON_LINKS,
   ...ATTACKS_BY_CIPHERS,
+  ...ATTACKS_BY_OFFERS,
   ...ATTACKS_BY_SURROUNDINGS,
   ...ATTACKS_BY_ANSWERS,
   ...ATTACKS_BY_FOLDERS,

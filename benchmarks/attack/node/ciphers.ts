@@ -13,14 +13,17 @@ import { type Attack, batch, fetchOf, produceTo, range } from '../attacks.ts'
 import { AttackClient, frameOf } from '../client.ts'
 import { CREATE_TOPICS, FETCH, PRODUCE } from '../exchanges.ts'
 
-async function crowd<T>(count: number, make: () => Promise<T>): Promise<T[]> {
+export async function crowd<T>(count: number, make: () => Promise<T>): Promise<T[]> {
   const all: T[] = []
   while (all.length < count) all.push(...(await Promise.all(range(50).map(make))))
   return all
 }
 
 /** Clients that resume one session, which is quick. */
-async function resumed(port: number, count: number): Promise<{ socket: Socket; tls: TLSSocket }[]> {
+export async function resumed(
+  port: number,
+  count: number,
+): Promise<{ socket: Socket; tls: TLSSocket }[]> {
   const options = {
     rejectUnauthorized: false,
     secureContext: createSecureContext({ maxVersion: 'TLSv1.2' }),
@@ -37,7 +40,7 @@ async function resumed(port: number, count: number): Promise<{ socket: Socket; t
 }
 
 /** Creates the topic. @returns what appends a batch to it, and says how many ms that took */
-async function producer(port: number): Promise<(bytes: number) => Promise<number>> {
+export async function producer(port: number): Promise<(bytes: number) => Promise<number>> {
   const client = await AttackClient.connect(port, true)
   const topics = [
     { name: 't', numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] },
