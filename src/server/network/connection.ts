@@ -16,6 +16,7 @@ import {
   writeBytes,
 } from './response.ts'
 import { readSocket } from './socket-reader.ts'
+import { EncryptedStream } from './tls/encrypted-stream.ts'
 import { type Lane, requestLane, TURNS } from './turns.ts'
 import type { ResponsePart } from './whole-response.ts'
 
@@ -294,7 +295,8 @@ export class Connection {
   #isTooSlow(now: number): boolean {
     if (this.#incoming?.state !== 'admitted' || this.#isWaiting || this.#isResting) return false
     // Strangers never wait for memory: they are refused.
-    return (this.#isStranger || this.#budget.waitingCount > 0) && this.#deadline.hasPassed(now)
+    if (!this.#isStranger && this.#budget.waitingCount === 0) return false
+    return this.#deadline.hasPassed(now, EncryptedStream.holdsBack(this.socket))
   }
 
   /** The rest of the frame waits for memory, or for a turn. */

@@ -24,7 +24,8 @@ export class FrameDeadline {
     this.#nextBytesAt = Math.min(now + GRACE_MS, this.#nextBytesAt + bytes / SLOWEST_BYTES_PER_MS)
   }
 
-  hasPassed(now: number): boolean {
-    return now > Math.min(this.#nextBytesAt, this.#endAt)
+  /** @param hasArrived the broker holds back bytes that may be its next */
+  hasPassed(now: number, hasArrived = false): boolean {
+    return now > this.#endAt || (now > this.#nextBytesAt && !hasArrived)
   }
 }

@@ -160,6 +160,9 @@ export class Listener {
     const release = this.#admit(socket)
     if (release === undefined) return false
     const peer = peerOf(socket)
+    // One that was reset may still wait to be closed.
+    this.#handshaking.get(peer)?.socket.destroy()
+    this.#handshaking.get(peer)?.forget()
     const forget = (): void => {
       socket.off('close', forget)
       this.#handshaking.delete(peer)

@@ -39,6 +39,7 @@ export class Turns {
   #isScheduled = false
   #isAccepting = false
   #hasOverrun = false
+  #isHandingOver = false
 
   constructor(loop: EventLoop) {
     this.#loop = loop
@@ -57,6 +58,20 @@ export class Turns {
     this.#endMs ??= now + TURN_MS
     this.#schedule()
     return now < this.#endMs
+  }
+
+  /** Does work that finds requests of all kinds. They enter their own lanes: else a crowd of one kind would fill the lane of this work. */
+  handOver(work: Work): void {
+    this.#isHandingOver = true
+    try {
+      work()
+    } finally {
+      this.#isHandingOver = false
+    }
+  }
+
+  get isHandingOver(): boolean {
+    return this.#isHandingOver
   }
 
   /** Counts time that the current work will cause later, outside of any lane. */
@@ -148,7 +163,7 @@ export class Lane {
 
   /** Whether new work may be done now; otherwise it has to {@link enter}. */
   mayBegin(): boolean {
-    return !this.isHeld && this.#turns.hasTime()
+    return !this.isHeld && !this.#turns.isHandingOver && this.#turns.hasTime()
   }
 
   get isStopped(): boolean {

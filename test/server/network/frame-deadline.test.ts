@@ -25,3 +25,10 @@ it.each([
   deadline.received(bytes, 30_000)
   expect([endMs, endMs + 1].map((now) => deadline.hasPassed(now))).toEqual([false, true])
 })
+
+it('bytes that the broker holds back excuse a frame until its minute is over', () => {
+  const deadline = new FrameDeadline()
+  deadline.begin(0)
+  expect(deadline.hasPassed(20_000)).toBe(true)
+  expect([20_000, 60_001].map((now) => deadline.hasPassed(now, true))).toEqual([false, true])
+})

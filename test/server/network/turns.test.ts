@@ -174,3 +174,11 @@ it('work whose client has gone leaves a stopped lane at once, and none is called
   for (const client of clients) client.abort()
   expect(loop.done).toEqual(['b', 'd', 'a', 'c'])
 })
+
+it('requests that are handed over wait in their lanes, although the turn has time', () => {
+  const loop = new Loop()
+  loop.turns.handOver(() => loop.arrive('a0'))
+  loop.arrive('b0')
+  expect(loop.done).toEqual(['b0'])
+  expect(loop.turn()).toEqual(['a0'])
+})

@@ -12,6 +12,8 @@ const FEW_RECORDS = 5
 const SHORT_BYTES = 1024
 /** After a client's `close_notify` TLS drops all that follows, without an error. */
 const MAX_HANDSHAKE_BYTES = 4 * MAX_HELLO_BYTES
+/** Of a piece of a handshake: no new one begins while pieces wait. */
+const LEAST_COUNTED_BYTES = 512
 /** About the time of the next read of a socket. */
 const READ_MS = 0.05
 
@@ -105,20 +107,26 @@ export class EncryptedStream extends Duplex {
     return stream && stream.#socket
   }
 
+  /** Whether something has arrived for a socket, and waits for its turn to be decrypted. */
+  static holdsBack(socket: Socket): boolean {
+    const stream = 'encrypted' in socket ? streamBelow(socket as TLSSocket) : undefined
+    return stream !== undefined && stream.#isWaiting
+  }
+
   #received(chunk: Buffer): void {
     this.#rest = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk])
     if (this.#reader !== undefined) this.#lane = chunk.length < SHORT_BYTES ? SHORT : LONG
     if (this.#stage === 'begun') this.#passOn()
     else if (this.#rest.length > MAX_HELLO_BYTES) this.#refuse('hello too long')
-    else if (this.#stage === 'greeting') this.#lookInTurn()
+    else this.#lookInTurn()
   }
 
-  /** Thousands may send their hellos byte by byte. */
+  /** Thousands may send their hellos, or more behind them, byte by byte. */
   #lookInTurn(): void {
     if (HELLOS.mayGoOn()) return this.#lookForHello()
     this.#socket.pause()
     HELLOS.wait(() => {
-      if (this.destroyed || this.#stage !== 'greeting') return
+      if (this.destroyed || this.#stage === 'begun' || this.#stage === 'refused') return
       TURNS.spend(READ_MS)
       this.#socket.resume()
       this.#lookForHello()
@@ -126,6 +134,7 @@ export class EncryptedStream extends Duplex {
   }
 
   #lookForHello(): void {
+    if (this.#stage !== 'greeting') return
     const hello = helloIn(this.#rest)
     if (hello === 'refused') this.#refuse('unexpected records')
     if (hello !== 'complete') return
@@ -135,7 +144,7 @@ export class EncryptedStream extends Duplex {
 
   /** Counts a piece of the handshake. @returns the limit that it passes, if any */
   #count(piece: Buffer): string | undefined {
-    this.#handshakeBytes += piece.length
+    this.#handshakeBytes += Math.max(piece.length, LEAST_COUNTED_BYTES)
     if (this.#handshakeBytes > MAX_HANDSHAKE_BYTES) return 'handshake too long'
     if (this.#hellos === undefined) return undefined
     if (!this.#hellos.allow(piece)) return 'hello too long'
@@ -172,7 +181,7 @@ export class EncryptedStream extends Duplex {
         this.#isWaiting = true
         lane.wait(() => {
           this.#isWaiting = false
-          this.#passOn({ isDue: true })
+          TURNS.handOver(() => this.#passOn({ isDue: true }))
         })
       }
     }
