@@ -2,6 +2,7 @@ import type * as Library from '@platformatic/kafka'
 import type { Connection } from '@platformatic/kafka'
 import { apiByKey } from '../protocol/api-keys.ts'
 import { requestHeaderVersion, responseHeaderVersion } from '../protocol/frame.ts'
+import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
 import { ProtocolReader } from '../protocol/reader.ts'
 import { ProtocolWriter } from '../protocol/writer.ts'
 import type { Exchange } from './exchanges.ts'
@@ -55,8 +56,12 @@ export async function askOn<Q, A>(
       requestHeaderVersion(api, version) === 2,
       responseHeaderVersion(api, version) === 1,
       (error, answer) => {
-        if (answer === undefined || error !== null) reject(error ?? new Error('no answer'))
-        else resolve(answer)
+        if (answer !== undefined && error === null) return resolve(answer)
+        // The library only says that the connection is closed.
+        const { errored } = connection.socket
+        reject(
+          errored instanceof MalformedMessageError ? errored : (error ?? new Error('no answer')),
+        )
       },
     )
   })

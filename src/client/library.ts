@@ -1,5 +1,6 @@
 import type * as Library from '@platformatic/kafka'
 import type { Socket } from 'node:net'
+import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
 
 /** The `context` of our connections. A program that embeds kafkats may use the library, too. */
 export const OWN_CONTEXT = Symbol('kafkats')
@@ -17,6 +18,8 @@ export function clientLibrary(): Promise<typeof Library> {
       const { connection, error } = message as { connection: Library.Connection; error?: unknown }
       if (connection.context !== OWN_CONTEXT || error !== undefined) return
       guard(connection.socket)
+      // Requests in progress are rejected, too; without a listener the process would end.
+      connection.on('error', () => undefined)
       // If the other side closes it, the library would still renew its login.
       connection.once('close', () => void connection.close())
     })
@@ -34,7 +37,7 @@ function guard(socket: Socket): void {
       return emit(event, ...rest)
     } catch (error) {
       if (event !== 'data') throw error
-      socket.destroy()
+      socket.destroy(error instanceof MalformedMessageError ? error : undefined)
       return true
     }
   }
@@ -49,7 +52,8 @@ function frameSizes(): (chunk: Buffer) => void {
     while (at < chunk.length) {
       if (size.push(chunk.readUInt8(at++)) < SIZE_BYTES) continue
       const bytes = Buffer.from(size.splice(0)).readUInt32BE()
-      if (bytes > MAX_ANSWER_BYTES) throw new RangeError(`an answer has ${bytes} bytes`)
+      if (bytes > MAX_ANSWER_BYTES)
+        throw new MalformedMessageError(`it has ${bytes} bytes, of ${MAX_ANSWER_BYTES} at most`, {})
       at += bytes
     }
     at -= chunk.length

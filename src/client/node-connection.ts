@@ -66,8 +66,6 @@ export class NodeConnection {
       requestTimeout: timeoutMs,
       maxInflights: 1,
     })
-    // Requests in progress are rejected, too; without a listener the process would end.
-    connection.on('error', () => undefined)
     const node = new NodeConnection(address, library, connection)
     const givenUp = new Promise<void>((end) => {
       signal?.addEventListener('abort', () => {

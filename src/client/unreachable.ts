@@ -30,7 +30,11 @@ export function unreachable(
   error: unknown,
   flag: '--bootstrap-server' | '--bootstrap-controller' = '--bootstrap-server',
 ): KafkatsError {
-  if (error instanceof KafkatsError && !(error instanceof MalformedMessageError)) return error
+  if (error instanceof MalformedMessageError) {
+    const message = `${address} gives an answer that cannot be read: ${error.message}`
+    return new BrokerUnreachableError(message, { cause: error })
+  }
+  if (error instanceof KafkatsError) return error
   const reasons = [...causesOf(error)].map(systemErrorReason)
   const reason = reasons.filter((text) => text !== '').at(-1) ?? String(error)
   const name = brokerError(error)

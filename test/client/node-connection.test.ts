@@ -117,5 +117,8 @@ test('a connection that could not begin may still be given up', async () => {
 
 test('a size that no answer has ends the connection before the rest has come', async () => {
   const address = await listening((socket) => socket.once('data', () => socket.write('HTTP/1.1')))
-  await expect(NodeConnection.open(address, {}, 600_000)).rejects.toThrow(BrokerUnreachableError)
+  await expect(NodeConnection.open(address, {}, 600_000)).rejects.toThrow('it has 1213486160 bytes')
+  const bootstrap = `${address.host}:${address.port}`
+  for (const sasl of [undefined, { mechanism: 'PLAIN', user: 'a', password: 'b' } as const])
+    await expect(Cluster.connect({ bootstrap, sasl })).rejects.toThrow(BrokerUnreachableError)
 })

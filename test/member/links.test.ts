@@ -113,7 +113,8 @@ test.each(STAGES.slice(1))(
 
 test('requests that wait for a controller together give up together', async () => {
   let now = 0
-  using _clock = vi.spyOn(performance, 'now').mockImplementation(() => now)
+  using clock = vi.spyOn(performance, 'now')
+  clock.mockImplementation(() => now)
   const link = new ControllerLink(() => void (now += 1000), {})
   const ask = (): Promise<unknown> =>
     link.ask(FETCH, REQUEST, { isElsewhere: () => false, giveUpMs: 3000 })
