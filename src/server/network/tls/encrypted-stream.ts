@@ -168,7 +168,8 @@ export class EncryptedStream extends Duplex {
     while (this.#rest.length > 0 && !this.#isWaiting && this.#reader?.isPaused() !== true) {
       if (this.destroyed) return
       const { bytes, records } = (this.#piece ??= this.#cutter.next(this.#rest))
-      const lane = records > FEW_RECORDS ? DENSE : this.#lane
+      const isDrip = this.#reader === undefined && records === 0 && bytes < LEAST_COUNTED_BYTES
+      const lane = isDrip ? HELLOS : records > FEW_RECORDS ? DENSE : this.#lane
       if (isDue || lane.mayGoOn()) {
         const piece = this.#rest.subarray(0, bytes)
         this.#piece = undefined
