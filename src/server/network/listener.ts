@@ -36,10 +36,12 @@ export interface ListenerOptions {
   readonly onFailure?: ((error: unknown, connection: Connection) => void) | undefined
   /** Called with the reason for each handshake of TLS that fails. */
   readonly onHandshakeFailure?: ((reason: string, address: string | undefined) => void) | undefined
-  /** Called if the system fails to accept a connection; the listener continues. */
+  /** Called if the system fails to accept a connection, or a limit refuses one; the listener continues. */
   readonly onListenerFailure?: ((error: unknown) => void) | undefined
 }
 
+/** Between two reports of connections above a limit. */
+const NOTE_MS = 60_000
 const SWEEP_MS = 1000
 const SWEPT_AT_ONCE = 200
 /** Connections that wait to be accepted, as far as the system allows it. It resets those for which there is no room. */
@@ -64,6 +66,7 @@ export class Listener {
   readonly #sweeper: NodeJS.Timeout
   readonly #responses: ResponseBudget
   #nextId = 1
+  #notedMs = -Infinity
   #address: Endpoint | undefined
 
   private constructor(options: ListenerOptions) {
@@ -147,13 +150,27 @@ export class Listener {
     if (address === undefined) return void socket.destroy()
     const fromThere = this.#perAddress.get(address) ?? 0
     const all = this.#connections.size + this.#handshaking.size
-    if (all >= maxConnections || fromThere >= maxConnectionsPerAddress) return void socket.destroy()
+    if (all >= maxConnections || fromThere >= maxConnectionsPerAddress) {
+      const limit =
+        all >= maxConnections
+          ? `max.connections and ulimit -n allow ${maxConnections}`
+          : `max.connections.per.ip is ${maxConnectionsPerAddress}`
+      this.#noteRefusal(`a connection from ${address} is closed: ${limit}`)
+      return void socket.destroy()
+    }
     this.#perAddress.set(address, fromThere + 1)
     return () => {
       const left = (this.#perAddress.get(address) ?? 1) - 1
       if (left === 0) this.#perAddress.delete(address)
       else this.#perAddress.set(address, left)
     }
+  }
+
+  #noteRefusal(message: string): void {
+    const now = performance.now()
+    if (now - this.#notedMs < NOTE_MS) return
+    this.#notedMs = now
+    this.#options.onListenerFailure?.(new Error(message))
   }
 
   #admitsHandshake(socket: Socket): boolean {

@@ -477,13 +477,18 @@ it('clients that have not authenticated share separate memory, and do not wait f
 })
 
 it('takes no more connections than it may, in all and from one address', async () => {
-  const listener = await listen(echo, { maxConnectionsPerAddress: 2 })
+  const onListenerFailure = vi.fn()
+  const listener = await listen(echo, { maxConnectionsPerAddress: 2, onListenerFailure })
   const [first, second] = [new Client(listener), new Client(listener)]
   first.send('1')
   second.send('2')
   expect([await first.text(), await second.text()]).toEqual(['1', '2'])
   const third = new Client(listener)
   expect(await third.receive()).toBeUndefined()
+  expect(await new Client(listener).receive()).toBeUndefined()
+  expect(onListenerFailure.mock.calls).toEqual([
+    [new Error('a connection from 127.0.0.1 is closed: max.connections.per.ip is 2')],
+  ])
   first.socket.destroy()
   await expect.poll(() => listener.connections.size).toBe(1)
   const fourth = new Client(listener)
