@@ -4,12 +4,12 @@
  */
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { parseArgs } from 'node:util'
+import { parseArgs, type ParseArgsConfig } from 'node:util'
 import { messageOf } from '../../src/system-errors.ts'
 import { classPath } from '../../test/support/kafka/oracle.ts'
 import { kafkaInstallation, memoryOf } from '../serve/brokers.ts'
@@ -27,6 +27,9 @@ const HELP = `npm run attack -- [OPTIONS]
   --profile     print what the longest turns did, which makes them longer
   --kafka       attack a Kafka 4.1 instead, without logins and TLS; needs what
                 \`npm run test:interop\` needs
+
+It prints a table in Markdown. All ${ALL_ATTACKS.length} attacks take about two hours and some GB
+of memory; --only 'million tagged fields' takes seconds.
 
 The exit status is 1 if kafkats misses a limit; such figures are bold: 50 ms for
 a turn, 100 ms for a delay or a light request, 418 MB of memory. A turn is a
@@ -52,24 +55,30 @@ interface Result {
   readonly hasFailed: boolean
 }
 
-const { values } = parseArgs({
-  options: {
-    only: { type: 'string', multiple: true, default: [''] },
-    build: { type: 'string' },
-    profile: { type: 'boolean', default: false },
-    kafka: { type: 'boolean', default: false },
-    list: { type: 'boolean', default: false },
-    help: { type: 'boolean', default: false },
-  },
-})
+const OPTIONS = {
+  only: { type: 'string', multiple: true, default: [''] },
+  build: { type: 'string' },
+  profile: { type: 'boolean', default: false },
+  kafka: { type: 'boolean', default: false },
+  list: { type: 'boolean', default: false },
+  help: { type: 'boolean', default: false },
+} satisfies ParseArgsConfig['options']
+const { values } = (() => {
+  try {
+    return parseArgs({ options: OPTIONS })
+  } catch (error) {
+    return refuse(`${messageOf(error)}; --help lists the options`)
+  }
+})()
 const attacks = ALL_ATTACKS.filter(({ name }) => values.only.some((text) => name.includes(text)))
 if (values.help) {
   process.stdout.write(HELP)
 } else if (values.list) {
   for (const { name } of attacks) console.log(name)
 } else if (attacks.length === 0) {
-  console.error('no attack has such a name; --list prints them')
-  process.exitCode = 2
+  refuse('no attack has such a name; --list prints them')
+} else if (values.build !== undefined && !existsSync(join(values.build, 'dist'))) {
+  refuse(`kafkats is not built in ${values.build}`)
 } else if (values.kafka) {
   await inFolder(async (work) => {
     const settings = { 'log.cleaner.backoff.ms': '500' }
@@ -86,6 +95,11 @@ if (values.help) {
 }
 // The timers of time limits still run.
 process.exit()
+
+function refuse(message: string): never {
+  console.error(message)
+  process.exit(2)
+}
 
 async function inFolder<T>(work: (folder: string) => Promise<T>): Promise<T> {
   const folder = mkdtempSync(join(tmpdir(), 'kafkats-attack-'))
