@@ -21,6 +21,7 @@ import { ATTACKS_BY_REMAINS } from './node/remains.ts'
 import { ATTACKS_BY_CIPHERS } from './node/ciphers.ts'
 import { ATTACKS_BY_CYCLES } from './node/cycles.ts'
 import { ATTACKS_AT_ENTRANCES } from './node/entrances.ts'
+import { ATTACKS_BY_EXTREMES } from './node/extremes.ts'
 import { ATTACKS_BY_FOLDERS } from './node/folders.ts'
 import { ATTACKS_BY_GAPS } from './node/gaps.ts'
 import { ATTACKS_BY_GREETINGS } from './node/greetings.ts'
@@ -105,4 +106,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_SURROUNDINGS,
   ...ATTACKS_BY_ANSWERS,
   ...ATTACKS_BY_FOLDERS,
+  ...ATTACKS_BY_EXTREMES,
 ]
