@@ -1,4 +1,3 @@
-import { KafkatsError } from '../../errors.ts'
 import type { ErrorName } from '../../error-codes.ts'
 import type { Isolation } from '../../storage/index.ts'
 import { type InLane, inOwnTurn, mapInSlices } from '../network/slices.ts'
@@ -76,13 +75,14 @@ export function readFetch<Whole>(
   return mapInSlices(
     connection,
     parts,
-    (part) => ({ part, end: endOf(replicas, part, limits), result: read(part) }),
+    (part) => ({ part, progress: progressOf(replicas, part, limits), result: read(part) }),
     (reads) => {
       // Nothing wakes the fetch for what was appended between two turns. If that is too much for this one, the client asks again.
       let endMs: number | undefined
       let mayWait = parts.length > 0
-      const results = reads.map(({ part, end, result }) => {
-        if (result.data?.slice !== undefined || endOf(replicas, part, limits) === end) return result
+      const results = reads.map(({ part, progress, result }) => {
+        if (result.data?.slice !== undefined || progressOf(replicas, part, limits) === progress)
+          return result
         endMs ??= performance.now() + REREAD_MS
         mayWait &&= performance.now() < endMs
         return mayWait ? read(part) : result
@@ -108,22 +108,15 @@ function tellOf(
     : partition.followers.fetched({ ...follower, fetchOffset, logStartOffset })
 }
 
-/** Up to where the fetch may read; undefined if it may not. */
-function endOf(
+/** Grows whenever the fetch may read further; undefined if it may not read. The last stable offset itself may take a walk through a file. */
+function progressOf(
   replicas: ReplicaManager,
   { partition }: FetchPart,
   { isolation }: FetchLimits,
 ): bigint | undefined {
   if (!('log' in partition) || !replicas.walks.hasProducers(partition.log)) return undefined
   const { log } = partition
-  if (isolation === 'log_end') return log.logEndOffset
-  try {
-    return isolation === 'read_committed' ? log.lastStableOffset : log.highWatermark
-  } catch (error) {
-    // The read meets the same damage.
-    if (error instanceof KafkatsError) return undefined
-    throw error
-  }
+  return isolation === 'log_end' ? log.logEndOffset : log.highWatermark + log.logStartOffset
 }
 
 /**

@@ -250,3 +250,12 @@ it.each([
     expect(await answer).toHaveProperty('responses.0.partitions.0.abortedTransactions.length', 101)
   },
 )
+
+it('the last step of a fetch asks no log for its last stable offset', async () => {
+  const { replicas, parts, partitionOf } = await servedParts(2)
+  using reads = vi.spyOn(replicas, 'read')
+  using asked = vi.spyOn(partitionOf(0).log, 'lastStableOffset', 'get')
+  const limits = { minBytes: 1, maxBytes: 1, isolation: 'read_committed' } as const
+  await readFetch({ replicas, connection: { lane: TURNS.lane('test') } }, parts, limits, vi.fn())
+  expect(asked.mock.invocationCallOrder.at(-1)).toBeLessThan(reads.mock.invocationCallOrder[1] ?? 0)
+})
