@@ -12,7 +12,12 @@ import {
   type ListOffsetsResponse,
   type ListOffsetsTopicResponse,
 } from '../../protocol/messages/list-offsets-response.ts'
-import { LATEST_TIMESTAMP, type BatchCodecs, type Steps } from '../../storage/index.ts'
+import {
+  LATEST_TIMESTAMP,
+  MAX_TIMESTAMP,
+  type BatchCodecs,
+  type Steps,
+} from '../../storage/index.ts'
 import { errorNameOf } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { Lock } from '../lock.ts'
@@ -48,6 +53,7 @@ export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
     request: LIST_OFFSETS_REQUEST,
     response: LIST_OFFSETS_RESPONSE,
     namesPartitions: true,
+    takesLong: ({ topics }) => topics.some(({ partitions }) => partitions.some(isSearch)),
     handle: (request, { apiVersion, connection, rights }) => {
       /** How often each partition is named, by topic. */
       const asked = new Map<string, Map<number, number>>()
@@ -98,6 +104,11 @@ export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
       return inSlices(connection, answerAll())
     },
   })
+}
+
+/** Every new consumer asks for an end of the log, which takes no search. */
+function isSearch({ timestamp }: ListOffsetsPartition): boolean {
+  return timestamp >= 0n || timestamp === MAX_TIMESTAMP
 }
 
 /** A search needs a place once it has a batch to unpack. If none is free, it waits without the batch, and begins again. */

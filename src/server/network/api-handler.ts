@@ -46,6 +46,8 @@ export interface ApiSpec<Request, Response> {
   readonly keepsNoBytes?: boolean
   /** About the size of the answer, if the request does not show it. Not with {@link listsAll}, which would stop the lane that it moves to. */
   readonly responseBytes?: (request: Request, apiVersion: number) => number
+  /** Whether a request may take long, however short it is. Such requests share one lane of their api. */
+  readonly takesLong?: (request: Request) => boolean
   /** Elements that a request stands for, and does not name. */
   readonly impliedElements?: (request: Request) => number
   /** The files from which a response is sent. */
@@ -202,11 +204,13 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     // Only those that are counted may wait decoded with many elements.
     const mayMove = !hasMany || spec.waitsForOthers !== true
     const bytes = mayMove ? (spec.responseBytes?.(body, apiVersion) ?? 0) : 0
-    if (bytes <= (hasMany ? elements : FEW_ELEMENTS) * ELEMENT_BYTES || bytes <= requestBytes)
-      return inOwnTurn(connection, elements, () => handle(body, context))
+    const isShort =
+      bytes <= (hasMany ? elements : FEW_ELEMENTS) * ELEMENT_BYTES || bytes <= requestBytes
+    const takesLong = mayMove && spec.takesLong?.(body) === true
+    if (isShort && !takesLong) return inOwnTurn(connection, elements, () => handle(body, context))
     // It looks small and is not, so it waits among those that name all they ask for. One that is counted may stop the lane that it
     // came by, so it waits in one by which none comes.
-    const lane = hasMany ? TURNS.lane(`long ${api.name}`) : requestLane(api.key, bytes)
+    const lane = hasMany || takesLong ? TURNS.lane(`long ${api.name}`) : requestLane(api.key, bytes)
     connection.lane = lane
     return new Promise<void>((goOn) => lane.enter(goOn, connection.signal)).then(() =>
       connection.isClosed ? CLOSE_CONNECTION : handle(body, context),

@@ -1,5 +1,6 @@
 import { expect, it, vi } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
+import { TURNS } from '../../../src/server/network/turns.ts'
 import { PreparationThread } from '../../../src/storage/append/preparation-thread.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'
 import { connected, served } from '../../support/server/served.ts'
@@ -41,4 +42,21 @@ it('two searches at most keep a batch for the thread that unpacks, and others ne
   expect(await search(0)).toMatchObject(found)
   expect(decompress).toHaveBeenCalledTimes(CLIENTS + 1)
   thread.close()
+})
+
+it.each([
+  [0, 1],
+  [-3, 1],
+  [-1, 0],
+  [-2, 0],
+])('the target %i enters the lane of searches %i times', async (timestamp, times) => {
+  const client = await connected(await served({ topics: { orders: {} } }))
+  using enter = vi.spyOn(TURNS.lane('long ListOffsets'), 'enter')
+  const partitions = [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp }]
+  const request = { replicaId: -1, isolationLevel: 0, topics: [{ name: 'orders', partitions }] }
+  expect(await callJson(client, 'ListOffsets', 7, request)).toHaveProperty(
+    'topics.0.partitions.0.errorCode',
+    0,
+  )
+  expect(enter).toHaveBeenCalledTimes(times)
 })
