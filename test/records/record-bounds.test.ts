@@ -20,3 +20,14 @@ test('the event loop leaves a batch with very many headers to the other thread',
   expect(() => walked(21, true)).toThrow(DecompressedTooLargeError)
   expect(walked(21, false)).toBe(21)
 })
+
+test('the event loop does not unpack a tiny batch to a thousand times its size', () => {
+  const unpacked = (valueBytes: number): number => {
+    const builder = new BatchBuilder({ compressionType: 'zstd' })
+    builder.append(0n, { key: null, value: Buffer.alloc(valueBytes) })
+    const bytes = builder.build() ?? expect.fail('no batch')
+    return [...new RecordBatch(bytes, undefined, 0).records(quickLimits(bytes, Infinity))].length
+  }
+  expect(unpacked(16_384)).toBe(1)
+  expect(() => unpacked(100_000)).toThrow(DecompressedTooLargeError)
+})

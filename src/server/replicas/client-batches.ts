@@ -16,6 +16,8 @@ const QUICK_BYTES = 64 * 1024
 /** Any batch above it: each two bytes may be a header. */
 const QUICK_COPIED_BYTES = 4 * 1024 * 1024
 const QUICK_DECOMPRESSED_BYTES = 1024 * 1024
+/** Times its size, which has chosen its lane. */
+const QUICK_RATIO = 256
 /** A batch of more records, too: to check one takes up to 0.7 µs, and to write it anew 2 µs. */
 const QUICK_RECORDS = 4000
 /** And one of more headers: each takes 30 ns, and a batch that is refused is walked three times. */
@@ -40,7 +42,9 @@ export function quickLimits(records: Buffer, batchBytes: number): BatchLimits {
       rebuiltItems: 2 * QUICK_RECORDS,
       compressedBytes: COMPRESSED_A_STEP,
     },
-    maxDecompressedBytes: isCompressed(records) ? QUICK_DECOMPRESSED_BYTES : undefined,
+    maxDecompressedBytes: isCompressed(records)
+      ? Math.min(QUICK_DECOMPRESSED_BYTES, QUICK_RATIO * records.length)
+      : undefined,
   }
 }
 
