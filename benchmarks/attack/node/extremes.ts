@@ -15,7 +15,7 @@ import { connectAll, requestOf, sendAll } from './waiting.ts'
 
 const DELETE_RECORDS = { request: DELETE_RECORDS_REQUEST, response: DELETE_RECORDS_RESPONSE }
 
-function searchOf(name: string, timestamp: bigint, count = 1): ListOffsetsRequest {
+export function searchOf(name: string, timestamp: bigint, count = 1): ListOffsetsRequest {
   const partitions = range(count).map((partitionIndex) => ({
     partitionIndex,
     currentLeaderEpoch: -1,
@@ -25,7 +25,11 @@ function searchOf(name: string, timestamp: bigint, count = 1): ListOffsetsReques
 }
 
 /** Appends the same short batch `count` times to each partition of `t`. */
-async function repeat(client: AttackClient, partitions: number, count: number): Promise<void> {
+export async function repeat(
+  client: AttackClient,
+  partitions: number,
+  count: number,
+): Promise<void> {
   const request = requestOf(
     't',
     range(partitions).flatMap((i) => range(count).map(() => i)),
