@@ -1,4 +1,5 @@
 import { setImmediate } from 'node:timers'
+import { Queue } from '../../bytes/queues.ts'
 import { afterPromises } from '../../storage/index.ts'
 
 /** How long work goes on before sockets and timers get a turn of the event loop. */
@@ -145,9 +146,9 @@ export class Lane {
   /** For {@link Turns}: the time that it has had. */
   usedMs = 0
   readonly #turns: Turns
-  readonly #new = new Queue()
-  readonly #again = new Queue()
-  readonly #begun = new Queue()
+  readonly #new = new Queue<Work>()
+  readonly #again = new Queue<Work>()
+  readonly #begun = new Queue<Work>()
   #lastWasNew = false
   #stops = 0
   #wide: Lane | undefined
@@ -241,40 +242,13 @@ export class Lane {
   }
 
   /** The queue whose first may enter now. */
-  get #entering(): Queue | undefined {
+  get #entering(): Queue<Work> | undefined {
     if (this.#again.size > 0 && this.#begun.size < MAX_BEGUN) return this.#again
     return this.#new.size > 0 && this.#isOpen ? this.#new : undefined
   }
 
   get #isOpen(): boolean {
     return this.#stops === 0 && this.#begun.size < MAX_BEGUN
-  }
-}
-
-/** `Array.shift` moves all elements of a long array. */
-export class Queue {
-  #back: Work[] = []
-  /** The next one last. */
-  #front: Work[] = []
-
-  get size(): number {
-    return this.#back.length + this.#front.length
-  }
-
-  push(work: Work): void {
-    this.#back.push(work)
-  }
-
-  remove(work: Work): void {
-    for (const part of [this.#front, this.#back]) {
-      const at = part.indexOf(work)
-      if (at >= 0) part.splice(at, 1)
-    }
-  }
-
-  shift(): Work | undefined {
-    if (this.#front.length === 0) [this.#front, this.#back] = [this.#back.reverse(), this.#front]
-    return this.#front.pop()
   }
 }
 
