@@ -14,6 +14,8 @@ const MAX_MS = 15_000
 const ORDINARY_BYTES = 8 * 1024 * 1024
 /** Times its size: short requests must not take long. */
 const ORDINARY_GROWTH = 100
+/** Whatever its size. */
+const ALWAYS_ORDINARY_BYTES = 1024 * 1024
 const ORDINARY_HEADERS = 200_000
 /** Of an ordinary batch that is rebuilt. */
 const ORDINARY_ITEMS = 100_000
@@ -106,9 +108,10 @@ function ordinary(
   compressedBytes: number,
 ): PreparationParams {
   const { maxDecompressedBytes = Infinity, bounds } = params
+  const grownBytes = Math.max(ALWAYS_ORDINARY_BYTES, ORDINARY_GROWTH * length)
   return {
     ...params,
-    maxDecompressedBytes: Math.min(maxDecompressedBytes, ORDINARY_BYTES, ORDINARY_GROWTH * length),
+    maxDecompressedBytes: Math.min(maxDecompressedBytes, ORDINARY_BYTES, grownBytes),
     bounds: bounds && {
       compressedBytes,
       batchHeaders: ORDINARY_HEADERS,

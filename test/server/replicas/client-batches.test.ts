@@ -24,8 +24,9 @@ it.each([
     () => Buffer.concat([batch('none', 1), batch('none', 200_000).subarray(0, -1)]),
   ],
   ['that unpacks to a thousand times its size', 'huge', () => batch('zstd', 100_000)],
+  ['that unpacks to 500 KB of zeros', 'ordinary', () => batch('zstd', 20_000)],
   ['of 250,000 headers', 'huge', () => batch('none', 0, 10_000)],
-])('a batch %s is appended as a %s one', async (_, kind, recordsOf) => {
+])('a batch %s is appended as %s', async (_, kind, recordsOf) => {
   const broker = await served({ topics: { orders: {} } })
   const run = vi.spyOn(PreparationQueue.prototype, 'run')
   onTestFinished(() => run.mockRestore())
