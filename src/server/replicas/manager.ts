@@ -282,7 +282,7 @@ export class ReplicaManager {
       const slow = logAppendOf(partition, options, slowLimits(maxBatchBytes))
       const appending = this.#waiting.holdPrepared(
         log,
-        this.#preparation.until(client?.signal),
+        this.#preparation.until(client?.signal, partition.topic),
         (thread) => log.appendPrepared(records, slow, thread, () => this.#beforeWrite(partition)),
       )
       return this.#whenAppended(partition, appending)

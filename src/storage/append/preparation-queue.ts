@@ -1,12 +1,19 @@
 import { setImmediate } from 'node:timers'
 import { Worker } from 'node:worker_threads'
+import { FairQueue } from '../../bytes/queues.ts'
 import { CompressionFailedError, KafkatsError } from '../../errors.ts'
 import { workerEntry } from '../../worker-entry.ts'
 import type { PreparationAnswer, PreparationOrder, SentAppend } from './preparation-worker.ts'
 
-interface Job {
-  /** It is not begun after its abort. */
-  readonly signal: AbortSignal | undefined
+/** For whom a thread works. */
+export interface Requester {
+  /** No batch is begun after its abort. */
+  readonly signal?: AbortSignal | undefined
+  /** Topics take turns. All work without one counts as one topic. */
+  readonly topic?: string | undefined
+}
+
+interface Job extends Pick<Requester, 'signal'> {
   readonly kind: 'ordinary' | 'huge'
   readonly order: PreparationOrder
   readonly done: (result: SentAppend | Uint8Array | undefined) => void
@@ -14,11 +21,14 @@ interface Job {
 }
 
 /**
- * A thread and the batches that wait for it. Ordinary ones and huge ones get equal times, each in the order of the calls. The thread
+ * A thread and the batches that wait for it. Ordinary ones and huge ones get equal times. Among each, topics take turns. The thread
  * starts with the first call and does not keep the process alive.
  */
 export class PreparationQueue {
-  readonly #waiting: Record<Job['kind'], Job[]> = { ordinary: [], huge: [] }
+  readonly #waiting: Record<Job['kind'], FairQueue<Requester['topic'], Job>> = {
+    ordinary: new FairQueue(),
+    huge: new FairQueue(),
+  }
   /** How much longer the thread has worked on huge batches than on others, while both waited. */
   #hugeLeadMs = 0
   #startedAt = 0
@@ -34,12 +44,12 @@ export class PreparationQueue {
 
   run<Result extends SentAppend | Uint8Array | undefined>(
     order: PreparationOrder,
-    signal?: AbortSignal,
+    { signal, topic }: Requester = {},
     kind: Job['kind'] = 'huge',
   ): Promise<Result> {
     return new Promise((resolve, failed) => {
       if (signal?.aborted === true) return failed(unwanted())
-      this.#waiting[kind].push({
+      this.#waiting[kind].push(topic, {
         signal,
         kind,
         order,
@@ -52,17 +62,17 @@ export class PreparationQueue {
 
   /** Ends the thread; what waits is refused. */
   close(): void {
-    const waiting = Object.values(this.#waiting).flatMap((jobs) => jobs.splice(0))
     const error = new CompressionFailedError('the broker stops')
+    for (const jobs of Object.values(this.#waiting))
+      while (!jobs.isEmpty) jobs.shift()?.failed(error)
     this.#stop(error)
-    for (const { failed } of waiting) failed(error)
   }
 
   #next(): void {
     if (this.#current !== undefined) return
     const { ordinary, huge } = this.#waiting
-    if (ordinary.length === 0 || huge.length === 0) this.#hugeLeadMs = 0
-    const job = (ordinary.length > 0 && this.#hugeLeadMs >= 0 ? ordinary : huge).shift()
+    if (ordinary.isEmpty || huge.isEmpty) this.#hugeLeadMs = 0
+    const job = (!ordinary.isEmpty && this.#hugeLeadMs >= 0 ? ordinary : huge).shift()
     if (job === undefined) return
     if (job.signal?.aborted === true) return this.#skip(job, unwanted())
     try {

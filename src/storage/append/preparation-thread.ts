@@ -4,7 +4,7 @@ import type { CompressionType } from '../../records/compression.ts'
 import { COMPRESSED_A_STEP } from '../segments/unpacking.ts'
 import { BYTES_A_STEP } from '../segments/in-one-go.ts'
 import type { BatchCodecs, BatchOrigin } from '../segments/unpacking.ts'
-import { PreparationQueue } from './preparation-queue.ts'
+import { PreparationQueue, type Requester } from './preparation-queue.ts'
 import type { SentAppend } from './preparation-worker.ts'
 import type { PreparationParams, PreparedAppend } from './prepared.ts'
 
@@ -45,7 +45,7 @@ export class PreparationThread implements BatchCodecs {
   async prepare(
     bytes: Buffer,
     params: PreparationParams,
-    signal?: AbortSignal,
+    requester?: Requester,
   ): Promise<PreparedAppend | undefined> {
     const attempt = (
       queue: PreparationQueue,
@@ -53,7 +53,7 @@ export class PreparationThread implements BatchCodecs {
     ): Promise<SentAppend | undefined> =>
       queue.run(
         { work: 'prepare', bytes, params: limited ?? params },
-        signal,
+        requester,
         limited && 'ordinary',
       )
     const slowly = (): Promise<SentAppend | undefined> =>
@@ -82,14 +82,23 @@ export class PreparationThread implements BatchCodecs {
       own.set(bytes.subarray(at, at + BYTES_A_STEP), at)
     }
     return asBuffer(
-      await this.#slow.run<Uint8Array>({ work: 'decompress', bytes: own, type, origin }, signal),
+      await this.#slow.run<Uint8Array>(
+        { work: 'decompress', bytes: own, type, origin },
+        { signal },
+      ),
     )
   }
 
-  /** The same for one client: what has not begun when `signal` is aborted rejects with CompressionFailedError. */
-  until(signal: AbortSignal | undefined): BatchCodecs & Pick<PreparationThread, 'prepare'> {
+  /**
+   * The same for one client: what has not begun when `signal` is aborted rejects with CompressionFailedError.
+   * @param topic of its appends; topics take turns
+   */
+  until(
+    signal: AbortSignal | undefined,
+    topic?: string,
+  ): BatchCodecs & Pick<PreparationThread, 'prepare'> {
     return {
-      prepare: (bytes, params) => this.prepare(bytes, params, signal),
+      prepare: (bytes, params) => this.prepare(bytes, params, { signal, topic }),
       compress: (type, bytes) => this.compress(type, bytes),
       decompress: (type, bytes, origin) => this.decompress(type, bytes, origin, signal),
     }

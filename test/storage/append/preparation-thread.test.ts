@@ -148,3 +148,13 @@ it('the late answer of a thread that was given up is not taken for the next batc
   expect(log.logEndOffset).toBe(2n)
   for (const each of [own, log]) each.close()
 })
+
+it('topics take turns, and the batches of each keep their order', async () => {
+  const log = openLog()
+  const appends = ['crowd', 'crowd', 'crowd', 'crowd', 'other'].map((topic) =>
+    log.appendPrepared(batch('gzip', [topic]), {}, thread.until(undefined, topic)),
+  )
+  const offsets = (await Promise.all(appends)).map(({ firstOffset }) => firstOffset)
+  expect(offsets).toEqual([0n, 1n, 3n, 4n, 2n])
+  log.close()
+})
