@@ -115,8 +115,8 @@ export function produceHandler(services: BrokerServices): ApiHandler {
             // Requests that wait unread cost nothing. Thousands of appends that wait keep the collector busy.
             const room = parts[left.findIndex(Boolean)]?.partition?.log.roomToWrite
             if (room !== undefined) void room.then(connection.lane.stop())
-            // A few slow logs must not keep other wide requests out.
-            if (slow.length <= FEW_ELEMENTS && slow.every((work) => work instanceof Promise))
+            // The thread that unpacks, or a few slow logs, must not keep other wide requests out.
+            if (slow.filter((work) => work instanceof Promise).length <= FEW_ELEMENTS)
               connection.leavePlace?.()
             return inTime(slow, request.timeoutMs, connection).then(settle)
           },

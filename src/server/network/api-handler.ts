@@ -212,6 +212,7 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     // came by, so it waits in one by which none comes.
     const lane = hasMany || takesLong ? TURNS.lane(`long ${api.name}`) : requestLane(api.key, bytes)
     connection.lane = lane
+    if (takesLong) connection.leavePlace?.()
     return new Promise<void>((goOn) => lane.enter(goOn, connection.signal)).then(() =>
       connection.isClosed ? CLOSE_CONNECTION : handle(body, context),
     )

@@ -50,6 +50,7 @@ it('a file that is closed while a long answer is written is sent all the same', 
 it.each([
   { elements: 9000, count: 40, atOnce: 8 },
   { elements: 1100, count: 40, atOnce: 40, waitsForOthers: true },
+  { elements: 1100, count: 40, atOnce: 40, responseBytes: 0, takesLong: true },
   { elements: 990, count: 406, atOnce: 203 },
   { elements: 990, count: 406, atOnce: 203, responseBytes: 1e6 },
 ])('$atOnce requests of $elements elements are handled at a time', async (each) => {
@@ -61,6 +62,7 @@ it.each([
   const handler = serveApi({
     ...{ api: APIS.ListGroups, request: LIST_GROUPS_REQUEST, response: FETCH_RESPONSE },
     responseBytes: () => each.responseBytes ?? 0,
+    takesLong: () => each.takesLong === true,
     handle: (_, { connection }) => {
       expect(connection.lane).toBe(each.responseBytes === undefined ? lane.wide : long)
       if (each.waitsForOthers === true) connection.releaseFrame()

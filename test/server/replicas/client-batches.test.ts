@@ -39,3 +39,22 @@ it.each([
   const { lastCall } = run.mock
   expect(lastCall === undefined ? 'quick' : (lastCall[2] ?? 'huge')).toBe(kind)
 })
+
+it('wide requests that wait for the thread keep no other wide request out', async () => {
+  const broker = await served({ topics: { orders: {} } })
+  const waiting: (() => void)[] = []
+  const run = vi
+    .spyOn(PreparationQueue.prototype, 'run')
+    .mockImplementation(() => new Promise((done) => waiting.push(() => done(undefined))))
+  onTestFinished(() => run.mockRestore())
+  const records = batch('zstd', 100_000)
+  const partitionData = Array.from({ length: 1100 }, (_, index) => ({ index, records }))
+  const topicData = [{ name: 'orders', topicId: ZERO_UUID, partitionData }]
+  const request = { transactionalId: null, acks: 1, timeoutMs: 30_000, topicData }
+  const answers = Array.from({ length: 9 }, async () =>
+    (await connected(broker)).call(PRODUCE, 9, request),
+  )
+  await expect.poll(() => waiting.length, { timeout: 20_000 }).toBe(9)
+  for (const end of waiting) end()
+  await Promise.all(answers)
+})
