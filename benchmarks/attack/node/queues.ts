@@ -32,6 +32,7 @@ function producers(
   what: string,
   ofCrowd: () => ProduceRequest,
   ofOther: () => ProduceRequest,
+  laterMs = 0,
 ): Attack {
   return {
     name: `queues: ${count} producers of ${what}`,
@@ -45,6 +46,7 @@ function producers(
       }
       await send()
       await beginCrowd(port, count, frameOf(PRODUCE.request, 9, ofCrowd()))
+      await sleep(laterMs)
       return longestWait(send)
     },
   }
@@ -69,11 +71,14 @@ export const ATTACKS_ON_QUEUES: readonly Attack[] = [
     () => requestOf('t', [0], batch(7e6, 'gzip', randomBytes(80_000))),
     () => requestOf('other', [0], batch(0, 'gzip', randomBytes(80_000))),
   ),
-  producers(
-    300,
-    '1 MB that unpacks to 30 MB, and one of 1 MB',
-    () => requestOf('t', [0], batch(30e6, 'zstd', randomBytes(1e6))),
-    () => requestOf('other', [0], batch(1e6)),
+  ...[0, 30].map((seconds) =>
+    producers(
+      300,
+      `1 MB that unpacks to 30 MB, and one of 1 MB after ${4 + seconds} s`,
+      () => requestOf('t', [0], batch(30e6, 'zstd', randomBytes(1e6))),
+      () => requestOf('other', [0], batch(1e6)),
+      seconds * 1000,
+    ),
   ),
   {
     name: 'queues: 100 wide searches by time, and a new consumer of 1100 partitions',

@@ -5,6 +5,7 @@ import { FrameAssembler } from './frame-assembler.ts'
 import { FrameDeadline } from './frame-deadline.ts'
 import { LoginDeadline } from './login-deadline.ts'
 import { type Admission, type RequestBudget, RequestRefusedError } from './request-budget.ts'
+import { RequestHistory } from './request-history.ts'
 import { laneOfGrown, type ResponseBudget, type UnsentResponse } from './response-budget.ts'
 import {
   lengthOf,
@@ -17,7 +18,7 @@ import {
 } from './response.ts'
 import { readSocket } from './socket-reader.ts'
 import { EncryptedStream } from './tls/encrypted-stream.ts'
-import { type Lane, requestLane, TURNS } from './turns.ts'
+import { type Lane, TURNS } from './turns.ts'
 import type { ResponsePart } from './whole-response.ts'
 
 /** The outcome of a request: a response, none (acks 0), or the end of the connection. */
@@ -128,8 +129,7 @@ export class Connection {
   readonly #onRelease: (() => void)[] = []
   #lastProgress = performance.now()
   #sentBefore = 0
-  /** The size of its responses of each api, by key, which halves with each short one; an unknown key ends the connection. */
-  readonly #responseBytes = new Map<number, number>()
+  readonly #history = new RequestHistory()
   /** Of the request in progress. */
   #apiKey = 0
   readonly #pace = new Pace()
@@ -208,6 +208,7 @@ export class Connection {
    */
   releaseFrame(keptBytes = 0): void {
     while (this.#onRelease.length > 0) this.#onRelease.pop()?.()
+    this.#history.frameReleased()
     this.#held?.release()
     this.#held = keptBytes > 0 && !this.#closed ? this.#budget.hold(keptBytes) : undefined
     this.#isInUse = false
@@ -403,6 +404,7 @@ export class Connection {
         this.#incoming = undefined
         this.#busy = this.#isInUse = true
         if (this.#isStranger) this.#login.countRequest()
+        this.#history.frameTaken(this.#apiKey)
         this.#handle(frame)
       } catch (error) {
         this.#fail(error)
@@ -414,9 +416,7 @@ export class Connection {
   /** Whether the next request may be handled in this turn of the event loop; if not, it is handled in a later one. */
   #mayRun(bytes: number): boolean {
     this.#apiKey = this.#assembler.apiKey
-    // A consumer that catches up asks as one does that has nothing to read.
-    const before = this.#responseBytes.get(this.#apiKey)
-    this.lane = requestLane(this.#apiKey, Math.max(bytes, before ?? 0), before === undefined)
+    this.lane = this.#history.laneOf(this.#apiKey, bytes)
     if (this.#isDue || this.lane.mayBegin()) {
       this.#isDue = false
       return true
@@ -461,7 +461,7 @@ export class Connection {
     const frame =
       this.#isStranger && bytes <= LOGIN_FRAME_BYTES
         ? this.#budget.hold(bytes)
-        : this.#budget.admit(bytes, onAdmitted, apiKey, !this.#responseBytes.has(apiKey))
+        : this.#budget.admit(bytes, onAdmitted, apiKey, this.#history.standingOf(apiKey))
     if (frame.state === 'refused') throw new RequestRefusedError(bytes)
     this.#incoming = frame
     this.#deadline.begin(since)
@@ -488,9 +488,7 @@ export class Connection {
   #answer(answer: Answer): void {
     this.releaseFrame()
     this.#dropUnsent()
-    const bytes = typeof answer === 'string' ? 0 : lengthOf(answer.parts)
-    const before = this.#responseBytes.get(this.#apiKey) ?? 0
-    this.#responseBytes.set(this.#apiKey, Math.max(bytes, before >>> 1))
+    this.#history.answered(this.#apiKey, typeof answer === 'string' ? 0 : lengthOf(answer.parts))
     if (answer === 'close') {
       this.close()
       return

@@ -9,6 +9,9 @@ export interface Admission {
   release(): void
 }
 
+/** Of a connection in an api: it sends its first frame, a later one, or one after a frame that kept its memory for long. */
+export type Standing = 'new' | 'known' | 'slow'
+
 class Frame implements Admission {
   readonly bytes: number
   /** Only of a frame that may have its api's reserve. */
@@ -101,12 +104,17 @@ export class RequestBudget {
    * Admits a frame before it has arrived.
    * @param onAdmitted called if it has to wait first, when it is admitted
    * @param ownKey of its api
-   * @param isFirst of that api on its connection
+   * @param standing a slow connection does not get the reserve of its api
    */
-  admit(bytes: number, onAdmitted: () => void, ownKey = 0, isFirst = false): Admission {
-    const apiKey = isFirst ? FIRST_KEYS + Math.min(ownKey, 2) : ownKey
+  admit(
+    bytes: number,
+    onAdmitted: () => void,
+    ownKey = 0,
+    standing: Standing = 'known',
+  ): Admission {
+    const apiKey = standing === 'new' ? FIRST_KEYS + Math.min(ownKey, 2) : ownKey
     const frame = new Frame(bytes, this.#release, onAdmitted)
-    if (bytes <= this.#apiReserveBytes) frame.apiKey = apiKey
+    if (bytes <= this.#apiReserveBytes && standing !== 'slow') frame.apiKey = apiKey
     if (this.#take(frame) || this.#takeApiReserve(frame)) return frame
     if (this.#waiting.size < this.#maxWaiting) {
       frame.state = 'waiting'

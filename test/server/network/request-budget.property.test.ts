@@ -106,6 +106,12 @@ it('a small frame waits only for its own api, or for eight others', () => {
 
 it('newcomers of any apis leave a producer that is at work its reserve', () => {
   const budget = new RequestBudget(1280, { hasApiReserves: true })
-  for (let i = 0; i < 1000; i++) budget.admit(10, () => undefined, i % 100, true)
+  for (let i = 0; i < 1000; i++) budget.admit(10, () => undefined, i % 100, 'new')
+  expect(budget.admit(10, () => undefined, 0).state).toBe('admitted')
+})
+
+it('slow producers leave the reserve of Produce to the others', () => {
+  const budget = new RequestBudget(1280, { hasApiReserves: true })
+  for (let i = 0; i < 1000; i++) budget.admit(10, () => undefined, 0, 'slow')
   expect(budget.admit(10, () => undefined, 0).state).toBe('admitted')
 })

@@ -1,0 +1,41 @@
+import { APIS } from '../../protocol/api-keys.ts'
+import type { Standing } from './request-budget.ts'
+import { type Lane, requestLane } from './turns.ts'
+
+const SLOW_FRAME_MS = 1000
+
+/** What the earlier requests of a connection say about the cost of its next one. */
+export class RequestHistory {
+  /** The size of its responses of each api, by key, which halves with each short one; an unknown key ends the connection. */
+  readonly #responseBytes = new Map<number, number>()
+  /** Undefined unless the handler of Produce has a frame. */
+  #producesSince: number | undefined
+  #isSlowProducer = false
+
+  laneOf(apiKey: number, frameBytes: number): Lane {
+    // A consumer that catches up asks as one does that has nothing to read.
+    const before = this.#responseBytes.get(apiKey)
+    return requestLane(apiKey, Math.max(frameBytes, before ?? 0), before === undefined)
+  }
+
+  standingOf(apiKey: number): Standing {
+    if (apiKey === APIS.Produce.key && this.#isSlowProducer) return 'slow'
+    return this.#responseBytes.has(apiKey) ? 'known' : 'new'
+  }
+
+  frameTaken(apiKey: number): void {
+    if (apiKey === APIS.Produce.key) this.#producesSince = performance.now()
+  }
+
+  /** Only the first call for a frame counts. */
+  frameReleased(): void {
+    if (this.#producesSince === undefined) return
+    this.#isSlowProducer = performance.now() - this.#producesSince > SLOW_FRAME_MS
+    this.#producesSince = undefined
+  }
+
+  answered(apiKey: number, bytes: number): void {
+    const before = this.#responseBytes.get(apiKey) ?? 0
+    this.#responseBytes.set(apiKey, Math.max(bytes, before >>> 1))
+  }
+}
