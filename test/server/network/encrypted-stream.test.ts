@@ -227,3 +227,14 @@ it.each([1, 3, 7, 5000, Infinity])('pieces find all records in reads of %d bytes
   expect(counts.reduce((sum, count) => sum + count)).toBe(lengths.length)
   expect(Math.max(...counts)).toBeLessThanOrEqual(16)
 })
+
+it.each([
+  ['a request', 23, 60, false],
+  ['an alert of TLS 1.3', 23, 19, true],
+  ['an alert of TLS 1.2', 21, 26, true],
+  ['a renegotiation', 22, 200, true],
+])('a piece knows %s by a header that comes in two reads', (_, type, length, hasControl) => {
+  const cutter = new PieceCutter()
+  cutter.next(Buffer.of(type, 3))
+  expect(cutter.next(Buffer.of(3, 0, length))).toEqual({ bytes: 3, records: 1, hasControl })
+})

@@ -167,9 +167,8 @@ export class EncryptedStream extends Duplex {
     // A paused reader would keep a buffer for each record, which may hold one byte.
     while (this.#rest.length > 0 && !this.#isWaiting && this.#reader?.isPaused() !== true) {
       if (this.destroyed) return
-      const { bytes, records } = (this.#piece ??= this.#cutter.next(this.#rest))
-      const isDrip = this.#reader === undefined && records === 0 && bytes < LEAST_COUNTED_BYTES
-      const lane = isDrip ? HELLOS : records > FEW_RECORDS ? DENSE : this.#lane
+      const { bytes } = (this.#piece ??= this.#cutter.next(this.#rest))
+      const lane = this.#laneOf(this.#piece)
       if (isDue || lane.mayGoOn()) {
         const piece = this.#rest.subarray(0, bytes)
         this.#piece = undefined
@@ -190,6 +189,12 @@ export class EncryptedStream extends Duplex {
     else if (this.#hasEnded && this.#reader === undefined) this.destroy()
     else if (this.#hasEnded) this.push(null)
     else if (this.#socket.isPaused()) this.#socket.resume()
+  }
+
+  #laneOf({ bytes, records, hasControl }: Piece): Lane {
+    if (records > FEW_RECORDS) return DENSE
+    if (this.#reader !== undefined) return hasControl ? CLOSING : this.#lane
+    return records === 0 && bytes < LEAST_COUNTED_BYTES ? HELLOS : HANDSHAKES
   }
 
   override _read(): void {
