@@ -23,7 +23,7 @@ missing: produce and fetch, topics, consumer groups, idempotent and transactiona
 settings and committed offsets are kept in Kafka's own files, so a single-node Kafka can be started on \
 the folder afterwards. docs/serve.md lists what is not supported and which defaults differ from Kafka's.
 
-When it accepts connections, it prints "listening on HOST:PORT" on stdout. SIGTERM and SIGINT stop it \
+When it accepts connections, it prints "listening on HOST:PORT" on stdout. SIGTERM, SIGINT and SIGHUP stop it \
 cleanly; a second signal ends it at once. Over a folder that was not closed, a start recovers as a \
 broker does: it cuts each log at the first damage and removes what follows. stderr says what was \
 lost, and a copy of it is kept in the folder of the partition. A start that would lose more than it \
