@@ -238,3 +238,21 @@ it.each([
   cutter.next(Buffer.of(type, 3))
   expect(cutter.next(Buffer.of(3, 0, length))).toEqual({ bytes: 3, records: 1, hasControl })
 })
+
+it('a client that was quiet for over a second is decrypted apart from those at work', async () => {
+  const { client, accepted } = await pair()
+  let ms = 0
+  const now = vi.spyOn(performance, 'now').mockImplementation(() => ms)
+  const waking = vi.spyOn(TURNS.lane('waking decryptions'), 'mayGoOn')
+  onTestFinished(() => {
+    for (const spy of [now, waking]) spy.mockRestore()
+  })
+  const counts = []
+  for (const quietMs of [0, 1000, 1001]) {
+    ms += quietMs
+    client.socket.write(client.data(Buffer.alloc(50)))
+    await once(accepted, 'data')
+    counts.push(waking.mock.calls.length)
+  }
+  expect(counts).toEqual([1, 1, 2])
+})

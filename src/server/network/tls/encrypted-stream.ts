@@ -10,6 +10,8 @@ import { type Lane, TURNS } from '../turns.ts'
 const FEW_RECORDS = 5
 /** A read of less is a small request, which does not wait behind those of producers. */
 const SHORT_BYTES = 1024
+/** A crowd that wakes after so long does not stand before clients at work. Idle consumers ask twice in this time. */
+const QUIET_MS = 1000
 /** After a client's `close_notify` TLS drops all that follows, without an error. */
 const MAX_HANDSHAKE_BYTES = 4 * MAX_HELLO_BYTES
 /** Of a piece of a handshake: no new one begins while pieces wait. */
@@ -23,6 +25,7 @@ const HANDSHAKES = TURNS.lane('handshakes')
 const HELLOS = TURNS.lane('hellos')
 const CLOSING = TURNS.lane('closing')
 const SHORT = TURNS.lane('short decryptions')
+const WAKING = TURNS.lane('waking decryptions')
 const LONG = TURNS.lane('long decryptions')
 const DENSE = TURNS.lane('dense decryptions')
 
@@ -55,6 +58,8 @@ export class EncryptedStream extends Duplex {
   #stage: 'greeting' | 'queued' | 'begun' | 'refused' = 'greeting'
   #handshakeBytes = 0
   #lane: Lane = HANDSHAKES
+  /** Of the last read after the handshake. */
+  #readAtMs = -Infinity
   #isWaiting = false
   #hasEnded = false
   /** Until the server has accepted a hello. */
@@ -115,7 +120,12 @@ export class EncryptedStream extends Duplex {
 
   #received(chunk: Buffer): void {
     this.#rest = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk])
-    if (this.#reader !== undefined) this.#lane = chunk.length < SHORT_BYTES ? SHORT : LONG
+    if (this.#reader !== undefined) {
+      const now = performance.now()
+      const short = now - this.#readAtMs > QUIET_MS ? WAKING : SHORT
+      this.#lane = chunk.length < SHORT_BYTES ? short : LONG
+      this.#readAtMs = now
+    }
     if (this.#stage === 'begun') this.#passOn()
     else if (this.#rest.length > MAX_HELLO_BYTES) this.#refuse('hello too long')
     else this.#lookInTurn()
