@@ -25,13 +25,20 @@ const pause: Pause = () =>
 export class Fetchers {
   readonly #replica: ReplicaIdentity
   readonly #newLinks: (pause: Pause) => Links
+  readonly #onFailure: (error: unknown) => void
   readonly #all: Following[] = []
   readonly #links: Links[] = []
   #isStopped = false
 
-  constructor(replica: ReplicaIdentity, newLinks: (pause: Pause) => Links) {
+  /** @param onFailure a fetcher has met an error that it does not expect, and copies no more */
+  constructor(
+    replica: ReplicaIdentity,
+    newLinks: (pause: Pause) => Links,
+    onFailure: (error: unknown) => void,
+  ) {
     this.#replica = replica
     this.#newLinks = newLinks
+    this.#onFailure = onFailure
   }
 
   /** It is asked for after the next {@link refresh}, or with the others of its leader. */
@@ -52,6 +59,7 @@ export class Fetchers {
       bytesPerSecond: undefined,
       onBytes: () => undefined,
       onStale: () => undefined,
+      onFailure: this.#onFailure,
       pause,
     })
     this.#all.push(fetcher)

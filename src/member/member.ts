@@ -290,6 +290,7 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
       fetchers: new Fetchers(
         { replicaId: nodeId, replicaEpoch: brokerEpoch },
         (pause) => new LeaderLinks(now, listenerName, credentials, { pause }),
+        failed('replica fetcher'),
       ),
       isrChanges,
       onFailure: onTaskFailure,

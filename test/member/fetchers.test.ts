@@ -40,11 +40,15 @@ function following(): {
   add: (from: number, to: number) => void
 } {
   const links: SilentLeader[] = []
-  const fetchers = new Fetchers({ replicaId: 2, replicaEpoch: 1n }, () => {
-    const link = new SilentLeader()
-    links.push(link)
-    return Object.assign(link, { dropOutdated: () => undefined })
-  })
+  const fetchers = new Fetchers(
+    { replicaId: 2, replicaEpoch: 1n },
+    () => {
+      const link = new SilentLeader()
+      links.push(link)
+      return Object.assign(link, { dropOutdated: () => undefined })
+    },
+    (error) => expect.fail(String(error)),
+  )
   const [log, topicId] = [Log.open(join(temporaryFolder(), 'orders-0')), randomUuid()]
   atEndOfTest(async () => {
     await fetchers.stop()
@@ -91,4 +95,26 @@ test('closes all connections at its end, and opens none afterwards', async () =>
   await fetchers.stop()
   add(8000, 8001)
   expect(links.map(({ isClosed }) => isClosed)).toEqual([true, true])
+})
+
+test('tells of an error that ends a fetcher', async () => {
+  const error = new TypeError('unexpected')
+  const link = Object.assign(new SilentLeader(), {
+    ask: () => Promise.reject(error),
+    dropOutdated: () => undefined,
+  })
+  const told: unknown[] = []
+  const fetchers = new Fetchers(
+    { replicaId: 2, replicaEpoch: 1n },
+    () => link,
+    (each) => told.push(each),
+  )
+  const log = Log.open(join(temporaryFolder(), 'orders-0'))
+  atEndOfTest(() => log.close())
+  const copy = new PartitionCopy({ topic: 'orders', partition: 0, topicId: randomUuid(), log })
+  copy.leader = 1
+  fetchers.add(copy)
+  fetchers.refresh()
+  await expect.poll(() => told).toEqual([error])
+  await expect(fetchers.stop()).rejects.toBe(error)
 })

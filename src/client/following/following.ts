@@ -77,6 +77,8 @@ export interface FollowingOptions {
   readonly onBytes: (bytes: number) => void
   /** A partition fails, so that the leaders may have changed. */
   readonly onStale: () => void
+  /** Copying has ended for all partitions; {@link Following.stop} throws the same error. */
+  readonly onFailure?: (error: unknown) => void
   /** Asked before each request, and each piece of an answer. */
   readonly pause?: Pause | undefined
 }
@@ -175,6 +177,7 @@ export class Following {
   }
 
   #giveUp(error: unknown): void {
+    if (!this.#isStopped) this.#options.onFailure?.(error)
     this.#failures.push(error)
     this.#isStopped = true
     this.#options.onStale()
