@@ -31,6 +31,7 @@ import { ATTACKS_ON_LANES } from './node/lanes.ts'
 import { ATTACKS_BY_OFFERS } from './node/offers.ts'
 import { ATTACKS_BY_LEFTOVERS } from './node/leftovers.ts'
 import { ATTACKS_BY_LOOPHOLES } from './node/loopholes.ts'
+import { ATTACKS_BY_MIXTURES } from './node/mixtures.ts'
 import { ATTACKS_ON_QUEUES } from './node/queues.ts'
 import { ATTACKS_ON_RESTARTS } from './node/restarts.ts'
 import { ATTACKS_BY_ROLLS } from './node/rolls.ts'
@@ -109,4 +110,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_FOLDERS,
   ...ATTACKS_BY_EXTREMES,
   ...ATTACKS_ON_QUEUES,
+  ...ATTACKS_BY_MIXTURES,
 ]
