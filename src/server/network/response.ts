@@ -19,8 +19,12 @@ const SMALLEST_COPY_BYTES = 4096
 const MAX_HELD_FILES = 200
 /** About the memory that a part takes beside its bytes. */
 const PART_BYTES = 100
+/** Of a socket. Node counts only their bytes, but each short one may keep 8 KiB of its pool of buffers alive. */
+const MAX_QUEUED_ANSWERS = 8
 
 const SENDING = TURNS.lane('sending')
+/** Since the socket's queue was last seen empty. */
+const queuedAnswers = new WeakMap<Socket, number>()
 /** Responses that are being sent in pieces. */
 let senders = 0
 /** sendfile needs a descriptor of its own for the socket and for each file. These are half of the process's reserve. */
@@ -31,18 +35,33 @@ let maxHeldFiles: number | undefined
 
 /**
  * Writes a response's bytes.
- * @returns undefined if the socket has taken everything, else a promise that resolves when it has
+ * @returns undefined if the socket has room for more, else a promise that resolves when it has taken everything
  */
 export function writeBytes(
   socket: Socket,
   parts: readonly Uint8Array[],
   signal: AbortSignal,
 ): Promise<unknown> | undefined {
+  const queued = socket.writableLength === 0 ? 1 : (queuedAnswers.get(socket) ?? 0) + 1
+  queuedAnswers.set(socket, queued)
+  if (queued >= MAX_QUEUED_ANSWERS) return writeAndWait(socket, Buffer.concat(parts), signal)
   let taken = true
   socket.cork()
   for (const part of parts) taken = socket.write(part)
   socket.uncork()
   return taken ? undefined : once(socket, 'drain', { signal })
+}
+
+function writeAndWait(socket: Socket, bytes: Buffer, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const giveUp = (): void => reject(signal.reason as Error)
+    signal.addEventListener('abort', giveUp)
+    socket.write(bytes, (error) => {
+      signal.removeEventListener('abort', giveUp)
+      if (error == null) resolve()
+      else reject(error)
+    })
+  })
 }
 
 /** How much a reader gets at a time: little at first, and more while it is quick. */

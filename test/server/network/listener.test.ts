@@ -787,3 +787,18 @@ it('a long answer begins in the lane of sending if that is busy', async () => {
   expect(await client.receive()).toHaveLength(409_601)
   expect(sentBytes[0]).toBe(0)
 })
+
+it('takes no request while eight short answers wait in a socket, and continues after them', async () => {
+  const handled: Connection[] = []
+  const listener = await listen((frame, connection) => {
+    if (handled.push(connection) === 1) connection.socket.cork()
+    return echo(frame, connection)
+  })
+  const client = new Client(listener)
+  const sent = Array.from({ length: 100 }, (_, i) => String(i))
+  client.send(...sent)
+  await expect.poll(() => handled[0]?.isBusy, { timeout: 20_000 }).toBe(true)
+  expect(handled).toHaveLength(8)
+  handled[0]?.socket.uncork()
+  for (const each of sent) expect(String(await client.receive())).toBe(each)
+})
