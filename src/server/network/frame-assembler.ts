@@ -1,5 +1,6 @@
 import { strict as assert } from 'node:assert'
 import { freeBuffer } from '../../bytes/free-buffer.ts'
+import { lastingCopy } from '../../bytes/lasting-copy.ts'
 import { KafkatsError } from '../../errors.ts'
 
 const SIZE_BYTES = 4
@@ -72,7 +73,9 @@ export class FrameAssembler {
 
   /** @param chunk belongs to the assembler, which frees it if all its bytes were copied */
   push(chunk: Buffer): void {
-    this.#chunks.push(chunk)
+    // The first is mostly taken at once.
+    const mayStay = this.#chunks.length > 0 && chunk.length < chunk.buffer.byteLength
+    this.#chunks.push(mayStay ? lastingCopy(chunk) : chunk)
     this.#bytes += chunk.length
   }
 

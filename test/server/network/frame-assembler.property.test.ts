@@ -120,3 +120,10 @@ it.each([0, -1, 41, 0x7fffffff, 0x48545450])('refuses a size of %d', (size) => {
   assembler.push(bytes.subarray(3))
   expect(() => assembler.isComplete).toThrow(InvalidFrameSizeError)
 })
+
+it('a chunk that waits behind another keeps no memory beside its own', () => {
+  const assembler = new FrameAssembler(100)
+  for (const byte of [1, 2]) assembler.push(Buffer.from([0, 0, 0, 1, byte]))
+  expect(assembler.take()).toEqual(Buffer.of(1))
+  expect(Buffer.from(assembler.take().buffer)).toEqual(Buffer.of(0, 0, 0, 1, 2))
+})
