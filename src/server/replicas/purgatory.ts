@@ -34,6 +34,7 @@ interface Waiting {
  * Kafka: server/purgatory/DelayedOperationPurgatory.java (there with locks and a wheel; here one thread and its timers)
  */
 export class Purgatory {
+  /** Without those that have not been tried for the key's last event: a run of appends looks at a crowd once. */
   readonly #byKey = new Map<string, Set<Waiting>>()
   readonly #waiting = new Set<Waiting>()
   #checks: Set<string> | undefined
@@ -95,11 +96,13 @@ export class Purgatory {
     hurry?.addEventListener('abort', expire, { once: true })
     this.#waiting.add(waiting)
     this.#keyCount += operation.keys.length
-    for (const key of operation.keys) {
-      const watchers = this.#byKey.get(key)
-      if (watchers === undefined) this.#byKey.set(key, new Set([waiting]))
-      else watchers.add(waiting)
-    }
+    for (const key of operation.keys) this.#watch(key, waiting)
+  }
+
+  #watch(key: string, waiting: Waiting): void {
+    const watchers = this.#byKey.get(key)
+    if (watchers === undefined) this.#byKey.set(key, new Set([waiting]))
+    else watchers.add(waiting)
   }
 
   /** Reports an event of `key`: operations that wait for it are tried as soon as the caller has returned. */
@@ -131,6 +134,7 @@ export class Purgatory {
         if (waiting.events === undefined) due.push(waiting)
         waiting.events = (waiting.events ?? new Set<string>()).add(key)
       }
+      this.#byKey.delete(key)
     }
     this.#checks = undefined
     for (const waiting of due) waiting.lane.run(() => this.#try(waiting))
@@ -149,6 +153,7 @@ export class Purgatory {
       if (!this.#waiting.has(waiting)) return
       if (then !== undefined && left-- === 0) break
       events?.delete(key)
+      this.#watch(key, waiting)
       if (attempt(operation, () => operation.tryComplete(key))) return this.#remove(waiting)
       if (performance.now() >= endMs && events?.size !== 0 && !this.#isStopped)
         return lane.run(() => this.#try(waiting, then, left))

@@ -177,3 +177,21 @@ it('leaves its own lane to others after an event in vain, and expires in it', as
   }
   expect(probe.events).toEqual(['own', 'later', 'later', 'own', 'expired'])
 })
+
+it('an event costs nothing while all wait to be tried for the one before, and counts again afterwards', async () => {
+  const turns: (() => void)[] = []
+  const [purgatory, probe] = [new Purgatory({ run: (work) => turns.push(work) }), new Probe('a')]
+  purgatory.tryCompleteElseWatch(probe, 10_000)
+  for (const ready of [false, true]) {
+    probe.ready = ready
+    purgatory.check('a')
+    await pass(0)
+    const walks = vi.spyOn(globalThis, 'queueMicrotask')
+    purgatory.check('a')
+    const { length } = walks.mock.calls
+    walks.mockRestore()
+    expect(length).toBe(0)
+    turns.shift()?.()
+  }
+  expect(probe.events).toEqual(['completed'])
+})
