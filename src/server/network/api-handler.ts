@@ -143,6 +143,8 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     const impliedBytes = implied * ELEMENT_BYTES
     if (implied > FEW_ELEMENTS && impliedBytes > context.requestBytes)
       connection.lane = requestLane(api.key, impliedBytes)
+    // A narrow one is done in one step, so only the next can come by another lane.
+    if (implied > 0 && implied <= FEW_ELEMENTS) connection.history.implies(impliedBytes)
     const isWide =
       spec.listsAll !== true &&
       (first === undefined || Math.max(allowed - reader.elementsLeft, implied) > FEW_ELEMENTS)

@@ -129,7 +129,7 @@ export class Connection {
   readonly #onRelease: (() => void)[] = []
   #lastProgress = performance.now()
   #sentBefore = 0
-  readonly #history = new RequestHistory()
+  readonly history = new RequestHistory()
   /** Of the request in progress. */
   #apiKey = 0
   readonly #pace = new Pace()
@@ -208,7 +208,7 @@ export class Connection {
    */
   releaseFrame(keptBytes = 0): void {
     while (this.#onRelease.length > 0) this.#onRelease.pop()?.()
-    this.#history.frameReleased()
+    this.history.frameReleased()
     this.#held?.release()
     this.#held = keptBytes > 0 && !this.#closed ? this.#budget.hold(keptBytes) : undefined
     this.#isInUse = false
@@ -404,7 +404,7 @@ export class Connection {
         this.#incoming = undefined
         this.#busy = this.#isInUse = true
         if (this.#isStranger) this.#login.countRequest()
-        this.#history.frameTaken(this.#apiKey)
+        this.history.frameTaken(this.#apiKey)
         this.#handle(frame)
       } catch (error) {
         this.#fail(error)
@@ -416,7 +416,7 @@ export class Connection {
   /** Whether the next request may be handled in this turn of the event loop; if not, it is handled in a later one. */
   #mayRun(bytes: number): boolean {
     this.#apiKey = this.#assembler.apiKey
-    this.lane = this.#history.laneOf(this.#apiKey, bytes)
+    this.lane = this.history.laneOf(this.#apiKey, bytes)
     if (this.#isDue || this.lane.mayBegin()) {
       this.#isDue = false
       return true
@@ -461,7 +461,7 @@ export class Connection {
     const frame =
       this.#isStranger && bytes <= LOGIN_FRAME_BYTES
         ? this.#budget.hold(bytes)
-        : this.#budget.admit(bytes, onAdmitted, apiKey, this.#history.standingOf(apiKey))
+        : this.#budget.admit(bytes, onAdmitted, apiKey, this.history.standingOf(apiKey))
     if (frame.state === 'refused') throw new RequestRefusedError(bytes)
     this.#incoming = frame
     this.#deadline.begin(since)
@@ -488,7 +488,7 @@ export class Connection {
   #answer(answer: Answer): void {
     this.releaseFrame()
     this.#dropUnsent()
-    this.#history.answered(this.#apiKey, typeof answer === 'string' ? 0 : lengthOf(answer.parts))
+    this.history.answered(this.#apiKey, typeof answer === 'string' ? 0 : lengthOf(answer.parts))
     if (answer === 'close') {
       this.close()
       return

@@ -3,6 +3,8 @@ import type { Standing } from './request-budget.ts'
 import { type Lane, requestLane } from './turns.ts'
 
 const SLOW_FRAME_MS = 1000
+/** A quick request in between does not end it. */
+const SLOW_STANDING_MS = 10_000
 
 /** What the earlier requests of a connection say about the cost of its next one. */
 export class RequestHistory {
@@ -10,7 +12,8 @@ export class RequestHistory {
   readonly #responseBytes = new Map<number, number>()
   /** Undefined unless the handler of Produce has a frame. */
   #producesSince: number | undefined
-  #isSlowProducer = false
+  #impliedBytes = 0
+  #slowUntil = -Infinity
 
   laneOf(apiKey: number, frameBytes: number): Lane {
     // A consumer that catches up asks as one does that has nothing to read.
@@ -19,7 +22,7 @@ export class RequestHistory {
   }
 
   standingOf(apiKey: number): Standing {
-    if (apiKey === APIS.Produce.key && this.#isSlowProducer) return 'slow'
+    if (apiKey === APIS.Produce.key && performance.now() < this.#slowUntil) return 'slow'
     return this.#responseBytes.has(apiKey) ? 'known' : 'new'
   }
 
@@ -30,12 +33,19 @@ export class RequestHistory {
   /** Only the first call for a frame counts. */
   frameReleased(): void {
     if (this.#producesSince === undefined) return
-    this.#isSlowProducer = performance.now() - this.#producesSince > SLOW_FRAME_MS
+    const now = performance.now()
+    if (now - this.#producesSince > SLOW_FRAME_MS) this.#slowUntil = now + SLOW_STANDING_MS
     this.#producesSince = undefined
+  }
+
+  /** The request in progress counts as one with a response of this size at least. */
+  implies(bytes: number): void {
+    this.#impliedBytes = bytes
   }
 
   answered(apiKey: number, bytes: number): void {
     const before = this.#responseBytes.get(apiKey) ?? 0
-    this.#responseBytes.set(apiKey, Math.max(bytes, before >>> 1))
+    this.#responseBytes.set(apiKey, Math.max(bytes, this.#impliedBytes, before >>> 1))
+    this.#impliedBytes = 0
   }
 }

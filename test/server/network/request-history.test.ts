@@ -1,25 +1,35 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { APIS } from '../../../src/protocol/api-keys.ts'
 import { RequestHistory } from '../../../src/server/network/request-history.ts'
+import { requestLane } from '../../../src/server/network/turns.ts'
 
 it.each([
-  ['Produce', ['slow', 'known']],
-  ['Fetch', ['known', 'known']],
-] as const)('after a long and a short %s a connection is %j', (name, expected) => {
+  ['Produce', ['slow', 'slow', 'known']],
+  ['Fetch', ['known', 'known', 'known']],
+] as const)('after one long and two short requests of %s a connection is %j', (name, expected) => {
   let ms = 0
   const now = vi.spyOn(performance, 'now').mockImplementation(() => ms)
   onTestFinished(() => now.mockRestore())
   const [history, { key }] = [new RequestHistory(), APIS[name]]
   expect(history.standingOf(key)).toBe('new')
-  const standings = [1001, 1000].map((heldMs) => {
+  const standings = [1001, 1000, 0].map((heldMs) => {
     history.frameTaken(key)
     ms += heldMs
     history.frameReleased()
     // The wait for replicas keeps no frame.
-    ms += 5000
+    ms += 3000
     history.frameReleased()
     history.answered(key, 0)
     return history.standingOf(key)
   })
   expect(standings).toEqual(expected)
+})
+
+it('what a request implies chooses the lane of the next, and fades', () => {
+  const [history, { key }] = [new RequestHistory(), APIS.Fetch]
+  history.implies(3200)
+  for (const bytes of [3200, 1600, 800, 400, 200]) {
+    history.answered(key, 20)
+    expect(history.laneOf(key, 50)).toBe(requestLane(key, bytes))
+  }
 })
