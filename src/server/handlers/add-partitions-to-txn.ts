@@ -86,6 +86,8 @@ export function addPartitionsToTxnHandler({ metadata, transactions }: BrokerServ
     response: ADD_PARTITIONS_TO_TXN_RESPONSE,
     namesPartitions: true,
     writes: true,
+    takesLong: (request, apiVersion) =>
+      apiVersion < BATCH_VERSION && transactions.isWide(request.v3AndBelowTransactionalId),
     handle: (request, context) => {
       if (context.apiVersion >= BATCH_VERSION) {
         if (!context.rights.may('clusterAction', 'cluster')) {

@@ -85,6 +85,8 @@ export function produceHandler(services: BrokerServices): ApiHandler {
     response: PRODUCE_RESPONSE,
     namesPartitions: true,
     keepsNoBytes: true,
+    takesLong: ({ transactionalId: id }, apiVersion) =>
+      apiVersion >= EPOCH_BUMP_VERSION && id !== null && services.transactions.isWide(id),
     handle: (request, context) => {
       const parts = partsOf(request)
       return mapInSlices(

@@ -47,7 +47,7 @@ export interface ApiSpec<Request, Response> {
   /** About the size of the answer, if the request does not show it. Not with {@link listsAll}, which would stop the lane that it moves to. */
   readonly responseBytes?: (request: Request, apiVersion: number) => number
   /** Whether a request may take long, however short it is. Such requests share one lane of their api. */
-  readonly takesLong?: (request: Request) => boolean
+  readonly takesLong?: (request: Request, apiVersion: number) => boolean
   /** Elements that a request stands for, and does not name. */
   readonly impliedElements?: (request: Request) => number
   /** The files from which a response is sent. */
@@ -208,7 +208,7 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     const bytes = mayMove ? (spec.responseBytes?.(body, apiVersion) ?? 0) : 0
     const isShort =
       bytes <= (hasMany ? elements : FEW_ELEMENTS) * ELEMENT_BYTES || bytes <= requestBytes
-    const takesLong = mayMove && spec.takesLong?.(body) === true
+    const takesLong = mayMove && spec.takesLong?.(body, apiVersion) === true
     if (isShort && !takesLong) return inOwnTurn(connection, elements, () => handle(body, context))
     // It looks small and is not, so it waits among those that name all they ask for. One that is counted may stop the lane that it
     // came by, so it waits in one by which none comes.

@@ -51,6 +51,9 @@ const MAX_TRANSACTION_BYTES = 67_108_864
 /** Of one transaction: each of its records lists all, and is written in one step. */
 const MAX_TOPICS = 12_500
 const MAX_PARTITIONS = 100_000
+/** Above these its record takes a good part of a turn. */
+const FEW_TOPICS = 100
+const FEW_PARTITIONS = 1000
 /** The record that ends a transaction is so much longer than the one before at most: the next producer id and the client's version. */
 const PREPARE_BYTES = 32
 /** Ids that are looked at in one step. */
@@ -365,6 +368,13 @@ export class TransactionCoordinator {
     const refusal = yield* this.#table.listRefusal()
     if (refusal !== undefined) return refusal
     return yield* listTransactions(this.#table.loaded(), filter, this.#now, this.#patterns)
+  }
+
+  /** Whether it takes long to add a partition to its transaction. */
+  isWide(transactionalId: string): boolean {
+    const known = this.#table.get(this.partitionFor(transactionalId) ?? -1, transactionalId)
+    if (known === undefined) return false
+    return known.partitions.size > FEW_TOPICS || partitionCount(known.partitions) > FEW_PARTITIONS
   }
 
   /** Resolves when an open transaction can be completed in the step that ends it; undefined if there is nothing to wait for. */

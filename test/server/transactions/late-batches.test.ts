@@ -1,6 +1,7 @@
 import { expect, it, vi } from 'vitest'
 import { ERROR_CODES } from '../../../src/error-codes.ts'
 import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
+import { TURNS } from '../../../src/server/network/turns.ts'
 import { PreparationThread } from '../../../src/storage/index.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { callJson, errorsOf } from '../../support/protocol/json-requests.ts'
@@ -70,4 +71,25 @@ it('so are offsets', async () => {
   const { log } =
     broker.logs.logs.get(`${OFFSETS_TOPIC}-${groups.partitionFor('readers')}`) ?? expect.fail('')
   expect([error, log.lastStableOffset]).toEqual([ERROR_CODES.INVALID_TXN_STATE, log.logEndOffset])
+})
+
+it('a batch of a transaction with many topics waits in a lane of its own', async () => {
+  const { broker, client, producer } = await openTransaction()
+  const enter = vi.spyOn(TURNS.lane('long Produce'), 'enter')
+  atEndOfTest(() => enter.mockRestore())
+  for (const [baseSequence, length] of [1, 101].entries()) {
+    const partitions = new Map(Array.from({ length }, (_, i) => [`t${i}`, new Set([0])]))
+    const added = {
+      ...producer,
+      producerId: BigInt(producer.producerId),
+      partitions,
+      clientVersion: 2,
+    } as const
+    expect(broker.services.transactions.addPartitions(ID, added)).toBe('NONE')
+    const $batch = { ...producer, baseSequence, transactional: true, records: 1 }
+    const topicData = [{ name: 'orders', partitionData: [{ index: 0, records: { $batch } }] }]
+    const request = { transactionalId: ID, acks: -1, timeoutMs: 30_000, topicData }
+    expect(errorsOf(await callJson(client, 'Produce', 12, request)).get('orders-0')).toBe(0)
+    expect(enter).toHaveBeenCalledTimes(baseSequence)
+  }
 })
