@@ -8,6 +8,7 @@ import { ATTACKS_BY_DELETIONS } from './deletions.ts'
 import { ATTACKS_ON_THE_DISK } from './disk.ts'
 import { ATTACKS_ON_ENDINGS } from './endings.ts'
 import { ATTACKS_ON_A_FULL_DISK } from './full-disk.ts'
+import { ATTACKS_BY_PINS } from './further/pins.ts'
 import { ATTACKS_ON_GROUPS } from './groups.ts'
 import { ATTACKS_BY_HOLDING } from './holding.ts'
 import { ATTACKS_AT_LIMITS } from './limits.ts'
@@ -111,4 +112,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_EXTREMES,
   ...ATTACKS_ON_QUEUES,
   ...ATTACKS_BY_MIXTURES,
+  ...ATTACKS_BY_PINS,
 ]
