@@ -1,3 +1,4 @@
+import { int64Key } from '../../bytes/safe-key.ts'
 import { ProducerAppendInfo, type AppendOrigin } from './append-info.ts'
 import type { KnownProducers } from './check.ts'
 import { ProducerStateEntry } from './state-entry.ts'
@@ -6,7 +7,7 @@ import type { Verifications } from './verification.ts'
 /** Producers as they will be once appends that were accepted, but not written yet, are in the log. */
 export class PendingProducers implements KnownProducers {
   readonly #known: KnownProducers
-  readonly #changed = new Map<bigint, ProducerStateEntry>()
+  readonly #changed = new Map<string, ProducerStateEntry>()
 
   /** @param known without what is pending; it is not changed */
   constructor(known: KnownProducers) {
@@ -14,7 +15,7 @@ export class PendingProducers implements KnownProducers {
   }
 
   producer(producerId: bigint): ProducerStateEntry | undefined {
-    return this.#changed.get(producerId) ?? this.#known.producer(producerId)
+    return this.#changed.get(int64Key(producerId)) ?? this.#known.producer(producerId)
   }
 
   prepareUpdate(producerId: bigint, origin: AppendOrigin): ProducerAppendInfo {
@@ -31,7 +32,7 @@ export class PendingProducers implements KnownProducers {
     for (const { producerId, entry } of producers) {
       const next = (this.producer(producerId) ?? new ProducerStateEntry(producerId)).copy()
       next.update(entry)
-      this.#changed.set(producerId, next)
+      this.#changed.set(int64Key(producerId), next)
     }
   }
 }

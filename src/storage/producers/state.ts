@@ -1,3 +1,4 @@
+import { int64Key } from '../../bytes/safe-key.ts'
 import {
   CorruptSnapshotError,
   ProducerFencedError,
@@ -52,7 +53,7 @@ export class ProducerState {
   readonly #options: ProducerStateOptions
   #producers = new JavaLongHashMap<ProducerStateEntry>()
   /** By first offset; see {@link #oldestFirst}. */
-  #ongoing = new Map<bigint, Txn>()
+  #ongoing = new Map<string, Txn>()
   #shedAt = MANY_PRODUCERS
   #isSorted = true
   /** No open transaction begins above it. */
@@ -112,7 +113,8 @@ export class ProducerState {
 
   /** First offset of the oldest transaction that is open, or ended above the high watermark. */
   get firstUnstableOffset(): bigint | undefined {
-    const [open] = this.#oldestFirst().keys()
+    const [oldest] = this.#oldestFirst().values()
+    const open = oldest?.firstOffset
     const ended = this.#unreplicated.firstOffset
     return ended === undefined || (open !== undefined && open < ended) ? open : ended
   }
@@ -195,19 +197,19 @@ export class ProducerState {
   }
 
   #begin(txn: Txn): void {
-    this.#ongoing.set(txn.firstOffset, txn)
+    this.#ongoing.set(int64Key(txn.firstOffset), txn)
     if (txn.firstOffset < this.#newestStart) this.#isSorted = false
     else this.#newestStart = txn.firstOffset
   }
 
   /** Sorted only now: a replay begins all transactions of a segment, producer by producer, before it ends any. */
-  #oldestFirst(): ReadonlyMap<bigint, Txn> {
+  #oldestFirst(): ReadonlyMap<string, Txn> {
     if (this.#isSorted) return this.#ongoing
     const sorted = [...this.#ongoing.values()].sort((a, b) =>
       a.firstOffset < b.firstOffset ? -1 : 1,
     )
     this.#ongoing.clear()
-    for (const txn of sorted) this.#ongoing.set(txn.firstOffset, txn)
+    for (const txn of sorted) this.#ongoing.set(int64Key(txn.firstOffset), txn)
     this.#newestStart = sorted.at(-1)?.firstOffset ?? -1n
     this.#isSorted = true
     return this.#ongoing
@@ -223,7 +225,7 @@ export class ProducerState {
 
   /** @param highWatermark a transaction that has ended below it is not kept */
   completeTxn(completed: CompletedTxn, highWatermark = -1n): void {
-    if (!this.#ongoing.delete(completed.firstOffset)) return
+    if (!this.#ongoing.delete(int64Key(completed.firstOffset))) return
     if (completed.lastOffset >= highWatermark) this.#unreplicated.add(completed)
   }
 
@@ -473,7 +475,7 @@ export class ProducerState {
           this.#producers.put(entry.producerId, entry)
           const firstOffset = entry.currentTxnFirstOffset
           if (firstOffset !== undefined) {
-            this.#ongoing.set(firstOffset, { producerId: entry.producerId, firstOffset })
+            this.#ongoing.set(int64Key(firstOffset), { producerId: entry.producerId, firstOffset })
           }
         }
         this.#isSorted = false
