@@ -223,8 +223,9 @@ export abstract class IndexFile {
     const start = around.first * this.#entryBytes
     // What is not written yet is in the tail, so a window ends where the file's entries end.
     const length = Math.min(WINDOW_BYTES, this.#writtenBytes - start)
+    // It stays, so it must not be a part of the shared pool.
     const old = this.#window?.bytes
-    const bytes = old !== undefined && old.length >= length ? old : Buffer.allocUnsafe(length)
+    const bytes = old !== undefined && old.length >= length ? old : Buffer.allocUnsafeSlow(length)
     this.#window = undefined // it holds nothing should reading fail half-way
     this.#read(bytes, start, length)
     this.#window = { bytes, start, length }
