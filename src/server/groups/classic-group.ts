@@ -407,7 +407,8 @@ export class ClassicGroup {
     },
   ): void {
     this.#count(member, -1)
-    member.protocols = says.protocols
+    // The generation's subscriptions keep the old ones anyway.
+    if (!member.matches(says.protocols)) member.protocols = says.protocols
     this.#count(member, 1)
     member.rebalanceTimeoutMs = says.rebalanceTimeoutMs
     member.sessionTimeoutMs = says.sessionTimeoutMs

@@ -12,6 +12,7 @@ import { GroupRefusal } from '../groups/consumer/refusal.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { inSlices } from '../network/slices.ts'
 import type { Steps } from '../../storage/index.ts'
+import type { Rights } from '../security/authorizer.ts'
 import { eachInSteps } from '../steps.ts'
 import type { BrokerServices } from './broker-services.ts'
 
@@ -23,7 +24,7 @@ export function consumerGroupHeartbeatHandler({ groups }: BrokerServices): ApiHa
     response: CONSUMER_GROUP_HEARTBEAT_RESPONSE,
     namesPartitions: true,
     handle: (request, { apiVersion, clientId, connection, rights }) => {
-      const maySee = (topic: string): boolean => rights.may('describe', 'topic', topic)
+      const maySee = visibilityFor(rights)
       if (!rights.may('read', 'group', request.groupId)) {
         return refusalOf(new GroupRefusal('GROUP_AUTHORIZATION_FAILED', ''))
       }
@@ -48,6 +49,11 @@ export function consumerGroupHeartbeatHandler({ groups }: BrokerServices): ApiHa
       }
     },
   })
+}
+
+/** Made apart from the request, which a search for a pattern would keep with it. */
+function visibilityFor(rights: Rights): (topic: string) => boolean {
+  return (topic) => rights.may('describe', 'topic', topic)
 }
 
 function responseOf({ assignment, ...answer }: HeartbeatAnswer): ConsumerGroupHeartbeatResponse {

@@ -436,12 +436,17 @@ export class ConsumerMembership {
     group: ConsumerGroup,
     { memberId, classic }: Pick<ConsumerMember, 'memberId' | 'classic'>,
   ): void {
+    this.#startSession(group, memberId, classic?.sessionTimeoutMs)
+  }
+
+  /** Its timer must not keep the metadata of a classic member. */
+  #startSession(group: ConsumerGroup, memberId: string, classicMs: number | undefined): void {
     const { groupId } = group
-    const timeoutMs = classic?.sessionTimeoutMs ?? this.options.settings.sessionTimeoutMs(groupId)
+    const timeoutMs = classicMs ?? this.options.settings.sessionTimeoutMs(groupId)
     const { session } = this.timersOf(group, memberId)
     session.start(timeoutMs, () => {
       // Who waits for the heartbeats of others is not silent.
-      if (this.#queue.has(groupId, memberId)) this.restartSession(group, { memberId, classic })
+      if (this.#queue.has(groupId, memberId)) this.#startSession(group, memberId, classicMs)
       else this.expire(groupId, memberId)
     })
   }
