@@ -9,6 +9,14 @@ export function isLongName(name: string | null): boolean {
   return name !== null && name.length > MAX_NAME_LENGTH
 }
 
+/** Of the topics of one member together, which are hashed in one step. It is three times what a coordinator's batch holds by default. */
+export const MAX_SUBSCRIPTION_LENGTH = 3 * 1024 * 1024
+
+/** Whether a consumer group refuses them. */
+export function isLongSubscription(topics: readonly string[]): boolean {
+  return topics.reduce((sum, { length }) => sum + length, 0) > MAX_SUBSCRIPTION_LENGTH
+}
+
 /** What a request keeps of a name while it waits. A long one stays long, and so differs from all that the broker knows. */
 export function keptName(name: string): string {
   // A slice would keep the whole.

@@ -1,5 +1,5 @@
 import { RECORD_BYTES } from '../replicas/coordinator-append.ts'
-import { patternOf } from './consumer/member.ts'
+import { patternOf, sizeOfNames } from './consumer/member.ts'
 import type { GroupLog } from './log.ts'
 import type { Group } from './table.ts'
 
@@ -7,6 +7,8 @@ import type { Group } from './table.ts'
 const MEMBERS_AT_ONCE = 1000
 /** Fewer are if they name so many topics or protocols together: each name is counted down. */
 const NAMES_AT_ONCE = 10_000
+/** A longer name counts as several. */
+const BYTES_A_NAME = 256
 /** Or if their tombstones would not fit a batch, whose refusal would leave them all in the group; so many bytes at most. */
 const BYTES_AT_ONCE = 1_000_000
 /** Of a member of a consumer group. */
@@ -36,7 +38,8 @@ export function leavingAtOnce(group: Group, leaving: readonly Leaving[], log: Gr
 function namesOf(group: Group, { memberId, groupInstanceId }: Leaving): number {
   if (group.type === 'consumer') {
     const member = group.members.get(memberId) ?? group.staticMember(groupInstanceId)
-    return member?.topicNames.length ?? 0
+    const names = member?.topicNames ?? []
+    return Math.max(names.length, sizeOfNames(names) / BYTES_A_NAME)
   }
   const id = memberId === '' ? group.staticMember(groupInstanceId ?? '') : memberId
   return group.members.get(id ?? '')?.protocols.length ?? 0

@@ -142,6 +142,17 @@ it.each([
   )
 })
 
+it('a member of a consumer group whose topics are too long together is refused', () => {
+  const subscribedTopicNames = Array<string>(3073).fill('x'.repeat(1024))
+  const groups = harness()
+  expect(() => groups.heartbeat('g', 'm', 0, { ...JOINING, subscribedTopicNames })).toThrow(
+    'The subscribed topics have more than 3145728 characters.',
+  )
+  groups.heartbeat('g', 'm', 0, { ...JOINING, subscribedTopicNames: subscribedTopicNames.slice(1) })
+  const protocols = [{ name: 'range', metadata: subscription(subscribedTopicNames) }]
+  expect(joinError(groups, { groupInstanceId: 'i', protocols })).toBe('UNKNOWN_SERVER_ERROR')
+})
+
 it('a classic member brings no long name into a consumer group', () => {
   const groups = harness()
   groups.heartbeat('g', 'm', 0, JOINING)

@@ -8,7 +8,12 @@ import {
 import { ProtocolReader } from '../../../protocol/reader.ts'
 import { ProtocolWriter } from '../../../protocol/writer.ts'
 import type { MetadataImage } from '../../../cluster/metadata/image.ts'
-import { isLongName, MAX_NAME_LENGTH } from '../../long-names.ts'
+import {
+  isLongName,
+  isLongSubscription,
+  MAX_NAME_LENGTH,
+  MAX_SUBSCRIPTION_LENGTH,
+} from '../../long-names.ts'
 import { MAX_TOPICS, topicCountOf } from '../subscribed-topics.ts'
 import { assignmentIn } from './records.ts'
 
@@ -36,6 +41,9 @@ export function readSubscription(metadata: Buffer): ConsumerProtocolSubscription
   const subscription = CONSUMER_PROTOCOL_SUBSCRIPTION.read(reader, Math.min(reader.int16(), NEWEST))
   if (isLongName(subscription.rackId) || subscription.topics.some(isLongName)) {
     throw reader.error(`a name has more than ${MAX_NAME_LENGTH} characters`)
+  }
+  if (isLongSubscription(subscription.topics)) {
+    throw reader.error(`the topics have more than ${MAX_SUBSCRIPTION_LENGTH} characters`)
   }
   return subscription
 }

@@ -1,6 +1,11 @@
 import { lookupIn, type Assignment } from '../../../assignors/assignment.ts'
 import type { ConsumerGroupHeartbeatRequest } from '../../../protocol/messages/consumer-group-heartbeat-request.ts'
-import { isLongName, MAX_NAME_LENGTH } from '../../long-names.ts'
+import {
+  isLongName,
+  isLongSubscription,
+  MAX_NAME_LENGTH,
+  MAX_SUBSCRIPTION_LENGTH,
+} from '../../long-names.ts'
 import { JOINING, LEAVING, LEAVING_STATIC, type ConsumerMember } from './member.ts'
 import type { Goal } from './reconciliation.ts'
 import { GroupRefusal } from './refusal.ts'
@@ -31,6 +36,9 @@ export function checkHeartbeat(
   const { clientId, instanceId, rackId, subscribedTopicNames: topics } = request
   if ([newId, clientId, instanceId, rackId].some(isLongName) || topics?.some(isLongName) === true) {
     throw invalid(`An id or a name has more than ${MAX_NAME_LENGTH} characters.`)
+  }
+  if (isLongSubscription(topics ?? [])) {
+    throw invalid(`The subscribed topics have more than ${MAX_SUBSCRIPTION_LENGTH} characters.`)
   }
   if (memberEpoch === JOINING) {
     if (request.rebalanceTimeoutMs === -1) {

@@ -169,15 +169,15 @@ export const ATTACKS_BY_PINS: readonly Attack[] = [
   windows(3900),
   windows(10),
   leaving(100, 990),
-  ...[false, true].map((fits): Attack => ({
-    name: `pins: a member that changes 8000 topics of 1 KB, which ${fits ? 'fit' : 'do not fit'} a batch`,
+  ...[3000, 8000].map((count): Attack => ({
+    name: `pins: a member that changes ${count} topics of 1 KB`,
     run: async (port) => {
       const client = await connectToCoordinators(port)
-      if (fits) await alterOffsetsTopic(client, { 'max.message.bytes': '20000000' })
+      await alterOffsetsTopic(client, { 'max.message.bytes': '20000000' })
       const codes = new Set<number | undefined>()
       for (const i of range(5))
         codes.add(
-          (await heartbeat(client, { subscribedTopicNames: namesOf(8000, `€${i}-`) }))?.errorCode,
+          (await heartbeat(client, { subscribedTopicNames: namesOf(count, `€${i}-`) }))?.errorCode,
         )
       return `error codes ${[...codes].join(', ')}`
     },
@@ -223,7 +223,7 @@ export const ATTACKS_BY_PINS: readonly Attack[] = [
     },
   },
   ...[false, true].map((isSlow): Attack => ({
-    name: `pins: answered heartbeats of 8 MB whose expressions are ${isSlow ? 'slow' : 'quick'} to match`,
+    name: `pins: answered heartbeats of 3 MB whose expressions are ${isSlow ? 'slow' : 'quick'} to match`,
     run: async (port) => {
       await createTopics(
         port,
@@ -231,7 +231,7 @@ export const ATTACKS_BY_PINS: readonly Attack[] = [
       )
       await connectToCoordinators(port)
       const pattern = isSlow ? `.*[0-7]${'.'.repeat(40)}${'.?'.repeat(100)}\\W` : 'z'
-      const subscribedTopicNames = new Array<string>(8000).fill('€'.padEnd(1020, 'x'))
+      const subscribedTopicNames = new Array<string>(3000).fill('€'.padEnd(1020, 'x'))
       const groups = range(60).map((i) => ({
         groupId: `${i}`,
         subscribedTopicRegex: pattern + (i % 2 ? 'z{1}' : ''),
