@@ -18,8 +18,6 @@ const QUICK_COPIED_BYTES = 4 * 1024 * 1024
 const QUICK_DECOMPRESSED_BYTES = 1024 * 1024
 /** Times its size, which has chosen its lane. */
 const QUICK_RATIO = 256
-/** The same for what has to be compressed. */
-const QUICK_COMPRESSED_RATIO = 8
 /** A batch of more records, too: to check one takes up to 0.7 µs, and to write it anew 2 µs. */
 const QUICK_RECORDS = 4000
 /** And one of more headers: each takes 30 ns, and a batch that is refused is walked three times. */
@@ -42,7 +40,7 @@ export function quickLimits(records: Buffer, batchBytes: number): BatchLimits {
       batchBytes,
       batchHeaders: QUICK_HEADERS,
       rebuiltItems: 2 * QUICK_RECORDS,
-      compressedBytes: Math.min(COMPRESSED_A_STEP, QUICK_COMPRESSED_RATIO * records.length),
+      compressedBytes: COMPRESSED_A_STEP,
     },
     maxDecompressedBytes: isCompressed(records)
       ? Math.min(QUICK_DECOMPRESSED_BYTES, QUICK_RATIO * records.length)

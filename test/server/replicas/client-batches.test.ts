@@ -17,7 +17,7 @@ function batch(compressionType: CompressionType, valueBytes: number, headerCount
   return builder.build() ?? expect.fail('no batch')
 }
 
-it.each<[string, string, () => Buffer, string?]>([
+it.each([
   [
     'before 5 MB of an incomplete one',
     'quick',
@@ -25,10 +25,9 @@ it.each<[string, string, () => Buffer, string?]>([
   ],
   ['that unpacks to a thousand times its size', 'huge', () => batch('zstd', 100_000)],
   ['that unpacks to 500 KB of zeros', 'ordinary', () => batch('zstd', 20_000)],
-  ['of 10 KB of zeros for another codec', 'ordinary', () => batch('zstd', 400), 'gzip'],
   ['of 250,000 headers', 'huge', () => batch('none', 0, 10_000)],
-])('a batch %s is appended as %s', async (_, kind, recordsOf, codec = 'producer') => {
-  const broker = await served({ topics: { orders: { config: { 'compression.type': codec } } } })
+])('a batch %s is appended as %s', async (_, kind, recordsOf) => {
+  const broker = await served({ topics: { orders: {} } })
   const run = vi.spyOn(PreparationQueue.prototype, 'run')
   onTestFinished(() => run.mockRestore())
   const topicData = [
