@@ -42,6 +42,8 @@ const API_RESERVES = 8
 const API_RESERVE_PART = 1 / 128
 /** A connection's first frame of an api counts as one of three more: Produce, Fetch, or any other. So newcomers never have all reserves. */
 const FIRST_KEYS = 0x10000
+/** And so do the frames of all slow connections. */
+const SLOW_KEY = FIRST_KEYS + 3
 
 /**
  * How many bytes of requests the broker holds at once, over all connections. A frame that does not arrive in one piece is
@@ -104,7 +106,7 @@ export class RequestBudget {
    * Admits a frame before it has arrived.
    * @param onAdmitted called if it has to wait first, when it is admitted
    * @param ownKey of its api
-   * @param standing a slow connection does not get the reserve of its api
+   * @param standing only known connections share the reserve of their api
    */
   admit(
     bytes: number,
@@ -112,9 +114,11 @@ export class RequestBudget {
     ownKey = 0,
     standing: Standing = 'known',
   ): Admission {
-    const apiKey = standing === 'new' ? FIRST_KEYS + Math.min(ownKey, 2) : ownKey
+    const apiKey = { known: ownKey, new: FIRST_KEYS + Math.min(ownKey, 2), slow: SLOW_KEY }[
+      standing
+    ]
     const frame = new Frame(bytes, this.#release, onAdmitted)
-    if (bytes <= this.#apiReserveBytes && standing !== 'slow') frame.apiKey = apiKey
+    if (bytes <= this.#apiReserveBytes) frame.apiKey = apiKey
     if (this.#take(frame) || this.#takeApiReserve(frame)) return frame
     if (this.#waiting.size < this.#maxWaiting) {
       frame.state = 'waiting'

@@ -241,7 +241,9 @@ it.each([
 
 it('a client that was quiet for over a second is decrypted apart from those at work', async () => {
   const { client, accepted } = await pair()
-  let ms = 0
+  // The clock must not jump within the step of a lane.
+  await nextTurn()
+  let ms = Math.ceil(performance.now())
   const now = vi.spyOn(performance, 'now').mockImplementation(() => ms)
   const waking = vi.spyOn(TURNS.lane('waking decryptions'), 'mayGoOn')
   onTestFinished(() => {
@@ -252,6 +254,7 @@ it('a client that was quiet for over a second is decrypted apart from those at w
     ms += quietMs
     client.socket.write(client.data(Buffer.alloc(50)))
     await once(accepted, 'data')
+    await nextTurn()
     counts.push(waking.mock.calls.length)
   }
   expect(counts).toEqual([1, 1, 2])

@@ -203,7 +203,7 @@ export class EncryptedStream extends Duplex {
 
   #laneOf({ bytes, records, hasControl }: Piece): Lane {
     if (records > FEW_RECORDS) return DENSE
-    if (this.#reader !== undefined) return hasControl ? CLOSING : this.#lane
+    if (this.#reader !== undefined) return hasControl ? DENSE : this.#lane
     return records === 0 && bytes < LEAST_COUNTED_BYTES ? HELLOS : HANDSHAKES
   }
 
