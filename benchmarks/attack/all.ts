@@ -8,6 +8,7 @@ import { ATTACKS_BY_DELETIONS } from './deletions.ts'
 import { ATTACKS_ON_THE_DISK } from './disk.ts'
 import { ATTACKS_ON_ENDINGS } from './endings.ts'
 import { ATTACKS_ON_A_FULL_DISK } from './full-disk.ts'
+import { ATTACKS_AT_EDGES } from './memory/edges.ts'
 import { ATTACKS_BY_PINS } from './memory/pins.ts'
 import { ATTACKS_ON_GROUPS } from './groups.ts'
 import { ATTACKS_BY_HOLDING } from './holding.ts'
@@ -113,4 +114,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_ON_QUEUES,
   ...ATTACKS_BY_MIXTURES,
   ...ATTACKS_BY_PINS,
+  ...ATTACKS_AT_EDGES,
 ]
