@@ -1,12 +1,12 @@
 // What waits or stays just outside of what is counted.
 import assert from 'node:assert/strict'
 import { randomInt } from 'node:crypto'
-import type { JoinGroupRequest } from '../../../src/protocol/messages/join-group-request.ts'
 import { type Attack, createTopics, fill, range } from '../attacks.ts'
 import { AttackClient } from '../client.ts'
 import { connectToCoordinators } from '../coordinators.ts'
-import { INCREMENTAL_ALTER_CONFIGS, JOIN_GROUP, SYNC_GROUP } from '../exchanges.ts'
-import { heartbeat, staticJoin, subscribedTo } from '../groups.ts'
+import { INCREMENTAL_ALTER_CONFIGS, JOIN_GROUP } from '../exchanges.ts'
+import { heartbeat } from '../groups.ts'
+import { largeJoin, sync } from './pins.ts'
 
 function shuffled(names: readonly string[]): string[] {
   const rest = [...names]
@@ -36,14 +36,6 @@ const REORDERING: Attack = {
   },
 }
 
-function joinOf(groupId: string, byte: number): JoinGroupRequest {
-  const protocols = subscribedTo([]).map(({ name, metadata }) => ({
-    name,
-    metadata: Buffer.concat([metadata, Buffer.alloc(1e6, byte)]),
-  }))
-  return { ...staticJoin(0), groupId, protocols }
-}
-
 export const ATTACKS_AT_EDGES: readonly Attack[] = [
   REORDERING,
   ...['x', '€'].map((letter): Attack => ({
@@ -65,12 +57,9 @@ export const ATTACKS_AT_EDGES: readonly Attack[] = [
     run: async (port) => {
       const client = await connectToCoordinators(port)
       for (const groupId of range(260).map(String)) {
-        const join = joinOf(groupId, 1)
-        const { memberId, generationId = 0 } =
-          (await client.call(JOIN_GROUP, 9, join)) ?? assert.fail()
-        const sync = { ...join, memberId, generationId, protocolName: 'range', assignments: [] }
-        await client.call(SYNC_GROUP, 5, sync)
-        assert.equal((await client.call(JOIN_GROUP, 9, joinOf(groupId, byte)))?.errorCode, 0)
+        const join = largeJoin(groupId, 1)
+        await sync(client, join, (await client.call(JOIN_GROUP, 9, join)) ?? assert.fail())
+        assert.equal((await client.call(JOIN_GROUP, 9, largeJoin(groupId, byte)))?.errorCode, 0)
       }
       return 'all have returned'
     },

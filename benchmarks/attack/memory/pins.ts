@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { readFileSync, renameSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { JoinGroupRequest } from '../../../src/protocol/messages/join-group-request.ts'
+import type { JoinGroupResponse } from '../../../src/protocol/messages/join-group-response.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { MAX_TIMESTAMP_POSITION } from '../../../src/records/layout.ts'
 import { memoryOf } from '../../serve/brokers.ts'
@@ -22,12 +23,21 @@ import { alter } from '../settings.ts'
 const namesOf = (count: number, prefix = ''): string[] =>
   range(count).map((i) => `${prefix}${i}`.padEnd(1020, 'x'))
 
-function largeJoin(groupId: string): JoinGroupRequest {
+export function largeJoin(groupId: string, byte = 1): JoinGroupRequest {
   const protocols = subscribedTo([]).map(({ name, metadata }) => ({
     name,
-    metadata: Buffer.concat([metadata, Buffer.alloc(1e6, 1)]),
+    metadata: Buffer.concat([metadata, Buffer.alloc(1e6, byte)]),
   }))
   return { ...staticJoin(0), groupId, protocols }
+}
+
+export async function sync(
+  client: AttackClient,
+  join: JoinGroupRequest,
+  { memberId, generationId = 0 }: JoinGroupResponse,
+): Promise<void> {
+  const request = { ...join, memberId, generationId, protocolName: 'range', assignments: [] }
+  await client.call(SYNC_GROUP, 5, request)
 }
 
 function leaving(members: number, names: number): Attack {
@@ -191,14 +201,7 @@ export const ATTACKS_BY_PINS: readonly Attack[] = [
         const join = largeJoin(groupId)
         const joined = await client.call(JOIN_GROUP, 9, join)
         assert.equal(joined?.errorCode, 0)
-        if (syncs)
-          await client.call(SYNC_GROUP, 5, {
-            ...join,
-            memberId: joined.memberId,
-            generationId: joined.generationId ?? 0,
-            protocolName: 'range',
-            assignments: [],
-          })
+        if (syncs) await sync(client, join, joined)
       }
       return 'all have joined'
     },
@@ -210,13 +213,7 @@ export const ATTACKS_BY_PINS: readonly Attack[] = [
       for (const groupId of range(260).map(String)) {
         const join = largeJoin(groupId)
         const joined = (await client.call(JOIN_GROUP, 9, join)) ?? assert.fail()
-        await client.call(SYNC_GROUP, 5, {
-          ...join,
-          memberId: joined.memberId,
-          generationId: joined.generationId ?? 0,
-          protocolName: 'range',
-          assignments: [],
-        })
+        await sync(client, join, joined)
         assert.equal((await client.call(JOIN_GROUP, 9, join))?.errorCode, 0)
       }
       return 'all have returned'
