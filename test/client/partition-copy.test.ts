@@ -58,11 +58,14 @@ it('refuses a marker that unpacks to far more than a marker', () => {
     producerId: 1n,
     producerEpoch: 0,
     baseSequence: 0,
+    partitionLeaderEpoch: 0,
   })
   builder.append(0n, { key: Buffer.of(0, 0, 0, 1), value: Buffer.alloc(100_000) })
   const marker = builder.build() ?? expect.fail('no batch')
   marker.writeInt16BE(0x31, ATTRIBUTES_POSITION) // control, transactional, gzip
   marker.writeUInt32BE(crc32c(marker.subarray(ATTRIBUTES_POSITION)), CRC_POSITION)
   expect(() => log.appendAsFollower(marker, { leaderEpoch: 0 })).toThrow(DecompressedTooLargeError)
+  // Kafka has begun the epoch by the time it reads a marker.
+  expect(log.leaderEpochs.latestEpoch).toBe(0)
   expect(log.logEndOffset).toBe(0n)
 })

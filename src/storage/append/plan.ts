@@ -116,9 +116,6 @@ function compressionLevel(config: LogConfig, type: CompressionType): number | un
   }
 }
 
-/** Its record has 17 bytes. */
-const MAX_MARKER_BYTES = 1024
-
 /** Checks what a leader sends to its follower; undefined if there is no complete batch. */
 export function planFollowerAppend(
   bytes: Buffer,
@@ -133,11 +130,6 @@ export function planFollowerAppend(
   })
   const { validBytes, firstOffset, lastOffset } = analyzed
   if (validBytes === 0) return undefined
-  for (const batch of analyzed.batches) {
-    // No Kafka compresses a marker. It is unpacked with the append, and with each replay of the producers.
-    if (batch.isControl && batch.producerId >= 0n && batch.compressionType !== 'none')
-      Array.from(batch.records({ maxDecompressedBytes: MAX_MARKER_BYTES }))
-  }
   if (lastOffset >= MAX_INT64) {
     throw new UnexpectedAppendOffsetError(
       `a batch ends at offset ${lastOffset}, which leaves none for the log end`,

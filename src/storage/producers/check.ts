@@ -32,6 +32,9 @@ export interface ProducerCheckOptions {
 
 const NOTHING: ProducerCheck = { producers: [], completed: [] }
 
+/** Its record has 17 bytes. */
+const MAX_MARKER_BYTES = 1024
+
 /**
  * Checks an append against the producers known without changing them.
  *
@@ -54,6 +57,9 @@ export function checkProducers(
       if (duplicate !== undefined) return { duplicate }
     }
     if (requireVerified !== false) checkVerified(known, batch, requireVerified)
+    // No Kafka compresses a marker. It is unpacked with the append, and with each replay of the producers.
+    if (origin === 'replication' && batch.isControl && batch.compressionType !== 'none')
+      Array.from(batch.records({ maxDecompressedBytes: MAX_MARKER_BYTES }))
     let info = producers?.get(producerId)
     if (info === undefined) {
       info = known.prepareUpdate(producerId, origin)
