@@ -8,6 +8,8 @@ import { INCREMENTAL_ALTER_CONFIGS, JOIN_GROUP } from '../exchanges.ts'
 import { heartbeat } from '../groups.ts'
 import { largeJoin, sync } from './pins.ts'
 
+const GROUP_MAX_SIZE_REACHED = 81
+
 function shuffled(names: readonly string[]): string[] {
   const rest = [...names]
   return names.flatMap(() => rest.splice(randomInt(rest.length), 1))
@@ -56,12 +58,18 @@ export const ATTACKS_AT_EDGES: readonly Attack[] = [
     name: `edges: twice, 260 static members that return with ${byte === 1 ? 'the same' : 'another'} 1 MB`,
     run: async (port) => {
       const client = await connectToCoordinators(port)
+      let returned = 0
       for (const groupId of range(260).map(String)) {
         const join = largeJoin(groupId, 1)
-        await sync(client, join, (await client.call(JOIN_GROUP, 9, join)) ?? assert.fail())
-        assert.equal((await client.call(JOIN_GROUP, 9, largeJoin(groupId, byte)))?.errorCode, 0)
+        const first = (await client.call(JOIN_GROUP, 9, join)) ?? assert.fail()
+        if (first.errorCode === GROUP_MAX_SIZE_REACHED) continue
+        await sync(client, join, first)
+        const again = await client.call(JOIN_GROUP, 9, largeJoin(groupId, byte))
+        if (again?.errorCode === 0) returned++
       }
-      return 'all have returned'
+      // With other bytes each takes twice the room.
+      assert(returned >= (byte === 1 ? 260 : 130), `only ${returned} have returned`)
+      return `${returned} have returned`
     },
   })),
   ...[0, 1].map((dropped): Attack => ({

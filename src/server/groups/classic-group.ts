@@ -63,6 +63,9 @@ class Roster {
 }
 
 const NO_MEMBERS: ReadonlyMap<string, GroupMember> = new Map()
+const NO_SUBSCRIPTIONS: ReadonlySet<Buffer> = new Set()
+/** Up to this, old metadata does not count beside the new: an ordinary member can change its own at the limit. */
+const SMALL_SUBSCRIPTION_BYTES = 4096
 
 /**
  * A group of the classic protocol: members, generation and state. It holds the state; `groups/membership.ts`
@@ -94,12 +97,14 @@ export class ClassicGroup {
   protocolName: string | null = null
   leader: string | null = null
   /** The members' metadata when the generation began; undefined if it shows no topics. */
-  #subscriptions: Buffer[] | undefined
+  #subscriptions: ReadonlySet<Buffer> | undefined
   /** Read from those. Not held: short names take 17 times the bytes that are counted. */
   #topics: WeakRef<ReadonlySet<string>> | undefined
   #protocolBytes = 0
   #nameChars = 0
   #subscriptionBytes = 0
+  /** Of the large ones among those subscriptions that their members have no more. */
+  #outdatedBytes = 0
   #recordedBytes = 0
   #recordedMemberCount = 0
   /** A member joined during the initial delay, which is therefore extended. */
@@ -192,7 +197,7 @@ export class ClassicGroup {
   /** What its members say of their protocols, and their assignments. */
   get protocolBytes(): number {
     // The generation's subscriptions are kept although members say less by now.
-    return Math.max(this.#protocolBytes, this.#subscriptionBytes)
+    return Math.max(this.#protocolBytes + this.#outdatedBytes, this.#subscriptionBytes)
   }
 
   /** The ids of its members, their instances and their clients together. */
@@ -207,7 +212,20 @@ export class ClassicGroup {
 
   /** What its members can add before they have more than its last record. */
   get spareBytes(): number {
-    return Math.max(0, this.#recordedBytes - this.#protocolBytes)
+    return Math.max(0, this.#recordedBytes - this.#protocolBytes - this.#outdatedBytes)
+  }
+
+  /** What the group no longer keeps when a member joins again with these protocols. */
+  freedBytes(member: GroupMember, protocols: readonly GroupProtocol[]): number {
+    const kept = member.matches(protocols) ? 0 : this.#keptBytesOf(member)
+    return sizeOfProtocols(member.protocols) - kept
+  }
+
+  /** Of the member's metadata, if it is large and among the generation's subscriptions. */
+  #keptBytesOf({ protocols }: GroupMember): number {
+    const metadata = protocols.find(({ name }) => name === this.protocolName)?.metadata
+    if (metadata === undefined || metadata.length <= SMALL_SUBSCRIPTION_BYTES) return 0
+    return this.#subscriptions?.has(metadata) === true ? metadata.length : 0
   }
 
   /** The members in its last record. */
@@ -341,6 +359,7 @@ export class ClassicGroup {
     if (member !== undefined) {
       this.#own.members.delete(memberId)
       this.#count(member, -1)
+      this.#outdatedBytes += this.#keptBytesOf(member)
       member.session.stop()
       if (member.awaitingJoin !== undefined) this.#awaitingJoinCount--
       if (member.groupInstanceId !== null) this.#own.staticMembers.delete(member.groupInstanceId)
@@ -408,7 +427,10 @@ export class ClassicGroup {
   ): void {
     this.#count(member, -1)
     // The generation's subscriptions keep the old ones anyway.
-    if (!member.matches(says.protocols)) member.protocols = says.protocols
+    if (!member.matches(says.protocols)) {
+      this.#outdatedBytes += this.#keptBytesOf(member)
+      member.protocols = says.protocols
+    }
     this.#count(member, 1)
     member.rebalanceTimeoutMs = says.rebalanceTimeoutMs
     member.sessionTimeoutMs = says.sessionTimeoutMs
@@ -487,7 +509,9 @@ export class ClassicGroup {
       this.usesConsumerProtocol && (this.members.size === 0 || this.protocolName !== null)
     const members = isKnown ? this.members.values() : []
     const subscriptions = Array.from(members, (member) => member.metadata(this.protocolName))
-    this.#subscriptions = isKnown ? subscriptions : undefined
+    const kept = subscriptions.length === 0 ? NO_SUBSCRIPTIONS : new Set(subscriptions)
+    this.#subscriptions = isKnown ? kept : undefined
+    this.#outdatedBytes = 0
     this.#topics = undefined
     this.#subscriptionBytes = subscriptions.reduce((sum, { length }) => sum + length, 0)
   }

@@ -245,8 +245,9 @@ export class GroupCoordinator {
     if (known === undefined && memberId !== '') return refuse('UNKNOWN_MEMBER_ID')
     const bytes = sizeOfProtocols(request.protocols)
     if (bytes > MAX_METADATA_BYTES || hasLongName(request)) return refuse('UNKNOWN_SERVER_ERROR')
-    const before = known?.type === 'classic' ? known.findJoining(request) : undefined
-    const addedBytes = bytes - sizeOfProtocols(before?.protocols ?? [])
+    const classic = known?.type === 'classic' ? known : undefined
+    const before = classic?.findJoining(request)
+    const addedBytes = bytes - ((before && classic?.freedBytes(before, request.protocols)) ?? 0)
     if (!this.#hasRoomFor(known, addedBytes)) return refuse('GROUP_MAX_SIZE_REACHED')
     if (memberId === '' && before === undefined && !this.#table.makeRoomForMember(groupId))
       return refuse('GROUP_MAX_SIZE_REACHED')

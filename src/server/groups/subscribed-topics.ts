@@ -19,7 +19,7 @@ export function topicCountOf(subscription: Buffer): number {
  * Of subscriptions in the consumer protocol, whose version 0 is a prefix of all versions.
  * @returns undefined if one is malformed, or they say too much; those that equal the one before do not count
  */
-export function topicsIn(subscriptions: readonly Buffer[]): ReadonlySet<string> | undefined {
+export function topicsIn(subscriptions: Iterable<Buffer>): ReadonlySet<string> | undefined {
   const topics = new Set<string>()
   /** The topics of the one before: members mostly say the same. */
   let known: Buffer | undefined

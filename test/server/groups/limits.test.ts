@@ -548,3 +548,18 @@ it('no targets are computed for more than ten million subscriptions that are not
   const options = { updated, replaced: undefined, epoch: 1, image, fallbackAssignor: 'uniform' }
   expect(() => inOneGo(computeTargets(group, membership, options))).toThrow('not all to the same')
 })
+
+it('a large subscription counts beside the one that replaces it, until its generation ends', () => {
+  const groups = harness({ maxProtocolBytes: 35_000 })
+  const saying = (byte: number) => ({
+    groupInstanceId: 'i',
+    protocols: [{ name: 'range', metadata: Buffer.alloc(10_000, byte) }],
+  })
+  for (const groupId of ['a', 'b']) groups.stable(groupId, saying(1))
+  for (const byte of [2, 3]) expect(groups.join('a', saying(byte))?.error).toBe('NONE')
+  expect(groups.join('b', saying(1))?.error).toBe('NONE')
+  expect(groups.join('b', saying(2))?.error).toBe(FULL)
+  groups.coordinator.rebalance('a')
+  groups.stable('a', saying(3))
+  expect(groups.join('b', saying(2))?.error).toBe('NONE')
+})
