@@ -182,3 +182,18 @@ it('a stream that unpacks in tiny pieces keeps their bytes, and not the pieces',
   await expect.poll(() => isKept(first ?? expect.fail('none')), { timeout: 20_000 }).toBe(false)
   expect(output.join()).toEqual(bytes)
 })
+
+it('a consumer group keeps the names of topics once when a member changes its list', () => {
+  const group = new ConsumerGroup('g')
+  const subscribe = (length: number): void => {
+    const topicNames = Array.from({ length }, (_, i) => Buffer.alloc(1000, `${i},`).toString())
+    group.replay(memberRecord('g', { ...newMember('a'), topicNames }))
+  }
+  const [before = 0, after = 0] = [10_000, 9999].map((count) => {
+    subscribe(count)
+    gc()
+    return process.memoryUsage().heapUsed
+  })
+  expect(after - before).toBeLessThan(5_000_000)
+  expect(group.topicNames.size).toBe(9999)
+})

@@ -37,7 +37,7 @@ const PARTITION_BYTES = 128
 const TARGET_TOPIC_BYTES = 112
 const TARGET_PARTITION_BYTES = 16
 /** Of a name among the {@link SubscriberCounts}. */
-const COUNT_BYTES = 64
+const COUNT_BYTES = 104
 
 /**
  * A group of the consumer protocol (KIP-848). It changes only by its records, those that are read at the start as those that
