@@ -563,3 +563,10 @@ it('a large subscription counts beside the one that replaces it, until its gener
   groups.stable('a', saying(3))
   expect(groups.join('b', saying(2))?.error).toBe('NONE')
 })
+
+it('an expression counts with two bytes a character, for each member and for the group', () => {
+  const group = new ConsumerGroup('g')
+  for (const id of ['a', 'b'])
+    group.replay(memberRecord('g', { ...newMember(id), topicPattern: '€'.repeat(100) }))
+  expect(group.protocolBytes).toBe(600)
+})

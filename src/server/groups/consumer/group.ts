@@ -38,6 +38,8 @@ const TARGET_TOPIC_BYTES = 112
 const TARGET_PARTITION_BYTES = 16
 /** Of a name among the {@link SubscriberCounts}. */
 const COUNT_BYTES = 104
+/** At most. To find out would mean to read each expression with each count. */
+const CHAR_BYTES = 2
 
 /**
  * A group of the consumer protocol (KIP-848). It changes only by its records, those that are read at the start as those that
@@ -134,10 +136,14 @@ export class ConsumerGroup {
     for (const { topics } of this.#patterns.values()) lists.add(topics)
     let bytes = this.#topicNames.size * COUNT_BYTES
     for (const names of lists) bytes += sizeOfNames(names)
+    let patternChars = 0
     for (const { classic, topicPattern } of members) {
-      bytes += sizeOfProtocols(classic?.supportedProtocols ?? []) + (topicPattern?.length ?? 0)
+      bytes += sizeOfProtocols(classic?.supportedProtocols ?? [])
+      patternChars += topicPattern?.length ?? 0
     }
-    return bytes + this.#partitionBytes
+    // A key may be the string of a member that has left.
+    for (const { length } of this.#patternCounts.keys()) patternChars += length
+    return bytes + patternChars * CHAR_BYTES + this.#partitionBytes
   }
 
   get #partitionBytes(): number {
