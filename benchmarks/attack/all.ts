@@ -8,6 +8,7 @@ import { ATTACKS_BY_DELETIONS } from './deletions.ts'
 import { ATTACKS_ON_THE_DISK } from './disk.ts'
 import { ATTACKS_ON_ENDINGS } from './endings.ts'
 import { ATTACKS_ON_A_FULL_DISK } from './full-disk.ts'
+import { ATTACKS_IN_CORNERS } from './memory/corners.ts'
 import { ATTACKS_AT_EDGES } from './memory/edges.ts'
 import { ATTACKS_BY_PINS } from './memory/pins.ts'
 import { ATTACKS_ON_GROUPS } from './groups.ts'
@@ -115,4 +116,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_MIXTURES,
   ...ATTACKS_BY_PINS,
   ...ATTACKS_AT_EDGES,
+  ...ATTACKS_IN_CORNERS,
 ]
