@@ -430,6 +430,8 @@ export class ClassicGroup {
     if (!member.matches(says.protocols)) {
       this.#outdatedBytes += this.#keptBytesOf(member)
       member.protocols = says.protocols
+      // It gets the old ones back after a write that failed.
+      this.#outdatedBytes -= this.#keptBytesOf(member)
     }
     this.#count(member, 1)
     member.rebalanceTimeoutMs = says.rebalanceTimeoutMs

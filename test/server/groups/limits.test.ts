@@ -556,6 +556,9 @@ it('a large subscription counts beside the one that replaces it, until its gener
     protocols: [{ name: 'range', metadata: Buffer.alloc(10_000, byte) }],
   })
   for (const groupId of ['a', 'b']) groups.stable(groupId, saying(1))
+  const append = vi.spyOn(GroupLog.prototype, 'append').mockReturnValue('NOT_COORDINATOR')
+  expect(groups.join('a', saying(2))?.error).toBe('NOT_COORDINATOR')
+  append.mockRestore()
   for (const byte of [2, 3]) expect(groups.join('a', saying(byte))?.error).toBe('NONE')
   expect(groups.join('b', saying(1))?.error).toBe('NONE')
   expect(groups.join('b', saying(2))?.error).toBe(FULL)
