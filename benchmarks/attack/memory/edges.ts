@@ -73,11 +73,11 @@ export const ATTACKS_AT_EDGES: readonly Attack[] = [
     },
   })),
   ...[0, 1].map((dropped): Attack => ({
-    name: `edges: twice, 230 members with 990 topics of 1 KB that drop ${dropped}`,
+    name: `edges: twice, 240 members with 990 topics of 1 KB that drop ${dropped}`,
     run: async (port) => {
       const client = await connectToCoordinators(port)
       const names = range(990).map((i) => `${i}`.padEnd(1020, 'x'))
-      for (const groupId of range(230).map(String)) {
+      for (const groupId of range(240).map(String)) {
         for (const subscribedTopicNames of [names, names.slice(dropped)])
           assert.equal((await heartbeat(client, { groupId, subscribedTopicNames }))?.errorCode, 0)
       }

@@ -447,7 +447,7 @@ describe('groups', () => {
   })
 
   it('and the topics that members of the consumer protocol name', () => {
-    const groups = harness({ maxProtocolBytes: 1000 + 20 * 104 })
+    const groups = harness({ maxProtocolBytes: 1000 + 20 * 64 })
     const join = (memberId: string, count: number): HeartbeatAnswer =>
       groups.heartbeat('a', memberId, 0, {
         ...{ rebalanceTimeoutMs: 1000, topicPartitions: [] },

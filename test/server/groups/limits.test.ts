@@ -434,7 +434,7 @@ it('equal lists count once in any order, wide characters twice, and nothing afte
     groups.heartbeat('g', `m${i}`, 0, naming([letter.repeat(912)]))
     return groups.coordinator.memberBytes('g')
   })
-  expect(counted).toEqual([1040, 2992, 2992, 2992])
+  expect(counted).toEqual([1000, 2912, 2912, 2912])
   for (const i of counted.keys()) groups.heartbeat('g', `m${i}`, -1)
   expect(groups.coordinator.memberBytes('g')).toBe(0)
 })

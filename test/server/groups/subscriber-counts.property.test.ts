@@ -3,7 +3,13 @@ import { expect, it } from 'vitest'
 import { SubscriberCounts } from '../../../src/server/groups/consumer/subscriber-counts.ts'
 
 it('counts names as one map does, whatever their hashes', () => {
-  const names = fc.uniqueArray(fc.string({ maxLength: 2 }))
+  const short = fc.string({ maxLength: 2 })
+  const names = fc.uniqueArray(
+    fc.oneof(
+      short,
+      short.map((name) => name.padEnd(100)),
+    ),
+  )
   fc.assert(
     fc.property(fc.array(names), fc.integer({ min: 0, max: 5 }), (lists, left) => {
       const counts = new SubscriberCounts()

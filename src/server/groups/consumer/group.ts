@@ -37,7 +37,7 @@ const PARTITION_BYTES = 128
 const TARGET_TOPIC_BYTES = 112
 const TARGET_PARTITION_BYTES = 16
 /** Of a name among the {@link SubscriberCounts}. */
-const COUNT_BYTES = 104
+const COUNT_BYTES = 64
 /** At most. To find out would mean to read each expression with each count. */
 const CHAR_BYTES = 2
 
