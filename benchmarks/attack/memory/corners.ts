@@ -73,10 +73,11 @@ async function setGroups(
   client: AttackClient,
   names: readonly string[],
   length: number,
+  count = Infinity,
 ): Promise<void> {
-  const all = [...groupConfigsAt(Infinity)].map(
-    ([name, { fallback }]) => [name, `${fallback}`.padEnd(length, '\u3000')] as const,
-  )
+  const all = [...groupConfigsAt(Infinity)]
+    .slice(0, count)
+    .map(([name, { fallback }]) => [name, `${fallback}`.padEnd(length, '\u3000')] as const)
   for (let from = 0; from < names.length; from += 400)
     await alter(client, GROUP, names.slice(from, from + 400), Object.fromEntries(all))
 }
@@ -184,10 +185,13 @@ export const ATTACKS_IN_CORNERS: readonly Attack[] = [
     },
   },
   {
-    name: 'corners: 30,000 groups with long ids and all settings',
+    name: 'corners: as many groups with long ids and all settings as are allowed',
     run: async (port, root) => {
       const names = range(30_000).map((i) => `${i}`.padEnd(1024, '€'))
-      await setGroups(await AttackClient.connect(port), names, 64)
+      await assert.rejects(
+        setGroups(await AttackClient.connect(port), names, 64),
+        /settings of groups/,
+      )
       const dir = join(root, '__cluster_metadata-0')
       const bytes = readdirSync(dir).reduce(
         (sum, name) => sum + (statSync(join(dir, name), { throwIfNoEntry: false })?.size ?? 0),
@@ -197,10 +201,10 @@ export const ATTACKS_IN_CORNERS: readonly Attack[] = [
     },
   },
   {
-    name: 'corners: eight clients that describe 24,000 groups with settings of their own',
+    name: 'corners: eight clients that describe 24,000 groups with four settings of their own',
     run: async (port) => {
       const names = range(24_000).map((i) => `g${i}`)
-      await setGroups(await AttackClient.connect(port), names, 0)
+      await setGroups(await AttackClient.connect(port), names, 0, 4)
       const resources = names.map((resourceName) => ({
         resourceType: GROUP,
         resourceName,

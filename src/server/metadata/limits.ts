@@ -12,6 +12,8 @@ import { RESOURCE_LAYERS } from './apply-change.ts'
 
 /** Of users, of client quotas, and of groups with settings: a change copies the list of all. */
 const MAX_ENTRIES = 50_000
+/** Of all groups together. The record of each repeats the group's id. */
+const MAX_GROUP_SETTINGS = 100_000
 /** Their values are lists of any length. */
 const MAX_SUBSCRIPTIONS = 1000
 /** Of the cluster, and of the node. Unknown ones are kept, as in Kafka; each of their records copies them all. */
@@ -67,6 +69,26 @@ export function checkLimits(image: MetadataImage, changes: readonly MetadataChan
     }
   }
   checkValues(image, changes)
+  checkGroupSettings(image, changes)
+}
+
+function checkGroupSettings(
+  { groupConfigs }: MetadataImage,
+  changes: readonly MetadataChange[],
+): void {
+  let count = 0
+  for (const change of changes) {
+    if (change.kind !== 'configure' || change.resource.type !== 'group') continue
+    const before = groupConfigs.get(change.resource.name)
+    for (const [name, value] of change.values)
+      count += Number(value !== undefined) - Number(before?.has(name) === true)
+  }
+  if (count <= 0) return
+  for (const { size } of groupConfigs.values()) count += size
+  if (count <= MAX_GROUP_SETTINGS) return
+  throw new PolicyViolationError(
+    `the broker keeps at most ${MAX_GROUP_SETTINGS} settings of groups; delete some first`,
+  )
 }
 
 function checkIndexInterval(values: ReadonlyMap<string, string | undefined>): void {

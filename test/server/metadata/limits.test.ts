@@ -81,3 +81,14 @@ it('refuses an index whose entries are too far apart', () => {
   expect(() => check(1_048_576)).not.toThrow()
   expect(() => check(1_048_577)).toThrow('index.interval.bytes may be 1048576 at most')
 })
+
+it('the settings of all groups are bounded by number, and can always be changed', () => {
+  const three = new Map([...values, ['a', '1'], ['b', '1']])
+  const groupConfigs = new Map(Array.from({ length: 33_333 }, (_, i) => [`g${i}`, three]))
+  const check = (...names: string[]): void =>
+    checkLimits({ ...emptyImage('', 1), groupConfigs }, names.map(ofGroup))
+  expect(() => check('new', 'g1')).not.toThrow()
+  expect(() => check('new', 'other')).toThrow('at most 100000 settings of groups')
+  groupConfigs.set('beyond', three)
+  expect(() => check('g1')).not.toThrow()
+})
