@@ -95,15 +95,17 @@ const WITHOUT_EFFECT = new Set([
 ])
 
 /** What was read last: logs that are opened one after the other mostly have the same settings. */
-let last: { readonly text: string; readonly config: LogConfig } | undefined
+let last: { readonly words: readonly string[]; readonly config: LogConfig } | undefined
 
 /**
  * Reads settings; what is not named has Kafka's default.
  * Throws InvalidConfigError for an unknown name or a value out of range.
  */
 export function parseLogConfig(properties: ConfigProperties = {}): LogConfig {
-  const text = JSON.stringify(properties)
-  if (last?.text !== text) last = { text, config: parse(properties) }
+  // Values may be long, but the logs of a topic have the same strings, which are compared by their addresses.
+  const words = [...Object.keys(properties), ...Object.values(properties)]
+  if (last?.words.length !== words.length || last.words.some((word, i) => word !== words[i]))
+    last = { words, config: parse(properties) }
   return last.config
 }
 

@@ -484,7 +484,11 @@ export class ConsumerMembership {
     }
   }
 
-  #limitRevocation(group: ConsumerGroup, before: ConsumerMember, member: ConsumerMember): void {
+  #limitRevocation(
+    group: ConsumerGroup,
+    before: ConsumerMember | undefined,
+    member: ConsumerMember,
+  ): void {
     const { groupId } = group
     const { memberId, epoch, state } = member
     const { revocation } = this.timersOf(group, memberId)
@@ -503,7 +507,7 @@ export class ConsumerMembership {
   resume(group: ConsumerGroup): void {
     for (const member of group.members.values()) {
       this.restartSession(group, member)
-      this.#limitRevocation(group, { ...member }, member)
+      this.#limitRevocation(group, undefined, member)
     }
   }
 }

@@ -15,9 +15,13 @@ export function consumerGroupSettings(
   config: BrokerConfig,
   image: () => MetadataImage,
 ): ConsumerGroupSettings {
+  // Blanks can make a value long, and all members of a group that is loaded ask for it in one step.
+  let last = { value: '', number: 0 }
   const own = (groupId: string, name: string): number | undefined => {
     const value = image().groupConfigs.get(groupId)?.get(name)
-    return value === undefined ? undefined : Number(value)
+    if (value === undefined) return undefined
+    last = { value, number: value === last.value ? last.number : Number(value) }
+    return last.number
   }
   return {
     assignors: () => config.list('group.consumer.assignors'),
