@@ -197,3 +197,28 @@ it('a consumer group keeps the names of topics once when a member changes its li
   expect(after - before).toBeLessThan(5_000_000)
   expect(group.topicNames.size).toBe(9999)
 })
+
+it('the offsets of many groups share the names of their topics', () => {
+  const store = new OffsetStore()
+  const times = { commitTimestamp: 0n, expireTimestamp: -1n }
+  const value = {
+    ...times,
+    offset: 0n,
+    recordOffset: 0n,
+    leaderEpoch: 0,
+    metadata: '',
+    topicId: '',
+  }
+  const [short = 0, long = 0] = [9, 249].map((length) => {
+    gc()
+    const before = process.memoryUsage().heapUsed
+    for (let i = 0; i < 50_000; i++) {
+      const topic = Buffer.alloc(length, `${i % 100},`).toString()
+      store.commit({ group: `${length} ${Math.floor(i / 100)}`, topic, partition: 0 }, value)
+    }
+    gc()
+    return process.memoryUsage().heapUsed - before
+  })
+  expect(long - short).toBeLessThan(6_000_000)
+  expect(store.size).toBe(100_000)
+})

@@ -1,5 +1,6 @@
 import { ChurnedMap } from '../../bytes/churned-map.ts'
 import { int64ToNumber } from '../../bytes/int64.ts'
+import { MAX_TOPIC_NAME_LENGTH } from '../../storage/index.ts'
 
 /** A committed offset of a group, and what was said with it. */
 export interface CommittedOffset {
@@ -77,6 +78,19 @@ export type GroupOffsets = ReadonlyMap<string, ReadonlyMap<number, CommittedOffs
 
 const NO_OFFSETS: GroupOffsets = new Map()
 
+/** Of topics. Each record of a log has its own copy, and a thousand groups may name the same. */
+const recentNames = new Map<string, string>()
+const MOST_RECENT_NAMES = 20_000
+
+function sharedName(topic: string): string {
+  if (topic.length > MAX_TOPIC_NAME_LENGTH) return topic
+  const known = recentNames.get(topic)
+  if (known !== undefined) return known
+  if (recentNames.size >= MOST_RECENT_NAMES) recentNames.clear()
+  recentNames.set(topic, topic)
+  return topic
+}
+
 /** A map of three levels without empty ones. */
 class OffsetMap<Value extends object> {
   readonly groups = new ChurnedMap<string, Map<string, Map<number, Value>>>()
@@ -97,7 +111,7 @@ class OffsetMap<Value extends object> {
     let partitions = topics.get(topic)
     if (partitions === undefined) {
       partitions = new ChurnedMap<number, Value>()
-      topics.set(topic, partitions)
+      topics.set(sharedName(topic), partitions)
     }
     partitions.set(partition, value)
     this.#partitionBits |= partition
