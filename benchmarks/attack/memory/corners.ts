@@ -73,11 +73,10 @@ async function setGroups(
   client: AttackClient,
   names: readonly string[],
   length: number,
-  count = Infinity,
 ): Promise<void> {
-  const all = [...groupConfigsAt(Infinity)]
-    .slice(0, count)
-    .map(([name, { fallback }]) => [name, `${fallback}`.padEnd(length, '\u3000')] as const)
+  const all = [...groupConfigsAt(Infinity)].map(
+    ([name, { fallback }]) => [name, `${fallback}`.padEnd(length, '\u3000')] as const,
+  )
   for (let from = 0; from < names.length; from += 400)
     await alter(client, GROUP, names.slice(from, from + 400), Object.fromEntries(all))
 }
@@ -201,10 +200,22 @@ export const ATTACKS_IN_CORNERS: readonly Attack[] = [
     },
   },
   {
-    name: 'corners: eight clients that describe 24,000 groups with four settings of their own',
+    name: 'corners: eight clients that describe 24,000 groups with settings of their own',
+    // A single node refuses so many.
+    cluster: (controller) => {
+      for (const i of range(24_000)) {
+        const records = [...groupConfigsAt(Infinity)].map(([name, { fallback }]) => {
+          const value = `${fallback}`.replace(/^\d+$/, `${i + 1}`)
+          return {
+            type: 'ConfigRecord' as const,
+            value: { resourceType: GROUP, resourceName: `g${i}`, name, value },
+          }
+        })
+        controller.write(...records)
+      }
+    },
     run: async (port) => {
       const names = range(24_000).map((i) => `g${i}`)
-      await setGroups(await AttackClient.connect(port), names, 0, 4)
       const resources = names.map((resourceName) => ({
         resourceType: GROUP,
         resourceName,

@@ -35,6 +35,11 @@ import { topicNameFault } from '../topics/names.ts'
 const TYPE_VERSION = 3
 /** Of resources. */
 const KNOWN_TYPES: ReadonlySet<number> = new Set(Object.values(RESOURCE_TYPES))
+const OWN_SOURCES: ReadonlySet<number> = new Set([
+  CONFIG_SOURCES.topic,
+  CONFIG_SOURCES.group,
+  CONFIG_SOURCES.clientMetrics,
+])
 const INTEGER = /^[+-]?\d+$/
 
 /** Kafka: core/server/ConfigHelper.scala, handleDescribeConfigsRequest */
@@ -50,16 +55,16 @@ export function describeConfigsHandler(services: BrokerServices): ApiHandler {
       const fault = request.resources.some(({ resourceType }) => !KNOWN_TYPES.has(resourceType))
         ? apiError('INVALID_REQUEST', DEFAULT_MESSAGES.INVALID_REQUEST)
         : undefined
-      // Thousands of topics or groups have the same defaults, which take 10 KB for each.
-      const inherited = new Map<string, DescribeConfigsResourceResult>()
+      // Thousands of topics or groups have the same entries but for their own values. Those take 10 KB for each.
+      const shared = new Map<string, DescribeConfigsResourceResult>()
       const sharedEntry = (
         type: number,
         setting: ConfigDescription,
       ): DescribeConfigsResourceResult => {
-        if (!isInherited(type, setting)) return entryOf(setting, request, apiVersion)
-        const key = `${type} ${setting.name}`
-        const entry = inherited.get(key) ?? entryOf(setting, request, apiVersion)
-        inherited.set(key, entry)
+        if (type === RESOURCE_TYPES.broker) return entryOf(setting, request, apiVersion)
+        const key = `${type} ${setting.source} ${setting.name}`
+        const entry = shared.get(key) ?? entryOf(setting, request, apiVersion)
+        shared.set(key, entry)
         return entry
       }
       function* one(resource: DescribeConfigsResource): Steps<DescribeConfigsResult> {
@@ -71,13 +76,19 @@ export function describeConfigsHandler(services: BrokerServices): ApiHandler {
         const entries = isError
           ? []
           : yield* filterInSteps(found, ({ name }) => keys.size === 0 || keys.has(name))
-        return {
+        const result = {
           // Without an error Kafka sends an empty message, not null.
           ...(isError ? found : { ...NO_ERROR, errorMessage: '' }),
           resourceType,
           resourceName,
           configs: yield* mapInSteps(entries, (entry) => sharedEntry(resourceType, entry)),
         }
+        return withValues(
+          result,
+          entries.map(({ source, value }, i) =>
+            OWN_SOURCES.has(source) && value !== result.configs[i]?.value ? value : undefined,
+          ),
+        )
       }
       function* all(): Steps<DescribeConfigsResponse> {
         // A resource that is named more than once is answered once.
@@ -100,10 +111,29 @@ function keyOf({ resourceType, resourceName: name }: DescribeConfigsResource): s
   return `${resourceType} ${isNode ? Number(name) : name}`
 }
 
-/** The same for all resources of the type that do not set it. */
-function isInherited(type: number, { source }: ConfigDescription): boolean {
-  if (type === RESOURCE_TYPES.topic) return source !== CONFIG_SOURCES.topic
-  return type !== RESOURCE_TYPES.broker && source === CONFIG_SOURCES.fallback
+/**
+ * The entries with other values are made only while the result is encoded.
+ * @param values by entry; undefined for one that stays as it is
+ */
+function withValues(
+  result: DescribeConfigsResult,
+  values: readonly (string | null | undefined)[],
+): DescribeConfigsResult {
+  if (values.every((value) => value === undefined)) return result
+  return {
+    ...result,
+    get configs() {
+      return result.configs.map((entry, i) => {
+        const value = values[i]
+        if (value === undefined) return entry
+        // The first synonym is the setting itself.
+        const synonyms = (entry.synonyms ?? []).map((each, at) =>
+          at === 0 ? { ...each, value } : each,
+        )
+        return { ...entry, value, synonyms }
+      })
+    },
+  }
 }
 
 function refusalOf(

@@ -548,3 +548,33 @@ it('a list of one word does not keep the text that the word came in', async () =
   gc()
   expect((process.memoryUsage().heapUsed - before) / topics.length).toBeLessThan(50_000)
 })
+
+it.each([
+  [TOPIC, 'segment.bytes', '104857'],
+  [32, 'consumer.session.timeout.ms', '5000'],
+  [16, 'interval.ms', '5000'],
+])(
+  'resources of type %i are described together as one by one',
+  async (resourceType, setting, digits) => {
+    const broker = await served()
+    const names = ['7', '8', 'unset', '9']
+    make(broker, ...names)
+    const client = await connected(broker)
+    for (const name of ['7', '8', '9'])
+      expect(await change(client, [resourceType, name], [[setting, SET, digits + name]])).toEqual([
+        0,
+        null,
+      ])
+    const ask = async (...asked: string[]) => {
+      const resources = asked.map((resourceName) => ({
+        resourceType,
+        resourceName,
+        configurationKeys: null,
+      }))
+      const request = { resources, includeSynonyms: true, includeDocumentation: true }
+      return (await client.call(DESCRIBE, 4, request)).results
+    }
+    const together = await ask(...names)
+    for (const [i, name] of names.entries()) expect(await ask(name)).toEqual([together[i]])
+  },
+)
