@@ -82,14 +82,19 @@ export function* upgraded(classic: ClassicGroup, image: MetadataImage): Steps<Gr
     if (assignedCount > MAX_UPGRADED_ASSIGNED)
       throw upgradeRefusal(groupId, 'its members have too many partitions')
     yield
-    group.replay(memberRecord(groupId, converted))
+    const record = memberRecord(groupId, converted)
+    yield
+    group.replay(record)
     group.replay(progressRecord(groupId, converted))
     yield
   }
   const members = group.members.values()
   const hash = yield* metadataHashInSteps(membershipWith(group, {}), image)
+  yield
+  const subscriptions = yield* mapInSteps(members, (member) => memberRecord(groupId, member))
+  yield
   return [
-    ...(yield* mapInSteps(members, (member) => memberRecord(groupId, member))),
+    ...subscriptions,
     epochRecord(groupId, generation, hash),
     ...(yield* mapInSteps(members, (each) =>
       targetRecord(groupId, each.memberId, existing(each.assigned, image)),
