@@ -1,5 +1,6 @@
 import type { Ora } from 'ora'
 import { formatBytes, formatDuration } from '../render/format.ts'
+import { wantsColor } from './output.ts'
 
 const SHOW_AFTER_MS = 300
 const RENDER_EVERY_MS = 80
@@ -32,8 +33,9 @@ export async function startProgress(options: ProgressOptions): Promise<Progress>
   // Some terminals report 0 columns (serial lines, `script`). ora divides by them and would clear endless lines.
   if (stream.isTTY !== true || !(stream.columns > 0)) return SILENT
   const { default: ora } = await import('ora')
+  const color = wantsColor(stream) && 'cyan'
   // The engine is synchronous, so ora's own timer would not run; drawing happens from update().
-  const spinner = ora({ stream, discardStdin: false, isEnabled: true })
+  const spinner = ora({ stream, color, discardStdin: false, isEnabled: true })
   return new TerminalProgress(spinner, options)
 }
 

@@ -1,5 +1,5 @@
 import { Writable } from 'node:stream'
-import { expect, test, vi } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { breathe, progressText, startProgress } from '../../src/cli/progress.ts'
 
 test('shows bytes done of all, share, rate and time left', () => {
@@ -85,4 +85,16 @@ test('breathe handles events, but not at every call', async () => {
   await breathe()
   clock.mockRestore()
   expect(event).toBe(true)
+})
+
+test.each([
+  ['', 'cyan'],
+  ['1', false],
+])('with NO_COLOR=%j the colour of the spinner is %s', async (value, color) => {
+  const { default: ora } = await import('ora')
+  const set = vi.spyOn(Object.getPrototypeOf(ora()) as { color: unknown }, 'color', 'set')
+  vi.stubEnv('NO_COLOR', value).stubEnv('TERM', 'xterm')
+  onTestFinished(() => void vi.unstubAllEnvs().restoreAllMocks())
+  await startProgress({ text: 'Reading', stream: terminal(80).stream })
+  expect(set).toHaveBeenLastCalledWith(color)
 })
