@@ -11,6 +11,7 @@ import { ATTACKS_ON_A_FULL_DISK } from './full-disk.ts'
 import { ATTACKS_IN_CORNERS } from './memory/corners.ts'
 import { ATTACKS_AT_EDGES } from './memory/edges.ts'
 import { ATTACKS_BY_PINS } from './memory/pins.ts'
+import { ATTACKS_AT_SEAMS } from './memory/seams.ts'
 import { ATTACKS_ON_GROUPS } from './groups.ts'
 import { ATTACKS_BY_HOLDING } from './holding.ts'
 import { ATTACKS_AT_LIMITS } from './limits.ts'
@@ -117,4 +118,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_PINS,
   ...ATTACKS_AT_EDGES,
   ...ATTACKS_IN_CORNERS,
+  ...ATTACKS_AT_SEAMS,
 ]
