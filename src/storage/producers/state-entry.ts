@@ -66,6 +66,11 @@ export class ProducerStateEntry {
     return this.#batches.at(-1)?.lastSequence ?? NO_SEQUENCE
   }
 
+  /** {@link currentTxnFirstOffset} as DescribeProducers has it: −1 for none. */
+  get currentTxnStartOffset(): bigint {
+    return this.currentTxnFirstOffset ?? -1n
+  }
+
   get lastDataOffset(): bigint {
     return this.#batches.at(-1)?.lastOffset ?? -1n
   }
