@@ -282,11 +282,12 @@ function answerOrWait(
 /** Each partition once; of a repeated one the last counts, at the place of the first. */
 function targetsOf({ topics }: FetchRequest): readonly FetchTarget[] {
   const targets: FetchTarget[] = []
-  const placesByTopic = new Map<string, Map<number, number>>()
-  for (const { topic, topicId, partitions } of topics) {
-    const key = `${topic}/${topicId}`
-    const places = placesByTopic.get(key) ?? new Map<number, number>()
-    placesByTopic.set(key, places)
+  const byTopic = new Map<string, { topic: string; places: Map<number, number> }>()
+  for (const { topic: name, topicId, partitions } of topics) {
+    const key = `${name}/${topicId}`
+    // Equal names become one string: two would be compared character by character for each partition.
+    const { topic, places } = byTopic.get(key) ?? { topic: name, places: new Map<number, number>() }
+    byTopic.set(key, { topic, places })
     for (const wanted of partitions) {
       const { partition } = wanted
       const place = places.get(int32Key(partition)) ?? targets.length
