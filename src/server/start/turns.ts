@@ -17,9 +17,12 @@ export function closeEach(logs: Pick<BrokerLogs, 'closeNext'>): Promise<void> {
  * Lets sockets and timers, and other work that is done so, have a turn between steps.
  * @param step returns whether there is more to do, or what to wait for before the next step
  */
-export async function inTurns(step: () => boolean | Promise<void>): Promise<void> {
+export async function inTurns(
+  step: () => boolean | Promise<void>,
+  lane = BACKGROUND,
+): Promise<void> {
   for (;;) {
-    await new Promise<void>((goOn) => BACKGROUND.wait(goOn))
+    await new Promise<void>((goOn) => lane.wait(goOn))
     const end = performance.now() + TURN_MS
     while (performance.now() < end) {
       const more = step()
@@ -32,9 +35,13 @@ export async function inTurns(step: () => boolean | Promise<void>): Promise<void
 }
 
 /** Does steps so, until there are no more, or `isStopped`. */
-export function stepsInTurns(steps: Steps<unknown>, isStopped: () => boolean): Promise<void> {
+export function stepsInTurns(
+  steps: Steps<unknown>,
+  isStopped: () => boolean,
+  lane = BACKGROUND,
+): Promise<void> {
   return inTurns(() => {
     const step = isStopped() ? undefined : steps.next()
     return step?.done === false && (step.value ?? true)
-  })
+  }, lane)
 }

@@ -4,12 +4,15 @@ import type { Clock } from '../clock.ts'
 import type { GroupCoordinator } from '../groups/coordinator.ts'
 import { OFFSETS_TOPIC } from '../groups/log.ts'
 import type { AppendResult, PartitionAppends, ReplicaManager } from '../replicas/manager.ts'
+import { TURNS } from '../network/turns.ts'
 import { partitionKey } from '../replicas/partition.ts'
 import { resultOf, type Steps } from '../../storage/index.ts'
 import { stepsInTurns } from '../start/turns.ts'
 import type { Transaction } from './transaction.ts'
 import type { Outcome } from './transitions.ts'
 
+/** Thousands of transactions may end together. Retention and compaction must not wait behind them. */
+const LANE = TURNS.lane('markers')
 /** Each takes a write. */
 const MARKERS_AT_ONCE = 100
 /** The event loop flushes these, if `flush.messages` asks for it. */
@@ -84,7 +87,7 @@ export class TransactionMarkers {
     }
     const answers: Written[] = []
     const steps = this.#writeInSteps(partitions, marker, answers)
-    return stepsInTurns(steps, () => false).then(() => whenWritten(answers))
+    return stepsInTurns(steps, () => false, LANE).then(() => whenWritten(answers))
   }
 
   *#writeInSteps(partitions: Partitions, marker: Marker, answers: Written[]): Steps<void> {
@@ -105,7 +108,7 @@ export class TransactionMarkers {
       const steps = function* (): Steps<void> {
         for (const each of few) yield prepareOne(each)
       }
-      return stepsInTurns(steps(), () => false)
+      return stepsInTurns(steps(), () => false, LANE)
     }
     const waits = few.flatMap((each) => prepareOne(each) ?? [])
     return waits.length === 0 ? undefined : Promise.all(waits)

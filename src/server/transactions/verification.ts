@@ -190,7 +190,7 @@ function startAll(
       yield
     }
   }
-  return stepsInTurns(steps(), () => false).then(() => started)
+  return stepsInTurns(steps(), () => false, TURNS.lane('wide verifications')).then(() => started)
 }
 
 /** On the data path a fenced producer gets the error that it got before there was another one. */
