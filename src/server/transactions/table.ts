@@ -1,6 +1,11 @@
 import type { ErrorName } from '../../error-codes.ts'
 import { StorageIoError } from '../../errors.ts'
-import { loadIfSmall, PARTITIONS_A_SLICE, RECORDS_A_SLICE } from '../groups/load-slices.ts'
+import {
+  loadIfSmall,
+  PARTITIONS_A_SLICE,
+  RECORDS_A_RETRY,
+  RECORDS_A_SLICE,
+} from '../groups/load-slices.ts'
 import type { SlicedReader } from '../groups/sliced-reader.ts'
 import type { Steps } from '../../storage/index.ts'
 import type { TransactionLog } from './log.ts'
@@ -72,7 +77,8 @@ export class TransactionTable {
     const partition = this.log.partitionFor(transactionalId)
     if (partition === undefined) return 'COORDINATOR_NOT_AVAILABLE'
     if (!this.log.serves(partition)) return 'NOT_COORDINATOR'
-    return this.#refusal(this.#load(partition, RECORDS_A_SLICE)) ?? partition
+    const records = this.#partitions.has(partition) ? RECORDS_A_RETRY : RECORDS_A_SLICE
+    return this.#refusal(this.#load(partition, records)) ?? partition
   }
 
   #refusal({ status }: LoadedPartition): ErrorName | undefined {
