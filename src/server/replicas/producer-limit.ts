@@ -1,12 +1,16 @@
+import { basename } from 'node:path'
 import { getHeapStatistics } from 'node:v8'
 import type { ErrorName } from '../../error-codes.ts'
-import type { BrokerLogs, Log } from '../../storage/index.ts'
+import { type BrokerLogs, type Log, parsePartitionFolder } from '../../storage/index.ts'
+import { isInternalTopic } from './partition.ts'
 import type { ProducedBatch } from './produce-records.ts'
 
 /** A producer takes a quarter of it in each of its partitions. */
 const HEAP_BYTES_A_PRODUCER = 2000
 /** Their table grows in one step, and their snapshot is one write. */
 const MOST_OF_A_PARTITION = 350_000
+/** A coordinator cannot wait for a new segment, so the snapshot of its partition is also encoded in one step. */
+const MOST_OF_A_COORDINATOR = 50_000
 /** A fetch of committed records lists in one step all that were open at its offset and aborted. */
 const MOST_OPEN_TRANSACTIONS = 10_000
 /** To count them takes a look at every log. */
@@ -88,7 +92,9 @@ export class ProducerLimit {
     const isFull = isTransactional && known.ongoingCount >= MOST_OPEN_TRANSACTIONS
     if (isFull) return known.producer(producerId)?.currentTxnFirstOffset !== undefined
     if ((known.producer(producerId) ?? known.verification(producerId)) !== undefined) return true
-    if (known.size + known.verificationCount >= MOST_OF_A_PARTITION) return false
+    const count = known.size + known.verificationCount
+    if (count >= MOST_OF_A_PARTITION) return false
+    if (count >= MOST_OF_A_COORDINATOR && isOfCoordinator(log)) return false
     const now = performance.now()
     if (now - this.#countedAt >= COUNT_MS) {
       this.#countedAt = now
@@ -101,6 +107,10 @@ export class ProducerLimit {
     }
     return this.#count < this.#most
   }
+}
+
+function isOfCoordinator({ dir }: Log): boolean {
+  return isInternalTopic(parsePartitionFolder(basename(dir))?.topic ?? '')
 }
 
 function isNew(log: Log, producerId: bigint): boolean {

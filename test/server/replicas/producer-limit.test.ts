@@ -137,3 +137,17 @@ it('a commit of offsets in a transaction leaves no producer above the limit, or 
   open.mockRestore()
   expect(producerState.verificationCount).toBe(1)
 })
+
+it("a coordinator's partition has a lower limit", async () => {
+  const { logs } = (await openTransaction()).broker
+  const admits = (name: string, size: number): boolean => {
+    const log = logs.logs.get(name)?.log ?? expect.fail('no log')
+    vi.spyOn(log.producerState, 'size', 'get').mockReturnValue(size)
+    return new ProducerLimit(logs).admits(log, 9999n)
+  }
+  expect(admits('orders-0', 50_000)).toBe(true)
+  expect([49_999, 50_000].map((size) => admits('__transaction_state-0', size))).toEqual([
+    true,
+    false,
+  ])
+})
