@@ -256,6 +256,7 @@ export const ATTACKS_AT_SEAMS: readonly Attack[] = [
       const clients = await connectAll(port, 8)
       const more = requests.map((request, i) => acceptedOf(clients[i] ?? client, request))
       for (const each of await Promise.all(more)) count += each
+      assert.equal(count, 350_000)
       return `${count} producers`
     },
   },

@@ -110,7 +110,11 @@ export function produceHandler(services: BrokerServices): ApiHandler {
         mapInSlices(
           connection,
           parts,
-          (part) => append(part, connection, shorten),
+          (part) => {
+            // All were checked before the first was appended.
+            if (parts.length > 1) checkProducer(replicas, part)
+            return append(part, connection, shorten)
+          },
           (left) => {
             const slow = left.filter((work) => work !== undefined)
             if (slow.length === 0) return settle()
@@ -232,6 +236,19 @@ export function produceHandler(services: BrokerServices): ApiHandler {
         }
       })
   }
+}
+
+/** Refuses a batch for the limits of producers. */
+function checkProducer(
+  { producers }: BrokerServices['replicas'],
+  part: Part,
+  partition = part.partition,
+): void {
+  const { batch, result } = part
+  if (result !== undefined || partition === undefined || typeof batch === 'string') return
+  if (partition.writeFailure !== undefined) return
+  const error = producers.refusalOf(partition.log, batch)
+  if (error !== undefined) part.result = refused(error)
 }
 
 /** In the order of the request. Each has all fields from the start: V8 takes long for objects that grow. */
@@ -402,14 +419,8 @@ function check(
     ) {
       part.result = refused('NOT_ENOUGH_REPLICAS')
     } else {
-      const error =
-        partition.writeFailure === undefined
-          ? replicas.producers.refusalOf(partition.log, batch)
-          : undefined
-      if (error !== undefined) {
-        part.result = refused(error)
-        return
-      }
+      checkProducer(replicas, part, partition)
+      if (part.result !== undefined) return
       part.partition = partition
       if (batch.isTransactional && batch.producerId >= 0n) part.transactional = batch
     }
