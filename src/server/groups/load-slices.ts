@@ -2,8 +2,6 @@ import type { Steps } from '../../storage/index.ts'
 
 /** Records that a coordinator reads at a time: 5 to 10 ms, and four times as long in code that has not run before. */
 export const RECORDS_A_SLICE = 500
-/** Records that a request reads of a partition whose reading has begun: hundreds of clients may ask again and again. */
-export const RECORDS_A_RETRY = 5
 /** Partitions that it begins to read at a time, even empty ones: their logs may have to be opened and recovered. */
 export const PARTITIONS_A_SLICE = 8
 /** Enough for the 50 partitions of a new topic. A client can create it with 10,000. */

@@ -26,7 +26,7 @@ import {
 import { OffsetStore, type OffsetTransaction } from '../../cluster/groups/offset-store.ts'
 import { inOneGo, type Steps } from '../../storage/index.ts'
 import { isLongName, MAX_NAME_LENGTH } from '../long-names.ts'
-import { PARTITIONS_A_SLICE, RECORDS_A_RETRY, RECORDS_A_SLICE, weightOf } from './load-slices.ts'
+import { PARTITIONS_A_SLICE, RECORDS_A_SLICE, weightOf } from './load-slices.ts'
 import { hasSparePlace, Occupancy } from './occupancy.ts'
 import type { SlicedReader } from './sliced-reader.ts'
 
@@ -132,8 +132,8 @@ export class GroupTable {
   refusal(groupId: string): ErrorName | undefined {
     if (this.#isClosed) return 'COORDINATOR_NOT_AVAILABLE'
     const partition = this.log.partitionFor(groupId)
-    const records = this.#partitions.has(partition) ? RECORDS_A_RETRY : RECORDS_A_SLICE
-    const isRead = this.#load(partition, records)
+    // Only the first request reads: hundreds of clients may ask again and again.
+    const isRead = this.#partitions.get(partition)?.isDone ?? this.#load(partition, RECORDS_A_SLICE)
     if (!this.#serves(partition)) return 'NOT_COORDINATOR'
     if (isRead) {
       this.#resume(this.#groups.get(groupId))

@@ -128,6 +128,9 @@ export class TransactionCoordinator {
     this.#table = new TransactionTable({
       log: new TransactionLog({ ...options, clock }),
       onLoaded: (partition, all) => this.#inBackground(this.#resume(partition, all)),
+      onWaiting: () => {
+        if (!this.#loader.isRunning) this.#loadRest()
+      },
       onFailure,
     })
     this.#loader = new RestartableTimer(clock)

@@ -1,11 +1,6 @@
 import type { ErrorName } from '../../error-codes.ts'
 import { StorageIoError } from '../../errors.ts'
-import {
-  loadIfSmall,
-  PARTITIONS_A_SLICE,
-  RECORDS_A_RETRY,
-  RECORDS_A_SLICE,
-} from '../groups/load-slices.ts'
+import { loadIfSmall, PARTITIONS_A_SLICE, RECORDS_A_SLICE } from '../groups/load-slices.ts'
 import type { SlicedReader } from '../groups/sliced-reader.ts'
 import type { Steps } from '../../storage/index.ts'
 import type { TransactionLog } from './log.ts'
@@ -32,6 +27,7 @@ export class TransactionTable {
   /** Those that have failed because the disk gave no records. */
   readonly #refused = new Set<number>()
   readonly #onLoaded: (partition: number, transactions: readonly Transaction[]) => void
+  readonly #onWaiting: () => void
   readonly #onFailure: (error: unknown) => void
   /** Records of the log so far, by their weight. */
   #read = 0
@@ -41,11 +37,14 @@ export class TransactionTable {
     readonly log: TransactionLog
     /** Called with the transactional ids of a partition that was read to its end. */
     readonly onLoaded: (partition: number, transactions: readonly Transaction[]) => void
+    /** Called when there is work for {@link loadNext}. */
+    readonly onWaiting: () => void
     /** Called with what made a partition unreadable. */
     readonly onFailure: (error: unknown) => void
   }) {
     this.log = options.log
     this.#onLoaded = options.onLoaded
+    this.#onWaiting = options.onWaiting
     this.#onFailure = options.onFailure
   }
 
@@ -77,8 +76,10 @@ export class TransactionTable {
     const partition = this.log.partitionFor(transactionalId)
     if (partition === undefined) return 'COORDINATOR_NOT_AVAILABLE'
     if (!this.log.serves(partition)) return 'NOT_COORDINATOR'
-    const records = this.#partitions.has(partition) ? RECORDS_A_RETRY : RECORDS_A_SLICE
-    return this.#refusal(this.#load(partition, records)) ?? partition
+    // Only the first request reads: hundreds of clients may ask again and again.
+    const found = this.#partitions.get(partition) ?? this.#load(partition, RECORDS_A_SLICE)
+    if (found.status === 'loading') this.#onWaiting()
+    return this.#refusal(found) ?? partition
   }
 
   #refusal({ status }: LoadedPartition): ErrorName | undefined {

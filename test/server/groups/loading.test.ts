@@ -28,8 +28,8 @@ it('a large batch is read in slices', () => {
   const groups = harness([1200])
   groups.restart()
   const fetch = (): unknown => groups.coordinator.fetchOffsets('g', undefined, false)
-  // Retries read little.
-  for (let i = 0; i < 100; i++) expect(fetch()).toBe('COORDINATOR_LOAD_IN_PROGRESS')
+  // Retries read nothing.
+  for (let i = 0; i < 1200; i++) expect(fetch()).toBe('COORDINATOR_LOAD_IN_PROGRESS')
   groups.clock.advance(100)
   expect(fetch()).toHaveLength(1200)
 })

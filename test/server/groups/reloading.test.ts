@@ -35,6 +35,7 @@ it('the topics of an expression are not written for a group that is half read', 
   expect(epoch()).toBe('COORDINATOR_LOAD_IN_PROGRESS')
   goOn()
   await nextTurn()
+  groups.clock.advance(100)
   await expect.poll(epoch).toBeTypeOf('number')
   expect(epoch()).toBeGreaterThanOrEqual(Number(before))
 })
