@@ -9,13 +9,13 @@ import { type AttackClient, frameOf } from './client.ts'
 import { connectToCoordinators, NEW_PRODUCER, offsetsOf, OUTSIDER } from './coordinators.ts'
 import {
   DELETE_TOPICS,
-  INCREMENTAL_ALTER_CONFIGS,
   INIT_PRODUCER_ID,
   OFFSET_COMMIT,
   OFFSET_FETCH,
   TXN_OFFSET_COMMIT,
 } from './exchanges.ts'
 import { go, onGo } from './wide.ts'
+import { alterEach } from './settings.ts'
 
 const OFFSETS = '__consumer_offsets'
 const LONG_ID = '€'.repeat(1024)
@@ -47,14 +47,7 @@ export async function alterOffsetsTopic(
   client: AttackClient,
   settings: Readonly<Record<string, string>>,
 ): Promise<void> {
-  const configs = Object.entries(settings).map(([name, value]) => ({
-    name,
-    value,
-    configOperation: 0,
-  }))
-  const resources = [{ resourceType: RESOURCE_TYPES.topic, resourceName: OFFSETS, configs }]
-  const answer = await client.call(INCREMENTAL_ALTER_CONFIGS, 1, { resources, validateOnly: false })
-  assert.equal(answer?.responses[0]?.errorCode, 0)
+  await alterEach(client, RESOURCE_TYPES.topic, [OFFSETS], settings)
 }
 
 function buriedOneByOne(settings: Readonly<Record<string, string>>): Attack['run'] {

@@ -62,17 +62,28 @@ async function withTopic(
 }
 
 /** Of the topic `t`, or of the broker. */
-export async function alter(
+export function alter(
   client: AttackClient,
   resourceName: 't' | '',
+  settings: Readonly<Record<string, string>>,
+): Promise<void> {
+  return alterEach(client, resourceName === '' ? 4 : 2, [resourceName], settings)
+}
+
+/** Fails if the last resource is refused. */
+export async function alterEach(
+  client: AttackClient,
+  resourceType: number,
+  names: readonly string[],
   settings: Readonly<Record<string, string>>,
 ): Promise<void> {
   const configs = Object.entries(settings).map(([name, value]) => {
     return { name, configOperation: 0, value }
   })
-  const resources = [{ resourceType: resourceName === '' ? 4 : 2, resourceName, configs }]
+  const resources = names.map((resourceName) => ({ resourceType, resourceName, configs }))
   const answer = await client.call(INCREMENTAL_ALTER_CONFIGS, 1, { resources, validateOnly: false })
-  assert.equal(answer?.responses[0]?.errorCode, 0)
+  const last = answer?.responses.at(-1)
+  assert.equal(last?.errorCode, 0, last?.errorMessage?.slice(0, 200))
 }
 
 /** Creates `t`, where one transaction stays open while 200,000 others are aborted. */

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { ERROR_CODES } from '../../../src/error-codes.ts'
 import { groupConfigsAt } from '../../../src/server/config/group-config-table.ts'
 import { TOPIC_CONFIGS } from '../../../src/server/config/topic-config-table.ts'
 import { type Attack, createTopics, fetchOf, fill, range } from '../attacks.ts'
@@ -20,9 +21,9 @@ import {
 } from '../exchanges.ts'
 import { heartbeat, staticJoin } from '../groups.ts'
 import { connectAll } from '../node/waiting.ts'
+import { alterEach } from '../settings.ts'
 
 const [TOPIC, GROUP] = [2, 32]
-const LOADING = 14
 const ODD_NAMES = [
   '...',
   '.lock',
@@ -37,27 +38,11 @@ const ODD_NAMES = [
   'x'.repeat(249),
 ]
 
-async function alter(
-  client: AttackClient,
-  resourceType: number,
-  names: readonly string[],
-  values: Readonly<Record<string, string>>,
-): Promise<void> {
-  const configs = Object.entries(values).map(([name, value]) => ({
-    name,
-    value,
-    configOperation: 0,
-  }))
-  const resources = names.map((resourceName) => ({ resourceType, resourceName, configs }))
-  const answer = await client.call(INCREMENTAL_ALTER_CONFIGS, 1, { resources, validateOnly: false })
-  const last = answer?.responses.at(-1)
-  assert.equal(last?.errorCode, 0, last?.errorMessage?.slice(0, 200))
-}
-
 async function untilLoaded(client: AttackClient): Promise<string> {
   for (; ; await sleep(20)) {
     const answer = await client.call(LIST_GROUPS, 5, { statesFilter: [], typesFilter: [] })
-    if (answer?.errorCode !== LOADING) return `${answer?.groups.length} groups`
+    if (answer?.errorCode !== ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS)
+      return `${answer?.groups.length} groups`
   }
 }
 
@@ -78,7 +63,7 @@ async function setGroups(
     ([name, { fallback }]) => [name, `${fallback}`.padEnd(length, '\u3000')] as const,
   )
   for (let from = 0; from < names.length; from += 400)
-    await alter(client, GROUP, names.slice(from, from + 400), Object.fromEntries(all))
+    await alterEach(client, GROUP, names.slice(from, from + 400), Object.fromEntries(all))
 }
 
 async function commitToEach(port: number): Promise<void> {
@@ -98,7 +83,9 @@ export const ATTACKS_IN_CORNERS: readonly Attack[] = [
     name: `corners: 9000 members whose session timeout has ${length} characters, after a kill`,
     beforeKill: async (port) => {
       const client = await connectToCoordinators(port)
-      await alter(client, GROUP, ['g'], { 'consumer.session.timeout.ms': '60000'.padStart(length) })
+      await alterEach(client, GROUP, ['g'], {
+        'consumer.session.timeout.ms': '60000'.padStart(length),
+      })
       for (const memberId of range(9000).map(String))
         assert.equal((await heartbeat(client, { memberId }))?.errorCode, 0)
       // So the group is still being read when the measuring begins.
@@ -165,7 +152,7 @@ export const ATTACKS_IN_CORNERS: readonly Attack[] = [
     name: `corners: 500 partitions of offsets with settings padded to ${length} characters, after a kill`,
     beforeKill: async (port) => {
       await createTopics(port, ['__consumer_offsets'], 500)
-      await alter(
+      await alterEach(
         await AttackClient.connect(port),
         TOPIC,
         ['__consumer_offsets'],

@@ -1,14 +1,13 @@
 // What waits or stays just outside of what is counted.
 import assert from 'node:assert/strict'
 import { randomInt } from 'node:crypto'
+import { ERROR_CODES } from '../../../src/error-codes.ts'
 import { type Attack, createTopics, fill, range } from '../attacks.ts'
 import { AttackClient } from '../client.ts'
 import { connectToCoordinators } from '../coordinators.ts'
 import { INCREMENTAL_ALTER_CONFIGS, JOIN_GROUP } from '../exchanges.ts'
 import { heartbeat } from '../groups.ts'
 import { largeJoin, sync } from './pins.ts'
-
-const GROUP_MAX_SIZE_REACHED = 81
 
 function shuffled(names: readonly string[]): string[] {
   const rest = [...names]
@@ -62,7 +61,7 @@ export const ATTACKS_AT_EDGES: readonly Attack[] = [
       for (const groupId of range(260).map(String)) {
         const join = largeJoin(groupId, 1)
         const first = (await client.call(JOIN_GROUP, 9, join)) ?? assert.fail()
-        if (first.errorCode === GROUP_MAX_SIZE_REACHED) continue
+        if (first.errorCode === ERROR_CODES.GROUP_MAX_SIZE_REACHED) continue
         await sync(client, join, first)
         const again = await client.call(JOIN_GROUP, 9, largeJoin(groupId, byte))
         if (again?.errorCode === 0) returned++

@@ -9,6 +9,7 @@ import { DESCRIBE_PRODUCERS_REQUEST } from '../../../src/protocol/messages/descr
 import type { ProduceRequest } from '../../../src/protocol/messages/produce-request.ts'
 import { ZERO_UUID } from '../../../src/protocol/reader.ts'
 import * as layout from '../../../src/records/layout.ts'
+import { memoryOf } from '../../serve/brokers.ts'
 import { type Attack, batch, createTopics, fetchOf, fill, produceTo, range } from '../attacks.ts'
 import { AttackClient, frameOf } from '../client.ts'
 import { connectToCoordinators, sendMany } from '../coordinators.ts'
@@ -16,7 +17,6 @@ import { begin } from '../endings.ts'
 import {
   ALTER_CLIENT_QUOTAS,
   FETCH,
-  INCREMENTAL_ALTER_CONFIGS,
   INIT_PRODUCER_ID,
   LIST_OFFSETS,
   PRODUCE,
@@ -26,7 +26,7 @@ import { searchOf } from '../node/extremes.ts'
 import { longestWait } from '../node/hostages.ts'
 import { open, recordOf } from '../node/rolls.ts'
 import { connectAll, requestOf } from '../node/waiting.ts'
-import { alter } from '../settings.ts'
+import { alter, alterEach } from '../settings.ts'
 
 const STATE = '__transaction_state'
 
@@ -35,7 +35,7 @@ const processOf = (root: string): string => root.split('/').slice(0, 3).join('/'
 
 function residentMb(root: string): number {
   const status = readFileSync(join(processOf(root), 'status'), 'utf8')
-  return Math.round(Number(/VmRSS:\s*(\d+)/.exec(status)?.[1]) / 1000)
+  return Math.round(memoryOf(status, 'VmRSS') / 1e6)
 }
 
 /** A batch from each of `count` producers to a partition of `t`. */
@@ -136,9 +136,7 @@ function rollsOfState(producers: number): Attack {
         }))
         await client.call(WRITE_TXN_MARKERS, 1, { markers })
       }
-      const configs = [{ name: 'segment.ms', configOperation: 0, value: '1' }]
-      const resources = [{ resourceType: 2, resourceName: STATE, configs }]
-      await client.call(INCREMENTAL_ALTER_CONFIGS, 1, { resources, validateOnly: false })
+      await alterEach(client, 2, [STATE], { 'segment.ms': '1' })
       const transact = async (each: AttackClient, i: number): Promise<number | undefined> =>
         (await open(each, `id${i}`, 1))()
       const codes = await Promise.all((await connectAll(port, 10)).map(transact))
