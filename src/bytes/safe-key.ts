@@ -18,14 +18,28 @@ export function int64Key(value: bigint): string {
   return `#${value}`
 }
 
+/** From this length on it pays to copy a text, and to hash four bytes at a time. */
+const COPIED_CHARS = 32
+/** One for each character of the longest name that a broker keeps. */
+const words = new Int32Array(1024)
+const wordBytes = Buffer.from(words.buffer)
+
 /** An int32 that a client cannot choose by its text. @param before the hash of the texts before it */
 export function secretHash(text: string, before = 0): number {
   let hash = int32Key(before + text.length)
-  for (let i = 0; i < text.length; i++) {
-    hash = Math.imul(hash ^ (hash >>> 15), 0x85ebca6b)
-    hash = int32Key(hash ^ (hash >>> 13) ^ text.charCodeAt(i))
+  if (text.length < COPIED_CHARS || text.length > words.length) {
+    for (let i = 0; i < text.length; i++) hash = mixed(hash, text.charCodeAt(i))
+  } else {
+    const length = wordBytes.write(text)
+    wordBytes.writeInt32LE(0, length)
+    for (let i = 0; 4 * i < length; i++) hash = mixed(hash, words[i] ?? 0)
   }
   return Math.imul(hash ^ (hash >>> 16), 0xc2b2ae35)
+}
+
+function mixed(hash: number, word: number): number {
+  const spread = int32Key(hash ^ (hash >>> 15))
+  return int32Key(spread ^ (spread >>> 13) ^ word)
 }
 
 /** V8 hashes a longer text by its length alone, so that a look into a map compares all of that length. */

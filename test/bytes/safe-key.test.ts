@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { int32Key } from '../../src/bytes/safe-key.ts'
+import { int32Key, secretHash } from '../../src/bytes/safe-key.ts'
 
 it('different numbers have different keys, also those that differ in one bit', () => {
   fc.assert(
@@ -10,3 +10,16 @@ it('different numbers have different keys, also those that differ in one bit', (
     }),
   )
 })
+
+it.each([31, 32, 33, 35, 1024, 1025])(
+  'hashes each of %i characters, and nothing behind them',
+  (length) => {
+    for (const char of 'a€') {
+      const texts = Array.from({ length }, (_, i) => `${char.repeat(i)}b`.padEnd(length, char))
+      const hashes = texts.map((text) => secretHash(text))
+      expect(hashes).not.toContain(secretHash(char.repeat(length)))
+      secretHash('ü'.repeat(1024))
+      expect(texts.map((text) => secretHash(text))).toEqual(hashes)
+    }
+  },
+)
