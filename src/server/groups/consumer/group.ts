@@ -67,8 +67,8 @@ export class ConsumerGroup {
   #targetBytes = 0
   /** Counted as targets are. A classic leader may have given one partition to several members, and it has one holder. */
   #assignedBytes = 0
-  /** How many members subscribe to each regular expression. */
-  readonly #patternCounts = new Map<string, number>()
+  /** How many members subscribe to each regular expression. They share its string: equal ones take long to compare. */
+  readonly #patternCounts = new Map<string, { readonly pattern: string; count: number }>()
   /** Undefined if it has to be counted again. */
   #protocolBytes: number | undefined
   #revision = 0
@@ -141,7 +141,7 @@ export class ConsumerGroup {
       bytes += sizeOfProtocols(classic?.supportedProtocols ?? [])
       patternChars += topicPattern?.length ?? 0
     }
-    // A key may be the string of a member that has left.
+    // The key of what it matches may be another string.
     for (const { length } of this.#patternCounts.keys()) patternChars += length
     return bytes + patternChars * CHAR_BYTES + this.#partitionBytes
   }
@@ -205,7 +205,7 @@ export class ConsumerGroup {
   }
 
   subscribersOf(pattern: string): number {
-    return this.#patternCounts.get(pattern) ?? 0
+    return this.#patternCounts.get(pattern)?.count ?? 0
   }
 
   /** Of different regular expressions that members subscribe to, resolved or not. */
@@ -270,7 +270,7 @@ export class ConsumerGroup {
     }
     const { instanceId, rackId, clientId, clientHost, rebalanceTimeoutMs, serverAssignor } = value
     const names = topicNamesOf(value.subscribedTopicNames)
-    const classic = value.classicMemberMetadata
+    const { classicMemberMetadata: classic, subscribedTopicRegex: pattern } = value
     this.#put({
       ...(this.#members.get(memberId) ?? newMember(memberId)),
       instanceId,
@@ -280,7 +280,7 @@ export class ConsumerGroup {
       rebalanceTimeoutMs,
       serverAssignor,
       topicNames: this.#lists.find(names) ?? names,
-      topicPattern: value.subscribedTopicRegex,
+      topicPattern: this.#patternCounts.get(pattern ?? '')?.pattern ?? pattern,
       classic: classic && {
         ...classic,
         // In a record that was read they are part of a buffer that the next read fills.
@@ -322,7 +322,8 @@ export class ConsumerGroup {
     const ordered = hashSetOrder(topics, javaStringHash)
     // Measured now and remembered, as the lists of members are.
     sizeOfNames(ordered)
-    this.#patterns.set(pattern, { topics: ordered, version, timestamp })
+    const shared = this.#patternCounts.get(pattern)?.pattern ?? pattern
+    this.#patterns.set(shared, { topics: ordered, version, timestamp })
   }
 
   #setTarget(memberId: string, target: Assignment | null): void {
@@ -346,8 +347,9 @@ export class ConsumerGroup {
   #countPattern(member: ConsumerMember | undefined, by: 1 | -1): void {
     const pattern = patternOf(member)
     if (pattern === undefined) return
-    const count = this.subscribersOf(pattern) + by
-    if (count > 0) this.#patternCounts.set(pattern, count)
+    const entry = this.#patternCounts.get(pattern) ?? { pattern, count: 0 }
+    entry.count += by
+    if (entry.count > 0) this.#patternCounts.set(pattern, entry)
     else this.#patternCounts.delete(pattern)
   }
 
