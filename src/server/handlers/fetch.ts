@@ -10,7 +10,7 @@ import {
 import { FRAME_SIZE_BYTES } from '../../protocol/frame.ts'
 import { NO_BYTES } from '../../protocol/reader.ts'
 import { ProtocolWriter } from '../../protocol/writer.ts'
-import type { Isolation, OpenFile } from '../../storage/index.ts'
+import { inOneGo, type Isolation, type OpenFile, type Steps } from '../../storage/index.ts'
 import { STEADY_CLOCK } from '../clock.ts'
 import { FEW_ELEMENTS, serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { BrokerServices } from './broker-services.ts'
@@ -30,7 +30,7 @@ import { Rotation } from '../replicas/rotation.ts'
 import { FileRecords } from '../network/file-records.ts'
 import { failedRead, type ReadResult } from '../replicas/manager.ts'
 import type { RequestContext } from '../network/request-context.ts'
-import { inOwnTurn, mapInSlices } from '../network/slices.ts'
+import { inOwnTurn, inSlices, MANY_ELEMENTS, mapInSlices } from '../network/slices.ts'
 import { type Lane, TURNS, type Work } from '../network/turns.ts'
 import { keptName } from '../long-names.ts'
 import { endpointsOf } from '../nodes.ts'
@@ -214,12 +214,18 @@ function answerOrWait(
   const { replicas, quotas, config } = services
   const { apiVersion, connection } = context
   const answer = (found: readonly ReadResult[]): FetchResponse | Promise<FetchResponse> => {
-    if (follower === undefined && quotas.fetch.concerns(context)) {
-      const throttleTimeMs = quotas.fetch.admit(context, sizeOf(session, found, apiVersion))
-      if (throttleTimeMs > 0) {
-        return { throttleTimeMs, errorCode: 0, sessionId: session.sessionId, responses: [] }
-      }
+    if (follower !== undefined || !quotas.fetch.concerns(context)) return send(found)
+    const admit = (bytes: number): FetchResponse | Promise<FetchResponse> => {
+      const throttleTimeMs = quotas.fetch.admit(context, bytes)
+      return throttleTimeMs > 0
+        ? { throttleTimeMs, errorCode: 0, sessionId: session.sessionId, responses: [] }
+        : send(found)
     }
+    const steps = sizeOf(session, found, apiVersion)
+    const bytes = parts.length > MANY_ELEMENTS ? inSlices(connection, steps) : inOneGo(steps)
+    return bytes instanceof Promise ? bytes.then(admit) : admit(bytes)
+  }
+  const send = (found: readonly ReadResult[]): FetchResponse | Promise<FetchResponse> => {
     for (const [i, result] of found.entries()) {
       const bytes = recordsBytes(result)
       const partition = parts[i]?.partition
@@ -363,15 +369,22 @@ function respond(
 }
 
 /** Bytes of the whole answer, as quotas count them. Kafka: common/requests/FetchResponse.java, sizeOf */
-function sizeOf(session: FetchContext, results: readonly ReadResult[], apiVersion: number): number {
+function* sizeOf(
+  session: FetchContext,
+  results: readonly ReadResult[],
+  apiVersion: number,
+): Steps<number> {
   const answered = session.answeredBy(outcomesOf(results))
-  const writer = new ProtocolWriter()
+  yield
   const responses = groupedByTopic(session, results, {
     answered,
     apiVersion,
     withLeader: (_, data) => data,
   })
+  yield
+  const writer = new ProtocolWriter()
   FETCH_RESPONSE.write(writer, { responses }, apiVersion)
+  yield
   return FRAME_SIZE_BYTES + writer.totalBytes
 }
 
