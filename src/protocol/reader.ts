@@ -276,7 +276,9 @@ export class ProtocolReader extends Reader {
     this.#elementsLeft -= count
     if (this.#elementsLeft < 0) {
       const { maxElements, setting } = this.#elementLimit
-      throw this.error(`the arrays have too many elements: ${setting} is ${maxElements}`)
+      throw this.error(
+        `all arrays together (of topics, partitions and the like) have too many elements: ${setting} is ${maxElements}`,
+      )
     }
     const isAfterMuchText = this.#textBytesLeft < MAX_TEXT_BYTES - REREAD_TEXT_BYTES
     if ((count >= REMEMBERED_ELEMENTS || isAfterMuchText) && this.#elementsToPause !== Infinity) {

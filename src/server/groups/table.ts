@@ -179,7 +179,7 @@ export class GroupTable {
     }
     if (this.#groups.size < this.#maxGroups) return true
     this.tellLimit(
-      `there are ${this.#maxGroups} groups, and new ones are refused`,
+      `groups have reached their limit of ${this.#maxGroups}, and new ones are refused`,
       `${MAKE_ROOM}, or raise kafkats.max.groups`,
     )
     return false
