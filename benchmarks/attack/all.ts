@@ -10,6 +10,7 @@ import { ATTACKS_ON_ENDINGS } from './endings.ts'
 import { ATTACKS_ON_A_FULL_DISK } from './full-disk.ts'
 import { ATTACKS_IN_CORNERS } from './memory/corners.ts'
 import { ATTACKS_AT_EDGES } from './memory/edges.ts'
+import { ATTACKS_BY_LISTS } from './memory/lists.ts'
 import { ATTACKS_BY_PINS } from './memory/pins.ts'
 import { ATTACKS_AT_SEAMS } from './memory/seams.ts'
 import { ATTACKS_ON_GROUPS } from './groups.ts'
@@ -119,4 +120,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_AT_EDGES,
   ...ATTACKS_IN_CORNERS,
   ...ATTACKS_AT_SEAMS,
+  ...ATTACKS_BY_LISTS,
 ]
