@@ -189,55 +189,32 @@ export class AccessControlList {
     const isRelevant = (entry: AccessControlEntryRecord): boolean =>
       entry.resourceType === RESOURCES[resource] &&
       (entry.operation === OPERATIONS[operation] || entry.operation === OPERATIONS.all)
-    const names = new Set<string>()
-    const prefixes = new Set<string>()
-    for (const entry of entriesIn(lists)) {
+    const denied = new Set<string>()
+    for (const [key, entry] of entriesIn(lists)) {
       if (++looked % ENTRIES_A_STEP === 0) yield
-      if (entry.permissionType === DENY && isRelevant(entry))
-        (isPrefix(entry) ? prefixes : names).add(entry.resourceName)
+      if (entry.permissionType === DENY && isRelevant(entry)) denied.add(key)
     }
-    if (names.has(WILDCARD)) return false
-    const isDenied = beginsWithOneOf(prefixes)
-    for (const allowed of entriesIn(lists)) {
-      if (++looked % ENTRIES_A_STEP === 0) yield
-      const { permissionType, resourceName: name } = allowed
-      if (permissionType === DENY || !isRelevant(allowed)) continue
+    if (denied.has(keyOf('literal', RESOURCES[resource], WILDCARD))) return false
+    for (const [own, allowed] of entriesIn(lists)) {
+      const { permissionType, resourceType, resourceName: name } = allowed
+      if ((looked += 1 + Math.floor(name.length / CHARS_AN_ENTRY)) >= ENTRIES_A_STEP) {
+        looked = 0
+        yield
+      }
+      if (permissionType === DENY || !isRelevant(allowed) || denied.has(own)) continue
       if (!isPrefix(allowed) && name === WILDCARD) return true
-      if (!isPrefix(allowed) && names.has(name)) continue
-      if (!isDenied(name)) return true
+      const isDenied = this.#candidates(resourceType, name).some(
+        ({ key, prefixed }) => denied.has(key) && begins(name, prefixed?.resourceName),
+      )
+      if (!isDenied) return true
     }
     return false
   }
 }
 
 const ENTRIES_A_STEP = 2000
-/** Mostly the first name is the last. Sorting the prefixes pays for more than these. */
-const FEW_NAMES = 20
-
-function beginsWithOneOf(prefixes: ReadonlySet<string>): (name: string) => boolean {
-  const lengths = [...new Set(Array.from(prefixes, ({ length }) => length))]
-  let asked = 0
-  let sorted: readonly string[] | undefined
-  return (name) => {
-    if (++asked <= FEW_NAMES) return lengths.some((length) => prefixes.has(name.slice(0, length)))
-    sorted ??= shortestOf(prefixes)
-    // Only the last one that is not above the name can begin it.
-    let [low, high] = [0, sorted.length]
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if ((sorted[middle] ?? '') <= name) low = middle + 1
-      else high = middle
-    }
-    return begins(name, sorted[low - 1])
-  }
-}
-
-/** Sorted, and without those that begin with another. */
-function shortestOf(prefixes: ReadonlySet<string>): string[] {
-  const kept: string[] = []
-  for (const prefix of [...prefixes].sort()) if (!begins(prefix, kept.at(-1))) kept.push(prefix)
-  return kept
-}
+/** So many characters of a name take as long as an entry. */
+const CHARS_AN_ENTRY = 16
 
 function begins(name: string, prefix: string | undefined): boolean {
   return prefix !== undefined && name.slice(0, prefix.length) === prefix
@@ -245,9 +222,9 @@ function begins(name: string, prefix: string | undefined): boolean {
 
 function* entriesIn(
   lists: readonly ReadonlyMap<string, ReadonlySet<AccessControlEntryRecord>>[],
-): Generator<AccessControlEntryRecord, void, void> {
+): Generator<[key: string, AccessControlEntryRecord], void, void> {
   for (const own of lists)
-    for (const entries of own.values()) for (const entry of entries) yield entry
+    for (const [key, entries] of own) for (const entry of entries) yield [key, entry]
 }
 
 function keyOf(pattern: 'literal' | 'prefixed', resourceType: number, name: string): string {

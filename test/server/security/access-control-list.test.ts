@@ -275,3 +275,16 @@ it('a prefix counts until its last entry is deleted', () => {
   })
   expect(answers).toEqual([true, undefined])
 })
+
+it('the search for any right takes more steps for longer names', () => {
+  const stepsFor = (length: number): number => {
+    const list = new AccessControlList([
+      entry({ resourceName: 't', patternType: PATTERNS.prefixed, permissionType: DENY }),
+      ...Array.from({ length: 50 }, (_, i) =>
+        entry({ resourceName: `${i}`.padStart(length, 't') }),
+      ),
+    ])
+    return [...list.allowsAny({ principal: 'User:ada', host: '10.0.0.7' }, 'read', 'topic')].length
+  }
+  expect([stepsFor(10), stepsFor(32_000)]).toEqual([0, 50])
+})
