@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import type * as Library from '@platformatic/kafka'
 import type { Connection } from '@platformatic/kafka'
 import { apiByKey } from '../protocol/api-keys.ts'
@@ -7,6 +8,9 @@ import { ProtocolReader } from '../protocol/reader.ts'
 import { ProtocolWriter } from '../protocol/writer.ts'
 import type { Exchange } from './exchanges.ts'
 import { refusal } from './refusal.ts'
+
+/** Of an answer that came in pieces. */
+const COPIED_A_TURN = 4 * 1024 * 1024
 
 /** The versions of each api that a node serves, by its key; both ends are included. */
 export type ServedVersions = ReadonlyMap<number, { readonly min: number; readonly max: number }>
@@ -47,12 +51,12 @@ export async function askOn<Q, A>(
   const bytes = writer.view()
   const api = apiByKey(request.apiKey)
   if (api === undefined) throw new Error(`${request.name} is not a request`)
-  const body = await new Promise<Buffer>((resolve, reject) => {
-    connection.send<Buffer>(
+  const chunks = await new Promise<Buffer[]>((resolve, reject) => {
+    connection.send<Buffer[]>(
       request.apiKey,
       version,
       () => Writer.create().append(bytes),
-      (_correlationId, _apiKey, _apiVersion, reader) => reader.buffer.buffer,
+      (_correlationId, _apiKey, _apiVersion, reader) => reader.buffer.buffers,
       requestHeaderVersion(api, version) === 2,
       responseHeaderVersion(api, version) === 1,
       (error, answer) => {
@@ -65,11 +69,24 @@ export async function askOn<Q, A>(
       },
     )
   })
-  const reader = new ProtocolReader(body)
+  const reader = new ProtocolReader(await joined(chunks.splice(0)))
   if (pause === undefined) return response.read(reader, version)
   for (;;) {
     await pause()
     const answer = reader.readSome(response.read, version)
     if (answer !== undefined) return answer
   }
+}
+
+async function joined(chunks: readonly Buffer[]): Promise<Buffer> {
+  if (chunks.length === 1 && chunks[0] !== undefined) return chunks[0]
+  const whole = Buffer.allocUnsafe(chunks.reduce((sum, { length }) => sum + length, 0))
+  let [at, pausedAt] = [0, 0]
+  for (const chunk of chunks) {
+    at += chunk.copy(whole, at)
+    if (at - pausedAt < COPIED_A_TURN) continue
+    pausedAt = at
+    await nextTurn()
+  }
+  return whole
 }

@@ -4,6 +4,7 @@ import type { Exchange } from '../client/exchanges.ts'
 import { type Address, NodeConnection } from '../client/node-connection.ts'
 import { ERROR_CODES } from '../error-codes.ts'
 import { BrokerUnreachableError } from '../errors.ts'
+import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
 import { Lock } from '../server/lock.ts'
 
 /** Of the answers that have one error for the whole. */
@@ -16,6 +17,8 @@ interface Asking<A> {
   readonly isElsewhere: (answer: A) => boolean
   /** With the wait for a turn. After it one attempt is still made, unless the request before has given up. */
   readonly giveUpMs: number
+  /** An answer that cannot be read ends it: a client may ask for one that is too long, and the next would be as long. */
+  readonly isOfClient?: boolean
   /** Its abort ends the wait for a turn, or for a leader. */
   readonly signal?: AbortSignal
 }
@@ -87,7 +90,7 @@ export class ControllerLink {
   async #ask<Q, A>(
     exchange: Exchange<Q, A>,
     value: Q,
-    { isElsewhere, signal }: Asking<A>,
+    { isElsewhere, isOfClient = false, signal }: Asking<A>,
     until: number,
   ): Promise<A> {
     let failure = new BrokerUnreachableError('no controller leads')
@@ -103,6 +106,7 @@ export class ControllerLink {
         } catch (error) {
           await this.#disconnect()
           if (!(error instanceof BrokerUnreachableError)) throw error
+          if (isOfClient && error.cause instanceof MalformedMessageError) throw error
           failure = error
         } finally {
           unwatch()

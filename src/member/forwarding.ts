@@ -15,6 +15,8 @@ import {
 import type { ApiHandler } from '../server/network/api-handler.ts'
 import type { Answer } from '../server/network/connection.ts'
 import type { RequestContext } from '../server/network/request-context.ts'
+import type { Lane } from '../server/network/turns.ts'
+import { Lock } from '../server/lock.ts'
 import { type ControllerLink, isNotController } from './controller-link.ts'
 import { ENVELOPE } from './exchanges.ts'
 
@@ -39,6 +41,8 @@ const FORWARDING_MS = 60_000
 const MAX_FORWARDED_BYTES = 8 * 1024 * 1024
 /** Of all that wait for the controllers: they take the memory for requests, which producers need, too. */
 const MAX_WAITING_BYTES = 4 * MAX_FORWARDED_BYTES
+/** Requests of one lane that queue at the link. Each will bring an answer, even if the budget of responses has stopped that lane. */
+const AT_THE_LINK = 4
 const PRINCIPAL_TYPE = 'User'
 
 /**
@@ -53,7 +57,7 @@ export function forwardingHandlers(link: ControllerLink, image: () => MetadataIm
   let waitingBytes = 0
   const forward: Forward = (context, frame) => askControllers(link, context, frame)
   const handlers = [
-    ...FORWARDED.map((api) => unreadHandler(api, forward)),
+    ...FORWARDED.map((api) => unreadHandler(api, withinBudget(link))),
     ...forwardedAlterationHandlers(image, forward),
   ]
   return handlers.map((handler) => ({
@@ -105,10 +109,31 @@ function unreadHandler(api: Api, forward: Forward): ApiHandler {
   }
 }
 
+/** For requests whose answers may be much longer. A decoded one must not wait so: it may itself have stopped its lane. */
+function withinBudget(link: ControllerLink): Forward {
+  const places = new Map<Lane, Lock>()
+  return async (context, frame) => {
+    const { connection, requestBytes } = context
+    const { lane, signal } = connection
+    const until = performance.now() + FORWARDING_MS
+    const lock = places.get(lane) ?? new Lock(AT_THE_LINK)
+    places.set(lane, lock)
+    connection.releaseFrame(requestBytes)
+    await lock.take(false, signal)
+    try {
+      if (lane.isStopped) await new Promise<void>((goOn) => lane.enter(goOn, signal))
+      return await askControllers(link, context, frame, until - performance.now())
+    } finally {
+      lock.release()
+    }
+  }
+}
+
 async function askControllers(
   link: ControllerLink,
   context: RequestContext,
   frame: Buffer,
+  giveUpMs = FORWARDING_MS,
 ): ReturnType<Forward> {
   const { connection, requestBytes } = context
   // It may have ended while its request was checked.
@@ -117,7 +142,8 @@ async function askControllers(
   connection.releaseFrame(requestBytes)
   const { errorCode, responseData } = await link.ask(ENVELOPE, envelopeOf(context, frame), {
     isElsewhere: isNotController,
-    giveUpMs: FORWARDING_MS,
+    isOfClient: true,
+    giveUpMs,
     signal: connection.signal,
   })
   // The client asks for the versions anew, as after UNSUPPORTED_VERSION from Kafka.

@@ -1,6 +1,10 @@
 import { expect, test, vi } from 'vitest'
 import { ControllerLink } from '../../src/member/controller-link.ts'
 import { ENVELOPE } from '../../src/member/exchanges.ts'
+import { APIS } from '../../src/protocol/api-keys.ts'
+import { ENVELOPE_RESPONSE } from '../../src/protocol/messages/envelope-response.ts'
+import { Connection } from '../../src/server/network/connection.ts'
+import { requestLane } from '../../src/server/network/turns.ts'
 import type { Broker } from '../../src/server/broker.ts'
 import type { ObservedMetadata } from '../../src/member/metadata.ts'
 import { started } from '../support/kafka/mini-cluster.ts'
@@ -76,4 +80,52 @@ test('at most 32 MiB of requests wait for the controllers', async () => {
   expect(await answer).toBe('closed')
   for (const each of asked) expect(await each.answer).toBe('answered')
   expect(await (await create(broker, 'later', 8)).answer).toBe('answered')
+})
+
+test('a request whose answer cannot be read is not sent again', async () => {
+  const controller = await MiniController.start()
+  const broker = await started(controller)
+  using write = vi.spyOn(ENVELOPE_RESPONSE, 'write')
+  write.mockImplementationOnce((writer) => void writer.unsignedVarint(1000))
+  expect(await (await create(broker, 'first')).answer).toBe('closed')
+  expect(await (await create(broker, 'second')).answer).toBe('answered')
+  expect(write).toHaveBeenCalledTimes(2)
+})
+
+test('a lane that is stopped gets four more answers of the controllers, and others go on', async () => {
+  const { controller, broker, elect } = await duringElection()
+  using release = vi.spyOn(Connection.prototype, 'releaseFrame')
+  const asked = []
+  for (const name of 'abcdef') {
+    release.mockClear()
+    asked.push(await create(broker, name))
+    await expect.poll(() => release).toHaveBeenCalledWith(expect.any(Number))
+  }
+  const goOn = requestLane(APIS.CreateTopics.key, 0, true).stop()
+  try {
+    elect()
+    await asked[3]?.answer
+    await (
+      await create(broker, 'L', 1)
+    ).answer
+    expect(controller.creations.map(({ name }) => name).join('')).toBe('abcdL')
+  } finally {
+    goOn()
+  }
+  for (const each of asked) expect(await each.answer).toBe('answered')
+})
+
+test('a long answer of the controllers arrives unchanged', async () => {
+  const controller = await MiniController.start()
+  const broker = await started(controller)
+  const long = Buffer.alloc(9e6, 'eleven byte')
+  controller.editAnswer = () => long
+  using ask = vi.spyOn(ControllerLink.prototype, 'ask')
+  await (
+    await create(broker, 'long')
+  ).answer
+  const { responseData } = ask.mock.settledResults[envelopesOf(ask)[0] ?? -1]?.value as {
+    responseData: Buffer
+  }
+  expect(responseData.equals(long)).toBe(true)
 })

@@ -12,10 +12,6 @@ import {
 import type { AccessControlEntryRecord } from '../../../src/protocol/messages/access-control-entry-record.ts'
 import { DESCRIBE_ACLS_REQUEST } from '../../../src/protocol/messages/describe-acls-request.ts'
 import { DESCRIBE_TOPIC_PARTITIONS_REQUEST } from '../../../src/protocol/messages/describe-topic-partitions-request.ts'
-import {
-  ENVELOPE_RESPONSE,
-  writeEnvelopeResponse,
-} from '../../../src/protocol/messages/envelope-response.ts'
 import { SASL_HANDSHAKE_REQUEST } from '../../../src/protocol/messages/sasl-handshake-request.ts'
 import type { MiniController } from '../../../test/support/kafka/mini-controller.ts'
 import { answeredOf, type Attack, batch, createTopics, fetchOf, range } from '../attacks.ts'
@@ -62,12 +58,8 @@ function withTopics(controller: MiniController, count: number, partitions = 1): 
 function withLongAnswers(controller: MiniController, bytes: number): void {
   withTopics(controller, 0)
   controller.createTopic('long-answer', [3])
-  const write: typeof writeEnvelopeResponse = (writer, value, version) => {
-    const data = value.responseData
-    const responseData = data?.includes('long-answer') ? Buffer.concat([data], bytes) : data
-    writeEnvelopeResponse(writer, { ...value, responseData }, version)
-  }
-  Object.assign(ENVELOPE_RESPONSE, { write })
+  controller.editAnswer = (answer) =>
+    answer.includes('long-answer') ? Buffer.concat([answer], bytes) : answer
 }
 
 const LONG_ANSWER = frameOf(CREATE_TOPICS.request, 5, {

@@ -80,6 +80,8 @@ export class MiniController {
   hasAuthorizer = false
   /** It does not answer what brokers pass on for their clients. */
   isSilent = false
+  /** Changes its answers to what brokers pass on. */
+  editAnswer = (answer: Buffer): Buffer => answer
   /** Brokers that may not leave yet. */
   readonly held = new Set<number>()
 
@@ -325,7 +327,10 @@ export class MiniController {
               )
             : writeResponse(altering[1], to, this.#alter(altering[0].read(inner, version)))
         const responseData = Buffer.concat(answer.chunks as readonly Buffer[]).subarray(4)
-        return respond(ENVELOPE_RESPONSE, { responseData, errorCode: 0 })
+        return respond(ENVELOPE_RESPONSE, {
+          responseData: this.editAnswer(responseData),
+          errorCode: 0,
+        })
       },
     }
   }
