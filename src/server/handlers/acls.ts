@@ -35,6 +35,7 @@ export function describeAclsHandler({ authorizer }: BrokerServices): ApiHandler 
     api: APIS.DescribeAcls,
     request: DESCRIBE_ACLS_REQUEST,
     response: DESCRIBE_ACLS_RESPONSE,
+    listsAll: () => true,
     handle: (filter, { connection, rights }) => {
       if (!rights.may('describe', 'cluster')) {
         return { throttleTimeMs: 0, ...CLUSTER_REFUSED, resources: [] }

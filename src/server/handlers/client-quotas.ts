@@ -143,6 +143,7 @@ export function describeClientQuotasHandler({ metadata }: BrokerServices): ApiHa
     api: APIS.DescribeClientQuotas,
     request: DESCRIBE_CLIENT_QUOTAS_REQUEST,
     response: DESCRIBE_CLIENT_QUOTAS_RESPONSE,
+    listsAll: () => true,
     handle: ({ components, strict }, { rights, connection }) => {
       if (!rights.may('describeConfigs', 'cluster')) {
         return { throttleTimeMs: 0, ...CLUSTER_REFUSED, entries: null }

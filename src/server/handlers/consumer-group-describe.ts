@@ -80,7 +80,7 @@ export function consumerGroupDescribeHandler({ groups, metadata }: BrokerService
     api: APIS.ConsumerGroupDescribe,
     request: CONSUMER_GROUP_DESCRIBE_REQUEST,
     response: CONSUMER_GROUP_DESCRIBE_RESPONSE,
-    listsAll: true,
+    mayListMuch: true,
     handle: ({ groupIds, includeAuthorizedOperations }, { apiVersion, connection, rights }) => {
       function* all(): Steps<ConsumerGroupDescribeResponse> {
         const described: DescribedGroup[] = []

@@ -29,7 +29,7 @@ export function describeLogDirsHandler({ logs }: BrokerServices): ApiHandler {
     api: APIS.DescribeLogDirs,
     request: DESCRIBE_LOG_DIRS_REQUEST,
     response: DESCRIBE_LOG_DIRS_RESPONSE,
-    listsAll: true,
+    mayListMuch: true,
     namesPartitions: true,
     handle: async (request, { apiVersion, connection, rights }) => {
       if (!rights.may('describe', 'cluster')) {

@@ -51,7 +51,7 @@ export function describeProducersHandler({ metadata, replicas }: BrokerServices)
     api: APIS.DescribeProducers,
     request: DESCRIBE_PRODUCERS_REQUEST,
     response: DESCRIBE_PRODUCERS_RESPONSE,
-    listsAll: true,
+    mayListMuch: true,
     namesPartitions: true,
     handle: ({ topics }, { connection, rights }) => inSlices(connection, describe(topics, rights)),
   })

@@ -32,6 +32,7 @@ export function describeTopicPartitionsHandler(services: BrokerServices): ApiHan
     request: DESCRIBE_TOPIC_PARTITIONS_REQUEST,
     response: DESCRIBE_TOPIC_PARTITIONS_RESPONSE,
     namesPartitions: true,
+    listsAll: ({ topics }) => topics.length === 0,
     handle: (request, context) => inSlices(context.connection, answer(request, context)),
   })
 

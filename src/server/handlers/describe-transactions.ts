@@ -54,7 +54,7 @@ export function describeTransactionsHandler({ transactions }: BrokerServices): A
     api: APIS.DescribeTransactions,
     request: DESCRIBE_TRANSACTIONS_REQUEST,
     response: DESCRIBE_TRANSACTIONS_RESPONSE,
-    listsAll: true,
+    mayListMuch: true,
     handle: ({ transactionalIds }, { connection, rights }) =>
       inSlices(connection, describeAll(transactionalIds, rights)),
   })

@@ -27,7 +27,7 @@ export function listConfigResourcesHandler({ metadata }: BrokerServices): ApiHan
     api: APIS.ListConfigResources,
     request: LIST_CONFIG_RESOURCES_REQUEST,
     response: LIST_CONFIG_RESOURCES_RESPONSE,
-    listsAll: true,
+    listsAll: () => true,
     handle: (request, context) => inSlices(context.connection, answer(request, context)),
   })
 

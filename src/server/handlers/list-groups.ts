@@ -26,7 +26,7 @@ export function listGroupsHandler({ groups }: BrokerServices): ApiHandler {
     api: APIS.ListGroups,
     request: LIST_GROUPS_REQUEST,
     response: LIST_GROUPS_RESPONSE,
-    listsAll: true,
+    listsAll: () => true,
     handle: ({ statesFilter, typesFilter }, { apiVersion, connection, rights }) => {
       const states = new Set(statesFilter.map((state) => lowered(state.trim())))
       const types = new Set(typesFilter.map(lowered))

@@ -22,6 +22,7 @@ export function listTransactionsHandler({ transactions }: BrokerServices): ApiHa
     api: APIS.ListTransactions,
     request: LIST_TRANSACTIONS_REQUEST,
     response: LIST_TRANSACTIONS_RESPONSE,
+    listsAll: () => true,
     handle: (request, context) => inSlices(context.connection, answer(request, context)),
   })
 

@@ -21,7 +21,7 @@ import { inSlices, MANY_ELEMENTS } from '../network/slices.ts'
 import { authorizedOperations, clusterOperations, type Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from './broker-services.ts'
 import { MAX_PARTITIONS } from './create-topics.ts'
-import type { TopicImage } from '../../cluster/metadata/image.ts'
+import type { MetadataImage, TopicImage } from '../../cluster/metadata/image.ts'
 import { METADATA_TOPIC } from '../../cluster/metadata/log.ts'
 import type { Steps } from '../../storage/index.ts'
 import { isInternalTopic } from '../replicas/partition.ts'
@@ -44,15 +44,16 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
     request: METADATA_REQUEST,
     response: METADATA_RESPONSE,
     namesPartitions: true,
+    listsAll: (request, apiVersion) =>
+      asksForAll(request, apiVersion) && partitionCountOf(metadata.image) > MANY_ELEMENTS,
     responseBytes: (request, apiVersion) => {
-      const wanted = asksForAll(request, apiVersion) ? null : request.topics
       const { image } = metadata
-      const found = wanted?.map(({ name, topicId }) =>
+      if (asksForAll(request, apiVersion)) return partitionCountOf(image) * ELEMENT_BYTES
+      const found = request.topics?.map(({ name, topicId }) =>
         topicId === ZERO_UUID ? image.topics.get(name ?? '') : image.topicsById.get(topicId),
       )
       let partitions = 0
-      for (const topic of found ?? image.topics.values())
-        partitions += topic?.partitions.length ?? 0
+      for (const topic of found ?? []) partitions += topic?.partitions.length ?? 0
       return partitions * ELEMENT_BYTES
     },
     handle: (request, context) => {
@@ -196,6 +197,14 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
     // As Kafka, which has the topic a moment later: clients ask again.
     return refused('UNKNOWN_TOPIC_OR_PARTITION', name, ZERO_UUID, apiVersion)
   }
+}
+
+/** Of many topics it counts one each: the request is still in the lane of short ones. */
+function partitionCountOf({ topics }: MetadataImage): number {
+  if (topics.size > MANY_ELEMENTS) return topics.size
+  let count = 0
+  for (const { partitions } of topics.values()) count += partitions.length
+  return count
 }
 
 /** The valid names that no topic has. */

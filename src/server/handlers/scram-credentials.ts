@@ -175,6 +175,7 @@ export function describeUserScramCredentialsHandler({ metadata }: BrokerServices
     api: APIS.DescribeUserScramCredentials,
     request: DESCRIBE_USER_SCRAM_CREDENTIALS_REQUEST,
     response: DESCRIBE_USER_SCRAM_CREDENTIALS_RESPONSE,
+    listsAll: ({ users }) => users === null || users.length === 0,
     handle: (request, context) => inSlices(context.connection, answer(request, context)),
   })
 

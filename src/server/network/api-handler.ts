@@ -10,7 +10,7 @@ import { FileRecords } from './file-records.ts'
 import type { RequestContext } from './request-context.ts'
 import { holdFiles } from './response.ts'
 import { inLaterTurn, inOwnTurn, inSlices } from './slices.ts'
-import { requestLane, TURNS } from './turns.ts'
+import { type Lane, requestLane, TURNS } from './turns.ts'
 import type { ResponsePart } from './whole-response.ts'
 import { Lock } from '../lock.ts'
 
@@ -40,14 +40,16 @@ export interface ApiSpec<Request, Response> {
   readonly namesPartitions?: boolean
   /** Its requests wait for other clients, and keep little of what was decoded meanwhile. */
   readonly waitsForOthers?: boolean
-  /** A short request can ask for all that the broker keeps of a kind. Its lane begins no other while a long answer is made. */
-  readonly listsAll?: boolean
+  /** A short request may have a long answer, and does not show it. Its lane begins no other while a long answer is made. */
+  readonly mayListMuch?: boolean
   /** Its requests have fields of bytes, and neither the broker nor the response keeps them. */
   readonly keepsNoBytes?: boolean
-  /** About the size of the answer, if the request does not show it. Not with {@link listsAll}, which would stop the lane that it moves to. */
+  /** About the size of the answer, if the request does not show it. Not with {@link mayListMuch}, which would stop the lane that it moves to. */
   readonly responseBytes?: (request: Request, apiVersion: number) => number
   /** Whether a request may take long, however short it is. Such requests share one lane of their api. */
   readonly takesLong?: (request: Request, apiVersion: number) => boolean
+  /** Whether a request goes through all that the broker keeps of a kind. Such requests share a lane, and are answered one at a time. */
+  readonly listsAll?: (request: Request, apiVersion: number) => boolean
   /** Elements that a request stands for, and does not name. */
   readonly impliedElements?: (request: Request) => number
   /** The files from which a response is sent. */
@@ -146,7 +148,7 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     // A narrow one is done in one step, so only the next can come by another lane.
     if (implied > 0 && implied <= FEW_ELEMENTS) connection.history.implies(impliedBytes)
     const isWide =
-      spec.listsAll !== true &&
+      spec.mayListMuch !== true &&
       (first === undefined || Math.max(allowed - reader.elementsLeft, implied) > FEW_ELEMENTS)
     if (isWide) connection.lane = connection.lane.wide
     const { lane } = connection
@@ -202,6 +204,8 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     context: RequestContext,
   ): Reply<Response> | Promise<Reply<Response>> => {
     const { connection, apiVersion, requestBytes } = context
+    if (spec.listsAll?.(body, apiVersion) === true)
+      return handleIn(TURNS.lane(`lists of ${api.name}`, 1), body, context)
     const hasMany = elements > FEW_ELEMENTS
     // Only those that are counted may wait decoded with many elements.
     const mayMove = !hasMany || spec.waitsForOthers !== true
@@ -213,8 +217,16 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     // It looks small and is not, so it waits among those that name all they ask for. One that is counted may stop the lane that it
     // came by, so it waits in one by which none comes.
     const lane = hasMany || takesLong ? TURNS.lane(`long ${api.name}`) : requestLane(api.key, bytes)
-    connection.lane = lane
     if (takesLong) connection.leavePlace?.()
+    return handleIn(lane, body, context)
+  }
+  const handleIn = (
+    lane: Lane,
+    body: Request,
+    context: RequestContext,
+  ): Promise<Reply<Response>> => {
+    const { connection } = context
+    connection.lane = lane
     return new Promise<void>((goOn) => lane.enter(goOn, connection.signal)).then(() =>
       connection.isClosed ? CLOSE_CONNECTION : handle(body, context),
     )
@@ -236,7 +248,7 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
           ? answer(settled, context, correlationId)
           : inLaterTurn(context.connection, () => answer(settled, context, correlationId)),
       )
-      return spec.listsAll === true ? answered.finally(context.connection.lane.stop()) : answered
+      return spec.mayListMuch === true ? answered.finally(context.connection.lane.stop()) : answered
     },
   }
 }

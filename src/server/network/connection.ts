@@ -60,6 +60,8 @@ export interface ConnectionOptions {
   readonly onFailure?: ((error: unknown, connection: Connection) => void) | undefined
 }
 
+/** A response with a tail keeps the objects that it is written from, which take about so many times its size. */
+const TAIL_WEIGHT = 4
 /** Of what is read ahead. */
 const MAX_CHUNKS = 16
 /** A piece of a response with TLS is so many times what may be read ahead. */
@@ -570,8 +572,8 @@ export class Connection {
   }
 
   #countUnsent(answer: Exclude<Answer, string>, unreadSince: () => number | undefined): void {
-    // A tail keeps what it is written from.
-    const bytes = memoryOf(answer.parts) + (answer.tail?.length ?? 0)
+    const written = memoryOf(answer.parts)
+    const bytes = answer.tail === undefined ? written : TAIL_WEIGHT * (written + answer.tail.length)
     const longLane = laneOfGrown(this.#apiKey, bytes)
     this.#unsent = { bytes, lane: this.lane, longLane, unreadSince, close: () => this.close() }
     this.#options.responses.add(this.#unsent)

@@ -46,10 +46,13 @@ export class Turns {
     this.#loop = loop
   }
 
-  /** A lane stays for ever, so there must be few kinds. */
-  lane(kind: string | number): Lane {
+  /**
+   * A lane stays for ever, so there must be few kinds.
+   * @param maxBegun in the place of {@link MAX_BEGUN}; the same for each call with this kind
+   */
+  lane(kind: string | number, maxBegun?: number): Lane {
     let lane = this.#lanes.get(kind)
-    if (lane === undefined) this.#lanes.set(kind, (lane = new Lane(this)))
+    if (lane === undefined) this.#lanes.set(kind, (lane = new Lane(this, maxBegun)))
     return lane
   }
 
@@ -146,6 +149,7 @@ export class Lane {
   /** For {@link Turns}: the time that it has had. */
   usedMs = 0
   readonly #turns: Turns
+  readonly #maxBegun: number
   readonly #new = new Queue<Work>()
   readonly #again = new Queue<Work>()
   readonly #begun = new Queue<Work>()
@@ -153,8 +157,9 @@ export class Lane {
   #stops = 0
   #wide: Lane | undefined
 
-  constructor(turns: Turns) {
+  constructor(turns: Turns, maxBegun = MAX_BEGUN) {
     this.#turns = turns
+    this.#maxBegun = maxBegun
   }
 
   /** For those of its requests that turn out to have many elements. What stops them leaves the others alone. */
@@ -243,12 +248,12 @@ export class Lane {
 
   /** The queue whose first may enter now. */
   get #entering(): Queue<Work> | undefined {
-    if (this.#again.size > 0 && this.#begun.size < MAX_BEGUN) return this.#again
+    if (this.#again.size > 0 && this.#begun.size < this.#maxBegun) return this.#again
     return this.#new.size > 0 && this.#isOpen ? this.#new : undefined
   }
 
   get #isOpen(): boolean {
-    return this.#stops === 0 && this.#begun.size < MAX_BEGUN
+    return this.#stops === 0 && this.#begun.size < this.#maxBegun
   }
 }
 

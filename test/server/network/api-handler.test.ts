@@ -9,6 +9,7 @@ import { serveApi } from '../../../src/server/network/api-handler.ts'
 import { FileRecords } from '../../../src/server/network/file-records.ts'
 import type { RequestContext } from '../../../src/server/network/request-context.ts'
 import { lengthOf } from '../../../src/server/network/response.ts'
+import { inLaterTurn } from '../../../src/server/network/slices.ts'
 import { TURNS } from '../../../src/server/network/turns.ts'
 import { fill } from '../../../src/server/network/whole-response.ts'
 import { DescriptorPool } from '../../../src/storage/files/descriptor-pool.ts'
@@ -100,31 +101,34 @@ it.each([
 it.each([
   ['answered', (answer: Promise<unknown>) => expect(answer).resolves.toHaveProperty('parts')],
   ['failed', (answer: Promise<unknown>) => expect(answer).rejects.toThrow('failed')],
-])('a lane begins nothing until a request for all of a kind has %s', async (outcome, expectEnd) => {
-  const apiVersion = 4
-  const header = { apiVersion, correlationId: 1, clientId: null }
-  const frame = writeRequest(LIST_GROUPS_REQUEST, header, { statesFilter: [], typesFilter: [] })
-  let end = (): void => undefined
-  const handler = serveApi({
-    ...{ api: APIS.ListGroups, request: LIST_GROUPS_REQUEST, response: FETCH_RESPONSE },
-    listsAll: true,
-    handle: async () => {
-      await new Promise<void>((goOn) => (end = goOn))
-      if (outcome === 'failed') throw new Error('failed')
-      return { responses: [] }
-    },
-  })
-  const lane = TURNS.lane('all')
-  const context = { apiVersion, connection: { lane } } as RequestContext
-  const answer = handler.handle(readRequestStart(frame.subarray(4)).reader, context, 1)
-  let hasBegun = false
-  const next = new Promise<void>((begin) => lane.enter(begin)).then(() => (hasBegun = true))
-  for (let i = 0; i < 5; i++) await nextTurn()
-  expect(hasBegun).toBe(false)
-  end()
-  await expectEnd(Promise.resolve(answer))
-  await next
-})
+])(
+  'a lane begins nothing until a request that may list much has %s',
+  async (outcome, expectEnd) => {
+    const apiVersion = 4
+    const header = { apiVersion, correlationId: 1, clientId: null }
+    const frame = writeRequest(LIST_GROUPS_REQUEST, header, { statesFilter: [], typesFilter: [] })
+    let end = (): void => undefined
+    const handler = serveApi({
+      ...{ api: APIS.ListGroups, request: LIST_GROUPS_REQUEST, response: FETCH_RESPONSE },
+      mayListMuch: true,
+      handle: async () => {
+        await new Promise<void>((goOn) => (end = goOn))
+        if (outcome === 'failed') throw new Error('failed')
+        return { responses: [] }
+      },
+    })
+    const lane = TURNS.lane('all')
+    const context = { apiVersion, connection: { lane } } as RequestContext
+    const answer = handler.handle(readRequestStart(frame.subarray(4)).reader, context, 1)
+    let hasBegun = false
+    const next = new Promise<void>((begin) => lane.enter(begin)).then(() => (hasBegun = true))
+    for (let i = 0; i < 5; i++) await nextTurn()
+    expect(hasBegun).toBe(false)
+    end()
+    await expectEnd(Promise.resolve(answer))
+    await next
+  },
+)
 
 it('a large request whose client leaves waits for its place no longer', async () => {
   const header = { apiVersion: 4, correlationId: 1, clientId: null }
@@ -178,4 +182,26 @@ it('above the budget wide requests wait until any has ended, and others of their
   await expect.poll(narrow, { timeout: 20_000 }).toEqual([100, 101])
   for (const end of waiting) end()
   await Promise.all(answers)
+})
+
+it('lists of all are made one at a time, and leave the lanes that they came by', async () => {
+  const header = { apiVersion: 4, correlationId: 1, clientId: null }
+  const frame = writeRequest(LIST_GROUPS_REQUEST, header, { statesFilter: [], typesFilter: [] })
+  const lanes = ['a', 'b', 'c'].map((name) => TURNS.lane(name))
+  const steps: unknown[] = []
+  const handler = serveApi({
+    ...{ api: APIS.ListGroups, request: LIST_GROUPS_REQUEST, response: FETCH_RESPONSE },
+    listsAll: () => true,
+    handle: async (_, { connection }) => {
+      expect(lanes).not.toContain(connection.lane)
+      for (let i = 0; i < 3; i++) await inLaterTurn(connection, () => steps.push(connection.id))
+      return { responses: [] }
+    },
+  })
+  const answers = lanes.map(async (lane, id) => {
+    const context = { apiVersion: 4, connection: { lane, id } } as RequestContext
+    return handler.handle(readRequestStart(frame.subarray(4)).reader, context, 1)
+  })
+  await Promise.all(answers)
+  expect(steps.join('')).toBe('000111222')
 })
