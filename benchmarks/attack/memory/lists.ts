@@ -174,9 +174,11 @@ export const ATTACKS_BY_LISTS: readonly Attack[] = [
     name: 'lists: an answer of the controllers with 300 MB, and a new topic',
     cluster: (controller) => withLongAnswers(controller, 300e6),
     run: async (port) => {
-      void answeredOf(port, 1, LONG_ANSWER)
-      await sleep(4000)
-      return longestWait(() => createTopics(port, ['new']))
+      const [, outcome] = await Promise.all([
+        assert.rejects(answeredOf(port, 1, LONG_ANSWER), /was closed/),
+        sleep(4000).then(() => longestWait(() => createTopics(port, ['new']))),
+      ])
+      return outcome
     },
   },
   ...[1, 50].map((count): Attack => ({
