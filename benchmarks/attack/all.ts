@@ -20,6 +20,7 @@ import { ATTACKS_BY_NUMBER } from './many.ts'
 import { ATTACKS_ON_REPLICAS } from './member/replicas.ts'
 import { ATTACKS_ON_VERIFICATION } from './member/transactions.ts'
 import { ATTACKS_BY_ANSWERS } from './member/answers.ts'
+import { ATTACKS_BY_BACKLOGS } from './member/backlogs.ts'
 import { ATTACKS_BY_EVENTS } from './member/events.ts'
 import { ATTACKS_BY_COPIES } from './node/copies.ts'
 import { ATTACKS_BY_REMAINS } from './node/remains.ts'
@@ -121,4 +122,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_IN_CORNERS,
   ...ATTACKS_AT_SEAMS,
   ...ATTACKS_BY_LISTS,
+  ...ATTACKS_BY_BACKLOGS,
 ]
