@@ -48,6 +48,10 @@ export interface MetadataImage {
   readonly nodeId: number
   readonly topics: ReadonlyMap<string, TopicImage>
   readonly topicsById: ReadonlyMap<string, TopicImage>
+  /** The same object until a topic comes, goes or gets partitions. To keep it does not keep the topics. */
+  readonly topicsRevision: object
+  /** The same object until a topic is created. */
+  readonly creationRevision: object
   readonly topicConfigs: ReadonlyMap<string, ConfigValues>
   /** Dynamic settings of the broker: the cluster's default, with the node's own before it. */
   readonly brokerConfigs: ConfigValues

@@ -65,6 +65,8 @@ export class MetadataState {
   readonly #images = new WeakMap<TopicState, TopicImage>()
   /** Settings that no image has yet, and that may so be changed in place. */
   #unpublished = new WeakSet<ConfigValues>()
+  #topicsRevision = {}
+  #creationRevision = {}
   nextProducerId = 0n
   /** How many records have said something; idle controllers write others that say nothing. */
   changes = 0
@@ -81,6 +83,7 @@ export class MetadataState {
         if (this.topics.has(topicId)) throw new Error(`there is a topic ${topicId} already`)
         this.topics.set(topicId, { name, topicId, partitions: new Map() })
         this.#topicIds.set(name, topicId)
+        this.#topicsRevision = this.#creationRevision = {}
         return
       }
       case 'PartitionRecord':
@@ -90,6 +93,7 @@ export class MetadataState {
       case 'RemoveTopicRecord': {
         const { name, topicId } = this.#topic(record.value.topicId)
         this.topics.delete(topicId)
+        this.#topicsRevision = {}
         if (this.#topicIds.get(name) === topicId) this.#topicIds.delete(name)
         this.topicConfigs.delete(name)
         const [oldest = ''] = this.removedTopics.set(topicId, name).keys()
@@ -262,6 +266,7 @@ export class MetadataState {
   #addPartition(record: PartitionRecord): void {
     const partitions = this.#changing(this.#topic(record.topicId))
     partitions.set(record.partitionId, partitionOf(record))
+    this.#topicsRevision = {}
   }
 
   #changePartition(record: PartitionChangeRecord): void {
@@ -299,6 +304,8 @@ export class MetadataState {
         this.#images.set(state, topic)
       }
       topics.set(name, topic)
+      // Both maps grow with the same topic.
+      if (topics.size > ENTRIES_A_STEP) yield
       topicsById.set(topicId, topic)
       yield
     }
@@ -310,6 +317,8 @@ export class MetadataState {
       nodeId,
       topics,
       topicsById,
+      topicsRevision: this.#topicsRevision,
+      creationRevision: this.#creationRevision,
       topicConfigs: yield* merged(this.topicConfigs),
       brokerConfigs: yield* merged(clusterConfigs, nodeConfigs),
       clusterConfigs,

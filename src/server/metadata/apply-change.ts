@@ -26,6 +26,8 @@ export function emptyImage(clusterId: string, nodeId: number): MetadataImage {
     nodeId,
     topics: new Map(),
     topicsById: new Map(),
+    topicsRevision: {},
+    creationRevision: {},
     topicConfigs: new Map(),
     brokerConfigs: new Map(),
     clusterConfigs: new Map(),
@@ -96,7 +98,11 @@ export function applyChange(
       const { name, topicId, partitionCount, configs } = change
       if (image.topics.has(name)) throw new InvalidArgumentError(`there is a topic ${name} already`)
       const partitions = Array.from({ length: partitionCount }, () => FIRST)
-      const made = withTopic(image, { name, topicId, partitions }, copies)
+      const made = withTopic(
+        { ...image, creationRevision: {} },
+        { name, topicId, partitions },
+        copies,
+      )
       return configs.size === 0 ? made : withTopicConfigs(made, name, configs, copies)
     }
     case 'create-partitions': {
@@ -119,6 +125,7 @@ export function applyChange(
         ...image,
         topics: without(copies.of(image.topics), name),
         topicsById: without(copies.of(image.topicsById), topicId),
+        topicsRevision: {},
         topicConfigs: without(copies.of(image.topicConfigs), name),
       }
     }
@@ -189,6 +196,7 @@ export function withTopic(
     ...image,
     topics: copies.of(image.topics).set(topic.name, topic),
     topicsById: copies.of(image.topicsById).set(topic.topicId, topic),
+    topicsRevision: {},
   }
 }
 

@@ -242,3 +242,21 @@ it('an image takes many settings in steps, and later records leave it as it is',
   expect(own?.size).toBe(5001)
   expect([clusterConfigs.size, brokerConfigs.size]).toEqual([5000, 5000])
 })
+
+it('the revisions of an image change with topics and partitions, and with nothing else', () => {
+  const state = new MetadataState()
+  const changedBy = (record: MetadataRecord): readonly string[] => {
+    const before = state.image('', 1)
+    state.replay(record)
+    const after = state.image('', 1)
+    return (['topicsRevision', 'creationRevision'] as const).filter(
+      (name) => before[name] !== after[name],
+    )
+  }
+  expect(changedBy(topic)).toEqual(['topicsRevision', 'creationRevision'])
+  expect(changedBy(partition)).toEqual(['topicsRevision'])
+  expect(changedBy(changed({ leader: 2 }))).toEqual([])
+  expect(changedBy({ type: 'RemoveTopicRecord', value: { topicId: TOPIC } })).toEqual([
+    'topicsRevision',
+  ])
+})

@@ -8,12 +8,7 @@ import type { ConsumerGroup } from './group.ts'
 import { isSameProgress, type ConsumerMember } from './member.ts'
 import { reconcile, type Goal } from './reconciliation.ts'
 import { epochRecord, partitionMetadataTombstone, progressRecord } from './records.ts'
-import {
-  membershipWith,
-  metadataHashInSteps,
-  type Membership,
-  topicsRevision,
-} from './subscriptions.ts'
+import { membershipWith, metadataHashInSteps, type Membership } from './subscriptions.ts'
 import { computeTargets } from './target.ts'
 
 /** What a member has said, and what follows from it for the group. */
@@ -44,7 +39,7 @@ export function* advance(change: Advance, records: GroupRecord[]): Steps<Consume
   const gone = new Set(replaced === undefined || replaced === updated.memberId ? [] : [replaced])
   let { epoch } = group
   let membership: Membership | undefined
-  if (change.isChanged || group.comparedRevision !== topicsRevision(image)) {
+  if (change.isChanged || group.comparedRevision !== image.topicsRevision) {
     yield
     membership = membershipWith(group, { gone, updated })
     yield

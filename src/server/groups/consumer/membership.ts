@@ -44,7 +44,7 @@ import {
   progressRecord,
 } from './records.ts'
 import { GroupRefusal, refuseChangingGroup } from './refusal.ts'
-import { membershipWith, metadataHashOf, topicsRevision } from './subscriptions.ts'
+import { membershipWith, metadataHashOf } from './subscriptions.ts'
 import { MemberTimers } from './timers.ts'
 
 /** Pause before a member is taken out again, if its records could not be written. */
@@ -305,7 +305,7 @@ export class ConsumerMembership {
     if (group?.type !== 'consumer')
       throw new Error(`group ${groupId} has not become a consumer group`)
     // Topics that have changed since the plan are noticed by the next heartbeat.
-    group.comparedRevision = topicsRevision(planned.image)
+    group.comparedRevision = planned.image.topicsRevision
     return group
   }
 

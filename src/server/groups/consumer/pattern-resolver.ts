@@ -1,6 +1,6 @@
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
 import type { Clock } from '../../clock.ts'
-import type { MetadataImage, TopicImage } from '../../../cluster/metadata/image.ts'
+import type { MetadataImage } from '../../../cluster/metadata/image.ts'
 import type { Steps } from '../../../storage/index.ts'
 import { inSlices } from '../../network/slices.ts'
 import { TURNS } from '../../network/turns.ts'
@@ -41,7 +41,8 @@ export class PatternResolver {
   readonly #onFailure: (error: unknown) => void
   /** Groups whose expressions are being searched for. */
   readonly #resolving = new Set<string>()
-  #seenTopics: ReadonlyMap<string, TopicImage> | undefined
+  #listed: { readonly revision: object; readonly names: readonly string[] } | undefined
+  #seenCreation: object | undefined
   /** The metadata's offset when topics were last created. */
   #newTopicsAt = 0n
 
@@ -126,13 +127,16 @@ export class PatternResolver {
   }
 
   #lastNewTopics(): bigint {
-    const { topicsById } = this.#image()
-    const seen = this.#seenTopics
-    if (seen === topicsById) return this.#newTopicsAt
-    const isNew = seen === undefined || [...topicsById.keys()].some((id) => !seen.has(id))
-    if (isNew) this.#newTopicsAt = this.#metadataOffset()
-    this.#seenTopics = topicsById
+    const { creationRevision } = this.#image()
+    if (this.#seenCreation !== creationRevision) this.#newTopicsAt = this.#metadataOffset()
+    this.#seenCreation = creationRevision
     return this.#newTopicsAt
+  }
+
+  #topicNames(): readonly string[] {
+    const { topics, topicsRevision: revision } = this.#image()
+    if (this.#listed?.revision !== revision) this.#listed = { revision, names: [...topics.keys()] }
+    return this.#listed.names
   }
 
   /**
@@ -155,7 +159,7 @@ export class PatternResolver {
     const chars = Math.min(MOST_ALONE.chars, log.maxBatchBytes(log.partitionFor(groupId)))
     this.#resolving.add(groupId)
     this.#matcher
-      .match(patterns, [...this.#image().topics.keys()], {
+      .match(patterns, this.#topicNames(), {
         ...MOST_MATCHED,
         alone: { ...MOST_ALONE, chars },
       })

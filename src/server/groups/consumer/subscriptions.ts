@@ -45,15 +45,6 @@ export function membershipWith(
   }
 }
 
-const revisions = new WeakMap<MetadataImage['topics'], object>()
-
-/** The same as long as the topics are. To keep it does not keep them: each of thousands of groups may have seen others. */
-export function topicsRevision({ topics }: Pick<MetadataImage, 'topics'>): object {
-  let revision = revisions.get(topics)
-  if (revision === undefined) revisions.set(topics, (revision = {}))
-  return revision
-}
-
 /** The topics that exist and that somebody subscribes to, by name or by a resolved regular expression. */
 export function* subscribedTopics(
   membership: Membership,

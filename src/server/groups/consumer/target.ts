@@ -17,12 +17,7 @@ import type { ConsumerGroup } from './group.ts'
 import { patternOf, type ConsumerMember } from './member.ts'
 import { prepareJavaOrder, targetEpochRecord, targetRecord } from './records.ts'
 import { GroupRefusal } from './refusal.ts'
-import {
-  isHomogeneous,
-  subscribedTopics,
-  type Membership,
-  topicsRevision,
-} from './subscriptions.ts'
+import { isHomogeneous, subscribedTopics, type Membership } from './subscriptions.ts'
 
 const NAMES_A_STEP = 1000
 /** Of members times their topics, unless all have the same: each takes 20 bytes while targets are computed. */
@@ -140,13 +135,12 @@ const idsOfNames = new WeakMap<
 function topicIdsOf(
   { topicNames }: ConsumerMember,
   matched: readonly string[],
-  { topics }: MetadataImage,
+  { topics, topicsRevision: revision }: MetadataImage,
 ): readonly string[] {
   const [more, fewer] =
     topicNames.length > matched.length ? [topicNames, matched] : [matched, topicNames]
   if (fewer.length > 0) return idsIn(topics, new Set([...more, ...fewer]))
   const known = idsOfNames.get(more)
-  const revision = topicsRevision({ topics })
   if (known?.revision === revision) return known.ids
   const ids = idsIn(topics, more)
   idsOfNames.set(more, { revision, ids })
