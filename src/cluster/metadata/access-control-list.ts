@@ -189,22 +189,23 @@ export class AccessControlList {
     const isRelevant = (entry: AccessControlEntryRecord): boolean =>
       entry.resourceType === RESOURCES[resource] &&
       (entry.operation === OPERATIONS[operation] || entry.operation === OPERATIONS.all)
-    const denied = new Set<string>()
-    for (const [key, entry] of entriesIn(lists)) {
-      if (++looked % ENTRIES_A_STEP === 0) yield
-      if (entry.permissionType === DENY && isRelevant(entry)) denied.add(key)
-    }
-    if (denied.has(keyOf('literal', RESOURCES[resource], WILDCARD))) return false
+    const hasDenial = (key: string): boolean =>
+      lists.some((own) =>
+        [...(own.get(key) ?? [])].some(
+          (entry) => entry.permissionType === DENY && isRelevant(entry),
+        ),
+      )
+    if (hasDenial(keyOf('literal', RESOURCES[resource], WILDCARD))) return false
     for (const [own, allowed] of entriesIn(lists)) {
       const { permissionType, resourceType, resourceName: name } = allowed
       if ((looked += 1 + Math.floor(name.length / CHARS_AN_ENTRY)) >= ENTRIES_A_STEP) {
         looked = 0
         yield
       }
-      if (permissionType === DENY || !isRelevant(allowed) || denied.has(own)) continue
+      if (permissionType === DENY || !isRelevant(allowed) || hasDenial(own)) continue
       if (!isPrefix(allowed) && name === WILDCARD) return true
       const isDenied = this.#candidates(resourceType, name).some(
-        ({ key, prefixed }) => denied.has(key) && begins(name, prefixed?.resourceName),
+        ({ key, prefixed }) => hasDenial(key) && begins(name, prefixed?.resourceName),
       )
       if (!isDenied) return true
     }

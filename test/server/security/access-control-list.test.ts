@@ -239,7 +239,7 @@ it('the search for any right takes steps, begins again after a change, and gives
   const authorizer = new Authorizer({ list: () => list, superUsers: '', allowsUnlisted: false })
   const search = (): Steps<boolean | undefined> =>
     authorizer.rightsOf('ada', '10.0.0.7').mayToAny('read', 'topic')
-  expect([...search()]).toHaveLength(5)
+  expect([...search()]).toHaveLength(2)
   expect(inOneGo(search())).toBe(false)
   const disturbed = search()
   for (const { id } of permissions.slice(0, 3)) {
@@ -287,4 +287,12 @@ it('the search for any right takes more steps for longer names', () => {
     return [...list.allowsAny({ principal: 'User:ada', host: '10.0.0.7' }, 'read', 'topic')].length
   }
   expect([stepsFor(10), stepsFor(32_000)]).toEqual([0, 50])
+})
+
+it('a user with thousands of permissions gets any right without a pause', () => {
+  const list = new AccessControlList(
+    Array.from({ length: 5000 }, (_, i) => entry({ resourceName: `t${i}` })),
+  )
+  const search = list.allowsAny({ principal: 'User:ada', host: '10.0.0.7' }, 'read', 'topic')
+  expect(search.next()).toEqual({ done: true, value: true })
 })
