@@ -80,10 +80,17 @@ export function hashMapOrder<Key>(
   return bySlot(keys, hashOf, slots)
 }
 
-/** The order of a `new HashMap(n)` that then got n keys: it begins with the slots for them, and is doubled when it is too full. */
-export function sizedHashMapOrder<Key>(keys: readonly Key[], hashOf: (key: Key) => number): Key[] {
+/**
+ * The order of a `new HashMap(n)` that then got n keys: it begins with the slots for them, and is doubled when it is too full.
+ * @param size n, if `keys` are only some of them
+ */
+export function sizedHashMapOrder<Key>(
+  keys: readonly Key[],
+  hashOf: (key: Key) => number,
+  size = keys.length,
+): Key[] {
   let slots = 1
-  while (keys.length > Math.floor(slots * LOAD)) slots *= 2
+  while (size > Math.floor(slots * LOAD)) slots *= 2
   return bySlot(keys, hashOf, slots)
 }
 

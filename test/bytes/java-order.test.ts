@@ -1,5 +1,10 @@
 import { expect, it } from 'vitest'
-import { hashMapOrder, javaStringHash, javaUuidHash } from '../../src/bytes/java-order.ts'
+import {
+  hashMapOrder,
+  javaStringHash,
+  javaUuidHash,
+  sizedHashMapOrder,
+} from '../../src/bytes/java-order.ts'
 import { parseUuid, randomUuid } from '../../src/bytes/uuid.ts'
 import { coordinatorPartition } from '../../src/server/groups/coordinator-partition.ts'
 
@@ -36,3 +41,11 @@ it('names come in the order of a HashMap', () => {
 })
 
 const HASH_MAP_ORDER = ['sticky', 'range', 'roundrobin', 'cooperative-sticky']
+
+it('some keys of a map have the order that they have among all', () => {
+  const all = Array.from({ length: 1000 }, (_, i) => `user-${i}`)
+  const isWanted = (key: string): boolean => key.endsWith('77')
+  expect(sizedHashMapOrder(all.filter(isWanted), javaStringHash, all.length)).toEqual(
+    sizedHashMapOrder(all, javaStringHash).filter(isWanted),
+  )
+})

@@ -137,6 +137,10 @@ function nameOf(entity: QuotaEntity): string {
   return `ClientQuotaEntity(entries={${names.join(', ')}})`
 }
 
+function isEntity(filter: QuotaFilter): filter is QuotaEntity {
+  return ![...filter.values()].includes(undefined)
+}
+
 /** Kafka: image/ClientQuotasImage.java */
 export function describeClientQuotasHandler({ metadata }: BrokerServices): ApiHandler {
   return serveApi({
@@ -151,8 +155,12 @@ export function describeClientQuotasHandler({ metadata }: BrokerServices): ApiHa
       const filter = filterOf(components)
       if ('errorCode' in filter) return { throttleTimeMs: 0, ...filter, entries: null }
       const answered = function* (): Steps<DescribeClientQuotasResponse> {
-        const quotas = yield* listedQuotas([...metadata.image.clientQuotas.values()])
-        const wanted = yield* filterInSteps(quotas, (quota) => matchesQuota(quota, filter, strict))
+        const all = metadata.image.clientQuotas
+        const found =
+          strict && isEntity(filter)
+            ? [all.get(quotaKey(filter)) ?? []].flat()
+            : yield* filterInSteps(all.values(), (quota) => matchesQuota(quota, filter, strict))
+        const wanted = yield* listedQuotas(found, all.size)
         const entries = yield* mapInSteps(wanted, (quota) => {
           const { entity, values } = listedQuota(quota)
           return {

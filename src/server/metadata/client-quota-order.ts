@@ -20,13 +20,18 @@ export function quotaEntityHash(entity: QuotaEntity): number {
   return hash
 }
 
-/** Kafka: image/ClientQuotasDelta.java, whose map is made for what was there before */
-export function* listedQuotas(quotas: readonly ClientQuota[]): Steps<ClientQuota[]> {
-  const hashed = yield* mapInSteps(quotas, (quota) => ({
-    quota,
-    hash: quotaEntityHash(quota.entity),
-  }))
-  return sizedHashMapOrder(hashed, ({ hash }) => hash).map(({ quota }) => quota)
+/**
+ * Kafka: image/ClientQuotasDelta.java, whose map is made for what was there before
+ * @param count of all quotas, among which these are
+ */
+export function* listedQuotas(quotas: readonly ClientQuota[], count: number): Steps<ClientQuota[]> {
+  const hashes = yield* mapInSteps(quotas, ({ entity }) => quotaEntityHash(entity))
+  const places = sizedHashMapOrder(
+    hashes.map((_, i) => i),
+    (i) => hashes[i] ?? 0,
+    count,
+  )
+  return yield* mapInSteps(places, (i) => quotas[i] as ClientQuota)
 }
 
 /** One of them. Kafka: image/ClientQuotaDelta.java */
