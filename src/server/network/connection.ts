@@ -8,8 +8,8 @@ import { type Admission, type RequestBudget, RequestRefusedError } from './reque
 import { RequestHistory } from './request-history.ts'
 import { laneOfGrown, type ResponseBudget, type UnsentResponse } from './response-budget.ts'
 import {
+  keptBytesOf,
   lengthOf,
-  memoryOf,
   Pace,
   type ResponseTail,
   transferParts,
@@ -60,8 +60,6 @@ export interface ConnectionOptions {
   readonly onFailure?: ((error: unknown, connection: Connection) => void) | undefined
 }
 
-/** A response with a tail keeps the objects that it is written from, which take about so many times its size. */
-const TAIL_WEIGHT = 4
 /** Of what is read ahead. */
 const MAX_CHUNKS = 16
 /** A piece of a response with TLS is so many times what may be read ahead. */
@@ -169,6 +167,11 @@ export class Connection {
 
   get isClosed(): boolean {
     return this.#closed
+  }
+
+  /** The client has closed its side, and no request follows the one in progress. */
+  get hasLeft(): boolean {
+    return this.#ended && this.#assembler.bytes === 0
   }
 
   /** Aborted soon after the connection is closed, so that its pending work can stop. */
@@ -391,7 +394,7 @@ export class Connection {
         return
       }
       if (this.#isMuted) {
-        if (this.#ended && this.#assembler.bytes === 0) this.#end()
+        if (this.hasLeft) this.#end()
         return
       }
       try {
@@ -491,14 +494,8 @@ export class Connection {
     this.releaseFrame()
     this.#dropUnsent()
     this.history.answered(this.#apiKey, typeof answer === 'string' ? 0 : lengthOf(answer.parts))
-    if (answer === 'close') {
-      this.close()
-      return
-    }
-    if (answer === 'none') {
-      this.#done(false)
-      return
-    }
+    if (answer === 'close') return this.close()
+    if (answer === 'none') return this.#done(false)
     const finish = (): void => {
       this.#dropUnsent()
       answer.release?.()
@@ -572,8 +569,7 @@ export class Connection {
   }
 
   #countUnsent(answer: Exclude<Answer, string>, unreadSince: () => number | undefined): void {
-    const written = memoryOf(answer.parts)
-    const bytes = answer.tail === undefined ? written : TAIL_WEIGHT * (written + answer.tail.length)
+    const bytes = keptBytesOf(answer.parts, answer.tail)
     const longLane = laneOfGrown(this.#apiKey, bytes)
     this.#unsent = { bytes, lane: this.lane, longLane, unreadSince, close: () => this.close() }
     this.#options.responses.add(this.#unsent)

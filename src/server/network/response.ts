@@ -243,7 +243,7 @@ function holdIfRoom(file: OpenFile): () => void {
 }
 
 /** What the parts take until they are sent, in bytes. */
-export function memoryOf(parts: readonly ResponsePart[]): number {
+function memoryOf(parts: readonly ResponsePart[]): number {
   return parts.reduce(
     (sum, part) => sum + PART_BYTES + (part instanceof Uint8Array ? part.length : 0),
     0,
@@ -300,4 +300,15 @@ class Rest {
       this.#index++
     }
   }
+}
+
+/** A response with a tail keeps the objects that it is written from, which take about so many times its size. */
+const TAIL_WEIGHT = 4
+
+/** The memory of a response until it is sent. */
+export function keptBytesOf(
+  parts: readonly ResponsePart[],
+  tail: ResponseTail | undefined,
+): number {
+  return tail === undefined ? memoryOf(parts) : TAIL_WEIGHT * (memoryOf(parts) + tail.length)
 }
