@@ -16,6 +16,9 @@ import type { Rights } from '../security/authorizer.ts'
 import { eachInSteps } from '../steps.ts'
 import type { BrokerServices } from './broker-services.ts'
 
+/** About 200 topics. After each new topic a short heartbeat looks at all of them. */
+const LARGE_GROUP_BYTES = 128 * 1024
+
 /** Kafka: core/server/KafkaApis.scala, handleConsumerGroupHeartbeat */
 export function consumerGroupHeartbeatHandler({ groups }: BrokerServices): ApiHandler {
   return serveApi({
@@ -23,6 +26,10 @@ export function consumerGroupHeartbeatHandler({ groups }: BrokerServices): ApiHa
     request: CONSUMER_GROUP_HEARTBEAT_REQUEST,
     response: CONSUMER_GROUP_HEARTBEAT_RESPONSE,
     namesPartitions: true,
+    takesLong: ({ groupId, memberEpoch, subscribedTopicNames }) =>
+      memberEpoch > 0 &&
+      subscribedTopicNames === null &&
+      groups.memberBytes(groupId) > LARGE_GROUP_BYTES,
     handle: (request, { apiVersion, clientId, connection, rights }) => {
       const maySee = visibilityFor(rights)
       if (!rights.may('read', 'group', request.groupId)) {

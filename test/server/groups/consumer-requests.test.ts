@@ -1,4 +1,5 @@
 import { expect, it, vi } from 'vitest'
+import { TURNS } from '../../../src/server/network/turns.ts'
 import { REQUEST_DEFAULTS } from '../../support/conversation.ts'
 import { callJson, type JsonObject } from '../../support/protocol/json-requests.ts'
 import type { RawClient } from '../../support/server/raw-client.ts'
@@ -120,4 +121,26 @@ it('the members of a group are described in turns', async () => {
   expect(answer).toMatchObject({ groups: [{ members: members.map(() => ({ assignment })) }] })
   expect(inFirstTurn).toBeGreaterThan(0)
   expect(inFirstTurn).toBeLessThan(asked / 4)
+})
+
+it.each([
+  [1, 0],
+  [2000, 1],
+])('a heartbeat of a group with %i topics enters the long lane %i times', async (length, times) => {
+  const client = await connected(await served({ topics: { orders: {} } }))
+  using enter = vi.spyOn(TURNS.lane('long ConsumerGroupHeartbeat'), 'enter')
+  let answer = await join(client, 'g')
+  for (const subscribedTopicNames of [Array.from({ length }, (_, i) => `t${i}`), null]) {
+    answer = await callJson(client, 'ConsumerGroupHeartbeat', 1, {
+      ...REQUEST_DEFAULTS['ConsumerGroupHeartbeat'],
+      ...{
+        groupId: 'g',
+        memberId: 'm',
+        memberEpoch: answer['memberEpoch'] ?? 0,
+        subscribedTopicNames,
+      },
+    })
+    expect(answer).toMatchObject({ errorCode: 0 })
+  }
+  expect(enter).toHaveBeenCalledTimes(times)
 })
