@@ -4,6 +4,7 @@ import { MetadataObserver } from '../client/metadata-observer.ts'
 import type { Address } from '../client/node-connection.ts'
 import type { AccessControlList } from '../cluster/metadata/access-control-list.ts'
 import type { MetadataImage, MetadataStore, TopicImage } from '../cluster/metadata/image.ts'
+import { MapVersions } from '../cluster/metadata/map-versions.ts'
 import type { PartitionState } from '../cluster/metadata/partition-state.ts'
 import type { MetadataState } from '../cluster/metadata/state.ts'
 import { InvalidArgumentError } from '../errors.ts'
@@ -54,6 +55,7 @@ export class ObservedMetadata implements MetadataStore {
   readonly #usable: UsableBrokerConfigs
   /** The partitions of a topic are listed once for each of its images. */
   readonly #listed = new WeakMap<TopicImage, readonly PartitionState[]>()
+  readonly #partitions = new MapVersions<readonly PartitionState[]>()
   #published: ClusterImage
   #state: MetadataState
   #changes: number
@@ -196,7 +198,7 @@ export class ObservedMetadata implements MetadataStore {
     const { state } = this.#observer.log
     const stored = yield* state.imageInSteps(this.#observer.clusterId, this.#nodeId)
     const image = { ...stored, brokerConfigs: yield* this.#usable.of(stored) }
-    const partitions = new Map<string, readonly PartitionState[]>()
+    const partitions = this.#partitions.next(image.topicsRevision, image.topicsById.size)
     for (const [topicId, topic] of image.topicsById) {
       let listed = this.#listed.get(topic)
       if (listed === undefined) {

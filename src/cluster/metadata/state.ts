@@ -19,6 +19,7 @@ import {
   type ScramCredential,
   type TopicImage,
 } from './image.ts'
+import { MapVersions } from './map-versions.ts'
 import { KRAFT_VERSION_FEATURE } from './releases.ts'
 import { mergePartition, partitionOf, type PartitionState, withoutElr } from './partition-state.ts'
 
@@ -65,6 +66,8 @@ export class MetadataState {
   readonly #images = new WeakMap<TopicState, TopicImage>()
   /** Settings that no image has yet, and that may so be changed in place. */
   #unpublished = new WeakSet<ConfigValues>()
+  readonly #byName = new MapVersions<TopicImage>()
+  readonly #byId = new MapVersions<TopicImage>()
   #topicsRevision = {}
   #creationRevision = {}
   nextProducerId = 0n
@@ -294,8 +297,8 @@ export class MetadataState {
 
   /** {@link image}. No record may be replayed between its steps. */
   *imageInSteps(clusterId: string, nodeId: number): Steps<MetadataImage> {
-    const topics = new Map<string, TopicImage>()
-    const topicsById = new Map<string, TopicImage>()
+    const topics = this.#byName.next(this.#topicsRevision, this.topics.size)
+    const topicsById = this.#byId.next(this.#topicsRevision, this.topics.size)
     for (const state of this.topics.values()) {
       const { name, topicId, partitions } = state
       let topic = this.#images.get(state)

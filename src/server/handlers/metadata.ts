@@ -125,7 +125,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
     finish: (answers: MetadataResponseTopic[]) => Generator<void, MetadataResponse, void>,
   ): Generator<void, MetadataResponse, void> {
     const answers: MetadataResponseTopic[] = []
-    for (const topic of [...metadata.image.topics.values()]) {
+    for (const topic of metadata.image.topics.values()) {
       if (rights.may('describe', 'topic', topic.name))
         answers.push(yield* known(services, topic, apiVersion))
       yield
