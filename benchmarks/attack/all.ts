@@ -22,6 +22,7 @@ import { ATTACKS_ON_VERIFICATION } from './member/transactions.ts'
 import { ATTACKS_BY_ANSWERS } from './member/answers.ts'
 import { ATTACKS_BY_BACKLOGS } from './member/backlogs.ts'
 import { ATTACKS_BY_EVENTS } from './member/events.ts'
+import { ATTACKS_BY_NAMES } from './member/names.ts'
 import { ATTACKS_BY_COPIES } from './node/copies.ts'
 import { ATTACKS_BY_REMAINS } from './node/remains.ts'
 import { ATTACKS_BY_CIPHERS } from './node/ciphers.ts'
@@ -123,4 +124,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_AT_SEAMS,
   ...ATTACKS_BY_LISTS,
   ...ATTACKS_BY_BACKLOGS,
+  ...ATTACKS_BY_NAMES,
 ]
