@@ -1,3 +1,4 @@
+import { mergeSort } from '../bytes/merge-sort.ts'
 import { parseUuid } from '../bytes/uuid.ts'
 import { assign, NOTHING_ASSIGNED, type AssignorSteps, type SubscribedGroup } from './assignment.ts'
 import { LoadBalancer } from './load-balancer.ts'
@@ -30,8 +31,8 @@ export function* assignMixed({ members, partitionCounts }: SubscribedGroup): Ass
   const loads = members.map(() => 0)
   const topics = yield* subscribedTopics(members, partitionCounts, loads)
   if (topics.length === 0) return new Map()
-  for (const { subscribers, owners } of inOrder(
-    topics.filter(({ owners }) => owners.includes(NOBODY)),
+  for (const { subscribers, owners } of yield* inOrder(topics, ({ owners }) =>
+    owners.includes(NOBODY),
   )) {
     yield
     const balancer = new LoadBalancer(subscribers, loads)
@@ -39,7 +40,7 @@ export function* assignMixed({ members, partitionCounts }: SubscribedGroup): Ass
       if (owner === NOBODY) give(owners, partition, balancer.nextLeastLoaded())
     })
   }
-  yield* balance(inOrder(topics.filter(({ subscribers }) => subscribers.length > 1)))
+  yield* balance(yield* inOrder(topics, ({ subscribers }) => subscribers.length > 1))
 
   yield
   const targets = members.map(() => new Map<string, number[]>())
@@ -150,8 +151,16 @@ function* subscribedTopics(
 }
 
 /** Topics with the most partitions for each subscriber come first. */
-function inOrder(topics: readonly Topic[]): readonly Topic[] {
-  return topics.toSorted((a, b) => {
+function* inOrder(
+  topics: readonly Topic[],
+  isWanted: (topic: Topic) => boolean,
+): Generator<void, readonly Topic[], void> {
+  const wanted: Topic[] = []
+  for (const topic of topics) {
+    if (isWanted(topic)) wanted.push(topic)
+    if ((topic.index + 1) % SUBSCRIPTIONS_A_STEP === 0) yield
+  }
+  return yield* mergeSort(wanted, (a, b) => {
     const [some, others] = [a.subscribers.length, b.subscribers.length]
     return (
       b.partitionCount / others - a.partitionCount / some ||

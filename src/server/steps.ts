@@ -1,3 +1,4 @@
+import { mergeSort } from '../bytes/merge-sort.ts'
 import { inOneGo, type Steps } from '../storage/index.ts'
 
 /** Of items that take microseconds each. */
@@ -46,17 +47,8 @@ export function* splitInSteps<Item>(
 }
 
 /** In the order of `Array.sort`. Names that differ only at their ends take long to compare. */
-export function* sortInSteps(names: readonly string[]): Steps<string[]> {
-  if (names.length <= ITEMS_A_STEP) return names.toSorted()
-  const half = names.length >>> 1
-  const left = yield* sortInSteps(names.slice(0, half))
-  const right = yield* sortInSteps(names.slice(half))
-  let [inLeft, inRight] = [0, 0]
-  return yield* mapInSteps(names, () => {
-    const [a, b] = [left[inLeft], right[inRight]]
-    const isLeft = b === undefined || (a !== undefined && a <= b)
-    return (isLeft ? left[inLeft++] : right[inRight++]) ?? ''
-  })
+export function sortInSteps(names: readonly string[]): Steps<string[]> {
+  return mergeSort(names, (a, b) => (a < b ? -1 : Number(a !== b)))
 }
 
 /**

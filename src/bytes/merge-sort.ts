@@ -1,0 +1,22 @@
+const ITEMS_A_STEP = 200
+
+/** `toSorted` in steps. Few items take no pause. */
+export function* mergeSort<Item extends object | string>(
+  items: readonly Item[],
+  compare: (a: Item, b: Item) => number,
+): Generator<void, Item[], void> {
+  if (items.length <= ITEMS_A_STEP) return items.toSorted(compare)
+  const half = items.length >>> 1
+  const left = yield* mergeSort(items.slice(0, half), compare)
+  const right = yield* mergeSort(items.slice(half), compare)
+  const sorted: Item[] = []
+  let [inLeft, inRight] = [0, 0]
+  while (sorted.length < items.length) {
+    const a = left[inLeft]
+    const b = right[inRight]
+    const isLeft = b === undefined || (a !== undefined && compare(a, b) <= 0)
+    if (sorted.push((isLeft ? left[inLeft++] : right[inRight++]) as Item) % ITEMS_A_STEP === 0)
+      yield
+  }
+  return sorted
+}
