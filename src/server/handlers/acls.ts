@@ -1,3 +1,4 @@
+import { textKey } from '../../bytes/safe-key.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import { CREATE_ACLS_REQUEST } from '../../protocol/messages/create-acls-request.ts'
 import { CREATE_ACLS_RESPONSE } from '../../protocol/messages/create-acls-response.ts'
@@ -83,7 +84,7 @@ function* described(
   yield* eachInSteps(entries, (entry) => {
     if (!matches(entry, filter)) return
     const { resourceType, resourceName, patternType } = entry
-    const key = `${resourceType} ${patternType} ${resourceName}`
+    const key = textKey(`${resourceType} ${patternType} ${resourceName}`)
     const resource = resources.get(key) ?? { resourceType, resourceName, patternType, acls: [] }
     resources.set(key, resource)
     resource.acls.push(entry)

@@ -1,6 +1,7 @@
 import { lastingCopy } from '../../bytes/lasting-copy.ts'
 import { hashMapOrder, javaStringHash } from '../../bytes/java-order.ts'
 import { ERROR_CODES } from '../../error-codes.ts'
+import { textKey } from '../../bytes/safe-key.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import {
   ALTER_USER_SCRAM_CREDENTIALS_REQUEST,
@@ -41,7 +42,7 @@ import {
 } from '../security/scram.ts'
 import type { Steps } from '../../storage/index.ts'
 import type { RequestContext } from '../network/request-context.ts'
-import { eachInSteps, mapInSteps } from '../steps.ts'
+import { mapInSteps } from '../steps.ts'
 import type { BrokerServices } from './broker-services.ts'
 
 /** Kafka: ScramControlManager.MAX_ITERATIONS */
@@ -191,21 +192,21 @@ export function describeUserScramCredentialsHandler({ metadata }: BrokerServices
     }
     const { scramCredentials } = metadata.image
     const isAll = users === null || users.length === 0
-    const names = isAll ? [...scramCredentials.keys()] : users.map(({ name }) => name)
-    const counts = new Map<string, number>()
-    yield* eachInSteps(names, (name) => counts.set(name, (counts.get(name) ?? 0) + 1))
-    const hashed = yield* mapInSteps(counts.keys(), (user) => ({
-      user,
-      hash: javaStringHash(user),
-    }))
-    const ordered = hashMapOrder(hashed, ({ hash }) => hash)
+    const asked = new Map<string, AskedUser>()
+    for (const user of isAll ? scramCredentials.keys() : users.map(({ name }) => name)) {
+      const key = textKey(user)
+      const own = scramCredentials.get(user)
+      asked.set(key, { user, own, hash: javaStringHash(user), isRepeated: asked.has(key) })
+      // A cluster may have long names, and a look-up compares all of one length.
+      yield
+    }
+    const ordered = hashMapOrder([...asked.values()], ({ hash }) => hash)
     return {
       throttleTimeMs: 0,
       errorCode: ERROR_CODES.NONE,
       errorMessage: '', // not null, as in Kafka
-      results: yield* mapInSteps(ordered, ({ user }) => {
-        const own = scramCredentials.get(user)
-        if (counts.get(user) !== 1) {
+      results: yield* mapInSteps(ordered, ({ user, own, isRepeated }) => {
+        if (isRepeated) {
           const message = `Cannot describe SCRAM credentials for the same user twice in a single request: ${user}`
           return { user, ...apiError('DUPLICATE_RESOURCE', message), credentialInfos: [] }
         }
@@ -226,4 +227,12 @@ export function describeUserScramCredentialsHandler({ metadata }: BrokerServices
       }),
     }
   }
+}
+
+interface AskedUser {
+  readonly user: string
+  /** By mechanism. */
+  readonly own: ReadonlyMap<number, { readonly iterations: number }> | undefined
+  readonly hash: number
+  readonly isRepeated: boolean
 }
