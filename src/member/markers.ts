@@ -11,7 +11,7 @@ import { writeAsLeader } from '../server/handlers/write-txn-markers.ts'
 import { inLaterTurn, inSlices } from '../server/network/slices.ts'
 import { TURNS } from '../server/network/turns.ts'
 import { partitionKey } from '../server/replicas/partition.ts'
-import { eachInSteps, mapInSteps } from '../server/steps.ts'
+import { eachInSteps } from '../server/steps.ts'
 import { TRANSACTIONS_TOPIC } from '../server/transactions/log.ts'
 import type { WriteMarkers } from '../server/transactions/markers.ts'
 import type { Steps } from '../storage/index.ts'
@@ -28,6 +28,11 @@ const FEW_PARTITIONS = 8
 const MARKING = { lane: TURNS.lane('markers') }
 
 type Places = Parameters<WriteMarkers>[1]
+/** The partitions of one leader, and where they are among all of their transaction. */
+interface Led {
+  readonly places: Places[number][]
+  readonly indexes: number[]
+}
 /** By partition. */
 type Errors = ReadonlyMap<string, ErrorName>
 /** By producer id. */
@@ -84,23 +89,26 @@ export function markersToLeaders(options: {
   }
   const ask = async (
     leader: number,
-    places: Places,
+    { places, indexes }: Led,
     marker: Marker,
-    errors: Map<string, ErrorName>,
+    errors: ErrorName[],
   ): Promise<void> => {
     // One piece after the other: an answer names a producer once.
     for (let from = 0; from < places.length; from += PARTITIONS_AT_ONCE) {
+      // Those for a leader that is away fail at once.
+      if (from > 0) await inLaterTurn(MARKING, () => undefined)
       const piece = places.slice(from, from + PARTITIONS_AT_ONCE)
       const topics = piece.map(({ topic, partition }) => {
         return { name: topic, partitionIndexes: [partition] }
       })
       const answered = await send(leader, { ...marker, topics })
-      for (const { topic, partition } of piece) {
-        const key = partitionKey(topic, partition)
-        const error = answered?.get(marker.producerId)?.get(key) ?? 'LEADER_NOT_AVAILABLE'
+      for (const [i, { topic, partition }] of piece.entries()) {
+        const error =
+          answered?.get(marker.producerId)?.get(partitionKey(topic, partition)) ??
+          'LEADER_NOT_AVAILABLE'
         // Not a deleted topic: the replica has moved, or its disk has failed.
         const isMoved = error === 'UNKNOWN_TOPIC_OR_PARTITION'
-        errors.set(key, isMoved ? 'NOT_LEADER_OR_FOLLOWER' : error)
+        errors[indexes[from + i] as number] = isMoved ? 'NOT_LEADER_OR_FOLLOWER' : error
       }
     }
   }
@@ -113,27 +121,27 @@ export function markersToLeaders(options: {
     if (typeof partition === 'string' || !(await areReplicated(replicas, [partition]))) {
       return places.map(() => 'COORDINATOR_NOT_AVAILABLE')
     }
-    const byLeader = new Map<number, Places[number][]>()
+    const byLeader = new Map<number, Led>()
+    const errors: ErrorName[] = []
     const sort = (place: Places[number]): void => {
       const leader = partitionsOf(now(), place.topic)[place.partition]?.leader
+      // A topic that is not in the metadata has been deleted.
+      errors.push(leader === undefined ? 'UNKNOWN_TOPIC_OR_PARTITION' : 'LEADER_NOT_AVAILABLE')
       if (leader === undefined) return
-      const led = byLeader.get(leader) ?? []
+      const led = byLeader.get(leader) ?? { places: [], indexes: [] }
       byLeader.set(leader, led)
-      led.push(place)
+      led.places.push(place)
+      led.indexes.push(errors.length - 1)
     }
     await inSlices(MARKING, eachInSteps(places, sort))
     const { outcome, ...known } = marker
     const sent = { ...known, transactionResult: outcome === 'COMMIT' }
-    const errors = new Map<string, ErrorName>()
     await Promise.all(
       Array.from(byLeader, ([leader, led]) =>
         ask(leader, led, { ...sent, transactionVersion: clientVersion }, errors),
       ),
     )
-    // A topic that is not in the metadata has been deleted.
-    const errorOf = ({ topic, partition: of }: Places[number]): ErrorName =>
-      errors.get(partitionKey(topic, of)) ?? 'UNKNOWN_TOPIC_OR_PARTITION'
-    return inSlices(MARKING, mapInSteps(places, errorOf))
+    return errors
   }
   return { write, metadataChanged: () => outboxes.withdraw(isMisdirected) }
 }

@@ -1,5 +1,7 @@
 import type { ErrorName } from '../../error-codes.ts'
 import { RestartableTimer, type Clock } from '../clock.ts'
+import { inSlices } from '../network/slices.ts'
+import { mapInSteps } from '../steps.ts'
 import { TURNS } from '../network/turns.ts'
 import type { WriteMarkers } from './markers.ts'
 import { outcomeOf } from './transitions.ts'
@@ -9,6 +11,7 @@ const FIRST_RETRY_MS = 100
 const LONGEST_RETRY_MS = 5000
 /** Thousands may fail for as long as a setting stays, and sessions must still end on time. */
 const RETRIES = TURNS.lane('marker retries')
+const MARKING = { lane: TURNS.lane('markers') }
 
 /** What an error of a marker means for the partition. Kafka: TransactionMarkerRequestCompletionHandler.scala */
 const DONE: ReadonlySet<ErrorName> = new Set([
@@ -29,11 +32,13 @@ export interface MarkerHold {
   [Symbol.dispose](): void
 }
 
+type Places = Parameters<WriteMarkers>[1]
+
 interface Job {
   readonly transaction: Transaction
   readonly coordinatorEpoch: number
-  /** Partitions without their marker. */
-  left: { readonly topic: string; readonly partition: number }[]
+  /** Partitions without their marker; undefined while they are listed. */
+  left: Places | undefined
   retryMs: number
   readonly timer: RestartableTimer
 }
@@ -71,20 +76,28 @@ export class TransactionCompletion {
     const job: Job = {
       transaction,
       coordinatorEpoch,
-      left: [...eachPartition(transaction.partitions)],
+      left: undefined,
       retryMs: FIRST_RETRY_MS,
       timer: new RestartableTimer(this.#clock),
     }
     this.#jobs.set(transaction.transactionalId, job)
-    this.#run(job)
+    const run = (left: Places): void => {
+      job.left = left
+      if (this.#jobs.get(transaction.transactionalId) === job) this.#run(job)
+    }
+    const listed = inSlices(
+      MARKING,
+      mapInSteps(eachPartition(transaction.partitions), (place) => place),
+    )
+    if (listed instanceof Promise) listed.then(run).catch(this.#onFailure)
+    else run(listed)
   }
 
   #run(job: Job): void {
-    if (this.#holds > 0) return
-    const { transaction, coordinatorEpoch } = job
+    const { transaction, coordinatorEpoch, left } = job
+    if (this.#holds > 0 || left === undefined) return
     const { producerId, producerEpoch } = transaction
     const marker = { producerId, producerEpoch, coordinatorEpoch, outcome: outcomeOf(transaction) }
-    const { left } = job
     const answers = this.#write(transaction, left, marker)
     if (!(answers instanceof Promise)) {
       this.#written(job, left, answers)
@@ -99,15 +112,15 @@ export class TransactionCompletion {
       .catch(this.#onFailure)
   }
 
-  #written(job: Job, asked: Job['left'], answers: readonly ErrorName[]): void {
+  #written(job: Job, asked: Places, answers: readonly ErrorName[]): void {
     const { transaction } = job
     const { transactionalId } = transaction
     // Another broker may coordinate by now.
     if (this.#jobs.get(transactionalId) !== job) return
-    const errors = new Set(answers.filter((error) => !DONE.has(error)))
-    // Mostly none, of perhaps 100,000.
-    const failed = new Set(asked.filter((_, i) => !DONE.has(answers[i] ?? 'UNKNOWN_SERVER_ERROR')))
-    job.left = job.left.filter((place) => failed.has(place))
+    const errors = new Set([...new Set(answers)].filter((error) => !DONE.has(error)))
+    const failed = asked.filter((_, i) => !DONE.has(answers[i] ?? 'UNKNOWN_SERVER_ERROR'))
+    // Only the release of a hold begins an attempt beside another.
+    job.left = job.left === asked ? failed : failed.filter((place) => job.left?.includes(place))
     if ([...errors].some((error) => FENCED.has(error))) {
       this.#onFailure(stuck(transaction, errors, 'stays so until the next start'))
       return
