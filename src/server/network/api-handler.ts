@@ -1,4 +1,4 @@
-import { type Api, APIS } from '../../protocol/api-keys.ts'
+import type { Api } from '../../protocol/api-keys.ts'
 import { type ResponseFrame, writeResponseInSteps } from '../../protocol/frame.ts'
 import type { Message } from '../../protocol/message.ts'
 import type { ProtocolReader } from '../../protocol/reader.ts'
@@ -24,8 +24,6 @@ export type Reply<Response> = Response | typeof NO_RESPONSE | typeof CLOSE_CONNE
 const DEFAULT_MAX_ELEMENTS = 10_000
 /** Requests of an api with more than a thousand elements. Those that wait for others count only above the {@link ElementBudget}. */
 const LARGE_AT_ONCE = 8
-/** Long work that has waited so long is not begun for a client that has closed its side: retries would pile up. */
-const ABANDONED_MS = 1000
 /** Of apis that name single things. */
 export const FEW_ELEMENTS = 100
 
@@ -229,12 +227,8 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
   ): Promise<Reply<Response>> => {
     const { connection } = context
     connection.lane = lane
-    const until = performance.now() + ABANDONED_MS
-    // A producer without acknowledgements may leave at once, and its records still count.
-    const isAbandoned = (): boolean =>
-      connection.hasLeft && api !== APIS.Produce && performance.now() > until
     return new Promise<void>((goOn) => lane.enter(goOn, connection.signal)).then(() =>
-      connection.isClosed || isAbandoned() ? CLOSE_CONNECTION : handle(body, context),
+      connection.isClosed ? CLOSE_CONNECTION : handle(body, context),
     )
   }
   return {

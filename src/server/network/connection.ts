@@ -151,6 +151,8 @@ export class Connection {
     socket.setNoDelay(true)
     socket.on('end', () => {
       CLOSING.run(() => {
+        const { bytes, apiKey } = this.#assembler
+        if (this.history.isGivenUp(bytes > 0 ? apiKey : undefined)) return this.close()
         this.#ended = true
         this.#lastProgress = performance.now()
         this.#left.abort(GONE)
@@ -167,11 +169,6 @@ export class Connection {
 
   get isClosed(): boolean {
     return this.#closed
-  }
-
-  /** The client has closed its side, and no request follows the one in progress. */
-  get hasLeft(): boolean {
-    return this.#ended && this.#assembler.bytes === 0
   }
 
   /** Aborted soon after the connection is closed, so that its pending work can stop. */
@@ -394,7 +391,7 @@ export class Connection {
         return
       }
       if (this.#isMuted) {
-        if (this.hasLeft) this.#end()
+        if (this.#ended && this.#assembler.bytes === 0) this.#end()
         return
       }
       try {

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { expect, it, vi } from 'vitest'
+import { expect, it } from 'vitest'
 import { APIS } from '../../../src/protocol/api-keys.ts'
 import { readRequestStart, readResponse, writeRequest } from '../../../src/protocol/frame.ts'
 import { LIST_GROUPS_REQUEST } from '../../../src/protocol/messages/list-groups-request.ts'
@@ -205,29 +205,3 @@ it('lists of all are made one at a time, and leave the lanes that they came by',
   await Promise.all(answers)
   expect(steps.join('')).toBe('000111222')
 })
-
-it.each([
-  { api: APIS.ListGroups, hasLeft: true, ms: 1001, isHandled: false },
-  { api: APIS.ListGroups, hasLeft: true, ms: 1000, isHandled: true },
-  { api: APIS.ListGroups, hasLeft: false, ms: 1001, isHandled: true },
-  { api: APIS.Produce, hasLeft: true, ms: 1001, isHandled: true },
-])(
-  'long work is left out if its client has left, after a second: %#',
-  async ({ api, hasLeft, ms, isHandled }) => {
-    const header = { apiVersion: 4, correlationId: 1, clientId: null }
-    const frame = writeRequest(LIST_GROUPS_REQUEST, header, { statesFilter: [], typesFilter: [] })
-    const handler = serveApi({
-      ...{ api, request: LIST_GROUPS_REQUEST, response: FETCH_RESPONSE },
-      takesLong: () => true,
-      handle: () => ({ responses: [] }),
-    })
-    using now = vi.spyOn(performance, 'now').mockReturnValue(0)
-    const context = {
-      apiVersion: 4,
-      connection: { lane: TURNS.lane('a'), hasLeft },
-    } as RequestContext
-    const answer = handler.handle(readRequestStart(frame.subarray(4)).reader, context, 1)
-    now.mockReturnValue(ms)
-    expect((await answer) !== 'close').toBe(isHandled)
-  },
-)

@@ -33,3 +33,22 @@ it('what a request implies chooses the lane of the next, and fades', () => {
     expect(history.laneOf(key, 50)).toBe(requestLane(key, bytes))
   }
 })
+
+it('a client that leaves a second after a question has given up, unless records may follow', () => {
+  const [produce, metadata, commit] = [0, 3, 8]
+  using now = vi.spyOn(performance, 'now').mockReturnValue(0)
+  const history = new RequestHistory()
+  const after = (ms: number, apiKey: number): boolean[] => {
+    history.laneOf(apiKey, 10)
+    now.mockReturnValue(performance.now() + ms)
+    history.laneOf(apiKey, 10)
+    const verdicts = [undefined, metadata, produce].map((next) => history.isGivenUp(next))
+    history.answered(apiKey, 10)
+    return verdicts
+  }
+  expect(after(1001, metadata)).toEqual([true, true, false])
+  expect(after(1000, metadata)).toEqual([false, false, false])
+  expect(after(1001, commit)).toEqual([false, false, false])
+  expect(after(1001, produce)).toEqual([false, false, false])
+  expect(after(1001, metadata)).toEqual([true, false, false])
+})
