@@ -1,6 +1,7 @@
 import type { Assignment } from '../../../assignors/assignment.ts'
 import { isSameAssignment, NOTHING_ASSIGNED } from '../../../assignors/assignment.ts'
 import { hashSetOrder, javaStringHash } from '../../../bytes/java-order.ts'
+import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
 import { isWide } from '../../long-names.ts'
 import type { ClassicMemberMetadata } from '../../../protocol/messages/consumer-group-member-metadata-value.ts'
 
@@ -66,9 +67,24 @@ export function newMember(memberId: string): ConsumerMember {
   }
 }
 
+const MANY_NAMES = 1000
+const prepared = new WeakMap<readonly string[], readonly string[]>()
+
 /** Names as a member holds them. */
 export function topicNamesOf(names: readonly string[]): readonly string[] {
-  return hashSetOrder([...new Set(names)], javaStringHash)
+  return prepared.get(names) ?? hashSetOrder([...new Set(names)], javaStringHash)
+}
+
+/** Orders and measures many names in a step of their own, before their record is taken over. */
+export function* prepareNames({ type, value }: GroupRecord): Generator<void, void, void> {
+  if (type !== 'ConsumerGroupMemberMetadata' || value === null) return
+  const names = value.subscribedTopicNames
+  if (names.length < MANY_NAMES) return
+  yield
+  const ordered = topicNamesOf(names)
+  prepared.set(names, ordered)
+  sizeOfNames(ordered)
+  yield
 }
 
 /** A string's header and the place of its address, roughly. */

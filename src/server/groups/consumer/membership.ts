@@ -30,6 +30,7 @@ import {
   LEAVING_STATIC,
   MEMBER_STATES,
   patternOf,
+  prepareNames,
   sizeOfNames,
   topicNamesOf,
   type ConsumerMember,
@@ -183,6 +184,7 @@ export class ConsumerMembership {
       },
       records,
     )
+    for (const record of records) yield* prepareNames(record)
     if (records.length > 0) yield
     const batch = yield* table.encode(groupId, records)
     // Other groups may have taken the room meanwhile.
@@ -242,6 +244,7 @@ export class ConsumerMembership {
     const group = new ConsumerGroup(groupId)
     for (const record of yield* upgraded(known, image())) {
       records.push(record)
+      yield* prepareNames(record)
       group.replay(record)
       yield
     }

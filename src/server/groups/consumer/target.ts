@@ -112,12 +112,14 @@ export function* computeTargets(
   })
   const targetOf = (memberId: string): Assignment => targets.get(memberId) ?? NOTHING_ASSIGNED
   yield
-  const changed = subscribed.filter(({ memberId }) => {
-    const before = group.target(memberId)
-    return before === undefined || !isSameAssignment(before, targetOf(memberId))
-  })
   const records: GroupRecord[] = []
-  for (const { memberId } of changed) {
+  for (const { memberId } of subscribed) {
+    const before = group.target(memberId)
+    if ((looked += 1 + (before?.size ?? 0)) >= NAMES_A_STEP) {
+      looked = 0
+      yield
+    }
+    if (before !== undefined && isSameAssignment(before, targetOf(memberId))) continue
     yield* prepareJavaOrder(targetOf(memberId))
     yield
     records.push(targetRecord(group.groupId, memberId, targetOf(memberId)))
