@@ -11,6 +11,7 @@ import { ATTACKS_ON_A_FULL_DISK } from './full-disk.ts'
 import { ATTACKS_IN_CORNERS } from './memory/corners.ts'
 import { ATTACKS_AT_EDGES } from './memory/edges.ts'
 import { ATTACKS_BY_LISTS } from './memory/lists.ts'
+import { ATTACKS_BY_OVERFLOWS } from './memory/overflows.ts'
 import { ATTACKS_BY_PINS } from './memory/pins.ts'
 import { ATTACKS_AT_SEAMS } from './memory/seams.ts'
 import { ATTACKS_ON_GROUPS } from './groups.ts'
@@ -125,4 +126,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_LISTS,
   ...ATTACKS_BY_BACKLOGS,
   ...ATTACKS_BY_NAMES,
+  ...ATTACKS_BY_OVERFLOWS,
 ]
