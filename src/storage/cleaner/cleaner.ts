@@ -1,5 +1,5 @@
 import { MAX_INT32 } from '../../bytes/limits.ts'
-import { StorageIoError } from '../../errors.ts'
+import { RecordListTooLargeError, StorageIoError } from '../../errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
@@ -352,6 +352,16 @@ export class Cleaner {
         yield* aborts.catchUp(batch.lastOffset)
         const bytes = yield* filterBatch(batch, filter, this.#params.codecs)
         if (bytes === undefined) continue
+        // A batch that is rebuilt may be packed worse, and nobody could open such a segment.
+        if (target.size + bytes.length > MAX_INT32) {
+          throw new RecordListTooLargeError(
+            `compaction would make a segment of more than ${MAX_INT32} bytes`,
+            {
+              ...batch.place,
+              hint: 'the segment stays as it is; copy its records to another topic to compact them',
+            },
+          )
+        }
         yield* target.appendInSteps(batchAt(bytes))
         if (target.size - syncedBytes < BYTES_A_SYNC) continue
         yield* this.#sync(target.file)

@@ -1,8 +1,9 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { StorageIoError } from '../../../src/errors.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { storageIoError } from '../../../src/storage/files/io-errors.ts'
 import { Log } from '../../../src/storage/log/log.ts'
+import { LogSegment } from '../../../src/storage/segments/segment.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
 import { isTaken } from '../../support/part.ts'
 
@@ -253,3 +254,19 @@ test.each([
     expect(content(log).last).toEqual(before.last)
   },
 )
+
+test('a compaction whose segment would outgrow 2 GiB leaves the log as it is', () => {
+  const fs = new FaultFileSystem()
+  const log = open(fs)
+  fill(log)
+  const before = [content(log), fs.list(DIR)]
+  {
+    using size = vi.spyOn(LogSegment.prototype, 'size', 'get')
+    size.mockImplementation(function (this: LogSegment) {
+      return this.logPath.endsWith('.cleaned') ? 2 ** 31 - 10 : this.file.size()
+    })
+    expect(() => clean(log)).toThrow('a segment of more than 2147483647 bytes')
+  }
+  expect([content(log), fs.list(DIR)]).toEqual(before)
+  expect(log.isOpen).toBe(true)
+})
