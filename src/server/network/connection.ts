@@ -151,8 +151,7 @@ export class Connection {
     socket.setNoDelay(true)
     socket.on('end', () => {
       CLOSING.run(() => {
-        const { bytes, apiKey } = this.#assembler
-        if (this.history.isGivenUp(bytes > 0 ? apiKey : undefined)) return this.close()
+        if (this.history.isGivenUp(this.#assembler.apiKeys())) return this.close()
         this.#ended = true
         this.#lastProgress = performance.now()
         this.#left.abort(GONE)

@@ -71,6 +71,18 @@ export class FrameAssembler {
     return frame === undefined ? this.#uint16(SIZE_BYTES) : ((frame[0] ?? 0) << 8) | (frame[1] ?? 0)
   }
 
+  /** Of all frames that have begun to arrive, as {@link apiKey}. */
+  apiKeys(): number[] {
+    const joined = this.#joined
+    const keys = joined === undefined ? [] : [this.apiKey]
+    const end = this.#bytes - (joined === undefined ? 0 : SIZE_BYTES + joined.filled)
+    for (let at = joined === undefined ? 0 : joined.size - joined.filled; at < end;) {
+      keys.push(this.#uint16(at + SIZE_BYTES))
+      at += SIZE_BYTES + this.#uint16(at) * 0x10000 + this.#uint16(at + 2)
+    }
+    return keys
+  }
+
   /** @param chunk belongs to the assembler, which frees it if all its bytes were copied */
   push(chunk: Buffer): void {
     // The first is mostly taken at once.

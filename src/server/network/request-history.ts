@@ -28,13 +28,11 @@ export class RequestHistory {
 
   /**
    * Whether a client that closes its side now has given up on its request. Its retries would pile up behind it.
-   * @param nextKey of the first frame that was not taken
+   * @param nextKeys of the frames that were not taken; writes among them still count
    */
-  isGivenUp(nextKey: number | undefined): boolean {
-    const { key } = APIS.Produce
-    // Records without acknowledgements may follow, and still count.
-    const mayProduce = nextKey === key || (nextKey !== undefined && this.#responseBytes.has(key))
-    return !mayProduce && performance.now() - (this.#asksSince ?? Infinity) > PATIENCE_MS
+  isGivenUp(nextKeys: readonly number[]): boolean {
+    const waitedMs = performance.now() - (this.#asksSince ?? Infinity)
+    return waitedMs > PATIENCE_MS && nextKeys.every((key) => QUESTIONS.has(key))
   }
 
   /** Of the next request, which has arrived. */

@@ -1,5 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { APIS } from '../../../src/protocol/api-keys.ts'
+import { FrameAssembler } from '../../../src/server/network/frame-assembler.ts'
 import { RequestHistory } from '../../../src/server/network/request-history.ts'
 import { requestLane } from '../../../src/server/network/turns.ts'
 
@@ -34,7 +35,7 @@ it('what a request implies chooses the lane of the next, and fades', () => {
   }
 })
 
-it('a client that leaves a second after a question has given up, unless records may follow', () => {
+it('a client that leaves a second after a question has given up, unless a write follows', () => {
   const [produce, metadata, commit] = [0, 3, 8]
   using now = vi.spyOn(performance, 'now').mockReturnValue(0)
   const history = new RequestHistory()
@@ -42,7 +43,7 @@ it('a client that leaves a second after a question has given up, unless records 
     history.laneOf(apiKey, 10)
     now.mockReturnValue(performance.now() + ms)
     history.laneOf(apiKey, 10)
-    const verdicts = [undefined, metadata, produce].map((next) => history.isGivenUp(next))
+    const verdicts = [[], [metadata], [metadata, commit]].map((next) => history.isGivenUp(next))
     history.answered(apiKey, 10)
     return verdicts
   }
@@ -50,5 +51,15 @@ it('a client that leaves a second after a question has given up, unless records 
   expect(after(1000, metadata)).toEqual([false, false, false])
   expect(after(1001, commit)).toEqual([false, false, false])
   expect(after(1001, produce)).toEqual([false, false, false])
-  expect(after(1001, metadata)).toEqual([true, false, false])
+})
+
+it.each([false, true])('all frames that follow are seen; the first has its room: %s', (hasRoom) => {
+  const bytes = [3, 8, 0].flatMap((key) => [0, 0, 0, 4, 0, key, 9, 9])
+  const assembler = new FrameAssembler(100)
+  assembler.push(Buffer.from(bytes.slice(0, 7)))
+  if (hasRoom) assembler.room()
+  assembler.push(Buffer.from(bytes.slice(7)))
+  expect(assembler.apiKeys()).toEqual([3, 8, 0])
+  assembler.take()
+  expect(assembler.apiKeys()).toEqual([8, 0])
 })
