@@ -27,8 +27,6 @@ const LARGE_FILE_BYTES = 16 * 1024 * 1024
 const SMALL_FILE_BYTES = 1024 * 1024
 /** While so many files wait to be freed, only large ones join them. */
 const MOST_FREEING = 64
-/** Indexes, whose size says little of what they have on the disk. */
-const SPARSE = /\.(time)?index(\.deleted)?$/
 /** Writes that another thread has taken. Each holds a descriptor, so they are an eighth of all at most. */
 const MOST_WRITES_AHEAD = 64
 /** The system has no more descriptors for the process, or for anybody. */
@@ -193,10 +191,8 @@ export class DescriptorPool extends ForwardingFileSystem {
     const leastBytes =
       this.#freeingCount < Math.min(MOST_FREEING, this.#maxOpen / 8)
         ? SMALL_FILE_BYTES
-        : SPARSE.test(path)
-          ? Infinity
-          : LARGE_FILE_BYTES
-    const isLarge = stat?.isFile === true && stat.size >= leastBytes
+        : LARGE_FILE_BYTES
+    const isLarge = stat?.isFile === true && (stat.allocatedBytes ?? stat.size) >= leastBytes
     // One that cannot be opened can be removed all the same.
     return isLarge ? tryOpen(this.below, path) : undefined
   }

@@ -303,6 +303,7 @@ export const diskFileSystem: FileSystem = {
       size: stats.size,
       mtimeMs: stats.mtimeMs,
       isDirectory: stats.isDirectory(),
+      allocatedBytes: stats.blocks * 512,
       isFile: stats.isFile(),
       isSymbolicLink: stats.isSymbolicLink(),
       inode: stats.ino,

@@ -70,6 +70,8 @@ export type OpenMode = 'read' | 'read-write' | 'create' | 'create-new'
 export interface FileStat {
   /** In bytes. */
   readonly size: number
+  /** What it has on the disk, if that is known. Indexes and preallocated logs have holes. */
+  readonly allocatedBytes?: number
   readonly mtimeMs: number
   readonly isDirectory: boolean
   readonly isFile: boolean

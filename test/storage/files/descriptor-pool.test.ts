@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto'
 import {
   existsSync,
   fstatSync,
@@ -209,6 +210,7 @@ describe('a large file that is removed', () => {
   /** @returns whether its last descriptor was closed in the background */
   async function isFreedAside(
     remove: (pool: DescriptorPool, path: string) => void,
+    writtenBytes = 2 ** 21,
   ): Promise<boolean> {
     let isAside = false
     class Disk extends ForwardingFileSystem {
@@ -223,7 +225,7 @@ describe('a large file that is removed', () => {
       }
     }
     const path = join(temporaryFolder(), 'large')
-    writeFileSync(path, '')
+    writeFileSync(path, randomBytes(writtenBytes), { flush: true })
     truncateSync(path, 1e9)
     remove(new DescriptorPool(new Disk(diskFileSystem), MAX_OPEN), path)
     expect(existsSync(path)).toBe(false)
@@ -233,6 +235,10 @@ describe('a large file that is removed', () => {
 
   it('is gone at once, and freed in the background', async () => {
     expect(await isFreedAside((pool, path) => pool.remove(path))).toBe(true)
+  })
+
+  it('holds no descriptor if it is nearly all a hole', async () => {
+    expect(await isFreedAside((pool, path) => pool.remove(path), 100)).toBe(false)
   })
 
   it('is freed at once if that is what it is removed for', async () => {
@@ -258,7 +264,7 @@ it('files of a MiB are freed in the background while few wait for that', async (
   const pool = new DescriptorPool(new Disk(diskFileSystem), 24)
   for (const expected of [3, 6]) {
     for (let i = 0; i < 5; i++) {
-      writeFileSync(path, Buffer.alloc(2 ** 20))
+      writeFileSync(path, randomBytes(2 ** 20), { flush: true })
       pool.remove(path)
     }
     await nextTurn()
