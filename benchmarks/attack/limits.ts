@@ -2,14 +2,13 @@ import { strict as assert } from 'node:assert'
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { randomUuid, ZERO_UUID } from '../../src/bytes/uuid.ts'
+import { ZERO_UUID } from '../../src/bytes/uuid.ts'
 import {
   DENY,
   OPERATIONS,
   PATTERNS,
   RESOURCES,
 } from '../../src/cluster/metadata/access-control-list.ts'
-import type { AccessControlEntryRecord } from '../../src/protocol/messages/access-control-entry-record.ts'
 import { DESCRIBE_ACLS_REQUEST } from '../../src/protocol/messages/describe-acls-request.ts'
 import { DESCRIBE_TRANSACTIONS_REQUEST } from '../../src/protocol/messages/describe-transactions-request.ts'
 import { SASL_AUTHENTICATE_REQUEST } from '../../src/protocol/messages/sasl-authenticate-request.ts'
@@ -42,6 +41,7 @@ import {
   PRODUCE,
 } from './exchanges.ts'
 import { FIRST_HEARTBEAT } from './groups.ts'
+import { grant } from './member/metadata.ts'
 
 const GET = 'GET /metrics HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n'
 
@@ -97,18 +97,8 @@ async function failLogins(
   return `all refused after ${(performance.now() - startedAt).toFixed(0)} ms`
 }
 
-const ALLOW = 3
 /** Topics that another broker has. */
 const FOREIGN = range(12_000).map((i) => `${i}`.padStart(249, 't'))
-
-function grant(controller: MiniController, entry: Partial<AccessControlEntryRecord>): void {
-  const value = {
-    ...{ id: randomUuid(), principal: 'User:ANONYMOUS', host: '*', permissionType: ALLOW },
-    ...{ resourceType: RESOURCES.topic, resourceName: '*', patternType: PATTERNS.literal },
-    ...{ operation: OPERATIONS.all, ...entry },
-  }
-  controller.write({ type: 'AccessControlEntryRecord', value })
-}
 
 /** 50,000 entries for the attacker, and 40 prefixes that each of {@link FOREIGN} has. */
 function withAcls(controller: MiniController): void {

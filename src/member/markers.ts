@@ -9,11 +9,10 @@ import { coordinatorPartition } from '../server/groups/coordinator-partition.ts'
 import type { BrokerServices } from '../server/handlers/broker-services.ts'
 import { writeAsLeader } from '../server/handlers/write-txn-markers.ts'
 import { inLaterTurn, inSlices } from '../server/network/slices.ts'
-import { TURNS } from '../server/network/turns.ts'
 import { partitionKey } from '../server/replicas/partition.ts'
 import { eachInSteps } from '../server/steps.ts'
 import { TRANSACTIONS_TOPIC } from '../server/transactions/log.ts'
-import type { WriteMarkers } from '../server/transactions/markers.ts'
+import { MARKING, type Places, type WriteMarkers } from '../server/transactions/markers.ts'
 import type { Steps } from '../storage/index.ts'
 import { areReplicated } from './coordinator-answers.ts'
 import { WRITE_MARKERS } from './exchanges.ts'
@@ -25,9 +24,7 @@ const PARTITIONS_AT_ONCE = 2000
 /** Of this broker's own partitions whose markers wait for replicas, about 1 KB each. Beyond it larger transactions try again later. */
 const MAX_WAITING = 100_000
 const FEW_PARTITIONS = 8
-const MARKING = { lane: TURNS.lane('markers') }
 
-type Places = Parameters<WriteMarkers>[1]
 /** The partitions of one leader, and where they are among all of their transaction. */
 interface Led {
   readonly places: Places[number][]

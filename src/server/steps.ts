@@ -1,3 +1,4 @@
+import { compareText } from '../assignors/client.ts'
 import { mergeSort } from '../bytes/merge-sort.ts'
 import { inOneGo, type Steps } from '../storage/index.ts'
 
@@ -48,7 +49,7 @@ export function* splitInSteps<Item>(
 
 /** In the order of `Array.sort`. Names that differ only at their ends take long to compare. */
 export function sortInSteps(names: readonly string[]): Steps<string[]> {
-  return mergeSort(names, (a, b) => (a < b ? -1 : Number(a !== b)))
+  return mergeSort(names, compareText)
 }
 
 /**

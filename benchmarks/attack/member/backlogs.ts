@@ -2,12 +2,6 @@
 import assert from 'node:assert/strict'
 import { readdirSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { randomUuid } from '../../../src/bytes/uuid.ts'
-import {
-  OPERATIONS,
-  PATTERNS,
-  RESOURCES,
-} from '../../../src/cluster/metadata/access-control-list.ts'
 import type { MiniController } from '../../../test/support/kafka/mini-controller.ts'
 import { answeredOf, type Attack, createTopics, range } from '../attacks.ts'
 import { AttackClient, frameOf } from '../client.ts'
@@ -24,21 +18,10 @@ import { metadataOf } from '../node/lanes.ts'
 import { readSlowly } from '../node/surprises.ts'
 import { connectAll } from '../node/waiting.ts'
 import { go, onGo } from '../wide.ts'
+import { ALL_TOPICS, foreignTopics, grant } from './metadata.ts'
 
-const ALLOW = 3
-const ALL_TOPICS = frameOf(METADATA.request, 12, { ...metadataOf(''), topics: null })
 const nameOf = (i: number): string => `company.department.service-${i}.events`
-
-/** Other brokers have them. */
-function withTopics(controller: MiniController, count: number, partitions = 1): void {
-  controller.write({
-    type: 'FeatureLevelRecord',
-    value: { name: 'group.version', featureLevel: 1 },
-  })
-  for (const id of [3, 4, 5]) controller.addBroker(id, 1)
-  for (const name of ['light', '__consumer_offsets']) controller.createTopic(name, [2])
-  for (const i of range(count)) controller.createTopic(nameOf(i), [3, 4, 5], undefined, partitions)
-}
+const withTopics = foreignTopics(nameOf)
 
 /** From `go` on, for 20 s. */
 function keepChanging(
@@ -55,14 +38,6 @@ function keepChanging(
 function withElections(controller: MiniController): void {
   const topicId = controller.createTopic('elsewhere', [3, 4])
   keepChanging(controller, 1000, (i) => controller.moveLeader(topicId, 4 - (i % 2)))
-}
-
-function grant(controller: MiniController, principal: string, resourceName: string): void {
-  const value = {
-    ...{ id: randomUuid(), principal, host: '*', permissionType: ALLOW, operation: OPERATIONS.all },
-    ...{ resourceType: RESOURCES.topic, resourceName, patternType: PATTERNS.literal },
-  }
-  controller.write({ type: 'AccessControlEntryRecord', value })
 }
 
 /** Begins a group. @returns sends the next heartbeat, and tells whether the member has partitions */
@@ -256,8 +231,10 @@ export const ATTACKS_BY_BACKLOGS: readonly Attack[] = [
     cluster: (controller) => {
       withTopics(controller, 0)
       for (const name of ['light', ...range(30_000).map(nameOf)])
-        grant(controller, 'User:ANONYMOUS', name)
-      keepChanging(controller, 20, (i) => grant(controller, `User:${i}`, 'other'))
+        grant(controller, { resourceName: name })
+      keepChanging(controller, 20, (i) =>
+        grant(controller, { principal: `User:${i}`, resourceName: 'other' }),
+      )
     },
     run: async (port) => {
       await createTopics(port, ['go'])

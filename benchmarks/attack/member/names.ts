@@ -2,12 +2,7 @@
 import assert from 'node:assert/strict'
 import { readdirSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { randomUuid } from '../../../src/bytes/uuid.ts'
-import {
-  OPERATIONS,
-  PATTERNS,
-  RESOURCES,
-} from '../../../src/cluster/metadata/access-control-list.ts'
+import { RESOURCES } from '../../../src/cluster/metadata/access-control-list.ts'
 import { DESCRIBE_ACLS } from '../../../src/member/exchanges.ts'
 import type { MiniController } from '../../../test/support/kafka/mini-controller.ts'
 import { answeredOf, type Attack, range } from '../attacks.ts'
@@ -20,37 +15,17 @@ import {
   DESCRIBE_USER_SCRAM_CREDENTIALS,
   INIT_PRODUCER_ID,
   LIST_TRANSACTIONS,
-  METADATA,
   OFFSET_DELETE,
 } from '../exchanges.ts'
 import { heartbeat } from '../groups.ts'
-import { metadataOf } from '../node/lanes.ts'
 import { connectAll } from '../node/waiting.ts'
 import { go, onGo } from '../wide.ts'
+import { ALL_TOPICS, foreignTopics, grant } from './metadata.ts'
 
-const [ANY, ALLOW] = [1, 3]
-const ALL_TOPICS = frameOf(METADATA.request, 12, { ...metadataOf(''), topics: null })
+const ANY = 1
 const nameOf = (i: number): string => `company.department.events.shard-${100_000 + i}`
 const longName = (i: number, length: number): string => `${i}`.padStart(length, 'x')
-
-/** Other brokers have them. */
-function withTopics(controller: MiniController, count: number, partitions = 1): void {
-  controller.write({
-    type: 'FeatureLevelRecord',
-    value: { name: 'group.version', featureLevel: 1 },
-  })
-  for (const id of [3, 4, 5]) controller.addBroker(id, 1)
-  for (const name of ['light', '__consumer_offsets']) controller.createTopic(name, [2])
-  for (const i of range(count)) controller.createTopic(nameOf(i), [3, 4, 5], undefined, partitions)
-}
-
-function grant(controller: MiniController, resourceType: number, resourceName: string): void {
-  const value = {
-    ...{ id: randomUuid(), principal: 'User:ANONYMOUS', host: '*', permissionType: ALLOW },
-    ...{ operation: OPERATIONS.all, resourceType, resourceName, patternType: PATTERNS.literal },
-  }
-  controller.write({ type: 'AccessControlEntryRecord', value })
-}
+const withTopics = foreignTopics(nameOf)
 
 function addUsers(controller: MiniController, count: number, length: number): void {
   const key = Buffer.alloc(32)
@@ -161,9 +136,10 @@ export const ATTACKS_BY_NAMES: readonly Attack[] = [
       name: `names: DescribeAcls of 2000 groups with ${length} characters`,
       cluster: (controller) => {
         withTopics(controller, 0)
-        grant(controller, RESOURCES.topic, 'light')
-        grant(controller, RESOURCES.cluster, 'kafka-cluster')
-        for (const i of range(2000)) grant(controller, RESOURCES.group, longName(i, length))
+        grant(controller, { resourceType: RESOURCES.topic, resourceName: 'light' })
+        grant(controller, { resourceType: RESOURCES.cluster, resourceName: 'kafka-cluster' })
+        for (const i of range(2000))
+          grant(controller, { resourceType: RESOURCES.group, resourceName: longName(i, length) })
       },
       run: (port) => {
         const filter = {

@@ -2,14 +2,7 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { randomUuid } from '../../../src/bytes/uuid.ts'
-import {
-  DENY,
-  OPERATIONS,
-  PATTERNS,
-  RESOURCES,
-} from '../../../src/cluster/metadata/access-control-list.ts'
-import type { AccessControlEntryRecord } from '../../../src/protocol/messages/access-control-entry-record.ts'
+import { DENY, PATTERNS, RESOURCES } from '../../../src/cluster/metadata/access-control-list.ts'
 import { DESCRIBE_ACLS_REQUEST } from '../../../src/protocol/messages/describe-acls-request.ts'
 import { DESCRIBE_TOPIC_PARTITIONS_REQUEST } from '../../../src/protocol/messages/describe-topic-partitions-request.ts'
 import { SASL_HANDSHAKE_REQUEST } from '../../../src/protocol/messages/sasl-handshake-request.ts'
@@ -31,18 +24,7 @@ import { longestWait } from '../node/hostages.ts'
 import { metadataOf } from '../node/lanes.ts'
 import { readSlowly } from '../node/surprises.ts'
 import { connectAll, requestOf } from '../node/waiting.ts'
-
-const ALLOW = 3
-const ALL_TOPICS = frameOf(METADATA.request, 12, { ...metadataOf(''), topics: null })
-
-function grant(controller: MiniController, entry: Partial<AccessControlEntryRecord>): void {
-  const value = {
-    ...{ id: randomUuid(), principal: 'User:ANONYMOUS', host: '*', permissionType: ALLOW },
-    ...{ resourceType: RESOURCES.topic, resourceName: 'light', patternType: PATTERNS.literal },
-    ...{ operation: OPERATIONS.all, ...entry },
-  }
-  controller.write({ type: 'AccessControlEntryRecord', value })
-}
+import { ALL_TOPICS, grant } from '../member/metadata.ts'
 
 /** Another broker has them. */
 function withTopics(controller: MiniController, count: number, partitions = 1): void {
@@ -142,7 +124,7 @@ export const ATTACKS_BY_LISTS: readonly Attack[] = [
     name: `lists: 1000 clients at work that ask for all of ${count} topics together`,
     cluster: (controller) => {
       withTopics(controller, count)
-      grant(controller, {})
+      grant(controller, { resourceName: 'light' })
     },
     run: async (port) => {
       const clients = await connectAll(port, 1000)
@@ -190,7 +172,7 @@ export const ATTACKS_BY_LISTS: readonly Attack[] = [
     name: 'lists: 50 slow readers of 100,000 ACLs',
     cluster: (controller) => {
       withTopics(controller, 0)
-      grant(controller, {})
+      grant(controller, { resourceName: 'light' })
       grant(controller, { resourceType: RESOURCES.cluster, resourceName: '*' })
       for (const i of range(100_000)) grant(controller, { resourceName: `${i}`.padStart(70, 't') })
     },
@@ -208,7 +190,7 @@ export const ATTACKS_BY_LISTS: readonly Attack[] = [
     name: 'lists: 100,000 denied prefixes, and three new idempotent producers',
     cluster: (controller) => {
       withTopics(controller, 0)
-      grant(controller, { principal: 'User:*' })
+      grant(controller, { principal: 'User:*', resourceName: 'light' })
       for (const i of range(100_000)) {
         const resourceName = randomBytes(8).toString('hex').padStart(100, 'd')
         grant(controller, { resourceName, patternType: PATTERNS.prefixed, permissionType: DENY })
@@ -226,7 +208,7 @@ export const ATTACKS_BY_LISTS: readonly Attack[] = [
     name: 'lists: a prefix of 32 KB in the ACLs, and 3000 partitions of a name as long',
     cluster: (controller) => {
       withTopics(controller, 0)
-      grant(controller, {})
+      grant(controller, { resourceName: 'light' })
       grant(controller, { resourceName: 'p'.repeat(32_000), patternType: PATTERNS.prefixed })
     },
     run: async (port) => {

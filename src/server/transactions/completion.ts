@@ -3,7 +3,7 @@ import { RestartableTimer, type Clock } from '../clock.ts'
 import { inSlices } from '../network/slices.ts'
 import { mapInSteps } from '../steps.ts'
 import { TURNS } from '../network/turns.ts'
-import type { WriteMarkers } from './markers.ts'
+import { MARKING, type Places, type WriteMarkers } from './markers.ts'
 import { outcomeOf } from './transitions.ts'
 import { eachPartition, type Transaction } from './transaction.ts'
 
@@ -11,7 +11,6 @@ const FIRST_RETRY_MS = 100
 const LONGEST_RETRY_MS = 5000
 /** Thousands may fail for as long as a setting stays, and sessions must still end on time. */
 const RETRIES = TURNS.lane('marker retries')
-const MARKING = { lane: TURNS.lane('markers') }
 
 /** What an error of a marker means for the partition. Kafka: TransactionMarkerRequestCompletionHandler.scala */
 const DONE: ReadonlySet<ErrorName> = new Set([
@@ -31,8 +30,6 @@ export interface MarkerHold {
   release(): void
   [Symbol.dispose](): void
 }
-
-type Places = Parameters<WriteMarkers>[1]
 
 interface Job {
   readonly transaction: Transaction

@@ -12,7 +12,7 @@ import type { Transaction } from './transaction.ts'
 import type { Outcome } from './transitions.ts'
 
 /** Thousands of transactions may end together. Retention and compaction must not wait behind them. */
-const LANE = TURNS.lane('markers')
+export const MARKING = { lane: TURNS.lane('markers') }
 /** Each takes a write. */
 const MARKERS_AT_ONCE = 100
 /** The event loop flushes these, if `flush.messages` asks for it. */
@@ -25,7 +25,7 @@ export const MARKER_BYTES = 78
 export type MarkerAppends = PartitionAppends &
   Pick<ReplicaManager, 'appendAndFlush' | 'isUnopened' | 'producers' | 'prepareAppend'>
 
-type Partitions = readonly { readonly topic: string; readonly partition: number }[]
+export type Places = readonly { readonly topic: string; readonly partition: number }[]
 
 /** A promise if the marker waits for the disk. */
 export type Written = ErrorName | Promise<ErrorName>
@@ -46,7 +46,7 @@ export interface Marker {
  */
 export type WriteMarkers = (
   prepared: Transaction,
-  partitions: Partitions,
+  partitions: Places,
   marker: Marker,
 ) => readonly ErrorName[] | Promise<readonly ErrorName[]>
 
@@ -75,7 +75,7 @@ export class TransactionMarkers {
   }
 
   /** Those that take long follow in later turns, and clients meet CONCURRENT_TRANSACTIONS until then. */
-  writeAll(partitions: Partitions, marker: Marker): ReturnType<WriteMarkers> {
+  writeAll(partitions: Places, marker: Marker): ReturnType<WriteMarkers> {
     const areFew =
       partitions.length <= MARKERS_AT_ONCE &&
       partitions.filter(({ topic }) => topic === OFFSETS_TOPIC).length <= OF_OFFSETS_AT_ONCE &&
@@ -87,10 +87,10 @@ export class TransactionMarkers {
     }
     const answers: Written[] = []
     const steps = this.#writeInSteps(partitions, marker, answers)
-    return stepsInTurns(steps, () => false, LANE).then(() => whenWritten(answers))
+    return stepsInTurns(steps, () => false, MARKING.lane).then(() => whenWritten(answers))
   }
 
-  *#writeInSteps(partitions: Partitions, marker: Marker, answers: Written[]): Steps<void> {
+  *#writeInSteps(partitions: Places, marker: Marker, answers: Written[]): Steps<void> {
     for (const each of partitions) {
       yield this.#prepareOne(each)
       const written = this.write(each.topic, each.partition, marker)
@@ -100,21 +100,21 @@ export class TransactionMarkers {
   }
 
   /** Resolves when {@link writeAll} need not wait for the disk, or open logs; undefined if that is so now, or they are too many for one step. */
-  prepare(partitions: Iterable<Partitions[number]>): Promise<unknown> | undefined {
-    const few: Partitions[number][] = []
+  prepare(partitions: Iterable<Places[number]>): Promise<unknown> | undefined {
+    const few: Places[number][] = []
     for (const each of partitions) if (few.push(each) > MARKERS_AT_ONCE) return undefined
     const prepareOne = this.#prepareOne
     if (this.#hasUnopened(few)) {
       const steps = function* (): Steps<void> {
         for (const each of few) yield prepareOne(each)
       }
-      return stepsInTurns(steps(), () => false, LANE)
+      return stepsInTurns(steps(), () => false, MARKING.lane)
     }
     const waits = few.flatMap((each) => prepareOne(each) ?? [])
     return waits.length === 0 ? undefined : Promise.all(waits)
   }
 
-  readonly #prepareOne = ({ topic, partition }: Partitions[number]): Promise<void> | undefined => {
+  readonly #prepareOne = ({ topic, partition }: Places[number]): Promise<void> | undefined => {
     const key = partitionKey(topic, partition)
     const preparing =
       this.#preparing.get(key) ??
@@ -125,7 +125,7 @@ export class TransactionMarkers {
     return preparing
   }
 
-  #hasUnopened(partitions: Partitions): boolean {
+  #hasUnopened(partitions: Places): boolean {
     return partitions.some(({ topic, partition }) => this.#replicas.isUnopened(topic, partition))
   }
 
