@@ -19,6 +19,9 @@ export function endpointOf(
 export class ClusterNodes implements Nodes {
   readonly #now: () => ClusterImage
   readonly #listenerName: string
+  /** Every answer to Metadata lists them. */
+  #listed:
+    { readonly brokers: ClusterImage['brokers']; readonly nodes: readonly BrokerNode[] } | undefined
 
   constructor(now: () => ClusterImage, listenerName: string) {
     this.#now = now
@@ -26,12 +29,16 @@ export class ClusterNodes implements Nodes {
   }
 
   all(): readonly BrokerNode[] {
-    return [...this.#now().brokers.values()].flatMap((broker) => {
+    const { brokers } = this.#now()
+    if (this.#listed?.brokers === brokers) return this.#listed.nodes
+    const nodes = [...brokers.values()].flatMap((broker) => {
       const endpoint = endpointOf(broker, this.#listenerName)
       if (endpoint === undefined) return []
       const { brokerId: nodeId, rack, fenced: isFenced } = broker
       return [{ nodeId, ...endpoint, rack, isFenced }]
     })
+    this.#listed = { brokers, nodes }
+    return nodes
   }
 
   leaderOf(topic: string, partition: number): { leaderId: number; leaderEpoch: number } {
