@@ -13,7 +13,8 @@ const NOBODY = -1
 interface Topic {
   readonly id: string
   readonly index: number
-  readonly idAsLongs: TwoLongs
+  /** Undefined until the topic is sorted; most never are. */
+  idAsLongs: TwoLongs | undefined
   readonly partitionCount: number
   readonly subscribers: number[]
   /** By partition: the member that has it. */
@@ -118,15 +119,15 @@ function* subscribedTopics(
         topic = {
           id,
           index: topics.length,
-          idAsLongs: signedLongs(id),
+          idAsLongs: undefined,
           partitionCount,
-          subscribers: [],
+          // The first push would make room for 17.
+          subscribers: [member],
           owners: new Array<number>(partitionCount).fill(NOBODY),
         }
         topics.push(topic)
         byId.set(id, topic)
-      }
-      topic.subscribers.push(member)
+      } else topic.subscribers.push(member)
       next = topic.index + 1
     }
   }
@@ -165,7 +166,7 @@ function* inOrder(
     return (
       b.partitionCount / others - a.partitionCount / some ||
       some - others ||
-      compare(a.idAsLongs, b.idAsLongs)
+      compare((a.idAsLongs ??= signedLongs(a.id)), (b.idAsLongs ??= signedLongs(b.id)))
     )
   })
 }
