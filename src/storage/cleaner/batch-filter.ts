@@ -7,6 +7,7 @@ import { sizeOfRecordBody, type LogRecord } from '../../records/record.ts'
 import { BYTES_A_STEP, type Steps } from '../segments/in-one-go.ts'
 import {
   COMPRESSED_A_STEP,
+  free,
   resultOf,
   pauses,
   withUnpacked,
@@ -147,13 +148,16 @@ function* rebuild(
     isLarge && codecs !== undefined
       ? yield* resultOf(codecs.compress(compressionType, builder.payload))
       : undefined
+  const lastOffset = isV2 ? batch.lastOffset : undefined
+  if (compressed === undefined || compressed.length <= BYTES_A_STEP)
+    return builder.build(lastOffset, compressed)
   // The producer may have packed it a hundred times better.
-  const room =
-    compressed !== undefined && compressed.length > BYTES_A_STEP
-      ? Buffer.allocUnsafeSlow(RECORD_BATCH_OVERHEAD + compressed.length)
-      : undefined
-  if (room !== undefined) yield* touch(room)
-  return builder.build(isV2 ? batch.lastOffset : undefined, compressed, room)
+  const room = Buffer.allocUnsafeSlow(RECORD_BATCH_OVERHEAD + compressed.length)
+  yield* touch(room)
+  const built = builder.build(lastOffset, compressed, room)
+  free(compressed)
+  yield
+  return built
 }
 
 /** Before much is copied there in one step. Most of that time would go to the system, which gives memory when it is first written to. */

@@ -15,7 +15,7 @@ export interface BatchOrigin {
 
 /** Compresses and decompresses in another thread. Both reject with what `compress` and `decompress` throw. */
 export interface BatchCodecs {
-  /** It may take all the memory that `bytes` lies in away: nothing else is to be there. */
+  /** It may take all the memory that `bytes` lies in away: nothing else is to be there. A large result shares its memory with nothing. */
   compress(type: CompressionType, bytes: Buffer): Promise<Buffer>
   /** The result shares its memory with nothing. */
   decompress(type: CompressionType, bytes: Buffer, origin: BatchOrigin): Promise<Buffer>
@@ -73,7 +73,7 @@ function smallPayload(batch: RecordBatch | LegacyBatch): Buffer | undefined {
 }
 
 /** The collector would let several of 100 MB wait. What is sent to a closed port is freed at once. */
-function free({ buffer }: Buffer): void {
+export function free({ buffer }: Buffer): void {
   const { port1 } = new MessageChannel()
   port1.close()
   port1.postMessage(null, [buffer as ArrayBuffer])
