@@ -14,6 +14,7 @@ import { ATTACKS_BY_LISTS } from './memory/lists.ts'
 import { ATTACKS_BY_OVERFLOWS } from './memory/overflows.ts'
 import { ATTACKS_BY_PINS } from './memory/pins.ts'
 import { ATTACKS_AT_SEAMS } from './memory/seams.ts'
+import { ATTACKS_BY_TIDES } from './memory/tides.ts'
 import { ATTACKS_ON_GROUPS } from './groups.ts'
 import { ATTACKS_BY_HOLDING } from './holding.ts'
 import { ATTACKS_AT_LIMITS } from './limits.ts'
@@ -127,4 +128,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_BACKLOGS,
   ...ATTACKS_BY_NAMES,
   ...ATTACKS_BY_OVERFLOWS,
+  ...ATTACKS_BY_TIDES,
 ]

@@ -25,11 +25,11 @@ import { metadataOf } from '../node/lanes.ts'
 import { requestOf } from '../node/waiting.ts'
 import { alter } from '../settings.ts'
 
-const DELETE_RECORDS = { request: DELETE_RECORDS_REQUEST, response: DELETE_RECORDS_RESPONSE }
+export const DELETE_RECORDS = { request: DELETE_RECORDS_REQUEST, response: DELETE_RECORDS_RESPONSE }
 const FIRST_SEGMENT = `t-0/${'0'.repeat(20)}.log`
 
 /** @returns the error code */
-async function append(
+export async function append(
   client: AttackClient,
   records: Buffer,
   name = 't',
@@ -38,7 +38,7 @@ async function append(
   return answer?.responses[0]?.partitionResponses[0]?.errorCode
 }
 
-async function endOf(client: AttackClient, name = 't'): Promise<bigint | undefined> {
+export async function endOf(client: AttackClient, name = 't'): Promise<bigint | undefined> {
   return (await client.call(LIST_OFFSETS, 7, searchOf(name, -1n)))?.topics[0]?.partitions[0]?.offset
 }
 
