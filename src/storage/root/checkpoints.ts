@@ -83,6 +83,12 @@ export class Checkpoints {
     this.#earlierNames.clear()
   }
 
+  /** {@link write}, and that of the cleaner. */
+  writeAll(): void {
+    this.write()
+    inOneGo(this.writeSome('cleaner', false))
+  }
+
   /** Writes all of them aside, and that of the cleaner. Afterwards no file names a partition that is gone. */
   writeAllAside(): Promise<void> {
     return this.#writeAside(this.#all()).then((isDone) => {
@@ -90,10 +96,11 @@ export class Checkpoints {
     })
   }
 
-  /** What is known of deleted logs goes from the cleaner's file. */
-  *writeCleaner(isAside: boolean): Steps<void> {
-    if (isAside) yield* resultOf(this.#writeAside(this.#cleaned()))
-    else this.#writeAtOnce(inOneGo(this.#cleaned()))
+  /** Writes the recovery points and log starts, or the cleaner's file, which then names no deleted logs. */
+  *writeSome(kind: 'recovery' | 'cleaner', isAside: boolean): Steps<void> {
+    const checkpoints = kind === 'recovery' ? this.#recovery() : this.#cleaned()
+    if (isAside) yield* resultOf(this.#writeAside(checkpoints))
+    else this.#writeAtOnce(inOneGo(checkpoints))
   }
 
   async writeHighWatermarksAside(): Promise<void> {

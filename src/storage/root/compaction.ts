@@ -19,7 +19,13 @@ interface Candidate {
   readonly name: string
   readonly log: Log
   readonly dirtyRatio: number
+  /** As they were before the checkpoints were written. */
+  readonly firstUncleanableOffset: bigint
+  readonly logStartOffset: bigint
 }
+
+/** Writes the recovery points and log starts, or how far the logs are compacted. */
+type WriteCheckpoints = (kind: 'recovery' | 'cleaner', canWait: boolean) => Steps<void>
 
 /**
  * Which logs of a data root are compacted next, and how far each is.
@@ -31,7 +37,7 @@ export class Compaction {
   readonly #dedupeBufferBytes: number | undefined
   readonly #offsets: Map<string, bigint>
   readonly #uncleanable = new Set<string>()
-  readonly #write: (canWait: boolean) => Steps<void>
+  readonly #write: WriteCheckpoints
   #pass: { readonly log: Log; owesRetention: boolean } | undefined
 
   constructor(
@@ -41,8 +47,7 @@ export class Compaction {
     logs: ReadonlyMap<string, CompactedLog>,
     /** `log.cleaner.dedupe.buffer.size` of one pass. */
     dedupeBufferBytes: number | undefined,
-    /** Writes the checkpoint. */
-    write: (canWait: boolean) => Steps<void>,
+    write: WriteCheckpoints,
   ) {
     this.#write = write
     this.#logs = logs
@@ -111,10 +116,16 @@ export class Compaction {
         yield* prepareCleanableRange(log, { checkpoint: this.#offsets.get(name), now })
         if (!log.isOpen) continue
         const from = { checkpoint: this.#offsets.get(name), now }
-        const { cleanableBytes, dirtyRatio } = cleanableRange(log, from)
+        const { cleanableBytes, dirtyRatio, firstUncleanableOffset } = cleanableRange(log, from)
         const isDirty = dirtyRatio > log.config.minCleanableDirtyRatio
-        if (cleanableBytes > 0 && (isDirty || (yield* isOverdue(log, from))))
-          candidates.push({ name, log, dirtyRatio })
+        if (cleanableBytes > 0 && (isDirty || (yield* isOverdue(log, from)))) {
+          if (log.recoveryPoint < firstUncleanableOffset) {
+            if (codecs === undefined) log.flush()
+            else yield* log.flushInSteps()
+          }
+          const { logStartOffset } = log
+          candidates.push({ name, log, dirtyRatio, firstUncleanableOffset, logStartOffset })
+        }
       } catch (error) {
         failed(name, error)
       }
@@ -122,10 +133,13 @@ export class Compaction {
     }
     candidates.sort((a, b) => b.dirtyRatio - a.dirtyRatio)
     const cleaned: string[] = []
-    for (const { name, log } of candidates) {
+    // A recovery of compacted segments would miss the markers that have expired. An earlier start would show aborted records.
+    if (candidates.length > 0) yield* this.#write('recovery', codecs !== undefined)
+    for (const candidate of candidates) {
+      const { name, log } = candidate
       const pass = (this.#pass = { log, owesRetention: false as boolean })
       try {
-        if (yield* this.#clean(name, log, now, codecs)) cleaned.push(name)
+        if (yield* this.#clean(candidate, now, codecs)) cleaned.push(name)
       } catch (error) {
         failed(name, error)
       } finally {
@@ -142,22 +156,29 @@ export class Compaction {
   }
 
   /** @returns false if something else needed the log */
-  *#clean(name: string, log: Log, now: bigint, codecs: BatchCodecs | undefined): Steps<boolean> {
+  *#clean(candidate: Candidate, now: bigint, codecs: BatchCodecs | undefined): Steps<boolean> {
+    const { name, log, firstUncleanableOffset, logStartOffset } = candidate
     // It may have got another policy, or been truncated, while others were compacted.
     if (!log.config.compact) return false
     const checkpoint = this.#offsets.get(name)
-    const { firstDirtyOffset, firstUncleanableOffset } = cleanableRange(log, { checkpoint, now })
+    const { firstDirtyOffset, firstUncleanableOffset: limit } = cleanableRange(log, {
+      checkpoint,
+      now,
+    })
+    if (firstUncleanableOffset > limit || firstUncleanableOffset < firstDirtyOffset) return false
+    if (!log.segments.some(({ baseOffset }) => baseOffset === firstUncleanableOffset)) return false
     const dedupeBufferBytes = this.#dedupeBufferBytes
     const result = yield* log.cleanInSteps({
       firstDirtyOffset,
       firstUncleanableOffset,
+      durableStartOffset: logStartOffset,
       codecs,
       ...(dedupeBufferBytes !== undefined && { dedupeBufferBytes }),
     })
     if (result === undefined) return false
     this.#offsets.set(name, result.endOffset)
     yield
-    yield* this.#write(codecs !== undefined)
+    yield* this.#write('cleaner', codecs !== undefined)
     return true
   }
 }

@@ -98,8 +98,11 @@ export class LogManager {
     this.#deleted = new DeletedFolders(this.#fs, root)
     this.#before = new StateBefore(this.#fs, root, options)
     const cleaned = readRootCheckpoint(this.#fs, root, CLEANER_OFFSET_CHECKPOINT_NAME)
-    this.#compaction = new Compaction(cleaned, this.#logs, options.dedupeBufferBytes, (canWait) =>
-      this.#checkpoints.writeCleaner(canWait && options.syncsAside === true),
+    this.#compaction = new Compaction(
+      cleaned,
+      this.#logs,
+      options.dedupeBufferBytes,
+      (kind, canWait) => this.#checkpoints.writeSome(kind, canWait && options.syncsAside === true),
     )
     this.#checkpoints = new Checkpoints({
       ...{ fs: this.#fs, root, logs: this.#logs, waiting: this.#waiting, offline: this.#offline },
@@ -255,7 +258,7 @@ export class LogManager {
     this.#compaction.forget(name)
     try {
       // After a crash it must not get the checkpoint entries of a deleted partition of the same name.
-      if (this.#checkpoints.mayName(name)) this.#writeCheckpoints()
+      if (this.#checkpoints.mayName(name)) this.#checkpoints.writeAll()
       const aside = how.aside === true ? this.#asideOf(topic, name, topicId) : undefined
       const id = aside === undefined ? { topicId } : { knownTopicId: topicId, aside }
       // Without the checkpoints of the start: they may name a deleted partition of the same name.
@@ -265,11 +268,6 @@ export class LogManager {
       tryRemoveTree(this.#fs, pathIn(this.root, name))
       throw error
     }
-  }
-
-  #writeCheckpoints(): void {
-    this.#checkpoints.write()
-    inOneGo(this.#checkpoints.writeCleaner(false))
   }
 
   /**
@@ -570,7 +568,7 @@ export class LogManager {
       aside: this.#asideOf(topic, name),
       isCrowded: this.#options.onCrowded && this.#crowding(name),
       beforeTruncation: (offset) => {
-        if (this.#compaction.lowerTo(name, offset)) this.#writeCheckpoints()
+        if (this.#compaction.lowerTo(name, offset)) this.#checkpoints.writeAll()
       },
       ...options,
     })

@@ -1,0 +1,111 @@
+import fc from 'fast-check'
+import { expect, it } from 'vitest'
+import { BatchBuilder, buildEndTransactionMarker, type Log } from '../../../src/index.ts'
+import { inOneGo, LogManager, type Steps } from '../../../src/storage/index.ts'
+import { temporaryFolder } from '../../support/folders/temporary.ts'
+
+const CONFIG = {
+  ...{ 'cleanup.policy': 'compact,delete', 'min.cleanable.dirty.ratio': '0' },
+  ...{ 'delete.retention.ms': '0', 'segment.bytes': '1000' },
+}
+/** `send` belongs to a transaction. `fill` stays, and keeps two segments apart. `step` does a part of what `compact` does. */
+const EVENTS = [
+  ...['send', 'ABORT', 'COMMIT', 'plain', 'fill', 'roll', 'trim'],
+  ...['checkpoint', 'compact', 'step', 'kill'],
+] as const
+type Event = (typeof EVENTS)[number]
+
+/** Each kill must keep the stable offset and the last value, and show nothing that was aborted. */
+async function play(events: readonly Event[]): Promise<void> {
+  const root = temporaryFolder()
+  let now = 1_800_000_000_000n
+  const open = (): LogManager => LogManager.open(root, { configOf: () => CONFIG, now: () => now })
+  let logs = open()
+  let { log } = logs.create({ topic: 'orders', partition: 0 }, 'AAECAwQFBgcICQoLDA0ODw')
+  let round: Steps<unknown> | undefined
+  let sent: bigint[] = []
+  const aborted = new Set<bigint>()
+  const producer = { producerId: 1n, producerEpoch: 0 }
+  const append = (builder: BatchBuilder, key = 'key', bytes = 1): void => {
+    builder.append(now, { key: Buffer.from(key), value: Buffer.alloc(bytes) })
+    log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
+  }
+  const end = (type: 'ABORT' | 'COMMIT'): void => {
+    producer.producerEpoch++
+    const marker = buildEndTransactionMarker(
+      { type, coordinatorEpoch: 0 },
+      { ...producer, timestamp: now },
+    )
+    log.appendAsLeader(marker, { origin: 'coordinator' })
+    if (type === 'ABORT') for (const offset of sent) aborted.add(offset)
+    sent = []
+  }
+  const actions: Record<Event, () => unknown> = {
+    send: () => {
+      const baseSequence = sent.push(log.logEndOffset) - 1
+      append(new BatchBuilder({ ...producer, baseSequence, isTransactional: true }))
+    },
+    ABORT: () => end('ABORT'),
+    COMMIT: () => end('COMMIT'),
+    plain: () => append(new BatchBuilder()),
+    fill: () => append(new BatchBuilder(), `${now}`, 500),
+    roll: () => log.segments.at(-1)?.size !== 0 && log.roll(),
+    trim: () => log.deleteRecords(log.lastStableOffset),
+    checkpoint: () => logs.checkpoint(),
+    compact: () => {
+      inOneGo(round ?? logs.cleanDirty())
+      round = undefined
+    },
+    step: () => {
+      round ??= logs.cleanDirty()
+      if (round.next().done === true) round = undefined
+    },
+    kill: () => {
+      const { logStartOffset, lastStableOffset } = log
+      const before = committedOffsets(log)
+      round = undefined
+      logs.abandon()
+      logs = open()
+      log = logs.logs.get('orders-0')?.log ?? expect.fail('the log is offline')
+      log.updateHighWatermark(log.logEndOffset)
+      expect(log.lastStableOffset).toBe(lastStableOffset)
+      const after = committedOffsets(log)
+      expect(after.filter((offset) => offset >= logStartOffset)).toEqual(before)
+      expect(after.filter((offset) => aborted.has(offset))).toEqual([])
+    },
+  }
+  try {
+    for (const event of [...events, 'kill' as const]) {
+      now++
+      await actions[event]()
+      log.updateHighWatermark(log.logEndOffset)
+    }
+  } finally {
+    logs.abandon()
+  }
+}
+
+function committedOffsets(log: Log): bigint[] {
+  const offsets: bigint[] = []
+  for (const batch of log.batches({ isolation: 'read_committed' })) {
+    if (!batch.isControl) offsets.push(...Array.from(batch.records(), ({ offset }) => offset))
+  }
+  return offsets
+}
+
+it('a kill after compaction changes the outcome of no transaction', async () => {
+  const events = fc.array(fc.constantFrom(...EVENTS), { maxLength: 60, size: 'max' })
+  await fc.assert(fc.asyncProperty(events, play), { numRuns: 20 })
+})
+
+it('a transaction whose marker has expired stays committed', () =>
+  play([
+    ...(['fill', 'send', 'fill', 'checkpoint', 'COMMIT', 'plain'] as const),
+    ...Array.from({ length: 4 }, () => ['fill', 'compact'] as const).flat(),
+  ]))
+
+it('an aborted record below the log start stays aborted', () =>
+  play(['send', 'ABORT', 'trim', 'plain', 'roll', 'compact']))
+
+it('so does one that the start passes after the log was chosen for compaction', () =>
+  play(['send', 'ABORT', 'plain', 'roll', 'step', 'trim', 'compact']))
