@@ -23,6 +23,8 @@ export interface AsideOptions {
   readonly run: (job: () => Promise<void>) => Promise<void>
   /** Told why a job has left the log unusable. */
   readonly onFailure: (error: unknown) => void
+  /** Told that a snapshot is durable, and that the recovery point has reached its segment. */
+  readonly onSnapshot?: (producerCount: number) => void
   /** Of a new log, for `partition.metadata`, which is durable before the first record is written. */
   readonly newTopicId?: string | undefined
 }
@@ -31,6 +33,7 @@ export interface AsideOptions {
 interface Owner {
   readonly local: LocalLog
   readonly leaderEpochs: LeaderEpochs
+  readonly producerState: { readonly size: number }
   readonly isOpen: boolean
   ensureOpen(): void
   fail(): void
@@ -114,7 +117,10 @@ export class Backlog {
   /** Syncs the rest of a roll, a truncation or a compaction's swap, then raises the recovery point. @param snapshot the path of the one that it has written */
   segmentAdded(baseOffset: bigint, snapshot?: string): void {
     this.#added = [...this.#added, { baseOffset, snapshot }]
-    this.#begin(() => this.#flushUpTo(this.#log.local.activeSegment.baseOffset))
+    this.#begin(async () => {
+      await this.#flushUpTo(this.#log.local.activeSegment.baseOffset)
+      if (snapshot !== undefined) this.#options.onSnapshot?.(this.#log.producerState.size)
+    })
   }
 
   /**

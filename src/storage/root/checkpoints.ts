@@ -18,6 +18,8 @@ import type { StateBefore } from './state-before.ts'
 import type { WaitingLogs } from './waiting-logs.ts'
 
 const LOGS_A_STEP = 500
+/** In the snapshots since the last recovery points. A start takes about two seconds to make them again. */
+const MOST_PRODUCERS = 250_000
 
 /** The offsets of a checkpoint by `topic-partition`, and the name of its file. */
 type Checkpoint = readonly [name: string, offsets: ReadonlyMap<string, bigint>]
@@ -43,6 +45,8 @@ export class Checkpoints {
   #lastAside = Promise.resolve()
   /** How often, by the name of the file. */
   readonly #writtenAtOnce = new Map<string, number>()
+  /** See {@link MOST_PRODUCERS}. */
+  #producerCount = 0
   #isClosed = false
 
   constructor(options: {
@@ -105,6 +109,15 @@ export class Checkpoints {
 
   async writeHighWatermarksAside(): Promise<void> {
     await this.#writeAside(this.#highWatermarks())
+  }
+
+  /** Writes the recovery points early if a start would have to make large snapshots again. */
+  readonly onSnapshot = (producerCount: number): void => {
+    if (this.#producerCount >= MOST_PRODUCERS) return
+    this.#producerCount += producerCount
+    // The next regular checkpoint reports what is wrong with the disk.
+    if (this.#producerCount >= MOST_PRODUCERS)
+      this.#writeAside(this.#recovery()).catch(() => undefined)
   }
 
   /** Nothing is written aside any more. */
@@ -177,6 +190,7 @@ export class Checkpoints {
   }
 
   *#recovery(): Steps<readonly Checkpoint[]> {
+    this.#producerCount = 0
     const points = this.#waiting.offsetsIn(() => this.#before.recoveryPoints)
     const starts = new Map<string, bigint>()
     yield* this.#each(this.#logs, (name, { log }) => {

@@ -587,7 +587,8 @@ export class LogManager {
   #asideOf(topic: string, name: string, newTopicId?: string): LogOptions['aside'] {
     if (this.#options.syncsAside !== true) return undefined
     const onFailure = (error: unknown): void => this.#options.onLateFailure?.(name, error)
-    return { run: (job) => this.#disk.run(topic, job), onFailure, newTopicId }
+    const { onSnapshot } = this.#checkpoints
+    return { run: (job) => this.#disk.run(topic, job), onFailure, onSnapshot, newTopicId }
   }
 
   #now(): bigint {

@@ -164,3 +164,25 @@ it('a compaction pauses between many logs that are not compacted', () => {
   const compaction = new Compaction(new Map(), logs, undefined, () => [].values() as Steps<void>)
   expect([...compaction.cleanDirty(0n)]).toHaveLength(4)
 })
+
+it('recovery points are written early when snapshots have had 250,000 producers', async () => {
+  const root = temporaryFolder()
+  const logs = LogManager.open(root, { configOf: () => ({}), syncsAside: true })
+  const { log } = logs.create(orders, TOPIC_ID)
+  for (let producerId = 0n; producerId < 10_000n; producerId++) {
+    const builder = new BatchBuilder({ producerId, producerEpoch: 0, baseSequence: 0 })
+    builder.append(1n, { key: null, value: null })
+    log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
+  }
+  const noted = new Set<string>()
+  for (let i = 0; i < 52; i++) {
+    append(log)
+    log.roll()
+    await log.pending
+    // It waits behind the other.
+    await logs.checkpointHighWatermarks()
+    noted.add(readFileSync(join(root, RECOVERY), 'utf8'))
+  }
+  expect([...noted]).toEqual(['0\n0\n', '0\n1\norders 0 10025\n', '0\n1\norders 0 10050\n'])
+  logs.close()
+})
