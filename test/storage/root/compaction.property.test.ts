@@ -14,14 +14,18 @@ const EVENTS = [
   ...['checkpoint', 'compact', 'step', 'kill'],
 ] as const
 type Event = (typeof EVENTS)[number]
+/** Enough passes for a marker to go. */
+const EXPIRY = Array.from({ length: 4 }, (): Event[] => ['fill', 'compact']).flat()
 
-/** Each kill must keep the stable offset and the last value, and show nothing that was aborted. */
+/** Each kill must keep the stable offset and all records, and show nothing that was aborted. */
 async function play(events: readonly Event[]): Promise<void> {
   const root = temporaryFolder()
   let now = 1_800_000_000_000n
   const open = (): LogManager => LogManager.open(root, { configOf: () => CONFIG, now: () => now })
   let logs = open()
-  let { log } = logs.create({ topic: 'orders', partition: 0 }, 'AAECAwQFBgcICQoLDA0ODw')
+  const create = (partition: number): Log =>
+    logs.create({ topic: 'orders', partition }, 'AAECAwQFBgcICQoLDA0ODw').log
+  let log = create(1)
   let round: Steps<unknown> | undefined
   let sent: bigint[] = []
   const aborted = new Set<bigint>()
@@ -30,6 +34,10 @@ async function play(events: readonly Event[]): Promise<void> {
     builder.append(now, { key: Buffer.from(key), value: Buffer.alloc(bytes) })
     log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
   }
+  // Its pass lies between the checkpoints and the pass of the other.
+  append(new BatchBuilder())
+  log.roll()
+  log = create(0)
   const end = (type: 'ABORT' | 'COMMIT'): void => {
     producer.producerEpoch++
     const marker = buildEndTransactionMarker(
@@ -50,7 +58,7 @@ async function play(events: readonly Event[]): Promise<void> {
     plain: () => append(new BatchBuilder()),
     fill: () => append(new BatchBuilder(), `${now}`, 500),
     roll: () => log.segments.at(-1)?.size !== 0 && log.roll(),
-    trim: () => log.deleteRecords(log.lastStableOffset),
+    trim: () => log.lastStableOffset > 0n && log.deleteRecords(log.lastStableOffset - 1n),
     checkpoint: () => logs.checkpoint(),
     compact: () => {
       inOneGo(round ?? logs.cleanDirty())
@@ -94,18 +102,23 @@ function committedOffsets(log: Log): bigint[] {
 }
 
 it('a kill after compaction changes the outcome of no transaction', async () => {
-  const events = fc.array(fc.constantFrom(...EVENTS), { maxLength: 60, size: 'max' })
-  await fc.assert(fc.asyncProperty(events, play), { numRuns: 20 })
+  const some = fc.oneof(
+    fc.tuple(fc.constantFrom(...EVENTS)),
+    fc.constantFrom<Event[]>(
+      ['send', 'ABORT'],
+      ['send', 'fill', 'checkpoint', 'COMMIT', 'plain'],
+      EXPIRY,
+    ),
+  )
+  const events = fc.array(some, { maxLength: 15, size: 'max' }).map((all) => all.flat())
+  await fc.assert(fc.asyncProperty(events, play), { numRuns: 15 })
 })
 
 it('a transaction whose marker has expired stays committed', () =>
-  play([
-    ...(['fill', 'send', 'fill', 'checkpoint', 'COMMIT', 'plain'] as const),
-    ...Array.from({ length: 4 }, () => ['fill', 'compact'] as const).flat(),
-  ]))
+  play([...(['fill', 'send', 'fill', 'checkpoint', 'COMMIT', 'plain'] as const), ...EXPIRY]))
 
 it('an aborted record below the log start stays aborted', () =>
-  play(['send', 'ABORT', 'trim', 'plain', 'roll', 'compact']))
+  play(['send', 'ABORT', 'fill', 'roll', 'checkpoint', 'trim', 'compact']))
 
 it('so does one that the start passes after the log was chosen for compaction', () =>
-  play(['send', 'ABORT', 'plain', 'roll', 'step', 'trim', 'compact']))
+  play(['send', 'ABORT', 'fill', 'roll', 'step', 'step', 'step', 'trim', 'compact']))
