@@ -15,6 +15,7 @@ import { ATTACKS_BY_OVERFLOWS } from './memory/overflows.ts'
 import { ATTACKS_BY_PINS } from './memory/pins.ts'
 import { ATTACKS_AT_SEAMS } from './memory/seams.ts'
 import { ATTACKS_BY_TIDES } from './memory/tides.ts'
+import { ATTACKS_BY_DRIFTS } from './memory/drifts.ts'
 import { ATTACKS_ON_GROUPS } from './groups.ts'
 import { ATTACKS_BY_HOLDING } from './holding.ts'
 import { ATTACKS_AT_LIMITS } from './limits.ts'
@@ -129,4 +130,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_NAMES,
   ...ATTACKS_BY_OVERFLOWS,
   ...ATTACKS_BY_TIDES,
+  ...ATTACKS_BY_DRIFTS,
 ]

@@ -31,7 +31,7 @@ import { alter, alterEach } from '../settings.ts'
 const STATE = '__transaction_state'
 
 /** `root` begins with /proc/PID/root. */
-const processOf = (root: string): string => root.split('/').slice(0, 3).join('/')
+export const processOf = (root: string): string => root.split('/').slice(0, 3).join('/')
 
 function residentMb(root: string): number {
   const status = readFileSync(join(processOf(root), 'status'), 'utf8')

@@ -38,16 +38,16 @@ import { requestOf } from '../node/waiting.ts'
 import { alterEach } from '../settings.ts'
 import { append, DELETE_RECORDS, endOf } from './overflows.ts'
 
-type Table = Record<string, string | null>
+export type Table = Record<string, string | null>
 
 /** Two turns of the cleaner. */
 const PASS_MS = 1200
-const oneOf = <T>(all: readonly T[]): T => all[randomInt(all.length)] ?? assert.fail()
+export const oneOf = <T>(all: readonly T[]): T => all[randomInt(all.length)] ?? assert.fail()
 const note = (root: string, value: unknown): void =>
   writeFileSync(join(root, '../note'), JSON.stringify(value))
 const noted = (root: string): unknown => JSON.parse(readFileSync(join(root, '../note'), 'utf8'))
 
-function batchOf(table: Table, options: BatchBuilderOptions = {}): Buffer {
+export function batchOf(table: Table, options: BatchBuilderOptions = {}): Buffer {
   const builder = new BatchBuilder(options)
   for (const [key, value] of Object.entries(table))
     builder.append(BigInt(Date.now()), {
@@ -89,7 +89,10 @@ async function producerOf(
 }
 
 /** What a consumer of committed records gets, and how far it stays behind the end. */
-async function read(client: AttackClient, topic = 't'): Promise<{ table: Table; lag: bigint }> {
+export async function read(
+  client: AttackClient,
+  topic = 't',
+): Promise<{ table: Table; lag: bigint }> {
   const table: Table = {}
   for (let fetchOffset = 0n; ;) {
     const request = { ...fetchOf(topic, [0], { fetchOffset }), isolationLevel: 1 }
@@ -114,7 +117,7 @@ async function read(client: AttackClient, topic = 't'): Promise<{ table: Table; 
 }
 
 /** Saves the wait of a minute: the checkpoints are written before a name in them is used again. */
-async function checkpoint(port: number): Promise<void> {
+export async function checkpoint(port: number): Promise<void> {
   const client = await AttackClient.connect(port)
   await createTopics(port, ['again'], 1, COMPACTED_AT_ONCE)
   for (const age of [100, 0]) await append(client, recordOf(age), 'again')
