@@ -88,8 +88,12 @@ export class TransactionVerification {
         let next = 0
         return started.map(({ partition, isAsked, verdict }) => {
           const error = isAsked ? (answers[next++] ?? 'COORDINATOR_NOT_AVAILABLE') : 'NONE'
-          if (FINAL.has(error) && typeof verdict !== 'string') {
-            partition.log.producerState.refuseVerification(producer.producerId, verdict)
+          if (isAsked && typeof verdict !== 'string') {
+            const { producerId, producerEpoch } = producer
+            const { log } = partition
+            if (error === 'NONE')
+              log.producerState.confirmVerification(producerId, producerEpoch, verdict)
+            else if (FINAL.has(error)) log.producerState.refuseVerification(producerId, verdict)
           }
           return error === 'NONE' ? verdict : fenced(error)
         })

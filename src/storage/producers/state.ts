@@ -151,6 +151,11 @@ export class ProducerState {
     return true
   }
 
+  /** {@link Verifications.confirm} */
+  confirmVerification(producerId: bigint, producerEpoch: number, guard: VerificationGuard): void {
+    this.#verifications.confirm(producerId, producerEpoch, guard)
+  }
+
   /** {@link Verifications.refuse} */
   refuseVerification(producerId: bigint, guard: VerificationGuard): void {
     this.#verifications.refuse(producerId, guard)

@@ -32,6 +32,8 @@ interface VerificationEntry {
   readonly createdMs: bigint
   /** Requests that have asked, without those that were refused. */
   requestCount: number
+  /** The coordinator has agreed in this epoch: so the transaction before was complete by then. */
+  confirmedEpoch: number | undefined
 }
 
 /**
@@ -63,6 +65,7 @@ export class Verifications {
         supportsEpochBump,
         createdMs: now,
         requestCount: 1,
+        confirmedEpoch: undefined,
       })
       return
     }
@@ -73,6 +76,13 @@ export class Verifications {
     } else if (producerEpoch === known.producerEpoch && baseSequence < known.lowestSequence) {
       known.lowestSequence = baseSequence
     }
+  }
+
+  /** The coordinator has agreed. From now on any marker ends the entry; in Kafka 4.1 one without a raised epoch does not. */
+  confirm(producerId: bigint, producerEpoch: number, guard: VerificationGuard): void {
+    const known = this.#entries.get(int64Key(producerId))
+    if (known?.producerEpoch === producerEpoch && known === guard.entry)
+      known.confirmedEpoch = producerEpoch
   }
 
   /** The batch of one request will not come. The entry stays while another request relies on it. */
@@ -91,7 +101,10 @@ export class Verifications {
     const known = this.#entries.get(int64Key(producerId))
     if (known === undefined) return
     const endsEarlier =
-      batch.isControl && known.supportsEpochBump && batch.producerEpoch === known.producerEpoch
+      batch.isControl &&
+      known.supportsEpochBump &&
+      batch.producerEpoch === known.producerEpoch &&
+      batch.producerEpoch !== known.confirmedEpoch
     if (!endsEarlier) this.#entries.delete(int64Key(producerId))
   }
 

@@ -21,10 +21,10 @@ it('the logs of a wide request note its producer in later turns', async () => {
   expect(await wide).toEqual(appends.map(() => error))
 })
 
-describe('a verification that is refused', () => {
+describe('a verification', () => {
   const producer = { transactionalId: 'id', producerId: 7n, producerEpoch: 0 }
 
-  async function asking(): Promise<{
+  async function asking(supportsEpochBump = false): Promise<{
     log: Log
     ask: (answer: ErrorName | Promise<ErrorName>, baseSequence?: number) => Promise<Verdict>
     append: (verdict: Verdict, baseSequence: number) => unknown
@@ -36,7 +36,11 @@ describe('a verification that is refused', () => {
       log: partition.log,
       ask: async (answer, baseSequence = 0) => {
         const verification = new TransactionVerification(async () => [await answer], config)
-        const [verdict] = await verification.verify(producer, [{ partition, baseSequence }], false)
+        const [verdict] = await verification.verify(
+          producer,
+          [{ partition, baseSequence }],
+          supportsEpochBump,
+        )
         return verdict ?? expect.fail('no verdict')
       },
       append: (verdict, baseSequence) => {
@@ -49,20 +53,38 @@ describe('a verification that is refused', () => {
     }
   }
 
-  it('leaves nothing in the log when the last request has its answer', async () => {
+  it('that is refused leaves nothing in the log when the last request has its answer', async () => {
     const { log, ask } = await asking()
     await Promise.all([ask('INVALID_PRODUCER_ID_MAPPING'), ask('TRANSACTION_ABORTABLE')])
     expect(log.producerState.verificationCount).toBe(0)
   })
 
-  it('does not end that of another request', async () => {
+  it('that is refused does not end that of another request', async () => {
     const { ask, append } = await asking()
     const [, verdict] = await Promise.all([ask('TRANSACTION_ABORTABLE'), ask('NONE')])
     await ask('PRODUCER_FENCED')
     expect(() => append(verdict, 0)).not.toThrow()
   })
 
-  it('does not end one that began after a marker', async () => {
+  it('outlasts a marker of its own epoch only until the coordinator has agreed', async () => {
+    const { log, ask, append } = await asking(true)
+    const abort = (): unknown =>
+      log.appendAsLeader(
+        buildEndTransactionMarker(
+          { type: 'ABORT', coordinatorEpoch: 0 },
+          { ...producer, timestamp: 0n },
+        ),
+        { origin: 'coordinator' },
+      )
+    const overtaken = await ask('NONE')
+    abort()
+    expect(() => append(overtaken, 0)).toThrow('has ended meanwhile')
+    const asked = ask('NONE')
+    abort()
+    expect(append(await asked, 0)).toBeDefined()
+  })
+
+  it('that is refused does not end one that began after a marker', async () => {
     const { log, ask, append } = await asking()
     let refuse: (error: ErrorName) => void = () => undefined
     const late = ask(new Promise((resolve) => (refuse = resolve)))
