@@ -507,7 +507,7 @@ export const ATTACKS_BY_DRIFTS: readonly Attack[] = [
     beforeKill: async (port) => {
       await createTopics(port, ['t'])
       const client = await connectToCoordinators(port)
-      const producer = await begin(client, 1000)
+      const producer = await accepted('InitProducerId', () => begin(client, 1000))
       await append(
         client,
         batchOf({ k: 'x' }, { ...producer, producerEpoch: 100, baseSequence: 0 }),
