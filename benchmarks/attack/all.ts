@@ -24,6 +24,7 @@ import { ATTACKS_ON_REPLICAS } from './member/replicas.ts'
 import { ATTACKS_ON_VERIFICATION } from './member/transactions.ts'
 import { ATTACKS_BY_ANSWERS } from './member/answers.ts'
 import { ATTACKS_BY_BACKLOGS } from './member/backlogs.ts'
+import { ATTACKS_BY_CURRENTS } from './member/currents.ts'
 import { ATTACKS_BY_EVENTS } from './member/events.ts'
 import { ATTACKS_BY_NAMES } from './member/names.ts'
 import { ATTACKS_BY_COPIES } from './node/copies.ts'
@@ -131,4 +132,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_OVERFLOWS,
   ...ATTACKS_BY_TIDES,
   ...ATTACKS_BY_DRIFTS,
+  ...ATTACKS_BY_CURRENTS,
 ]

@@ -25,7 +25,12 @@ import { commit } from '../deletions.ts'
 const OFFSETS = '__consumer_offsets'
 
 /** @param resourceName a topic; '' for all brokers */
-function set(controller: MiniController, resourceName: string, name: string, value: string): void {
+export function set(
+  controller: MiniController,
+  resourceName: string,
+  name: string,
+  value: string,
+): void {
   const resourceType = resourceName === '' ? RESOURCE_TYPES.broker : RESOURCE_TYPES.topic
   controller.write({ type: 'ConfigRecord', value: { resourceType, resourceName, name, value } })
 }

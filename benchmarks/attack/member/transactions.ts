@@ -10,7 +10,7 @@ import { go, onGo } from '../wide.ts'
 import { begin, send } from '../endings.ts'
 
 const TRANSACTIONS = '__transaction_state'
-const VERSION_2 = {
+export const VERSION_2 = {
   type: 'FeatureLevelRecord',
   value: { name: 'transaction.version', featureLevel: 2 },
 } as const

@@ -45,7 +45,7 @@ const PASSING = [3, 5, 6, 7, 14, 15, 16, 19, 51, 88]
 const maybe = <T>(all: readonly T[]): T | null => all[randomInt(all.length + 1)] ?? null
 
 /** Asks until the answer has no passing error. */
-async function accepted<Answer extends { readonly errorCode?: number | undefined }>(
+export async function accepted<Answer extends { readonly errorCode?: number | undefined }>(
   what: string,
   ask: () => Promise<Answer | undefined>,
 ): Promise<Answer> {
@@ -73,7 +73,7 @@ async function faithful(port: () => number): Promise<AttackClient> {
   return outer
 }
 
-async function produce(
+export async function produce(
   client: AttackClient,
   topic: string,
   records: Buffer,
@@ -87,7 +87,7 @@ async function produce(
   return baseOffset
 }
 
-const someSettings = (): Record<string, string> => ({
+export const someSettings = (): Record<string, string> => ({
   'cleanup.policy': oneOf(['delete', 'compact,delete']),
   'min.cleanable.dirty.ratio': '0',
   'segment.ms': oneOf(['50', '500', '100000']),
@@ -97,7 +97,7 @@ const someSettings = (): Record<string, string> => ({
   'compression.type': oneOf(['producer', 'lz4']),
 })
 
-const stableOffsetOf = (groupId: string): OffsetFetchRequest => ({
+export const stableOffsetOf = (groupId: string): OffsetFetchRequest => ({
   groupId,
   groups: [],
   requireStable: true,
