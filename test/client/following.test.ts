@@ -81,9 +81,9 @@ test.each([
 )
 
 test.each([
-  ['segment', { ms: 8 * 86_400_000, epochs: 0 }],
-  ['leader epoch', { ms: 0, epochs: 1 }],
-])('a replica pauses after each new %s, and takes the whole answer', async (_, apart) => {
+  ['segment', { ms: 8 * 86_400_000, epochs: 0 }, [1n, 3n, 4n, 5n]],
+  ['leader epoch', { ms: 0, epochs: 1 }, [1n, 4n, 5n]],
+])('a replica pauses at each new %s, and takes the whole answer', async (_, apart, pauses) => {
   const batches = [0, 0, 0, 1, 2, 2, 2].map((step, offset) => {
     const builder = new BatchBuilder({
       baseOffset: BigInt(offset),
@@ -117,7 +117,7 @@ test.each([
   following.add(copy, false)
   following.refresh()
   await expect.poll(() => log.logEndOffset).toBe(7n)
-  expect(ends.filter((end) => end > 0n && end < 7n)).toEqual([1n, 4n, 5n])
+  expect(ends.filter((end) => end > 0n && end < 7n)).toEqual(pauses)
   expect(ask).toHaveBeenCalledOnce()
 })
 

@@ -17,9 +17,7 @@ it('other threads sync a full segment before the copy begins the next', async ()
   copy.leaderEpoch = 0
   const waits: boolean[] = []
   for (const i of [0, 1, 2]) {
-    const records = batch(i)
-    records.writeBigInt64BE(BigInt(i), 0)
-    records.writeInt32BE(0, 12) // the leader epoch
+    const records = stored(batch(i), i)
     const answer = { partitionIndex: 0, errorCode: 0, highWatermark: 0n, records }
     const prepared = copy.prepare(answer, () => true)
     waits.push(prepared !== undefined)
@@ -69,3 +67,38 @@ it('refuses a marker that unpacks to far more than a marker', () => {
   expect(log.leaderEpochs.latestEpoch).toBe(0)
   expect(log.logEndOffset).toBe(0n)
 })
+
+function stored(records: Buffer, baseOffset: number, leaderEpoch = 0): Buffer {
+  records.writeBigInt64BE(BigInt(baseOffset), 0)
+  records.writeInt32BE(leaderEpoch, 12)
+  return records
+}
+
+it.each([{}, { 'segment.ms': '1000', 'segment.bytes': '150' }])(
+  'a replica prepares a roll in the middle of an answer, with %o',
+  async (config) => {
+    const { log, syncs } = heldLog(config)
+    const copy = new PartitionCopy({
+      topic: 'orders',
+      partition: 0,
+      topicId: '',
+      log,
+      endsAtSync: true,
+    })
+    copy.leaderEpoch = 0
+    const waits: boolean[] = []
+    for (
+      let records = Buffer.concat([0, 1, 2].map((i) => stored(batch(i), i)));
+      records.length > 0;
+    ) {
+      const answer = { partitionIndex: 0, errorCode: 0, highWatermark: 0n, records }
+      const prepared = copy.prepare(answer, () => true)
+      waits.push(prepared !== undefined)
+      await Promise.all([prepared, syncs.release()])
+      records = records.subarray(copy.take(answer))
+    }
+    expect(waits).toEqual([false, false, true])
+    expect(log.segments.map(({ baseOffset }) => baseOffset)).toEqual([0n, 2n])
+    expect(syncs.onLoop.filter((name) => name.endsWith('.log'))).toEqual([])
+  },
+)

@@ -1,7 +1,12 @@
 import { CorruptBatchError } from '../../errors.ts'
 import type { PartitionData } from '../../protocol/messages/fetch-response.ts'
 import { batchesIn } from '../../records/batches.ts'
-import { MAX_TIMESTAMP_POSITION, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
+import {
+  SIZE_POSITION,
+  LOG_OVERHEAD_BYTES,
+  MAX_TIMESTAMP_POSITION,
+  RECORD_BATCH_OVERHEAD,
+} from '../../records/layout.ts'
 import { followerTruncation, type Log } from '../../storage/index.ts'
 import type { CopyEnd } from './replica-fetch.ts'
 
@@ -79,7 +84,10 @@ export class PartitionCopy {
     if (!Buffer.isBuffer(records) || records.length < RECORD_BATCH_OVERHEAD) return undefined
     // Of the first batch. What is damaged is refused later.
     const timestamp = records.readBigInt64BE(MAX_TIMESTAMP_POSITION)
-    return this.log.prepareAppend({ bytes: records.length, timestamp, isWanted })
+    const bytes = this.#endsAtSync
+      ? LOG_OVERHEAD_BYTES + records.readInt32BE(SIZE_POSITION)
+      : records.length
+    return this.log.prepareAppend({ bytes, timestamp, isWanted })
   }
 
   /**

@@ -228,12 +228,13 @@ async function prepareSnapshot({ producerState }: LogState): Promise<void> {
  * Carries out several appends, each as if it came alone, but writes neighbours in a segment with one call and flushes at
  * most once for them. If a write fails, those that it held and all that follow have its error.
  * @param planOf receives the next append and the offset where it begins
+ * @param options.stopBeforeRoll only the first may begin a segment
  */
 export function appendAll<T>(
   state: LogState,
   appends: readonly T[],
   planOf: (append: T, logEndOffset: bigint) => AppendPlan | undefined,
-  options: { readonly stopAtRefusal: boolean },
+  options: { readonly stopAtRefusal: boolean; readonly stopBeforeRoll?: boolean },
 ): AppendOutcome[] {
   const gathering = new GatheredAppends(state)
   const outcomes: AppendOutcome[] = []
@@ -253,7 +254,10 @@ export function appendAll<T>(
   for (const next of appends) {
     try {
       state.ensureWritable()
-      outcomes.push({ info: gathering.add(planOf(next, gathering.logEndOffset)) })
+      const plan = planOf(next, gathering.logEndOffset)
+      const mayRoll = options.stopBeforeRoll !== true || outcomes.length === 0
+      if (!mayRoll && plan !== undefined && gathering.needsRoll(plan)) break
+      outcomes.push({ info: gathering.add(plan) })
     } catch (error) {
       if (gathering.hasFailed) return failed(error)
       if (!(error instanceof KafkatsError)) throw error
@@ -354,7 +358,8 @@ class GatheredAppends {
     return info
   }
 
-  #maybeRoll(plan: AppendPlan): boolean {
+  /** It may have to {@link write} first. */
+  needsRoll(plan: AppendPlan): boolean {
     const segment = this.#state.local.activeSegment
     if (this.#waiting.length > 0) {
       // How old the first batch of an empty segment is, and how many index entries come, is known after writing.
@@ -362,7 +367,11 @@ class GatheredAppends {
     }
     const { maxTimestamp, lastOffset } = plan
     const appendBytes = this.#bytes + plan.bytes.length
-    if (!shouldRoll(this.#state.local, { appendBytes, maxTimestamp, lastOffset })) return false
+    return shouldRoll(this.#state.local, { appendBytes, maxTimestamp, lastOffset })
+  }
+
+  #maybeRoll(plan: AppendPlan): boolean {
+    if (!this.needsRoll(plan)) return false
     this.write()
     roll(this.#state, plan.rollOffset)
     return true

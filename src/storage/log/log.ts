@@ -330,7 +330,7 @@ export class Log {
   /**
    * {@link appendAsFollower} for each batch by itself, in as few writes as segments allow. A leader appends one batch at a
    * time, so segments end where its segments end, if only their size decides.
-   * @param options.endsAtSync leaves out what follows a new segment or leader epoch: each may wait for the disk
+   * @param options.endsAtSync leaves out what follows a new segment or leader epoch: each may wait for the disk. Only the first batch begins a segment.
    * @returns how many bytes were appended; an incomplete last batch is left out
    * @throws the first refusal; the batches before it stay
    */
@@ -349,7 +349,7 @@ export class Log {
       [...batchesIn(bytes)],
       (batch, logEndOffset) =>
         isOver() ? undefined : planFollowerAppend(batch.buffer, { leaderEpoch, logEndOffset }),
-      { stopAtRefusal: true },
+      { stopAtRefusal: true, stopBeforeRoll: endsAtSync },
     )
     let appended = 0
     for (const outcome of outcomes) {
