@@ -4,9 +4,10 @@ import { expect, it } from 'vitest'
 import { crc32c } from '../../src/bytes/checksum.ts'
 import { PartitionCopy } from '../../src/client/following/partition-copy.ts'
 import { DecompressedTooLargeError } from '../../src/errors.ts'
-import { BatchBuilder } from '../../src/records/batch-builder.ts'
+import { BatchBuilder, buildEndTransactionMarker } from '../../src/records/batch-builder.ts'
 import { ATTRIBUTES_POSITION, CRC_POSITION } from '../../src/records/layout.ts'
 import { Log } from '../../src/storage/index.ts'
+import { divergingEpoch } from '../../src/storage/log/replica-reconciliation.ts'
 import { batch, heldLog } from '../storage/aside/held-syncs.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
@@ -100,5 +101,41 @@ it.each([{}, { 'segment.ms': '1000', 'segment.bytes': '150' }])(
     expect(waits).toEqual([false, false, true])
     expect(log.segments.map(({ baseOffset }) => baseOffset)).toEqual([0n, 2n])
     expect(syncs.onLoop.filter((name) => name.endsWith('.log'))).toEqual([])
+  },
+)
+
+/** The last lies at the end of the deposed leader, which is therefore told of no difference. */
+it.each([1n, 2n, 3n, 4n, 5n, 6n, 7n])(
+  'a deposed leader catches up with one that starts at offset %i',
+  (start) => {
+    const [log, leader] = [heldLog().log, heldLog().log]
+    const write = (
+      to: Log,
+      leaderEpoch: number,
+      count: number,
+      builder = new BatchBuilder(),
+    ): void => {
+      for (let i = 0; i < count; i++) builder.append(0n, { key: null, value: null })
+      to.appendAsLeader(builder.build() ?? expect.fail('no batch'), { leaderEpoch })
+    }
+    const producer = { producerId: 1n, producerEpoch: 0 }
+    for (const each of [log, leader])
+      write(each, 0, 1, new BatchBuilder({ ...producer, baseSequence: 0, isTransactional: true }))
+    while (log.logEndOffset < 7n) write(log, 0, 1)
+    const marker = buildEndTransactionMarker(
+      { type: 'COMMIT', coordinatorEpoch: 0 },
+      { ...producer, timestamp: 0n },
+    )
+    leader.appendAsLeader(marker, { leaderEpoch: 1, origin: 'coordinator' })
+    while (leader.logEndOffset < 10n) write(leader, 1, 2)
+    leader.deleteRecords(start)
+    const copy = new PartitionCopy({ topic: 'orders', partition: 0, topicId: '', log })
+    copy.leaderEpoch = 1
+    const answer = { partitionIndex: 0, errorCode: 0, highWatermark: 10n, logStartOffset: start }
+    const diverging = divergingEpoch(leader, copy.end)
+    if (diverging !== undefined) copy.take({ ...answer, records: null, divergingEpoch: diverging })
+    const records = Buffer.concat(Array.from(leader.batches(), ({ buffer }) => Buffer.from(buffer)))
+    copy.take({ ...answer, records })
+    expect([log.logStartOffset, log.lastStableOffset, log.logEndOffset]).toEqual([start, 10n, 10n])
   },
 )

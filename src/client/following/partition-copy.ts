@@ -78,7 +78,8 @@ export class PartitionCopy {
   prepare(data: PartitionData, isWanted: () => boolean): Promise<void> | undefined {
     const diverging = divergingEpochOf(data)
     if (diverging !== undefined) {
-      return this.#prepareCut?.(followerTruncation(this.log, diverging).offset, isWanted)
+      const { offset } = followerTruncation(this.log, diverging)
+      return this.#prepareCut?.(this.#isRestDoubtful(offset, data) ? -1n : offset, isWanted)
     }
     const { records } = data
     if (!Buffer.isBuffer(records) || records.length < RECORD_BATCH_OVERHEAD) return undefined
@@ -100,20 +101,32 @@ export class PartitionCopy {
     const { records, highWatermark, logStartOffset = -1n } = data
     const diverging = divergingEpochOf(data)
     if (diverging !== undefined) {
-      this.#truncateTo(followerTruncation(log, diverging).offset)
+      const { offset } = followerTruncation(log, diverging)
+      if (this.#isRestDoubtful(offset, data)) {
+        if (offset < log.logEndOffset) this.#beforeCut(offset)
+        log.truncateFullyAndStartAt(offset)
+      } else this.#truncateTo(offset)
       return 0
     }
     let appended = 0
     if (Buffer.isBuffer(records) && records.length > 0) {
       // The next fetch tells the leader that they are kept.
       if (log.isOpen) log.ensureInPlace()
-      this.#beginInsideBatch(records)
+      this.#beginInsideBatch(records, logStartOffset)
       appended = this.#append(records)
     }
     this.highWatermark = highWatermark
     const start = logStartOffset < log.highWatermark ? logStartOffset : log.highWatermark
     if (start > log.logStartOffset) log.incrementLogStartOffset(start)
     return appended
+  }
+
+  /**
+   * Whether the logs may differ below a cut, too: a leader names no offset below its start. Those records are deleted anyway, but their
+   * transactions would stay open. Kafka keeps them.
+   */
+  #isRestDoubtful(cutOffset: bigint, { logStartOffset }: PartitionData): boolean {
+    return cutOffset === logStartOffset && cutOffset > this.log.logStartOffset
   }
 
   #append(records: Buffer): number {
@@ -137,15 +150,16 @@ export class PartitionCopy {
   }
 
   /** The first batch of a leader whose log start lies inside a batch begins below it, and so does the leader's file. */
-  #beginInsideBatch(records: Buffer): void {
+  #beginInsideBatch(records: Buffer, leaderStartOffset: bigint): void {
     const { log } = this
     const { logStartOffset, logEndOffset } = log
-    if (logStartOffset !== logEndOffset || log.sizeInBytes > 0) return
+    const isEmpty = logStartOffset === logEndOffset && log.sizeInBytes === 0
+    if (!isEmpty && leaderStartOffset !== logEndOffset) return
     const [first] = batchesIn(records)
     if (first === undefined || first.magic < 2) return
     const { baseOffset, lastOffset } = first
     if (baseOffset >= logEndOffset || lastOffset < logEndOffset) return
-    log.truncateFullyAndStartAt(baseOffset, logStartOffset)
+    log.truncateFullyAndStartAt(baseOffset, logEndOffset)
   }
 
   /** Before {@link outOfRange}. */
