@@ -33,6 +33,8 @@ export type Outcome = string
 
 export interface Attack {
   readonly name: string
+  /** It keeps its priority, which they inherit. */
+  readonly startsBrokers?: true
   /** The broker asks for a login. */
   readonly sasl?: boolean
   /** Clients speak TLS. */

@@ -190,8 +190,15 @@ function ofPair(name: string, run: (pair: Pair) => Promise<string>): Attack {
     name: `currents: ${name}`,
     // Keeps it from `--kafka`.
     cluster: () => undefined,
+    startsBrokers: true,
     run: async (_, root) => {
       const pair = new Pair(await MiniController.start(() => undefined), root)
+      const end = async (): Promise<void> => {
+        await Promise.all(NODES.map((node) => pair.kill(node)))
+        rmSync(pair.folder, { recursive: true, force: true })
+      }
+      // When its time is up.
+      process.once('SIGTERM', () => void end().finally(() => process.exit()))
       pair.controller.write(VERSION_2)
       try {
         await Promise.all(NODES.map((node) => pair.start(node)))
@@ -199,8 +206,7 @@ function ofPair(name: string, run: (pair: Pair) => Promise<string>): Attack {
         assert(pair.failures.length === 0, `${outcome}; ${pair.failures.join('; ')}`)
         return outcome
       } finally {
-        await Promise.all(NODES.map((node) => pair.kill(node)))
-        rmSync(pair.folder, { recursive: true })
+        await end()
       }
     },
   }

@@ -21,7 +21,7 @@ const [port] = (await once(process, 'message')) as [number]
 const { PRIORITY_LOW } = constants.priority
 const priority = Math.min(PRIORITY_LOW, getPriority() + PRIORITY_LOW)
 // On Linux each thread has its own.
-for (const thread of readdirSync('/proc/self/task')) {
+for (const thread of attack.startsBrokers ? [] : readdirSync('/proc/self/task')) {
   setPriority(Number(thread), priority)
 }
 const end = await attack.run(port, process.argv[3] ?? '').then(
