@@ -228,3 +228,14 @@ test('a replica asks for ranges in its own name', async () => {
   await expect.poll(() => asked).toContain('range')
   expect(ask).toHaveBeenCalledWith(1, LIST_OFFSETS, expect.objectContaining({ replicaId: 2 }))
 })
+
+test('a replica asks a leader that is down every second', async () => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
+  atEndOfTest(() => void vi.useRealTimers())
+  const { ask } = refused([], undefined, { replicaId: 2, replicaEpoch: 1n })
+  ask.mockRejectedValue(new BrokerUnreachableError('it is down'))
+  await vi.advanceTimersByTimeAsync(20_000)
+  ask.mockClear()
+  await vi.advanceTimersByTimeAsync(10_000)
+  expect(ask).toHaveBeenCalledTimes(10)
+})

@@ -23,6 +23,8 @@ const BATCHES_AT_ONCE = 200
 const WAIT_MS = 500
 const FIRST_RETRY_MS = 250
 const LAST_RETRY_MS = 5000
+/** Producers may wait for a replica. The default of Kafka's `replica.fetch.backoff.ms`. */
+const LAST_REPLICA_RETRY_MS = 1000
 
 /** What a broker answers while leaders change, or while it does not know of a change yet. */
 const PASSING: readonly ErrorName[] = [
@@ -359,8 +361,9 @@ export class Following {
     followed.failingSince ??= now
     followed.problem = problem
     followed.pausedUntil = now + followed.retryMs
-    followed.retryMs = Math.min(followed.retryMs * 2, LAST_RETRY_MS)
-    const { once, giveUpMs, onStale } = this.#options
+    const { once, giveUpMs, onStale, replica } = this.#options
+    const lastMs = replica === undefined ? LAST_RETRY_MS : LAST_REPLICA_RETRY_MS
+    followed.retryMs = Math.min(followed.retryMs * 2, lastMs)
     const isHopeless = now - followed.failingSince >= giveUpMs || !isPassing(problem)
     if (once && isHopeless) this.#done(followed)
     onStale()
