@@ -16,6 +16,7 @@ import { ATTACKS_BY_PINS } from './memory/pins.ts'
 import { ATTACKS_AT_SEAMS } from './memory/seams.ts'
 import { ATTACKS_BY_TIDES } from './memory/tides.ts'
 import { ATTACKS_BY_DRIFTS } from './memory/drifts.ts'
+import { ATTACKS_BY_EDDIES } from './memory/eddies.ts'
 import { ATTACKS_ON_GROUPS } from './groups.ts'
 import { ATTACKS_BY_HOLDING } from './holding.ts'
 import { ATTACKS_AT_LIMITS } from './limits.ts'
@@ -133,4 +134,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_TIDES,
   ...ATTACKS_BY_DRIFTS,
   ...ATTACKS_BY_CURRENTS,
+  ...ATTACKS_BY_EDDIES,
 ]

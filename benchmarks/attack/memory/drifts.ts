@@ -60,7 +60,7 @@ export async function accepted<Answer extends { readonly errorCode?: number | un
 }
 
 /** A client that sends a request again to the next broker. */
-async function faithful(port: () => number): Promise<AttackClient> {
+export async function faithful(port: () => number): Promise<AttackClient> {
   const outer = await AttackClient.connect(port())
   let inner = await AttackClient.connect(port())
   outer.call = async (...request) => {
@@ -105,10 +105,10 @@ export const stableOffsetOf = (groupId: string): OffsetFetchRequest => ({
 })
 
 /** Yields after each step that it has checked. */
-type Work = (client: AttackClient, id: number) => AsyncGenerator<void, never, void>
+export type Work = (client: AttackClient, id: number) => AsyncGenerator<void, never, void>
 
 /** An idempotent producer whose topic is trimmed, altered and made again. */
-const stream: Work = async function* (client, id) {
+export const stream: Work = async function* (client, id) {
   const name = `s${id}`
   for (;;) {
     await accepted(
@@ -158,7 +158,7 @@ const stream: Work = async function* (client, id) {
 }
 
 /** A producer whose records and offsets must agree with its commits. */
-const transactions: Work = async function* (client, id) {
+export const transactions: Work = async function* (client, id) {
   const name = `x${id}`
   await client.call(METADATA, 12, { ...metadataOf(name), allowAutoTopicCreation: true })
   await alterEach(client, 2, [name], someSettings())
@@ -215,7 +215,7 @@ const transactions: Work = async function* (client, id) {
 }
 
 /** Of the same build, beside the broker that is measured: only the outcome of such an attack counts. */
-function ownBrokers(
+export function ownBrokers(
   attack: Attack,
   root: string,
 ): { folder: string; start: () => Promise<Target> } {

@@ -58,7 +58,7 @@ export function batchOf(table: Table, options: BatchBuilderOptions = {}): Buffer
 }
 
 /** A producer of transactions, as of Kafka 4. */
-async function producerOf(
+export async function producerOf(
   client: AttackClient,
   transactionalId: string,
   topic = 't',
@@ -126,7 +126,9 @@ export async function checkpoint(port: number): Promise<void> {
   await createTopics(port, ['again'], 1, COMPACTED_AT_ONCE)
 }
 
-function expiredMarker(kind: 'an old checkpoint' | 'a new checkpoint' | 'a lost index'): Attack {
+function expiredMarker(
+  kind: 'an old checkpoint' | 'a new checkpoint' | 'a lost index',
+): Attack {
   return {
     name: `tides: a transaction across a roll whose marker has expired, and a kill with ${kind}`,
     beforeKill: async (port, root) => {
