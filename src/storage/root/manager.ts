@@ -483,7 +483,7 @@ export class LogManager {
   setOffline({ topic, partition }: TopicPartition, error: KafkatsError): void {
     const name = partitionFolderName(topic, partition)
     const log = this.#logs.get(name)?.log
-    if (log !== undefined) this.#before.logStarts.set(name, log.logStartOffset)
+    if (log !== undefined) this.#before.keep(name, log)
     this.#logs.delete(name)
     this.#waiting.delete(name)
     this.#offline.set(name, { topic, partition, dir: pathIn(this.root, name), error })

@@ -21,7 +21,6 @@ export class StateBefore {
   /** The last writer had closed every log. */
   readonly wasClean: boolean
   readonly recoveryPoints: Offsets
-  /** Of a log that has gone offline since, where it began then. */
   readonly logStarts: Offsets
   /** Of replicas, and of a mount: records after them may be on no other replica. */
   readonly highWatermarks: Offsets
@@ -39,6 +38,15 @@ export class StateBefore {
       ? read(REPLICATION_OFFSET_CHECKPOINT_NAME)
       : new Map<string, bigint>()
     this.soundLogs = options.soundLogs
+  }
+
+  /**
+   * A log goes offline. Its next recovery must not begin below the checkpoint: it empties indexes, which a start after a kill would
+   * trust.
+   */
+  keep(name: string, { recoveryPoint, logStartOffset }: Log): void {
+    this.recoveryPoints.set(name, recoveryPoint)
+    this.logStarts.set(name, logStartOffset)
   }
 
   /** A new partition has got the name. */

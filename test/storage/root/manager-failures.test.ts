@@ -6,8 +6,10 @@ import {
   readFileSync,
   renameSync,
   rmSync,
+  statSync,
   symlinkSync,
   truncateSync,
+  utimesSync,
   writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
@@ -380,4 +382,22 @@ describe('a folder in the place of one that is open', () => {
     await expect(Promise.resolve(manager).then(change)).rejects.toThrow('moved or replaced')
     expect(filesOf(dir)).toEqual(before)
   })
+})
+
+it('a log that was offline opens again without a change to the segments that its checkpoint trusts', async () => {
+  const { root, clock, open } = session()
+  const manager = open()
+  const { log } = manager.create(ORDERS, TOPIC_ID)
+  for (const value of 'abcde') append(log, value)
+  await manager.checkpoint()
+  const index = join(log.dir, '00000000000000000000.timeindex')
+  utimesSync(index, 1, 1)
+  log.abandon()
+  renameSync(log.dir, join(root, 'away'))
+  expect([reopened(manager), manager.offline.size]).toEqual([[], 1])
+  renameSync(join(root, 'away'), log.dir)
+  clock.now += 60_000n
+  expect(reopened(manager)).toEqual(['orders-0'])
+  expect(statSync(index).mtimeMs).toBe(1000)
+  manager.close()
 })
