@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { randomUuid } from '../../bytes/uuid.ts'
 import type { DescriptorPool } from '../files/descriptor-pool.ts'
 import type { FileSystem } from '../files/file-system.ts'
-import { asideName, type FolderSuffix } from '../files/names.ts'
+import { asideName, DELETE_FOLDER_SUFFIX, type FolderSuffix } from '../files/names.ts'
 import { removeTreeInSteps } from '../files/remove-tree.ts'
 import { forAllInSteps } from '../segments/for-all.ts'
 import type { Steps } from '../segments/in-one-go.ts'
@@ -18,6 +18,8 @@ export class DeletedFolders {
   readonly #root: string
   readonly #mostWaiting: number
   readonly #dueAt = new Map<string, bigint>()
+  /** Those that still have their partition's name, because the disk has refused another. */
+  readonly #unmoved = new Set<string>()
 
   constructor(fs: DescriptorPool, root: string, mostWaiting = MOST_WAITING) {
     this.#mostWaiting = mostWaiting
@@ -27,6 +29,24 @@ export class DeletedFolders {
 
   add(name: string, dueAt: bigint): void {
     this.#dueAt.set(name, dueAt)
+  }
+
+  /** Renames the folder of a partition, and {@link add}s it. If that fails, it is tried again when it is due. */
+  putAside(name: string, dueAt: bigint): void {
+    this.#unmoved.add(name)
+    this.add(name, dueAt)
+    this.freeName(name)
+  }
+
+  /** Renames the folder of a deleted partition, if {@link putAside} could not. */
+  freeName(name: string): void {
+    if (!this.#unmoved.has(name)) return
+    if (this.#fs.exists(join(this.#root, name))) {
+      const aside = putAside(this.#fs, this.#root, name, DELETE_FOLDER_SUFFIX)
+      this.add(aside, this.#dueAt.get(name) ?? 0n)
+    }
+    this.#dueAt.delete(name)
+    this.#unmoved.delete(name)
   }
 
   /** Removes the folders whose time has come, with a step for each file. */
@@ -48,6 +68,8 @@ export class DeletedFolders {
 
   *#remove(name: string, now: bigint): Steps<void> {
     try {
+      // Its new name follows in the same round.
+      if (this.#unmoved.has(name)) return this.freeName(name)
       yield* removeTreeInSteps(this.#fs, join(this.#root, name))
       this.#dueAt.delete(name)
     } catch (error) {

@@ -5,7 +5,6 @@ import { Closing } from './closing.ts'
 import { Compaction } from './compaction.ts'
 import { CLEAN_SHUTDOWN_NAME } from '../locks/data-root.ts'
 import {
-  DELETE_FOLDER_SUFFIX,
   PARTITION_METADATA_NAME,
   STRAY_FOLDER_SUFFIX,
   partitionFolderName,
@@ -248,6 +247,7 @@ export class LogManager {
   create({ topic, partition }: TopicPartition, topicId: string, how: Creation = {}): ManagedLog {
     const name = partitionFolderName(topic, partition)
     if (this.#closing !== undefined) throw new LogClosedError(`${this.root} is being closed`)
+    this.#deleted.freeName(name)
     if (this.#logs.has(name) || this.#fs.exists(pathIn(this.root, name))) {
       throw new InvalidArgumentError(`the partition ${name} is there already`, {
         file: pathIn(this.root, name),
@@ -297,8 +297,7 @@ export class LogManager {
       : this.#logs.get(name)?.log.config
     this.forget(partition)
     if (!isKnown || !this.#fs.exists(pathIn(this.root, name))) return false
-    const aside = putAside(this.#fs, this.root, name, DELETE_FOLDER_SUFFIX)
-    this.#deleted.add(aside, this.#now() + (config?.fileDeleteDelayMs ?? 0n))
+    this.#deleted.putAside(name, this.#now() + (config?.fileDeleteDelayMs ?? 0n))
     return true
   }
 

@@ -14,7 +14,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import { StorageIoError } from '../../../src/errors.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import { inOneGo, type Log } from '../../../src/storage/index.ts'
@@ -401,3 +401,22 @@ it('a log that was offline opens again without a change to the segments that its
   expect(statSync(index).mtimeMs).toBe(1000)
   manager.close()
 })
+
+it.each([false, true])(
+  'a deletion whose rename has failed is finished later (created again: %s)',
+  (isAgain) => {
+    const { disk, root, open } = session()
+    const manager = open()
+    append(manager.create(ORDERS, TOPIC_ID).log, 'a')
+    vi.spyOn(disk, 'rename').mockImplementationOnce(() => {
+      throw new StorageIoError('full')
+    })
+    expect(() => manager.delete([ORDERS])).toThrow('full')
+    if (isAgain) expect(manager.create(ORDERS, TOPIC_ID).log.logEndOffset).toBe(0n)
+    inOneGo(manager.removeAllDeleted())
+    expect(readdirSync(root).filter((name) => name.startsWith('orders'))).toEqual(
+      isAgain ? ['orders-0'] : [],
+    )
+    manager.close()
+  },
+)
