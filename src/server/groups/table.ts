@@ -7,7 +7,6 @@ import {
 } from '../../protocol/coordinator-record.ts'
 import type { GroupRecord } from '../../protocol/messages/group-records.ts'
 import type { ErrorName } from '../../error-codes.ts'
-import { StorageIoError } from '../../errors.ts'
 import { ClassicGroup } from './classic-group.ts'
 import type { Clock } from '../clock.ts'
 import { ConsumerGroup } from './consumer/group.ts'
@@ -24,7 +23,7 @@ import {
   offsetTombstone,
 } from './records.ts'
 import { OffsetStore, type OffsetTransaction } from '../../cluster/groups/offset-store.ts'
-import { inOneGo, type Steps } from '../../storage/index.ts'
+import { inOneGo, isOfMachine, type Steps } from '../../storage/index.ts'
 import { isLongName, MAX_NAME_LENGTH } from '../long-names.ts'
 import { PARTITIONS_A_SLICE, RECORDS_A_SLICE, weightOf } from './load-slices.ts'
 import { hasSparePlace, Occupancy } from './occupancy.ts'
@@ -437,7 +436,7 @@ export class GroupTable {
       if (!reader.read(records)) return false
     } catch (error) {
       this.#onFailure(error)
-      const isDamaged = !(error instanceof StorageIoError)
+      const isDamaged = !isOfMachine(error)
       if (!isDamaged || !this.log.isReadOnly) {
         this.#refuse(partition, isDamaged)
         return true

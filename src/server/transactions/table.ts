@@ -1,8 +1,7 @@
 import type { ErrorName } from '../../error-codes.ts'
-import { StorageIoError } from '../../errors.ts'
 import { loadIfSmall, PARTITIONS_A_SLICE, RECORDS_A_SLICE } from '../groups/load-slices.ts'
 import type { SlicedReader } from '../groups/sliced-reader.ts'
-import type { Steps } from '../../storage/index.ts'
+import { isOfMachine, type Steps } from '../../storage/index.ts'
 import type { TransactionLog } from './log.ts'
 import { sizeOfTransaction, type Transaction } from './transaction.ts'
 
@@ -187,7 +186,7 @@ export class TransactionTable {
       if (!reader.read(records)) return loading
     } catch (error) {
       loading.status = 'failed'
-      if (error instanceof StorageIoError) this.#refused.add(partition)
+      if (isOfMachine(error)) this.#refused.add(partition)
       transactions.clear()
       loading.bytes = 0
       this.#onFailure(error)

@@ -2,6 +2,7 @@ import { setImmediate } from 'node:timers'
 import { Worker } from 'node:worker_threads'
 import { FairQueue } from '../../bytes/queues.ts'
 import { CompressionFailedError, KafkatsError } from '../../errors.ts'
+import { ThreadFailedError } from '../segments/unpacking.ts'
 import { workerEntry } from '../../worker-entry.ts'
 import type { PreparationAnswer, PreparationOrder, SentAppend } from './preparation-worker.ts'
 
@@ -79,7 +80,7 @@ export class PreparationQueue {
       this.#worker ??= this.#start()
     } catch (cause) {
       const message = 'no thread can be started to unpack the batch'
-      return this.#skip(job, new CompressionFailedError(message, { cause }))
+      return this.#skip(job, new ThreadFailedError(message, { cause }))
     }
     this.#current = job
     this.#startedAt = performance.now()
@@ -110,7 +111,7 @@ export class PreparationQueue {
     // Out of memory, for one.
     worker.on('error', (cause) => {
       if (worker === this.#worker)
-        this.#stop(new CompressionFailedError('the batch cannot be unpacked', { cause }))
+        this.#stop(new ThreadFailedError('the batch cannot be unpacked', { cause }))
     })
     worker.unref()
     return worker

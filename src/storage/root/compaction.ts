@@ -1,6 +1,6 @@
-import { LogClosedError, StorageIoError } from '../../errors.ts'
+import { LogClosedError } from '../../errors.ts'
 import type { Steps } from '../segments/in-one-go.ts'
-import type { BatchCodecs } from '../segments/unpacking.ts'
+import { type BatchCodecs, isOfMachine } from '../segments/unpacking.ts'
 import { cleanableRange, isOverdue, prepareCleanableRange } from '../log/cleanable.ts'
 import type { Log } from '../log/log.ts'
 import { applyRetention } from './upkeep.ts'
@@ -103,8 +103,7 @@ export class Compaction {
       // It was deleted, or failed for other reasons.
       if (error instanceof LogClosedError) return
       failures.push(error)
-      // The disk may have space again the next time.
-      if (!(error instanceof StorageIoError)) this.#uncleanable.add(name)
+      if (!isOfMachine(error)) this.#uncleanable.add(name)
     }
     let skipped = 0
     for (const [name, { log, writeFailure }] of this.#logs) {

@@ -15,7 +15,7 @@ import {
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it, vi } from 'vitest'
-import { StorageIoError } from '../../../src/errors.ts'
+import { CompressionFailedError, StorageIoError } from '../../../src/errors.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import { inOneGo, type Log } from '../../../src/storage/index.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
@@ -24,6 +24,7 @@ import { storageIoError } from '../../../src/storage/files/io-errors.ts'
 import type { OpenFile, OpenMode } from '../../../src/storage/files/file-system.ts'
 import { Retries } from '../../../src/storage/root/retries.ts'
 import { LogManager } from '../../../src/storage/root/manager.ts'
+import { ThreadFailedError } from '../../../src/storage/segments/unpacking.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
@@ -420,3 +421,23 @@ it.each([false, true])(
     manager.close()
   },
 )
+
+it.each([
+  { error: new ThreadFailedError('no thread'), next: ['orders-0'] },
+  { error: new CompressionFailedError('damage'), next: [] },
+])('after $error.message the next compaction takes $next', async ({ error, next }) => {
+  const manager = LogManager.open(temporaryFolder(), {
+    configOf: () => ({ 'cleanup.policy': 'compact' }),
+  })
+  const { log } = manager.create(ORDERS, TOPIC_ID)
+  const builder = new BatchBuilder({ compressionType: 'gzip' })
+  builder.append(NOW, { key: Buffer.of(1), value: Buffer.alloc(5e6) })
+  log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
+  log.roll()
+  const fail = (): Promise<Buffer> => Promise.reject(error)
+  await expect(async () => {
+    for (const step of manager.cleanDirty({ compress: fail, decompress: fail })) await step
+  }).rejects.toBe(error)
+  expect(inOneGo(manager.cleanDirty())).toEqual(next)
+  manager.close()
+})
