@@ -33,6 +33,8 @@ import { set } from './replicas.ts'
 import { VERSION_2 } from './transactions.ts'
 
 const NODES = [2, 3]
+/** A fetch gets one segment, which may have two records. So a follower may not catch up before the kills end. */
+const PATIENCE_MS = 40_000
 const OFFSETS = '__consumer_offsets'
 const TRANSACTIONS = '__transaction_state'
 
@@ -108,7 +110,7 @@ class Pair {
   client(...nodes: number[]): AttackClient {
     const links = new Map<number, AttackClient | undefined>()
     const call: AttackClient['call'] = async (...request) => {
-      for (const end = Date.now() + 15_000; ; nodes.reverse(), await sleep(5)) {
+      for (const end = Date.now() + PATIENCE_MS; ; nodes.reverse(), await sleep(5)) {
         const [node = 0] = nodes
         if (links.get(node)?.isClosed !== false)
           links.set(
@@ -175,7 +177,7 @@ function isElsewhere(answer: unknown): boolean {
   )
 }
 
-async function eventually(check: () => Promise<void>, ms = 15_000): Promise<void> {
+async function eventually(check: () => Promise<void>, ms = PATIENCE_MS): Promise<void> {
   for (const end = Date.now() + ms; ; await sleep(30)) {
     try {
       return await check()
