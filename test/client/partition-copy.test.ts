@@ -139,3 +139,18 @@ it.each([1n, 2n, 3n, 4n, 5n, 6n, 7n])(
     expect([log.logStartOffset, log.lastStableOffset, log.logEndOffset]).toEqual([start, 10n, 10n])
   },
 )
+
+it("a cut at the leader's start goes no further, and keeps the producers, if no transaction is open", () => {
+  const { log } = heldLog()
+  for (const i of [0, 1, 2]) log.appendAsFollower(stored(batch(i), i))
+  const prepared: bigint[] = []
+  const prepareCut = (offset: bigint): undefined => void prepared.push(offset)
+  const copy = new PartitionCopy({ topic: 'orders', partition: 0, topicId: '', log, prepareCut })
+  const answer = {
+    ...{ partitionIndex: 0, errorCode: 0, highWatermark: 2n, logStartOffset: 2n, records: null },
+    divergingEpoch: { epoch: 0, endOffset: 2n },
+  }
+  void copy.prepare(answer, () => true)
+  copy.take(answer)
+  expect([prepared, log.logEndOffset, log.producerState.size]).toEqual([[2n], 2n, 1])
+})

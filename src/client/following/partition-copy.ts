@@ -78,8 +78,7 @@ export class PartitionCopy {
   prepare(data: PartitionData, isWanted: () => boolean): Promise<void> | undefined {
     const diverging = divergingEpochOf(data)
     if (diverging !== undefined) {
-      const { offset } = followerTruncation(this.log, diverging)
-      return this.#prepareCut?.(this.#isRestDoubtful(offset, data) ? -1n : offset, isWanted)
+      return this.#prepareCut?.(followerTruncation(this.log, diverging).offset, isWanted)
     }
     const { records } = data
     if (!Buffer.isBuffer(records) || records.length < RECORD_BATCH_OVERHEAD) return undefined
@@ -101,11 +100,10 @@ export class PartitionCopy {
     const { records, highWatermark, logStartOffset = -1n } = data
     const diverging = divergingEpochOf(data)
     if (diverging !== undefined) {
-      const { offset } = followerTruncation(log, diverging)
-      if (this.#isRestDoubtful(offset, data)) {
-        if (offset < log.logEndOffset) this.#beforeCut(offset)
-        log.truncateFullyAndStartAt(offset)
-      } else this.#truncateTo(offset)
+      this.#truncateTo(followerTruncation(log, diverging).offset)
+      // A leader names no offset below its start, so the copy may lack markers there. Kafka keeps such transactions open.
+      if (log.logEndOffset === logStartOffset && log.producerState.ongoingCount > 0)
+        log.truncateFullyAndStartAt(logStartOffset)
       return 0
     }
     let appended = 0
@@ -119,14 +117,6 @@ export class PartitionCopy {
     const start = logStartOffset < log.highWatermark ? logStartOffset : log.highWatermark
     if (start > log.logStartOffset) log.incrementLogStartOffset(start)
     return appended
-  }
-
-  /**
-   * Whether the logs may differ below a cut, too: a leader names no offset below its start. Those records are deleted anyway, but their
-   * transactions would stay open. Kafka keeps them.
-   */
-  #isRestDoubtful(cutOffset: bigint, { logStartOffset }: PartitionData): boolean {
-    return cutOffset === logStartOffset && cutOffset > this.log.logStartOffset
   }
 
   #append(records: Buffer): number {
