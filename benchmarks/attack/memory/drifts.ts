@@ -427,7 +427,7 @@ async function comeAndGo(port: number, client: AttackClient, i: number): Promise
       }),
     () => client.call(END_TXN, 5, { ...producer, committed: i % 3 === 0 }),
     () => deleteTopic(client, name),
-    () => reader.close(),
+    () => Promise.resolve(reader.close()),
   ]
   while (endings.length > 0) await endings.splice(randomInt(endings.length), 1)[0]?.()
   await accepted(

@@ -133,7 +133,12 @@ export class Compaction {
     candidates.sort((a, b) => b.dirtyRatio - a.dirtyRatio)
     const cleaned: string[] = []
     // A recovery of compacted segments would miss the markers that have expired. An earlier start would show aborted records.
-    if (candidates.length > 0) yield* this.#write('recovery', codecs !== undefined)
+    try {
+      if (candidates.length > 0) yield* this.#write('recovery', codecs !== undefined)
+    } catch (error) {
+      // A damaged log is reported only once.
+      throw failures[0] ?? error
+    }
     for (const candidate of candidates) {
       const { name, log } = candidate
       const pass = (this.#pass = { log, owesRetention: false as boolean })
