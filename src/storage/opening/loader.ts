@@ -241,7 +241,7 @@ export class LogLoader {
             error.file ?? segment.logPath,
             `${error.message}: its segment was checked and its indexes were rebuilt`,
           )
-          yield* this.#recoverSegment(segment)
+          yield* segment.rebuildAtomically(this.#recoverSegment(segment))
         }
         segments.add(segment)
         this.#loading = undefined

@@ -1,11 +1,18 @@
-import { CorruptIndexError } from '../../errors.ts'
 import {
+  CorruptIndexError,
+  KafkatsError,
+  LossNotAcceptedError,
+  StorageIoError,
+} from '../../errors.ts'
+import {
+  CLEANED_SUFFIX,
   offsetIndexFileName,
   timeIndexFileName,
   txnIndexFileName,
   type FileSuffix,
 } from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'
+import type { Steps } from './in-one-go.ts'
 import type { IndexOptions } from './index-file.ts'
 import { OffsetIndex } from './offset-index.ts'
 import type { SegmentContext } from './context.ts'
@@ -77,6 +84,35 @@ export class SegmentIndexes {
     }
     if (timeIndexIsNew) this.time.resize(0)
     this.txn.sanityCheck()
+  }
+
+  /**
+   * For a rebuild that no recovery point would make the next opening repeat. The offset index has another name until all three are
+   * durable, so that opening finds it missing. Kafka trusts the empty files, and retention takes the segment for one of 1970.
+   */
+  *rebuildAtomically(rebuild: Steps<unknown>): Steps<void> {
+    const { fs, dir } = this.#context
+    const path = this.#path(offsetIndexFileName)
+    const draft = path + CLEANED_SUFFIX
+    if (fs.exists(path)) {
+      fs.rename(path, draft)
+      fs.syncDirectory(dir)
+    }
+    this.#offset = OffsetIndex.open(fs, draft, this.#options())
+    const finish = (): void => {
+      this.flush()
+      fs.rename(draft, path)
+      this.offset.updatePath(path)
+    }
+    try {
+      yield* rebuild
+    } catch (error) {
+      // After a fault of the records the files are as Kafka leaves them.
+      const isOurs = error instanceof StorageIoError || error instanceof LossNotAcceptedError
+      if (error instanceof KafkatsError && !isOurs) finish()
+      throw error
+    }
+    finish()
   }
 
   /** Forgets all entries, as before a rebuild. */

@@ -504,6 +504,10 @@ export class LogSegment {
     this.#indexes.sanityCheck(timeIndexIsNew)
   }
 
+  rebuildAtomically(rebuild: Steps<unknown>): Steps<void> {
+    return this.#indexes.rebuildAtomically(rebuild)
+  }
+
   /** Gives both indexes their largest size, as the active segment has them; on disk with their next entry. */
   reserveIndexes(): void {
     this.#indexes.reserveFull()

@@ -1,0 +1,59 @@
+import { expect, it } from 'vitest'
+import { BatchBuilder, buildEndTransactionMarker, Log } from '../../../src/index.ts'
+import { FaultFileSystem } from '../../support/fault-file-system.ts'
+
+const DIR = '/data/orders-0'
+const FIRST = `${DIR}/${'0'.repeat(20)}`
+const NOW = 1_800_000_000_000n
+
+function open(fs: FaultFileSystem): Log {
+  const config = { 'segment.index.bytes': '120' }
+  return Log.open(DIR, {
+    fs,
+    config,
+    now: () => NOW,
+    rootIsLocked: true,
+    cleanShutdown: false,
+    recoveryPoint: 2n,
+  })
+}
+
+function addGarbage(fs: FaultFileSystem): void {
+  const file = fs.open(`${FIRST}.txnindex`, 'read-write')
+  file.write(Buffer.alloc(32, 0xff), 2)
+  file.sync()
+  file.close()
+}
+
+it.each([
+  ['a lost index', (fs: FaultFileSystem) => fs.remove(`${FIRST}.index`)],
+  ['a damaged transaction index', addGarbage],
+])('the rebuild after %s below the recovery point may end at any operation', (_, damage) => {
+  const fs = new FaultFileSystem()
+  const log = open(fs)
+  const producer = { producerId: 7n, producerEpoch: 0 }
+  const builder = new BatchBuilder({ ...producer, baseSequence: 0, isTransactional: true })
+  builder.append(NOW, { key: null, value: null })
+  log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
+  const abort = buildEndTransactionMarker(
+    { type: 'ABORT', coordinatorEpoch: 0 },
+    { ...producer, timestamp: NOW },
+  )
+  log.appendAsLeader(abort, { origin: 'coordinator' })
+  log.roll()
+  log.close()
+  damage(fs)
+  fs.syncDirectory(DIR)
+  const crashes: FaultFileSystem[] = []
+  fs.onOperation = (_operation, seed) => {
+    crashes.push(fs.processDeath(), fs.powerLoss({ data: 'none', names: 'all', seed }))
+  }
+  open(fs).close()
+  expect(crashes.length).toBeGreaterThan(10)
+  for (const crashed of crashes) {
+    const again = open(crashed)
+    expect(again.segments[0]?.largestTimestamp).toBe(NOW)
+    expect(again.collectAbortedTransactions(0n, 2n)).toMatchObject([{ producerId: 7n }])
+    again.abandon()
+  }
+})
