@@ -89,13 +89,18 @@ export class PartitionWriter {
     const session = options.rootSession ?? RootSession.begin(fs, root, options)
     const ownsRoot = options.rootSession === undefined
     session.lock()
+    const noted = state?.recoveryPoint ?? 0n
+    const { recoveryPoint = noted } = options
     try {
       session.removeMarker()
+      // If the recovery is interrupted, nobody may trust the indexes that it has emptied.
+      if (recoveryPoint < noted) session.writeRecoveryPoint(basename(path), recoveryPoint)
       const opened = openLog(fs, path, logOptions, plan)
       return new PartitionWriter(fs, opened, session, ownsRoot)
     } catch (error) {
       // Another writer in the folder: nothing was changed, so the marker is still right.
       if (!(error instanceof PartitionLockedError)) session.keepMarkerAway()
+      else if (recoveryPoint < noted) session.writeRecoveryPoint(basename(path), noted)
       if (ownsRoot) session.end()
       throw error
     }
