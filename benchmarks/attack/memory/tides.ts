@@ -126,9 +126,7 @@ export async function checkpoint(port: number): Promise<void> {
   await createTopics(port, ['again'], 1, COMPACTED_AT_ONCE)
 }
 
-function expiredMarker(
-  kind: 'an old checkpoint' | 'a new checkpoint' | 'a lost index',
-): Attack {
+function expiredMarker(kind: 'an old checkpoint' | 'a new checkpoint' | 'a lost index'): Attack {
   return {
     name: `tides: a transaction across a roll whose marker has expired, and a kill with ${kind}`,
     beforeKill: async (port, root) => {
