@@ -17,14 +17,28 @@ import { Line } from './line.ts'
 /** A coordinator may append while a segment is synced for its roll. After so many syncs the roll itself does the rest. */
 const SYNCS_BEFORE_ROLL = 3
 
+/** The recovery point of a log in the checkpoint of its data root. */
+export interface RootCheckpoint {
+  /** Told that a snapshot is durable, and that the recovery point has reached its segment. */
+  onSnapshot(producerCount: number): void
+  /** The file may have a higher one than the log, as after a truncation. */
+  isTooHigh(): boolean
+  /**
+   * Writes it if it is too high. A start always recovers the last segment, so this can wait for the
+   * next roll. Kafka writes it after each truncation: LogManager.truncateTo.
+   */
+  lower(): void
+  /** Never rejects: {@link lower} meets the same failure. */
+  lowerAside(): Promise<void>
+}
+
 /** How a broker's log leaves waiting for the disk to other threads. */
 export interface AsideOptions {
   /** Does a job when the disk has time for it. */
   readonly run: (job: () => Promise<void>) => Promise<void>
   /** Told why a job has left the log unusable. */
   readonly onFailure: (error: unknown) => void
-  /** Told that a snapshot is durable, and that the recovery point has reached its segment. */
-  readonly onSnapshot?: (producerCount: number) => void
+  readonly checkpoint?: RootCheckpoint
   /** Of a new log, for `partition.metadata`, which is durable before the first record is written. */
   readonly newTopicId?: string | undefined
 }
@@ -91,6 +105,10 @@ export class Backlog {
     return this.#jobs.end
   }
 
+  get checkpoint(): RootCheckpoint | undefined {
+    return this.#options.checkpoint
+  }
+
   /** Whether {@link settle} has nothing to do. */
   get isSettled(): boolean {
     return this.#added.length === 0
@@ -119,7 +137,7 @@ export class Backlog {
     this.#added = [...this.#added, { baseOffset, snapshot }]
     this.#begin(async () => {
       await this.#flushUpTo(this.#log.local.activeSegment.baseOffset)
-      if (snapshot !== undefined) this.#options.onSnapshot?.(this.#log.producerState.size)
+      if (snapshot !== undefined) this.checkpoint?.onSnapshot(this.#log.producerState.size)
     })
   }
 

@@ -195,7 +195,9 @@ export function prepareAppend(
   // A flushed segment that is made ready for a roll takes no more records, and this append may fit.
   const isFlushed = (): boolean => local.recoveryPoint >= state.logEndOffset
   const mayRoll = (): boolean =>
-    (!isFlushed() || state.producerState.needsPreparation) &&
+    (!isFlushed() ||
+      state.producerState.needsPreparation ||
+      backlog.checkpoint?.isTooHigh() === true) &&
     shouldRoll(local, {
       appendBytes: bytes,
       maxTimestamp: timestamp ?? state.context.now(),
@@ -206,7 +208,7 @@ export function prepareAppend(
     if (!isWanted()) return
     state.ensureWritable()
     if (isNewEpoch()) await backlog.beginEpoch(leaderEpoch)
-    if (mayRoll()) await (isFlushed() ? prepareSnapshot(state) : prepareRoll(state, backlog))
+    if (mayRoll()) await (isFlushed() ? prepareFlushedRoll(state) : prepareRoll(state, backlog))
   }
   // The append meets the same failure, and reports it.
   return state.waitingAppends.join(prepare).catch(() => undefined)
@@ -214,11 +216,12 @@ export function prepareAppend(
 
 /** Does what takes long of a roll. For who has its turn in `waitingAppends`. */
 export async function prepareRoll(state: LogState, backlog: Backlog): Promise<void> {
-  await prepareSnapshot(state)
+  await prepareFlushedRoll(state)
   await backlog.prepareRoll()
 }
 
-async function prepareSnapshot({ producerState }: LogState): Promise<void> {
+async function prepareFlushedRoll({ producerState, backlog }: LogState): Promise<void> {
+  if (backlog?.checkpoint?.isTooHigh() === true) await backlog.checkpoint.lowerAside()
   if (producerState.needsPreparation) await ownTurn()
   const steps = producerState.prepareSnapshot()
   while (steps.next().done !== true) await ownTurn()

@@ -47,6 +47,7 @@ export function roll(state: LogState, expectedNextOffset: bigint): void {
   const base = local.rollBase(expectedNextOffset)
   state.writing(() => {
     backlog?.settle() // the name of a segment is durable before there is one after it
+    backlog?.checkpoint?.lower()
     local.roll(base, backlog !== undefined)
     state.producerState.updateMapEndOffset(base)
     const snapshot = state.producerState.takeSnapshot({ sync: backlog === undefined })

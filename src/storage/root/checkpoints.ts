@@ -8,6 +8,7 @@ import {
   REPLICATION_OFFSET_CHECKPOINT_NAME,
   writeOffsetCheckpoint,
 } from '../checkpoints/offset-checkpoint.ts'
+import type { RootCheckpoint } from '../aside/backlog.ts'
 import type { DescriptorPool } from '../files/descriptor-pool.ts'
 import { inOneGo, type Steps } from '../segments/in-one-go.ts'
 import { resultOf } from '../segments/unpacking.ts'
@@ -22,7 +23,7 @@ const LOGS_A_STEP = 500
 const MOST_PRODUCERS = 250_000
 
 /** The offsets of a checkpoint by `topic-partition`, and the name of its file. */
-type Checkpoint = readonly [name: string, offsets: ReadonlyMap<string, bigint>]
+type Checkpoint = readonly [name: string, offsets: Map<string, bigint>]
 
 /**
  * Recovery points, log starts and high watermarks of all logs of a data root. Those that are written from time to time leave waiting for
@@ -45,6 +46,8 @@ export class Checkpoints {
   #lastAside = Promise.resolve()
   /** How often, by the name of the file. */
   readonly #writtenAtOnce = new Map<string, number>()
+  /** The highest recovery point that the file may have of each partition. */
+  #notedPoints: Map<string, bigint>
   /** See {@link MOST_PRODUCERS}. */
   #producerCount = 0
   #isClosed = false
@@ -66,6 +69,7 @@ export class Checkpoints {
     this.#before = options.before
     this.#compaction = options.compaction
     const { recoveryPoints, logStarts } = options.before
+    this.#notedPoints = new Map(recoveryPoints)
     const cleaned = options.compaction.offsets.keys()
     this.#names = new Set([...recoveryPoints.keys(), ...logStarts.keys(), ...cleaned])
   }
@@ -111,8 +115,30 @@ export class Checkpoints {
     await this.#writeAside(this.#highWatermarks())
   }
 
+  /** What the log of a partition needs of them. */
+  of(name: string): RootCheckpoint {
+    return {
+      onSnapshot: (producerCount) => this.#onSnapshot(producerCount),
+      isTooHigh: () => this.#isTooHigh(name),
+      lower: () => this.#writeAtOnce(inOneGo(this.#lowered(name))),
+      lowerAside: async () => {
+        await this.#writeAside(this.#lowered(name)).catch(() => undefined)
+      },
+    }
+  }
+
+  #isTooHigh(name: string): boolean {
+    const log = this.#logs.get(name)?.log
+    return log !== undefined && (this.#notedPoints.get(name) ?? 0n) > log.recoveryPoint
+  }
+
+  /** Nothing if they were written for another log meanwhile. */
+  *#lowered(name: string): Steps<readonly Checkpoint[]> {
+    return this.#isTooHigh(name) ? yield* this.#recovery() : []
+  }
+
   /** Writes the recovery points early if a start would have to make large snapshots again. */
-  readonly onSnapshot = (producerCount: number): void => {
+  #onSnapshot(producerCount: number): void {
     if (this.#producerCount >= MOST_PRODUCERS) return
     this.#producerCount += producerCount
     // The next regular checkpoint reports what is wrong with the disk.
@@ -129,6 +155,7 @@ export class Checkpoints {
     for (const [name, offsets] of checkpoints) {
       this.#writtenAtOnce.set(name, (this.#writtenAtOnce.get(name) ?? 0) + 1)
       writeOffsetCheckpoint(this.#fs, join(this.#root, name), offsets)
+      if (name === RECOVERY_POINT_CHECKPOINT_NAME) this.#notedPoints = offsets
     }
   }
 
@@ -143,6 +170,7 @@ export class Checkpoints {
         const pieces = await inTurns(encodeOffsetCheckpoint(offsets))
         if (!isWanted()) return false
         if (!(await this.#fs.replaceAside(join(this.#root, name), pieces, isWanted))) return false
+        if (name === RECOVERY_POINT_CHECKPOINT_NAME && isWanted()) this.#notedPoints = offsets
       }
       return true
     })
@@ -195,6 +223,7 @@ export class Checkpoints {
     const starts = new Map<string, bigint>()
     yield* this.#each(this.#logs, (name, { log }) => {
       points.set(name, log.recoveryPoint)
+      if (!this.#isTooHigh(name)) this.#notedPoints.set(name, log.recoveryPoint)
       // As Kafka: only a start inside the first segment, because otherwise the segment's name holds it.
       const first = log.segments[0]?.baseOffset
       if (first !== undefined && log.logStartOffset > first) starts.set(name, log.logStartOffset)

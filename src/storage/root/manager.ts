@@ -586,8 +586,8 @@ export class LogManager {
   #asideOf(topic: string, name: string, newTopicId?: string): LogOptions['aside'] {
     if (this.#options.syncsAside !== true) return undefined
     const onFailure = (error: unknown): void => this.#options.onLateFailure?.(name, error)
-    const { onSnapshot } = this.#checkpoints
-    return { run: (job) => this.#disk.run(topic, job), onFailure, onSnapshot, newTopicId }
+    const checkpoint = this.#checkpoints.of(name)
+    return { run: (job) => this.#disk.run(topic, job), onFailure, checkpoint, newTopicId }
   }
 
   #now(): bigint {

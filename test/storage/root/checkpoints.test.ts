@@ -186,3 +186,35 @@ it('recovery points are written early when snapshots have had 250,000 producers'
   expect([...noted]).toEqual(['0\n0\n', '0\n1\norders 0 10025\n', '0\n1\norders 0 10050\n'])
   logs.close()
 })
+
+it.each([
+  { isPrepared: true, isKilled: false },
+  { isPrepared: false, isKilled: false },
+  { isPrepared: true, isKilled: true },
+])('a truncation reaches the recovery points before the next roll: %o', async (how) => {
+  const root = temporaryFolder()
+  const fs = new CountedSyncs(diskFileSystem)
+  const open = (): LogManager =>
+    LogManager.open(root, { fs, configOf: () => ({}), syncsAside: true })
+  let logs = open()
+  let { log } = logs.create(orders, TOPIC_ID)
+  for (let i = 0; i < 5; i++) append(log)
+  log.flush()
+  await logs.checkpoint()
+  log.truncateTo(2n)
+  await log.pending
+  if (how.isKilled) {
+    logs.abandon()
+    logs = open()
+    log = logs.logs.get('orders-0')?.log ?? expect.fail('no log')
+  }
+  const full = { bytes: log.config.segmentBytes, isWanted: () => true }
+  if (how.isPrepared) {
+    fs.count = 0
+    await log.prepareAppend(full)
+    expect(fs.count).toBe(0)
+  } else log.roll()
+  expect(readFileSync(join(root, RECOVERY), 'utf8')).toBe('0\n1\norders 0 2\n')
+  expect(log.prepareAppend(full)).toBeUndefined()
+  logs.close()
+})
