@@ -121,6 +121,7 @@ function* openForWriting(context: SegmentContext, options: LogOptions): Steps<Op
   const lock = needsLock ? PartitionLock.acquire(fs, dir, options.lock) : undefined
   const segments = new LogSegments()
   try {
+    options.beforeLoad?.()
     const hadCleanShutdown =
       options.cleanShutdown ?? (lock?.tookOver !== true && wasClosedCleanly(fs, dir))
     const leaderEpochs = LeaderEpochs.open(fs, pathIn(dir, LEADER_EPOCH_CHECKPOINT_NAME))

@@ -44,6 +44,8 @@ export interface LogOptions {
   readonly refusesLoss?: boolean | undefined
   /** Who this writer is, and whether the one that a lock names still runs; of this machine's processes by default. */
   readonly lock?: LockOptions | undefined
+  /** Called when no other writer can have the folder, before any file of the log changes. */
+  readonly beforeLoad?: (() => void) | undefined
   /** The caller holds the lock of the data root, which keeps other writers out: the folder needs none of its own. */
   readonly rootIsLocked?: boolean | undefined
   /** For a broker: other threads wait for the disk wherever the caller need not. */

@@ -91,16 +91,18 @@ export class PartitionWriter {
     session.lock()
     const noted = state?.recoveryPoint ?? 0n
     const { recoveryPoint = noted } = options
+    // If the recovery is interrupted, nobody may trust the indexes that it has emptied.
+    const beforeLoad = (): void => {
+      options.beforeLoad?.()
+      if (recoveryPoint < noted) session.writeRecoveryPoint(basename(path), recoveryPoint)
+    }
     try {
       session.removeMarker()
-      // If the recovery is interrupted, nobody may trust the indexes that it has emptied.
-      if (recoveryPoint < noted) session.writeRecoveryPoint(basename(path), recoveryPoint)
-      const opened = openLog(fs, path, logOptions, plan)
+      const opened = openLog(fs, path, { ...logOptions, beforeLoad }, plan)
       return new PartitionWriter(fs, opened, session, ownsRoot)
     } catch (error) {
       // Another writer in the folder: nothing was changed, so the marker is still right.
       if (!(error instanceof PartitionLockedError)) session.keepMarkerAway()
-      else if (recoveryPoint < noted) session.writeRecoveryPoint(basename(path), noted)
       if (ownsRoot) session.end()
       throw error
     }

@@ -1,8 +1,9 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readFileSync, statSync, utimesSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { StorageIoError } from '../../../src/errors.ts'
+import { PartitionLockedError, StorageIoError } from '../../../src/errors.ts'
 import { ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
+import { PartitionLock } from '../../../src/storage/locks/partition-lock.ts'
 import { diskFileSystem, LogManager, PartitionWriter } from '../../../src/storage/index.ts'
 import { copyFixture } from '../../support/fixtures.ts'
 import { folderBytes } from '../../support/folders/repaired.ts'
@@ -27,15 +28,23 @@ it('leaves a folder of another user as it was, but for its times, if nothing was
   expect(folderBytes(root)).toEqual(before)
 })
 
-it('lowers the recovery point of the data root before it recovers from a lower one', () => {
+it('lowers the recovery point of the data root before it recovers from a lower one, unless it is refused', () => {
   const root = temporaryFolder()
   const logs = LogManager.open(root, { configOf: () => ({}) })
   const { log } = logs.create({ topic: 'orders', partition: 0 }, 'AAECAwQFBgcICQoLDA0ODw')
   log.truncateFullyAndStartAt(5n)
   logs.close()
-  const noted = (): string => readFileSync(join(root, 'recovery-point-offset-checkpoint'), 'utf8')
+  const path = join(root, 'recovery-point-offset-checkpoint')
+  const noted = (): string => readFileSync(path, 'utf8')
+  const open = (): PartitionWriter =>
+    PartitionWriter.open(log.dir, { cleanShutdown: false, recoveryPoint: 0n })
+  utimesSync(path, 1, 1)
+  const lock = PartitionLock.acquire(diskFileSystem, log.dir)
+  expect(open).toThrow(PartitionLockedError)
+  expect(statSync(path).mtimeMs).toBe(1000)
+  lock.release()
   expect(noted()).toContain('orders 0 5')
-  const writer = PartitionWriter.open(log.dir, { cleanShutdown: false, recoveryPoint: 0n })
+  const writer = open()
   expect(noted()).toContain('orders 0 0')
   writer.close({ flush: true })
   expect(noted()).toContain('orders 0 5')
