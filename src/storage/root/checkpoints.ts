@@ -106,9 +106,11 @@ export class Checkpoints {
 
   /** Writes the recovery points and log starts, or the cleaner's file, which then names no deleted logs. */
   *writeSome(kind: 'recovery' | 'cleaner', isAside: boolean): Steps<void> {
-    const checkpoints = kind === 'recovery' ? this.#recovery() : this.#cleaned()
-    if (isAside) yield* resultOf(this.#writeAside(checkpoints))
-    else this.#writeAtOnce(inOneGo(checkpoints))
+    const checkpoints = (): Steps<readonly Checkpoint[]> =>
+      kind === 'recovery' ? this.#recovery() : this.#cleaned()
+    if (!isAside) return this.#writeAtOnce(inOneGo(checkpoints()))
+    // A write that took the place of this one may have failed.
+    while (!this.#isClosed && !(yield* resultOf(this.#writeAside(checkpoints()))));
   }
 
   async writeHighWatermarksAside(): Promise<void> {

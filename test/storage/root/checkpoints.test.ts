@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, rmdirSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, it } from 'vitest'
@@ -217,4 +217,23 @@ it.each([
   expect(readFileSync(join(root, RECOVERY), 'utf8')).toBe('0\n1\norders 0 2\n')
   expect(log.prepareAppend(full)).toBeUndefined()
   logs.close()
+})
+
+it('writes again for a compaction if a write that failed took the place of its own', async () => {
+  const root = temporaryFolder()
+  const disk = new CountedSyncs(diskFileSystem)
+  const fs = new DescriptorPool(disk, 100)
+  const checkpoints = new Checkpoints({
+    ...{ fs, root, logs: new Map(), waiting: new WaitingLogs(), offline: new Map() },
+    before: new StateBefore(fs, root, { configOf: () => ({}) }),
+    compaction: new Compaction(new Map(), new Map(), undefined, () => [].values() as Steps<void>),
+  })
+  disk.onAhead = () => {
+    disk.onAhead = undefined
+    mkdirSync(join(root, RECOVERY))
+    expect(() => checkpoints.write()).toThrow(RECOVERY)
+    rmdirSync(join(root, RECOVERY))
+  }
+  for (const step of checkpoints.writeSome('recovery', true)) await step
+  expect(readFileSync(join(root, RECOVERY), 'utf8')).toBe('0\n0\n')
 })
