@@ -44,6 +44,11 @@ export class JavaLongHashMap<V> {
     return this.#table.length
   }
 
+  /** Below {@link capacity}, once there has been a key. */
+  bucketOf(key: bigint): number {
+    return hashOf(key) & (this.#table.length - 1)
+  }
+
   get(key: bigint): V | undefined {
     return this.#find(key, hashOf(key))?.value
   }
@@ -134,10 +139,11 @@ export class JavaLongHashMap<V> {
     }
   }
 
-  /** Values in the same order. The one that was just given may be deleted. */
-  *values(): Generator<V, void, void> {
-    for (const first of this.#table) {
-      for (let node = first; node !== undefined; node = node.next) yield node.value
+  /** Values in the same order, of the buckets from `from` up to but excluding `to`. The one that was just given may be deleted. */
+  *values(from = 0, to = MAX_CAPACITY): Generator<V, void, void> {
+    const table = this.#table
+    for (let bucket = from; bucket < to && bucket < table.length; bucket++) {
+      for (let node = table[bucket]; node !== undefined; node = node.next) yield node.value
     }
   }
 }

@@ -2,7 +2,6 @@ import { crc32c } from '../../bytes/checksum.ts'
 import { Reader } from '../../bytes/reader.ts'
 import { CorruptSnapshotError } from '../../errors.ts'
 import type { FileSystem } from '../files/file-system.ts'
-import { inOneGo } from '../segments/in-one-go.ts'
 
 /**
  * A `.snapshot` file: what the log knows of its producers below the offset in the file's name. Big-endian.
@@ -99,25 +98,26 @@ function readEntry(reader: Reader): ProducerSnapshotEntry {
   }
 }
 
-/** An array, or what need not exist all at once: there may be hundreds of thousands. */
-export type ProducerSnapshotEntries = Iterable<ProducerSnapshotEntry> & { readonly length: number }
-
 /** The bytes of a snapshot with the entries in the order given. */
-export function encodeProducerSnapshot(entries: ProducerSnapshotEntries): Buffer {
-  return inOneGo(encodeSnapshotInSteps(entries))
+export function encodeProducerSnapshot(entries: readonly ProducerSnapshotEntry[]): Buffer {
+  return joinSnapshot([encodeSnapshotEntries(entries)])
 }
 
-/** {@link encodeProducerSnapshot} with a pause after each {@link PRODUCERS_A_STEP}. */
-export function* encodeSnapshotInSteps(
-  entries: ProducerSnapshotEntries,
-): Generator<void, Buffer, void> {
-  const bytes = Buffer.allocUnsafe(HEADER_BYTES + entries.length * SNAPSHOT_ENTRY_BYTES)
+/** The bytes of a snapshot whose entries {@link encodeSnapshotEntries} has encoded. */
+export function joinSnapshot(pieces: readonly Buffer[]): Buffer {
+  const bytes = Buffer.concat([Buffer.alloc(HEADER_BYTES), ...pieces])
+  bytes.writeInt16BE(SNAPSHOT_VERSION, 0)
+  bytes.writeInt32BE((bytes.length - HEADER_BYTES) / SNAPSHOT_ENTRY_BYTES, ENTRIES_POSITION)
+  bytes.writeUInt32BE(crc32c(bytes.subarray(ENTRIES_POSITION)), CRC_POSITION)
+  return bytes
+}
+
+/** Entries as a snapshot has them, without its header. */
+export function encodeSnapshotEntries(entries: readonly ProducerSnapshotEntry[]): Buffer {
+  const bytes = Buffer.allocUnsafe(entries.length * SNAPSHOT_ENTRY_BYTES)
   // Writes an int64 in a fraction of the time that a Buffer takes.
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
-  view.setInt16(0, SNAPSHOT_VERSION)
-  view.setInt32(ENTRIES_POSITION, entries.length)
-  let at = HEADER_BYTES
-  let count = 0
+  let at = 0
   for (const entry of entries) {
     view.setBigInt64(at, entry.producerId)
     view.setInt16(at + 8, entry.producerEpoch)
@@ -128,9 +128,7 @@ export function* encodeSnapshotInSteps(
     view.setInt32(at + 34, entry.coordinatorEpoch)
     view.setBigInt64(at + 38, entry.currentTxnFirstOffset)
     at += SNAPSHOT_ENTRY_BYTES
-    if (++count % PRODUCERS_A_STEP === 0) yield
   }
-  bytes.writeUInt32BE(crc32c(bytes.subarray(ENTRIES_POSITION)), CRC_POSITION)
   return bytes
 }
 
@@ -190,7 +188,7 @@ export function* readSnapshotInSteps(
 export function writeSnapshotFile(
   fileSystem: FileSystem,
   path: string,
-  entries: ProducerSnapshotEntries | Buffer,
+  entries: readonly ProducerSnapshotEntry[] | Buffer,
   options: { readonly sync: boolean } = { sync: true },
 ): void {
   const file = fileSystem.open(path, 'create')

@@ -5,7 +5,7 @@ import {
   StorageIoError,
   UnsupportedVersionError,
 } from '../../errors.ts'
-import { NO_SEQUENCE, type Batch } from '../../records/batch.ts'
+import type { Batch } from '../../records/batch.ts'
 import { DELETED_SUFFIX, offsetOfFileName, snapshotFileName } from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'
 import type { FileSystem } from '../files/file-system.ts'
@@ -13,13 +13,12 @@ import { JavaLongHashMap } from './java-long-hash-map.ts'
 import { ProducerAppendInfo, type AppendOrigin, type CompletedTxn } from './append-info.ts'
 import {
   readSnapshotInSteps,
-  encodeSnapshotInSteps,
+  joinSnapshot,
   PRODUCERS_A_STEP,
   SNAPSHOT_ENTRY_BYTES,
   writeSnapshotFile,
-  type ProducerSnapshotEntries,
-  type ProducerSnapshotEntry,
 } from './snapshot.ts'
+import { SnapshotDraft } from './snapshot-draft.ts'
 import { ProducerStateEntry } from './state-entry.ts'
 import { UnreplicatedTxns } from './unreplicated.ts'
 import { Verifications, type VerificationGuard, type VerificationRequest } from './verification.ts'
@@ -62,8 +61,8 @@ export class ProducerState {
   readonly #verifications = new Verifications()
   /** Paths by offset. A name that Kafka's loader takes may have another form than the one it is written with. */
   #snapshots: Map<bigint, string>
-  /** See {@link prepareSnapshot}. Each change of the producers drops it. */
-  #prepared: { bytes?: Buffer } | undefined
+  /** See {@link prepareSnapshot}. It serves later rolls too, until producers are checked for expiry. */
+  #prepared: SnapshotDraft | undefined
   #mapEndOffset = 0n
   #lastSnapshotOffset = 0n
 
@@ -195,10 +194,10 @@ export class ProducerState {
   }
 
   #updateProducer(info: ProducerAppendInfo): void {
-    this.#prepared = undefined
     const current = this.#producers.get(info.producerId)
     if (current === undefined) this.#producers.put(info.producerId, info.entry)
     else current.update(info.entry)
+    this.#prepared?.changed(info.producerId)
   }
 
   #begin(txn: Txn): void {
@@ -256,10 +255,11 @@ export class ProducerState {
       const { producerId } = entry
       if (this.#isExpired(entry, now) && this.#producers.get(producerId) === entry) {
         this.#producers.delete(producerId)
-        this.#prepared = undefined
+        this.#prepared?.changed(producerId)
       }
       if (++count % PRODUCERS_A_STEP === 0) yield
     }
+    this.#prepared = undefined
     const steps = this.#verifications.expire(now - this.#options.producerIdExpirationMs)
     while (steps.next().done !== true) {
       if (++count % PRODUCERS_A_STEP === 0) yield
@@ -322,9 +322,8 @@ export class ProducerState {
     if (this.#mapEndOffset <= this.#lastSnapshotOffset) return undefined
     const path = pathIn(this.#options.dir, snapshotFileName(this.#mapEndOffset))
     if (this.#options.readOnly !== true) {
-      const entries = this.#prepared?.bytes ?? this.#allEntries()
-      this.#prepared = undefined
-      writeSnapshotFile(this.#options.fs, path, entries, options)
+      const pieces = (this.#prepared ?? new SnapshotDraft(this.#producers)).pieces()
+      writeSnapshotFile(this.#options.fs, path, joinSnapshot(pieces), options)
       this.#snapshots.set(this.#mapEndOffset, path)
     }
     this.#lastSnapshotOffset = this.#mapEndOffset
@@ -335,48 +334,20 @@ export class ProducerState {
   *takeSnapshotInSteps(options = { sync: true }): Generator<void, string | undefined, void> {
     if (this.#mapEndOffset > this.#lastSnapshotOffset && this.#options.readOnly !== true)
       yield* this.prepareSnapshot()
-    return this.takeSnapshot(options)
+    const path = this.takeSnapshot(options)
+    this.#prepared = undefined
+    return path
   }
 
   /** Whether {@link prepareSnapshot} has work to do. */
   get needsPreparation(): boolean {
-    return this.#producers.size >= PRODUCERS_A_STEP && this.#prepared === undefined
+    return this.#producers.size >= PRODUCERS_A_STEP && this.#prepared?.isComplete !== true
   }
 
-  /** Encodes in steps what {@link takeSnapshot} writes. It is in vain if a producer changes before that. */
+  /** Encodes in steps what {@link takeSnapshot} writes. */
   *prepareSnapshot(): Generator<void, void, void> {
-    if (!this.needsPreparation) return
-    const prepared: { bytes?: Buffer } = {}
-    this.#prepared = prepared
-    const steps = encodeSnapshotInSteps(this.#allEntries())
-    while (this.#prepared === prepared) {
-      const step = steps.next()
-      if (step.done === true) {
-        prepared.bytes = step.value
-        return
-      }
-      yield
-    }
-  }
-
-  #allEntries(): ProducerSnapshotEntries {
-    return { length: this.#producers.size, [Symbol.iterator]: () => this.#snapshotEntries() }
-  }
-
-  *#snapshotEntries(): Generator<ProducerSnapshotEntry, void, void> {
-    for (const entry of this.#producers.values()) {
-      const last = entry.batches.at(-1)
-      yield {
-        producerId: entry.producerId,
-        producerEpoch: entry.producerEpoch,
-        lastSequence: last?.lastSequence ?? NO_SEQUENCE,
-        lastOffset: last?.lastOffset ?? -1n,
-        offsetDelta: last?.offsetDelta ?? 0,
-        timestamp: entry.lastTimestamp,
-        coordinatorEpoch: entry.coordinatorEpoch,
-        currentTxnFirstOffset: entry.currentTxnFirstOffset ?? -1n,
-      }
-    }
+    if (this.needsPreparation)
+      yield* (this.#prepared ??= new SnapshotDraft(this.#producers)).encode()
   }
 
   /**
@@ -478,6 +449,7 @@ export class ProducerState {
           })
           if (this.#isExpired(entry, now)) continue
           this.#producers.put(entry.producerId, entry)
+          this.#prepared?.changed(entry.producerId)
           const firstOffset = entry.currentTxnFirstOffset
           if (firstOffset !== undefined) {
             this.#ongoing.set(int64Key(firstOffset), { producerId: entry.producerId, firstOffset })

@@ -217,7 +217,7 @@ it('appends that were prepared leave the same files, without a sync on the event
 
 it.each([
   { isDisturbed: false, encoded: 0 },
-  { isDisturbed: true, encoded: 5001 },
+  { isDisturbed: true, encoded: 5001 - 2 * 2048 },
 ])('the snapshot of many producers is encoded before the roll: %o', ({ isDisturbed, encoded }) => {
   const [prepared, plain] = [true, false].map((prepares) => {
     const { log, disk } = heldLog({ 'segment.index.bytes': '10000' }, { aside: undefined })
@@ -231,8 +231,7 @@ it.each([
     if (isDisturbed) appendOf(5000n)
     const written = vi.spyOn(DataView.prototype, 'setInt16')
     log.roll()
-    // One call is for the version.
-    if (prepares) expect(Math.max(0, written.mock.calls.length - 1)).toBe(encoded)
+    if (prepares) expect(written.mock.calls.length).toBe(encoded)
     written.mockRestore()
     return disk.contents()
   })
