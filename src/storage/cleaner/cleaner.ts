@@ -29,8 +29,6 @@ export interface CleanParams {
   readonly firstDirtyOffset: bigint
   /** Base of the first segment that is left alone; the active one at the latest. */
   readonly firstUncleanableOffset: bigint
-  /** Where the log would start after a crash, if that may be below its start. Aborted records go from there on. */
-  readonly durableStartOffset?: bigint
   readonly highWatermark: bigint
   readonly now: bigint
   /** Memory for the keys of one pass, 24 bytes each; 128 MiB by default. */
@@ -87,7 +85,7 @@ export class Cleaner {
     this.#backlog = backlog
     this.#local = local
     this.#producerState = producerState
-    this.#logStartOffset = params.durableStartOffset ?? logStartOffset
+    this.#logStartOffset = logStartOffset
     this.#params = params
     this.#map = new OffsetMap(mapBytes(local, params))
   }

@@ -4,11 +4,14 @@ import { isOutOfSpace } from '../files/io-errors.ts'
 import type { Steps } from '../segments/in-one-go.ts'
 import type { LogState } from './state.ts'
 
+/** What the caller decides of a pass. */
+export interface CleanRequest extends Omit<CleanParams, 'now' | 'highWatermark'> {
+  /** Where the log would start after a crash, if that may be below its start. Aborted records go from there on. */
+  readonly durableStartOffset?: bigint
+}
+
 /** One pass of the log cleaner; see `Log.cleanInSteps`. */
-export function* clean(
-  state: LogState,
-  params: Omit<CleanParams, 'now' | 'highWatermark'>,
-): Steps<CleanResult | undefined> {
+export function* clean(state: LogState, params: CleanRequest): Steps<CleanResult | undefined> {
   const { producerState, logStartOffset, highWatermark } = state
   const { context, local } = state
   const now = context.now()
@@ -16,7 +19,13 @@ export function* clean(
   state.ensureWritable()
   if (backlog === undefined) state.writing(() => state.backlog?.settle())
   const all = { ...params, highWatermark, now }
-  const cleaner = new Cleaner(local, producerState, logStartOffset, all, backlog)
+  const cleaner = new Cleaner(
+    local,
+    producerState,
+    params.durableStartOffset ?? logStartOffset,
+    all,
+    backlog,
+  )
   const steps = cleaner.run()
   state.beginCleaning(steps)
   try {

@@ -14,7 +14,7 @@ import {
   type AppendPlan,
   type LeaderAppendParams,
 } from '../append/plan.ts'
-import type { CleanParams, CleanResult } from '../cleaner/cleaner.ts'
+import type { CleanResult } from '../cleaner/cleaner.ts'
 import { collectAbortedTxns, fetch, type FetchData } from '../segments/fetch.ts'
 import { parsePartitionFolder } from '../files/names.ts'
 import type { EpochEndOffset, LeaderEpochs } from '../checkpoints/leader-epochs.ts'
@@ -27,7 +27,7 @@ import {
   type AppendOutcome,
   type ExpectedAppend,
 } from './append.ts'
-import { clean } from './cleaning.ts'
+import { clean, type CleanRequest } from './cleaning.ts'
 import type { LogConfig } from '../config/log-config.ts'
 import { inOneGo, type Steps } from '../segments/in-one-go.ts'
 import { resultOf, type BatchCodecs } from '../segments/unpacking.ts'
@@ -558,7 +558,7 @@ export class Log {
   }
 
   /** One pass of the log cleaner; see `Cleaner`. */
-  clean(params: Omit<CleanParams, 'now' | 'highWatermark'>): CleanResult {
+  clean(params: CleanRequest): CleanResult {
     const result = inOneGo(this.cleanInSteps(params))
     assert(result !== undefined, 'nobody has ended the pass')
     return result
@@ -569,7 +569,7 @@ export class Log {
    * policy and the log's end end it.
    * @returns undefined if it was ended
    */
-  cleanInSteps(params: Omit<CleanParams, 'now' | 'highWatermark'>): Steps<CleanResult | undefined> {
+  cleanInSteps(params: CleanRequest): Steps<CleanResult | undefined> {
     return clean(this.#state, params)
   }
 
