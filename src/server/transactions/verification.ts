@@ -178,7 +178,9 @@ function startAll(
     const { log } = partition
     try {
       const request = { producerId, producerEpoch, baseSequence, supportsEpochBump }
-      if (!log.startVerification(request)) return { partition, verdict: UNGUARDED, isAsked: false }
+      // The append tells whether a closed log has failed or moved away.
+      if (!log.isOpen || !log.startVerification(request))
+        return { partition, verdict: UNGUARDED, isAsked: false }
       const verdict = { entry: log.producerState.verification(producerId) }
       return { partition, verdict, isAsked: true }
     } catch (error) {

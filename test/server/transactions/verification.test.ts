@@ -21,6 +21,16 @@ it('the logs of a wide request note its producer in later turns', async () => {
   expect(await wide).toEqual(appends.map(() => error))
 })
 
+it('leaves it to the append to tell why a log was closed', async () => {
+  const { logs, replicas, verification } = (await served({ topics: { orders: {} } })).services
+  const partition = replicas.partition('orders', 0)
+  if (typeof partition === 'string') return expect.fail(partition)
+  logs.delete([partition])
+  const producer = { transactionalId: 'none', producerId: 7n, producerEpoch: 0 }
+  const verdicts = await verification.verify(producer, [{ partition, baseSequence: 0 }], true)
+  expect(verdicts).toEqual([{ entry: undefined }])
+})
+
 describe('a verification', () => {
   const producer = { transactionalId: 'id', producerId: 7n, producerEpoch: 0 }
 
