@@ -11,20 +11,12 @@ import { batchesIn } from '../../../src/records/batches.ts'
 import { MiniController } from '../../../test/support/kafka/mini-controller.ts'
 import { type Attack, COMPACTED_AT_ONCE, fetchOf, range } from '../attacks.ts'
 import { AttackClient } from '../client.ts'
-import { offsetsOf, OUTSIDER } from '../coordinators.ts'
 import { begin } from '../endings.ts'
-import {
-  END_TXN,
-  FETCH,
-  LIST_OFFSETS,
-  OFFSET_FETCH,
-  PRODUCE,
-  TXN_OFFSET_COMMIT,
-} from '../exchanges.ts'
-import { accepted, produce, someSettings, stableOffsetOf } from '../memory/drifts.ts'
+import { END_TXN, FETCH, LIST_OFFSETS, PRODUCE } from '../exchanges.ts'
+import { accepted, produce, someSettings, transactionRounds } from '../memory/drifts.ts'
 import { DELETE_RECORDS, endOf } from '../memory/overflows.ts'
 import { processOf } from '../memory/seams.ts'
-import { batchOf, oneOf, read, type Table } from '../memory/tides.ts'
+import { batchOf, oneOf, read } from '../memory/tides.ts'
 import { searchOf } from '../node/extremes.ts'
 import { requestOf } from '../node/waiting.ts'
 import { addLeader, logOf, ofProducer, otherAfter } from './leaders.ts'
@@ -220,7 +212,7 @@ function trim(client: AttackClient, name: string, offset: bigint): Promise<unkno
 }
 
 /** Yields after each step that it has checked. */
-type Work = (pair: Pair, topic: string) => AsyncGenerator<void, never, void>
+type Work = (pair: Pair, topic: string) => AsyncGenerator<void, void, void>
 
 /** Writes with acks=1, so that deposed leaders have something to cut. */
 const noise: Work = async function* (pair, name) {
@@ -275,39 +267,9 @@ const stream: Work = async function* (pair, name) {
 const transactions: Work = async function* (pair, name) {
   const client = pair.client(...NODES)
   const readers = NODES.map((node) => pair.client(node))
-  let producer = await accepted('InitProducerId', () => begin(client, 600_000, name))
-  const expected: Table = {}
-  for (let [count, last] = [0n, -1n]; ; count++) {
+  for await (const expected of transactionRounds(client, name, () => randomInt(2) === 0)) {
     yield
-    const tables = range(randomInt(1, 4)).map(() => ({ [randomInt(20)]: `${count}` }))
-    for (const [baseSequence, table] of tables.entries())
-      await produce(
-        client,
-        name,
-        batchOf(table, { ...producer, baseSequence, isTransactional: true }),
-        name,
-      )
-    const request = { ...producer, ...OUTSIDER, groupId: name, topics: offsetsOf([0]) }
-    Object.assign(request.topics[0]?.partitions[0] ?? {}, { committedOffset: count })
-    await accepted(
-      'TxnOffsetCommit',
-      async () => (await client.call(TXN_OFFSET_COMMIT, 5, request))?.topics[0]?.partitions[0],
-    )
-    const committed = randomInt(2) === 0
-    const { producerEpoch = -1 } = await accepted('EndTxn', () =>
-      client.call(END_TXN, 5, { ...producer, committed }),
-    )
-    producer = { ...producer, producerEpoch }
-    if (committed) {
-      Object.assign(expected, ...tables)
-      last = count
-    }
     if (randomInt(2) > 0) continue
-    const { committedOffset } = await accepted('OffsetFetch', async () => {
-      const answer = await client.call(OFFSET_FETCH, 7, stableOffsetOf(name))
-      return answer && { committedOffset: -1n, ...answer, ...answer.topics[0]?.partitions[0] }
-    })
-    assert.equal(committedOffset, last, `${name}: offset ${committedOffset} for ${last}`)
     const reader = oneOf(readers)
     await eventually(async () => {
       const { table } = await read(reader, name)

@@ -105,7 +105,7 @@ export const stableOffsetOf = (groupId: string): OffsetFetchRequest => ({
 })
 
 /** Yields after each step that it has checked. */
-export type Work = (client: AttackClient, id: number) => AsyncGenerator<void, never, void>
+export type Work = (client: AttackClient, id: number) => AsyncGenerator<void, void, void>
 
 /** An idempotent producer whose topic is trimmed, altered and made again. */
 export const stream: Work = async function* (client, id) {
@@ -157,14 +157,18 @@ export const stream: Work = async function* (client, id) {
   }
 }
 
-/** A producer whose records and offsets must agree with its commits. */
-export const transactions: Work = async function* (client, id) {
-  const name = `x${id}`
-  await client.call(METADATA, 12, { ...metadataOf(name), allowAutoTopicCreation: true })
-  await alterEach(client, 2, [name], someSettings())
+/**
+ * Transactions with records and an offset, of which about half are committed. Yields what the topic must hold after each.
+ * @param checksOffset whether to wait for the stable offset now, and to compare it
+ */
+export async function* transactionRounds(
+  client: AttackClient,
+  name: string,
+  checksOffset = () => true,
+): AsyncGenerator<Table, void, void> {
   let producer = await accepted('InitProducerId', () => begin(client, 600_000, name))
   const expected: Table = {}
-  for (let [count, last] = [0n, -1n]; ; count++, yield) {
+  for (let [count, last] = [0n, -1n]; ; count++, yield expected) {
     const tables = range(randomInt(1, 4)).map(() => ({
       [randomInt(20)]: String(count).padEnd(oneOf([1, 5000])),
     }))
@@ -200,11 +204,22 @@ export const transactions: Work = async function* (client, id) {
       Object.assign(expected, ...tables)
       last = count
     }
+    if (!checksOffset()) continue
     const { committedOffset } = await accepted('OffsetFetch', async () => {
       const answer = await client.call(OFFSET_FETCH, 7, stableOffsetOf(name))
       return answer && { committedOffset: -1n, ...answer, ...answer.topics[0]?.partitions[0] }
     })
     assert.equal(committedOffset, last, `${name}: offset ${committedOffset} for ${last}`)
+  }
+}
+
+/** A producer whose records and offsets must agree with its commits. */
+export const transactions: Work = async function* (client, id) {
+  const name = `x${id}`
+  await client.call(METADATA, 12, { ...metadataOf(name), allowAutoTopicCreation: true })
+  await alterEach(client, 2, [name], someSettings())
+  for await (const expected of transactionRounds(client, name)) {
+    yield
     if (randomInt(5) > 0) continue
     const { table } = await accepted('a stable end', async () => {
       const all = await read(client, name)
