@@ -17,6 +17,7 @@ import { ATTACKS_AT_SEAMS } from './memory/seams.ts'
 import { ATTACKS_BY_TIDES } from './memory/tides.ts'
 import { ATTACKS_BY_DRIFTS } from './memory/drifts.ts'
 import { ATTACKS_BY_EDDIES } from './memory/eddies.ts'
+import { ATTACKS_IN_SHOALS } from './memory/shoals.ts'
 import { ATTACKS_ON_GROUPS } from './groups.ts'
 import { ATTACKS_BY_HOLDING } from './holding.ts'
 import { ATTACKS_AT_LIMITS } from './limits.ts'
@@ -135,4 +136,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_BY_DRIFTS,
   ...ATTACKS_BY_CURRENTS,
   ...ATTACKS_BY_EDDIES,
+  ...ATTACKS_IN_SHOALS,
 ]
