@@ -1,5 +1,10 @@
 import { basename } from 'node:path'
-import { CorruptBatchError, InvalidArgumentError, NotAPartitionError } from '../../errors.ts'
+import {
+  CorruptBatchError,
+  InvalidArgumentError,
+  NotAPartitionError,
+  StorageIoError,
+} from '../../errors.ts'
 import { DEFAULT_KAFKA_VERSION, engineRulesOf } from '../config/kafka-version.ts'
 import {
   LEADER_EPOCH_CHECKPOINT_NAME,
@@ -7,6 +12,7 @@ import {
   PARTITION_METADATA_NAME,
   offsetOfFileName,
   parsePartitionFolder,
+  txnIndexFileName,
 } from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'
 import { diskFileSystem } from '../files/disk.ts'
@@ -194,7 +200,8 @@ function initializeTopicId(
 function openReadOnly(context: SegmentContext, options: LogOptions): OpenedLog {
   const { fs, dir } = context
   const segments = new LogSegments()
-  for (const name of fs.list(dir)) {
+  const names = new Set(fs.list(dir))
+  for (const name of names) {
     const baseOffset = offsetOfFileName(name)
     if (!name.endsWith(LOG_SUFFIX) || baseOffset === undefined) continue
     segments.add(LogSegment.open(context, baseOffset))
@@ -210,6 +217,9 @@ function openReadOnly(context: SegmentContext, options: LogOptions): OpenedLog {
   const logEndOffset = last.readNextOffset()
   const lastBatch =
     logEndOffset > last.baseOffset ? last.translateOffset(logEndOffset - 1n) : undefined
+  for (const segment of segments.all) {
+    if (names.has(txnIndexFileName(segment.baseOffset))) openTxnIndex(segment)
+  }
   const checkpoint = options.logStartOffset ?? 0n
   const metadata = pathIn(dir, PARTITION_METADATA_NAME)
   return {
@@ -229,6 +239,17 @@ function openReadOnly(context: SegmentContext, options: LogOptions): OpenedLog {
       fs.exists(metadata) && damageOf(fs, metadata, readPartitionMetadata) === undefined
         ? readPartitionMetadata(fs, metadata).topicId
         : undefined,
+  }
+}
+
+/** A running broker may remove the segment. Its records stay readable here, and without the index none would count as aborted. */
+function openTxnIndex(segment: LogSegment): LogSegment['txnIndex'] | undefined {
+  try {
+    return segment.txnIndex
+  } catch (error) {
+    // Who needs it meets the same.
+    if (error instanceof StorageIoError) return undefined
+    throw error
   }
 }
 

@@ -1,0 +1,32 @@
+import { expect, it, onTestFinished } from 'vitest'
+import { BatchBuilder, buildEndTransactionMarker, Log } from '../../../src/index.ts'
+import { temporaryFolder } from '../../support/folders/temporary.ts'
+
+const PRODUCER = { producerId: 7n, producerEpoch: 0 }
+
+function opened(...how: Parameters<typeof Log.open>): Log {
+  const log = Log.open(...how)
+  onTestFinished(() => log.abandon())
+  return log
+}
+
+function withOpenTransaction(): Log {
+  const log = opened(`${temporaryFolder()}/orders-0`)
+  const builder = new BatchBuilder({ ...PRODUCER, baseSequence: 0, isTransactional: true })
+  builder.append(1n, { key: null, value: null })
+  log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
+  return log
+}
+
+it('a reader knows the aborted transactions of a segment that the writer has removed', () => {
+  const writer = withOpenTransaction()
+  const abort = buildEndTransactionMarker(
+    { type: 'ABORT', coordinatorEpoch: 0 },
+    { ...PRODUCER, timestamp: 1n },
+  )
+  writer.appendAsLeader(abort, { origin: 'coordinator' })
+  writer.roll()
+  const reader = opened(writer.dir, { readOnly: true })
+  expect(writer.deleteOldSegments()).toBe(1)
+  expect(reader.collectAbortedTransactions(0n, 2n)).toMatchObject([{ producerId: 7n }])
+})
