@@ -35,6 +35,8 @@ export class LogState {
   readonly #followsLogEnd: boolean
   readonly #lock: PartitionLock | undefined
   #producerState: ProducerState
+  /** The disk has ended the replay. Any record that follows may be undecided. */
+  #replayFailure: StorageIoError | undefined
   #producerStateIsLoaded: boolean
   /** Of a log that was opened read-only, once it has begun. */
   #replay: Steps<void> | undefined
@@ -91,7 +93,8 @@ export class LogState {
   }
 
   #firstUnstableOffset(): bigint | undefined {
-    const unstable = this.producerState.firstUnstableOffset
+    const { firstUnstableOffset, mapEndOffset } = this.producerState
+    const unstable = firstUnstableOffset ?? (this.#replayFailure && mapEndOffset)
     return unstable !== undefined && unstable < this.#logStartOffset
       ? this.local.locate(this.#logStartOffset).offset
       : unstable
@@ -120,7 +123,12 @@ export class LogState {
       this.#replay ??= this.#rebuilding(this.logEndOffset, { highWatermark: this.highWatermark })
       // Also if the step throws.
       this.#producerStateIsLoaded = true
-      if (this.#replay.next().done === true) break
+      try {
+        if (this.#replay.next().done === true) break
+      } catch (error) {
+        if (error instanceof StorageIoError) this.#replayFailure = error
+        throw error
+      }
       this.#producerStateIsLoaded = false
       yield
     }
@@ -189,14 +197,23 @@ export class LogState {
     if (isolation === 'log_end') return local.logEnd
     const highWatermark = this.locateHighWatermark()
     if (isolation === 'read_uncommitted') return highWatermark
-    const { lastStableOffset } = this
+    const lastStableOffset = this.#committedEnd()
     return lastStableOffset < highWatermark.offset ? local.locate(lastStableOffset) : highWatermark
   }
 
   /** Where a walk ends. Undefined: everything in the files, even after damage that hides the log end. */
   isolationEnd(isolation: Isolation): bigint | undefined {
     if (isolation === 'log_end') return undefined
-    return isolation === 'read_committed' ? this.lastStableOffset : this.highWatermark
+    return isolation === 'read_committed' ? this.#committedEnd() : this.highWatermark
+  }
+
+  /** Other readers do without the producers. This one reports why they are missing, and the next one replays them again. */
+  #committedEnd(): bigint {
+    const failure = this.#replayFailure
+    if (failure === undefined) return this.lastStableOffset
+    this.#replayFailure = this.#replay = undefined
+    this.#producerStateIsLoaded = false
+    throw failure
   }
 
   /** The high watermark may not stay above a log end that came down, and if it was the end it stays the end. */

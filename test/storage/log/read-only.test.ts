@@ -1,5 +1,5 @@
-import { expect, it, onTestFinished } from 'vitest'
-import { BatchBuilder, buildEndTransactionMarker, Log } from '../../../src/index.ts'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { BatchBuilder, buildEndTransactionMarker, Log, StorageIoError } from '../../../src/index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const PRODUCER = { producerId: 7n, producerEpoch: 0 }
@@ -29,4 +29,20 @@ it('a reader knows the aborted transactions of a segment that the writer has rem
   const reader = opened(writer.dir, { readOnly: true })
   expect(writer.deleteOldSegments()).toBe(1)
   expect(reader.collectAbortedTransactions(0n, 2n)).toMatchObject([{ producerId: 7n }])
+})
+
+it('a read that fails during the replay hides no open transaction', () => {
+  const reader = opened(withOpenTransaction().dir, { readOnly: true })
+  const failure = new StorageIoError('the disk is away')
+  vi.spyOn(reader.segments[0]?.file ?? expect.fail('no segment'), 'read').mockImplementationOnce(
+    () => {
+      throw failure
+    },
+  )
+  expect(() => [...reader.loadProducerState()]).toThrow(failure)
+  expect(reader.lastStableOffset).toBe(0n)
+  expect(reader.read(0n, { isolation: 'read_uncommitted' }).slice).toBeDefined()
+  expect(() => reader.read(0n, { isolation: 'read_committed' })).toThrow(failure)
+  expect(reader.read(0n, { isolation: 'read_committed' }).slice).toBeUndefined()
+  expect(reader.producerState.ongoingCount).toBe(1)
 })
