@@ -292,7 +292,7 @@ export class GroupOffsets {
   *fetch({
     groupId,
     wanted,
-    requireStable,
+    requireStable: wantsStable,
     ...member
   }: OffsetQuery): Steps<ErrorName | readonly FetchedOffset[]> {
     const { offsets } = this.#table
@@ -302,6 +302,8 @@ export class GroupOffsets {
     if (error !== undefined) return error
     const isHidden = this.#deleted.hiddenFrom(groupId)
     const isKnown = group !== undefined
+    // In a mount no transaction ever ends.
+    const requireStable = wantsStable && !this.#table.log.isReadOnly
     const one = (topic: string, partition: number, topicId = ZERO_UUID): FetchedOffset => {
       const key = { group: groupId, topic, partition }
       if (isKnown && requireStable && offsets.isPending(key)) {

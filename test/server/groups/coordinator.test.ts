@@ -315,6 +315,14 @@ describe('offsets of transactions that a broker has left', () => {
     expect(fetched(groups, 'g', 'orders', true)).toBe(60n)
   })
 
+  it('that are open keep nobody waiting in a mount', () => {
+    const groups = harness()
+    commit(groups, 'g', 1n)
+    append(groups, inTransaction(7n, 50n))
+    groups.restart({ readOnly: true })
+    expect(fetched(groups, 'g', 'orders', true)).toBe(1n)
+  })
+
   it('that are open make requests for a stable offset wait, and do not expire', () => {
     const groups = harness()
     commit(groups, 'g', 1n)
