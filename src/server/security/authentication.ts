@@ -5,6 +5,7 @@ import { MalformedMessageError } from '../../protocol/malformed-message-error.ts
 import type { Answer, Connection } from '../network/connection.ts'
 import type { RequestGate } from '../network/request-dispatcher.ts'
 import type { ClientSession, RequestContext } from '../network/request-context.ts'
+import { TURNS } from '../network/turns.ts'
 import { AuthenticationAttempts } from './attempts.ts'
 import { CheckQueue } from './check-queue.ts'
 import type { SaslExchange, SaslStep } from './sasl-exchange.ts'
@@ -107,7 +108,7 @@ export class Authentication implements RequestGate {
     readonly attempts?: AuthenticationAttempts
     readonly waitForTurn?: (ms: number) => Promise<void>
   }) {
-    this.#waitForTurn = options.waitForTurn ?? ((ms) => sleep(ms, undefined, { ref: false }))
+    this.#waitForTurn = options.waitForTurn ?? ((ms) => pause(ms, { ref: false }))
     this.#attempts = options.attempts ?? new AuthenticationAttempts()
     this.#users = options.users
     this.mechanisms = options.mechanisms
@@ -134,7 +135,7 @@ export class Authentication implements RequestGate {
         ? api.key === APIS.ApiVersions.key || api.key === APIS.SaslHandshake.key
         : api.key === APIS.SaslAuthenticate.key)
     if (isInOrder) return 'pass'
-    return sleep(FAILURE_DELAY_MS).then(() => {
+    return pause(FAILURE_DELAY_MS).then(() => {
       throw new MalformedMessageError(`${api.name} from a client that has not authenticated`)
     })
   }
@@ -148,7 +149,7 @@ export class Authentication implements RequestGate {
     const known = this.mechanisms.find((each) => each === mechanism)
     if (known === undefined) {
       this.#tell(`the SASL mechanism ${quoted(mechanism)} is not supported`, connection)
-      return sleep(FAILURE_DELAY_MS, ERROR_CODES.UNSUPPORTED_SASL_MECHANISM)
+      return pause(FAILURE_DELAY_MS).then(() => ERROR_CODES.UNSUPPORTED_SASL_MECHANISM)
     }
     this.#states.set(connection, {
       phase: 'exchange',
@@ -186,7 +187,7 @@ export class Authentication implements RequestGate {
       case 'failed': {
         const user = step.user === undefined ? '' : ` of user ${quoted(step.user)}`
         this.#tell(`authentication${user} by ${state.mechanism} failed`, connection)
-        await sleep(FAILURE_DELAY_MS)
+        await pause(FAILURE_DELAY_MS)
         return {
           errorCode: ERROR_CODES.SASL_AUTHENTICATION_FAILED,
           // The same for an unknown name and a wrong password.
@@ -243,6 +244,12 @@ export class Authentication implements RequestGate {
   #tell(message: string, connection: Connection): void {
     this.#onFailure?.(new Error(message), connection)
   }
+}
+
+/** The timers of a crowd fire together. */
+async function pause(ms: number, options?: { readonly ref: boolean }): Promise<void> {
+  await sleep(ms, undefined, options)
+  await new Promise<void>((goOn) => TURNS.lane('failed logins').wait(goOn))
 }
 
 function addressOf({ socket }: Connection): string {
