@@ -2,7 +2,18 @@ import type { MetadataImage } from '../../cluster/metadata/image.ts'
 import { SCRAM_TYPES } from './scram.ts'
 import type { StoredVerifiers } from './users.ts'
 
+const SAMPLED_USERS = 64
+
 /** The users that an administrator has made. */
 export function storedVerifiers(image: () => MetadataImage): StoredVerifiers {
-  return (user, mechanism) => image().scramCredentials.get(user)?.get(SCRAM_TYPES[mechanism])
+  return {
+    of: (user, mechanism) => image().scramCredentials.get(user)?.get(SCRAM_TYPES[mechanism]),
+    samples: (mechanism) => {
+      const found = []
+      for (const credentials of image().scramCredentials.values()) {
+        if (found.push(credentials.get(SCRAM_TYPES[mechanism])) === SAMPLED_USERS) break
+      }
+      return found.filter((each) => each !== undefined)
+    },
+  }
 }

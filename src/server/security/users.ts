@@ -68,8 +68,15 @@ export function parseUsers(text: string, file: string): readonly SaslUser[] {
   return [...users.values()]
 }
 
-/** The verifier that the cluster's metadata holds of a user; undefined for none. */
-export type StoredVerifiers = (name: string, mechanism: ScramMechanism) => ScramVerifier | undefined
+/** The verifiers that the cluster's metadata holds. */
+export interface StoredVerifiers {
+  of(name: string, mechanism: ScramMechanism): ScramVerifier | undefined
+  /** A few of them, which unknown names imitate. */
+  samples(mechanism: ScramMechanism): readonly ScramVerifier[]
+}
+
+/** Kafka's tools make a salt of 130 bits in base 36. Kafka: ScramFormatter.secureRandomString */
+const KAFKA_SALT = /^[0-9a-z]{20,26}$/
 
 /**
  * The users of a broker, and the exchanges that authenticate them. An unknown name is answered as a known one: with a salt
@@ -86,7 +93,7 @@ export class Users {
   readonly #made = new Map<string, Promise<ScramVerifier>>()
   /** Resolves when the verifiers of all passwords are computed: from then on SCRAM costs the same for each name. */
   readonly ready: Promise<void>
-  readonly #stored: StoredVerifiers
+  readonly #stored: StoredVerifiers | undefined
 
   constructor(
     users: Iterable<SaslUser>,
@@ -103,7 +110,7 @@ export class Users {
     this.#usersOfScram = new Map([...this.#users].filter(([, { isOfPlain }]) => isOfPlain !== true))
     this.#saltSecret = options.saltSecret
     this.#derive = options.derive ?? scramVerifier
-    this.#stored = options.stored ?? (() => undefined)
+    this.#stored = options.stored
     this.ready = this.#makeVerifiers()
   }
 
@@ -149,27 +156,42 @@ export class Users {
 
   async #verifierOf(name: string, mechanism: ScramMechanism): Promise<ScramVerifier> {
     const user = this.#usersOfScram.get(name)
-    const kept = user === undefined ? this.#stored(name, mechanism) : user.verifiers?.[mechanism]
+    const kept =
+      user === undefined ? this.#stored?.of(name, mechanism) : user.verifiers?.[mechanism]
     if (kept !== undefined) return kept
     if (user?.password !== undefined) return this.#madeVerifier(name, user.password, mechanism)
     // No password matches these keys.
     const { keyBytes } = SCRAM_MECHANISMS[mechanism]
     const [storedKey, serverKey] = [randomBytes(keyBytes), randomBytes(keyBytes)]
-    return { ...this.#parameters(name, mechanism), storedKey, serverKey }
+    const samples = this.#stored?.samples(mechanism) ?? []
+    const choice = this.#digest(`stored ${name}`).readUInt32BE(0)
+    const seemsStored = choice % 2 === 0 || this.#usersOfScram.size === 0
+    const sample = seemsStored ? samples[(choice >>> 1) % samples.length] : undefined
+    return { ...this.#parameters(name, mechanism, sample), storedKey, serverKey }
   }
 
   /** Salt and iterations of a name without a verifier of the mechanism. */
   #parameters(
     name: string,
     mechanism: ScramMechanism,
+    sample?: ScramVerifier,
   ): { readonly salt: Buffer; readonly iterations: number } {
     const user = this.#users.get(name)
     const similar =
-      user?.password === undefined ? this.#similar(name).verifiers?.[mechanism] : undefined
+      sample ??
+      (user?.password === undefined ? this.#similar(name).verifiers?.[mechanism] : undefined)
     return {
-      salt: this.#digest(`${mechanism} ${name}`).subarray(0, similar?.salt.length ?? SALT_BYTES),
+      salt: this.#saltLike(similar?.salt, `${mechanism} ${name}`),
       iterations: similar?.iterations ?? MIN_SCRAM_ITERATIONS,
     }
+  }
+
+  /** Of 64 bytes at most. */
+  #saltLike(other: Buffer | undefined, text: string): Buffer {
+    const bytes = Buffer.concat([this.#digest(text), this.#digest(`more ${text}`)])
+    return KAFKA_SALT.test(other?.toString('latin1', 0, bytes.length) ?? '')
+      ? Buffer.from(BigInt.asUintN(130, BigInt(`0x${bytes.toString('hex')}`)).toString(36))
+      : bytes.subarray(0, other?.length ?? SALT_BYTES)
   }
 
   /** The user whose kind of secret an unknown name seems to have. */

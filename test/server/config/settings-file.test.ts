@@ -84,7 +84,7 @@ it('offers only the mechanisms that the file enables', () => {
   const { sasl, tls } = settings([
     ...['listeners=SASL_PLAINTEXT://a:9092', 'sasl.enabled.mechanisms=SCRAM-SHA-512'],
   ])
-  const users = { saltSecret: Buffer.alloc(32), stored: () => undefined }
+  const users = { saltSecret: Buffer.alloc(32), stored: { of: () => undefined, samples: () => [] } }
   const gate = authenticationOf({ sasl, tls }, 1, () => users)
   expect(gate?.mechanisms).toEqual(['SCRAM-SHA-512'])
 })

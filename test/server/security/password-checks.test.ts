@@ -24,7 +24,7 @@ class Logins {
   readonly #authentication = new Authentication({
     users: new Users([{ name: 'ada', password: 'secret', isOfPlain: true }], {
       saltSecret: Buffer.alloc(32),
-      stored: (name) => (name === 'ada' ? VERIFIER : undefined),
+      stored: { of: (name) => (name === 'ada' ? VERIFIER : undefined), samples: () => [] },
       derive: async (_, password) => {
         this.derived.push(password)
         this.mostAtOnce = Math.max(this.mostAtOnce, ++this.#running)

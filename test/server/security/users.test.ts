@@ -82,7 +82,7 @@ it('a password for PLAIN says nothing of the same user with SCRAM', async () => 
   const verifier = await scramVerifier('SCRAM-SHA-256', 'other', { iterations: ITERATIONS })
   const users = new Users([{ name: 'ada', password: 'secret', isOfPlain: true }], {
     saltSecret: SALT_SECRET,
-    stored: () => verifier,
+    stored: { of: () => verifier, samples: () => [] },
   })
   const answer = `s=${verifier.salt.toString('base64')},i=${ITERATIONS}`
   expect(await first(users, 'SCRAM-SHA-256', 'ada')).toBe(answer)
@@ -173,4 +173,23 @@ it('locks nobody out for longer when the clock is set back', () => {
   vi.advanceTimersByTime(60_000)
   vi.setSystemTime(0)
   expect(attempts.mayTry('10.0.0.1')).toBe(true)
+})
+
+it.each([
+  [Buffer.from('1k2j3h4g5f6d7s8a9p0o1i2u3'), /^[0-9a-z]{22,26}$/],
+  [Buffer.alloc(64), /^.{64}$/s],
+])('unknown names imitate stored users, too: %#', async (salt, form) => {
+  const verifier = await scramVerifier('SCRAM-SHA-256', 'other', { iterations: ITERATIONS, salt })
+  const users = new Users([{ name: 'ada', password: 'secret' }], {
+    saltSecret: SALT_SECRET,
+    stored: { of: () => undefined, samples: () => [verifier] },
+  })
+  const kinds = new Set<string>()
+  for (let i = 0; i < 20; i++) {
+    const [given = '', iterations] = (await first(users, 'SCRAM-SHA-256', `u${i}`)).split(',i=')
+    kinds.add(
+      `${iterations} ${form.test(Buffer.from(given.slice(2), 'base64').toString('latin1'))}`,
+    )
+  }
+  expect(kinds).toEqual(new Set(['4096 false', `${ITERATIONS} true`]))
 })
