@@ -106,11 +106,11 @@ export class GroupLog {
     return typeof target !== 'string' || target === 'KAFKA_STORAGE_ERROR'
   }
 
-  /** Infinite if nothing is appended to the partition here. */
+  /** A mount has a limit too: it makes the records that it does not append. */
   maxBatchBytes(partition: number): number {
     const target = this.#replicas.partition(OFFSETS_TOPIC, partition)
     return this.#readOnly || typeof target === 'string'
-      ? Infinity
+      ? MOST_RECORD_BYTES
       : Math.min(target.log.config.maxMessageBytes, MOST_RECORD_BYTES)
   }
 

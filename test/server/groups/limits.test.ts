@@ -573,3 +573,19 @@ it('an expression counts with two bytes a character, for each member and for the
     group.replay(memberRecord('g', { ...newMember(id), topicPattern: '€'.repeat(100) }))
   expect(group.protocolBytes).toBe(600)
 })
+
+it('the record of a classic group is bounded in a mount, too', () => {
+  const groups = harness()
+  groups.restart({ readOnly: true })
+  const { memberId = '', generation = 0 } = groups.join('g') ?? {}
+  const answered = vi.fn()
+  groups.coordinator.sync(
+    'g',
+    {
+      ...{ memberId, generation, groupInstanceId: null, protocolType: null, protocolName: null },
+      assignments: new Map([[memberId, Buffer.alloc(17 * 1024 * 1024)]]),
+    },
+    answered,
+  )
+  expect(answered.mock.calls).toMatchObject([[{ error: 'UNKNOWN_SERVER_ERROR' }]])
+})
