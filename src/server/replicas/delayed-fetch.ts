@@ -75,14 +75,13 @@ export function readFetch<Whole>(
   return mapInSlices(
     connection,
     parts,
-    (part) => ({ part, progress: progressOf(replicas, part, limits), result: read(part) }),
+    (part) => ({ part, progress: progressOf(part, limits), result: read(part) }),
     (reads) => {
       // Nothing wakes the fetch for what was appended between two turns. If that is too much for this one, the client asks again.
       let endMs: number | undefined
       let mayWait = parts.length > 0
       const results = reads.map(({ part, progress, result }) => {
-        if (result.data?.slice !== undefined || progressOf(replicas, part, limits) === progress)
-          return result
+        if (result.data?.slice !== undefined || progressOf(part, limits) === progress) return result
         endMs ??= performance.now() + REREAD_MS
         mayWait &&= performance.now() < endMs
         return mayWait ? read(part) : result
@@ -109,12 +108,8 @@ function tellOf(
 }
 
 /** Grows whenever the fetch may read further; undefined if it may not read. The last stable offset itself may take a walk through a file. */
-function progressOf(
-  replicas: ReplicaManager,
-  { partition }: FetchPart,
-  { isolation }: FetchLimits,
-): bigint | undefined {
-  if (!('log' in partition) || !replicas.walks.hasProducers(partition.log)) return undefined
+function progressOf({ partition }: FetchPart, { isolation }: FetchLimits): bigint | undefined {
+  if (!('log' in partition)) return undefined
   const { log } = partition
   return isolation === 'log_end' ? log.logEndOffset : log.highWatermark + log.logStartOffset
 }

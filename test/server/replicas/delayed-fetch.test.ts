@@ -259,3 +259,14 @@ it('the last step of a fetch asks no log for its last stable offset', async () =
   await readFetch({ replicas, connection: { lane: TURNS.lane('test') } }, parts, limits, vi.fn())
   expect(asked.mock.invocationCallOrder.at(-1)).toBeLessThan(reads.mock.invocationCallOrder[1] ?? 0)
 })
+
+it('looks only once at a log whose producers are being replayed', async () => {
+  const { replicas, parts } = await servedParts(PARTITIONS)
+  const looks = vi.spyOn(replicas.walks, 'hasProducers').mockReturnValue(false)
+  const limits = { minBytes: 1, maxBytes: 1e6, isolation: 'read_uncommitted' } as const
+  const connection = { lane: TURNS.lane('test') }
+  expect(await readFetch({ replicas, connection }, parts, limits, (all) => all.isComplete)).toBe(
+    true,
+  )
+  expect(looks).toHaveBeenCalledTimes(PARTITIONS)
+})
