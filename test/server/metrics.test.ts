@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { Kafka, logLevel } from 'kafkajs'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { ZERO_UUID } from '../../src/bytes/uuid.ts'
 import { OFFSET_COMMIT_REQUEST } from '../../src/protocol/messages/offset-commit-request.ts'
 import { OFFSET_COMMIT_RESPONSE } from '../../src/protocol/messages/offset-commit-response.ts'
@@ -155,5 +155,22 @@ it('clients that leave during their answers leave room for others', async () => 
     expect(String((await once(socket, 'data'))[0])).toMatch(/^HTTP\/1.1 200/)
     socket.destroy()
   }
+  await endpoint.close()
+})
+
+it('a new scrape ends the slow ones but two', async () => {
+  const collect = vi.fn(() => new Promise<never>(() => undefined))
+  const endpoint = await MetricsEndpoint.open({ host: '127.0.0.1', port: 0 }, collect)
+  using now = vi.spyOn(performance, 'now')
+  const sockets: Socket[] = []
+  for (const ms of [0, 0, 0, 0, 10_001]) {
+    now.mockReturnValue(ms)
+    const socket = connect(endpoint.address).resume()
+    socket.write('GET /metrics HTTP/1.1\r\nhost: x\r\n\r\n')
+    await expect.poll(() => collect.mock.calls.length).toBe(sockets.push(socket))
+  }
+  await expect
+    .poll(() => sockets.map(({ closed }) => closed))
+    .toEqual([true, true, false, false, false])
   await endpoint.close()
 })

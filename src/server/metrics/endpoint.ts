@@ -15,6 +15,8 @@ const PIECE_CHARS = 65_536
 const MAX_CONNECTIONS = 16
 /** Each keeps a list of all groups, and its work goes on for a while after its client has left. */
 const MAX_SCRAPES = 2 * MAX_CONNECTIONS
+/** A slow scrape keeps groups and logs that were deleted meanwhile. A new one ends all slow ones but the newest few. */
+const SLOW_SCRAPES = { afterMs: 10_000, most: 2 }
 /** Of all that a connection sends. Node's limit for the head of a request is the same. */
 const MAX_REQUEST_BYTES = 16_384
 const END_OF_HEAD = '\r\n\r\n'
@@ -31,7 +33,8 @@ export class MetricsEndpoint {
   readonly #sockets = new Set<Socket>()
   readonly #process = new ProcessMetrics()
   readonly #collect: () => Promise<Iterable<Metric>>
-  #scrapes = 0
+  /** When each began, as `performance.now()`. */
+  readonly #scrapes = new Map<ServerResponse, number>()
 
   private constructor(collect: () => Promise<Iterable<Metric>>) {
     this.#collect = collect
@@ -93,13 +96,16 @@ export class MetricsEndpoint {
     if (isRead && path === '/health') return send(200, ['ok\n'])
     if (!isRead || path !== '/metrics')
       return send(isRead ? 404 : 405, ['see /metrics and /health\n'])
-    if (this.#scrapes === MAX_SCRAPES) return send(503, ['too many scrapes at a time\n'])
-    this.#scrapes++
+    if (this.#scrapes.size === MAX_SCRAPES) return send(503, ['too many scrapes at a time\n'])
+    const now = performance.now()
+    const slow = [...this.#scrapes].filter(([, since]) => now - since > SLOW_SCRAPES.afterMs)
+    for (const [other] of slow.slice(0, -SLOW_SCRAPES.most)) other.destroy()
+    this.#scrapes.set(response, now)
     try {
       const metrics = await this.#collect()
       if (!response.destroyed) await send(200, piecesOf(metrics, this.#process.collect()))
     } finally {
-      this.#scrapes--
+      this.#scrapes.delete(response)
     }
   }
 }
