@@ -275,11 +275,14 @@ function answerOrWait(
         else SLOW_RETRIES.push(slowLog, work)
       }),
   })
-  const retries = TURNS.lane(parts.length > FEW_ELEMENTS ? 'wide fetch retries' : 'fetch retries')
+  const kind = parts.length > FEW_ELEMENTS ? 'wide fetch' : 'fetch'
+  const retries = TURNS.lane(`${kind} retries`)
   replicas.fetches.tryCompleteElseWatch(operation, Math.min(maxWaitMs, MAX_WAIT_MS), {
     signal: connection.signal,
     hurry: connection.leaving,
     lane: unlessSlow(connection.lane === SLOW_READS ? retries : connection.lane),
+    expiryLane:
+      follower === undefined ? unlessSlow(TURNS.lane(`${kind} expiries`)) : connection.lane,
     laterLane: follower === undefined ? unlessSlow(retries) : connection.lane,
   })
   return answered

@@ -60,7 +60,8 @@ export class Purgatory {
    * Completes the operation now if it can be, else keeps it until an event completes it or `delayMs` have passed.
    * @param options.signal its abort drops the operation
    * @param options.hurry its abort ends the delay
-   * @param options.lane in which it is tried and expires
+   * @param options.lane in which it is tried
+   * @param options.expiryLane in which it expires: the delays of a crowd may end together
    * @param options.laterLane in which it is tried after an event that has not completed it: each append may try a crowd in vain
    */
   tryCompleteElseWatch(
@@ -70,17 +71,18 @@ export class Purgatory {
       readonly signal?: AbortSignal | undefined
       readonly hurry?: AbortSignal | undefined
       readonly lane?: Pick<Lane, 'run'>
+      readonly expiryLane?: Pick<Lane, 'run'>
       readonly laterLane?: Pick<Lane, 'run'>
     } = {},
   ): void {
-    const { signal, hurry, lane = this.#lane, laterLane = lane } = options
+    const { signal, hurry, lane = this.#lane, laterLane = lane, expiryLane = lane } = options
     if (signal?.aborted === true || attempt(operation, () => operation.tryComplete())) return
     if (this.#isStopped) {
       attempt(operation, () => operation.expire())
       return
     }
     const drop = (): void => this.#remove(waiting)
-    const expire = (): void => lane.run(() => this.#try(waiting, () => this.#expire(waiting)))
+    const expire = (): void => expiryLane.run(() => this.#try(waiting, () => this.#expire(waiting)))
     const waiting: Waiting = {
       operation,
       lane,

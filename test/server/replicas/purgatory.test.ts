@@ -166,16 +166,20 @@ it('events that take long are tried in several turns, and those so far before th
   expect([probe.events.at(-1), purgatory.size]).toEqual(['expired', 0])
 })
 
-it('leaves its own lane to others after an event in vain, and expires in it', async () => {
+it('leaves its own lane to others after an event in vain, and when it expires', async () => {
   const purgatory = new Purgatory(AT_ONCE)
   const probe = new Probe('a')
   const named = (name: string) => ({ run: (work: () => void) => (probe.events.push(name), work()) })
-  purgatory.tryCompleteElseWatch(probe, 100, { lane: named('own'), laterLane: named('later') })
+  purgatory.tryCompleteElseWatch(probe, 100, {
+    lane: named('own'),
+    laterLane: named('later'),
+    expiryLane: named('end'),
+  })
   for (let i = 0; i < 3; i++) {
     purgatory.check('a')
     await pass(40)
   }
-  expect(probe.events).toEqual(['own', 'later', 'later', 'own', 'expired'])
+  expect(probe.events).toEqual(['own', 'later', 'later', 'end', 'expired'])
 })
 
 it('an event costs nothing while all wait to be tried for the one before, and counts again afterwards', async () => {
