@@ -567,7 +567,8 @@ export class Connection {
   #countUnsent(answer: Exclude<Answer, string>, unreadSince: () => number | undefined): void {
     const bytes = keptBytesOf(answer.parts, answer.tail)
     const longLane = laneOfGrown(this.#apiKey, bytes)
-    this.#unsent = { bytes, lane: this.lane, longLane, unreadSince, close: () => this.close() }
+    const close = (): void => CLOSING.run(() => this.close())
+    this.#unsent = { bytes, lane: this.lane, longLane, unreadSince, close }
     this.#options.responses.add(this.#unsent)
   }
 
