@@ -26,8 +26,14 @@ const { cert, key } = makeCertificate(temporaryFolder())
 async function listen(
   accept: (socket: TLSSocket) => void,
   reasons: string[] = [],
+  mostBegun?: number,
 ): Promise<number> {
-  const handshakes = new Handshakes({ cert, key }, accept, (reason) => reasons.push(reason))
+  const handshakes = new Handshakes(
+    { cert, key },
+    accept,
+    (reason) => reasons.push(reason),
+    mostBegun,
+  )
   const server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, (socket: Socket) =>
     handshakes.add(socket, () => 65_536),
   )
@@ -258,4 +264,21 @@ it('a client that was quiet for over a second is decrypted apart from those at w
     counts.push(waking.mock.calls.length)
   }
   expect(counts).toEqual([1, 1, 2])
+})
+
+it('a handshake beyond the limit ends the oldest that is not complete', async () => {
+  const accepted: TLSSocket[] = []
+  const port = await listen((socket) => accepted.push(socket), [], 2)
+  await HandMadeTls.connect(port)
+  await expect.poll(() => accepted.length).toBe(1)
+  const begun: Socket[] = []
+  for (let i = 0; i < 3; i++) {
+    const socket = await plainSocket(port)
+    socket.write(helloOf())
+    await once(socket, 'data')
+    begun.push(socket)
+  }
+  await expect.poll(() => begun.map((each) => each.readableEnded)).toEqual([true, false, false])
+  expect(accepted[0]?.destroyed).toBe(false)
+  for (const socket of [...accepted, ...begun]) socket.destroy()
 })

@@ -98,6 +98,7 @@ export class EncryptedStream extends Duplex {
     if (stream === undefined) return reader.destroy()
     stream.#reader = reader
     stream.#hellos = undefined
+    stream.emit('secured')
     for (const name of ['remoteAddress', 'remotePort', 'localAddress'] as const) {
       Object.defineProperty(reader, name, { value: stream.#socket[name] })
     }

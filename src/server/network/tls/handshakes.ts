@@ -13,6 +13,8 @@ import { TURN_MS, TURNS } from '../turns.ts'
 
 /** How long a client may take for its first message, and then for the rest of the handshake. */
 const HANDSHAKE_MS = 10_000
+/** Each takes 50 KB. A further one takes the place of the oldest, which has had seconds to answer. */
+const MOST_BEGUN = 3000
 
 /** Without those by which a client has the key used once more, outside of its turn. They have no forward secrecy either. */
 const CIPHERS = `${DEFAULT_CIPHERS}:!kRSA`
@@ -34,11 +36,15 @@ export class Handshakes {
   readonly #budget = new HelloBudget()
   /** Not in the lane, which would keep those that have left and count for no limit. */
   readonly #waiting = new Set<EncryptedStream>()
+  readonly #begun = new Set<EncryptedStream>()
+  readonly #mostBegun: number
   readonly #beginNext = (): void => {
     const [stream] = this.#waiting
     if (stream === undefined) return
     this.#waiting.delete(stream)
     if (!stream.begin()) return
+    const [oldest] = this.#begun.add(stream)
+    if (this.#begun.size > this.#mostBegun) oldest?.destroy()
     this.#server.emit('connection', stream)
     // The rest of the handshake follows when the client answers.
     TURNS.spend(TURN_MS)
@@ -48,7 +54,13 @@ export class Handshakes {
    * @param accept receives each client with a TLS session
    * @param onFailure called with OpenSSL's reason, or the limit that was passed; not for clients that only leave, such as checks of the port
    */
-  constructor(options: TlsOptions, accept: (socket: TLSSocket) => void, onFailure: OnFailure) {
+  constructor(
+    options: TlsOptions,
+    accept: (socket: TLSSocket) => void,
+    onFailure: OnFailure,
+    mostBegun = MOST_BEGUN,
+  ) {
+    this.#mostBegun = mostBegun
     const server = createServer(
       {
         handshakeTimeout: HANDSHAKE_MS,
@@ -92,7 +104,9 @@ export class Handshakes {
       onRefusal: this.#onFailure,
     })
     const timer = setTimeout(() => stream.destroy(), HANDSHAKE_MS)
+    stream.once('secured', () => this.#begun.delete(stream))
     stream.once('close', () => {
+      this.#begun.delete(stream)
       clearTimeout(timer)
       this.#waiting.delete(stream)
     })
