@@ -12,7 +12,7 @@ import {
   PARTITION_METADATA_NAME,
   offsetOfFileName,
   parsePartitionFolder,
-  txnIndexFileName,
+  TXN_INDEX_SUFFIX,
 } from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'
 import { diskFileSystem } from '../files/disk.ts'
@@ -197,10 +197,19 @@ function initializeTopicId(
   return wanted
 }
 
-function openReadOnly(context: SegmentContext, options: LogOptions): OpenedLog {
-  const { fs, dir } = context
+function openReadOnly(given: SegmentContext, options: LogOptions): OpenedLog {
+  const { fs, dir } = given
   const segments = new LogSegments()
-  const names = new Set(fs.list(dir))
+  const names = fs.list(dir)
+  const txnIndexes = new Set(names.filter((name) => name.endsWith(TXN_INDEX_SUFFIX)))
+  const context: SegmentContext = {
+    ...given,
+    checkTxnIndex: ({ baseOffset, path }) => {
+      const segment = segments.get(baseOffset)
+      if (segment !== undefined && txnIndexes.has(basename(path)))
+        ensureOwnTxnIndex(fs, segment, path)
+    },
+  }
   for (const name of names) {
     const baseOffset = offsetOfFileName(name)
     if (!name.endsWith(LOG_SUFFIX) || baseOffset === undefined) continue
@@ -217,9 +226,6 @@ function openReadOnly(context: SegmentContext, options: LogOptions): OpenedLog {
   const logEndOffset = last.readNextOffset()
   const lastBatch =
     logEndOffset > last.baseOffset ? last.translateOffset(logEndOffset - 1n) : undefined
-  for (const segment of segments.all) {
-    if (names.has(txnIndexFileName(segment.baseOffset))) openTxnIndex(segment)
-  }
   const checkpoint = options.logStartOffset ?? 0n
   const metadata = pathIn(dir, PARTITION_METADATA_NAME)
   return {
@@ -242,15 +248,14 @@ function openReadOnly(context: SegmentContext, options: LogOptions): OpenedLog {
   }
 }
 
-/** A running broker may remove the segment. Its records stay readable here, and without the index none would count as aborted. */
-function openTxnIndex(segment: LogSegment): LogSegment['txnIndex'] | undefined {
-  try {
-    return segment.txnIndex
-  } catch (error) {
-    // Who needs it meets the same.
-    if (error instanceof StorageIoError) return undefined
-    throw error
-  }
+/** A running broker may remove or compact a segment. Its records stay readable here, and without its index none would count as aborted. */
+function ensureOwnTxnIndex(fs: FileSystem, { file, logPath }: LogSegment, path: string): void {
+  if (fs.exists(path) && (file.inode === undefined || fs.stat(logPath)?.inode === file.inode))
+    return
+  throw new StorageIoError(`${path} was removed or replaced since the log was opened`, {
+    file: path,
+    hint: 'a broker changes the folder: start again, or read a copy',
+  })
 }
 
 /** The epochs of the checkpoint; of the batches if it cannot be read. */

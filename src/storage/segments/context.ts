@@ -19,6 +19,8 @@ export interface SegmentContext {
   readonly rules?: EngineRules | undefined
   /** See `LogOptions.isCrowded`. */
   readonly isCrowded?: ((segmentCount: number) => boolean) | undefined
+  /** Throws if a transaction index that was just opened is not that of its segment. */
+  readonly checkTxnIndex?: (index: { readonly baseOffset: bigint; readonly path: string }) => void
   /** See `LogOptions.beforeTruncation`. */
   readonly beforeTruncation?: ((offset: bigint) => void) | undefined
   /** Which checksums are right: recovery looks it up here, and adds what it finds. */

@@ -56,11 +56,19 @@ export class SegmentIndexes {
   }
 
   get txn(): TransactionIndex {
-    return (this.#txn ??= TransactionIndex.open(this.#context.fs, this.#path(txnIndexFileName), {
+    if (this.#txn !== undefined) return this.#txn
+    const index = TransactionIndex.open(this.#context.fs, this.#path(txnIndexFileName), {
       baseOffset: this.#baseOffset,
       writable: !this.#context.readOnly,
       readsWholeVersion: this.#context.rules?.readsWholeTxnVersion,
-    }))
+    })
+    try {
+      this.#context.checkTxnIndex?.(index)
+    } catch (error) {
+      index.close()
+      throw error
+    }
+    return (this.#txn = index)
   }
 
   #options(): IndexOptions {

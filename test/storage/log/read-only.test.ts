@@ -18,7 +18,7 @@ function withOpenTransaction(): Log {
   return log
 }
 
-it('a reader knows the aborted transactions of a segment that the writer has removed', () => {
+it('a reader does not take the removed transaction index of a segment for an empty one', () => {
   const writer = withOpenTransaction()
   const abort = buildEndTransactionMarker(
     { type: 'ABORT', coordinatorEpoch: 0 },
@@ -27,8 +27,11 @@ it('a reader knows the aborted transactions of a segment that the writer has rem
   writer.appendAsLeader(abort, { origin: 'coordinator' })
   writer.roll()
   const reader = opened(writer.dir, { readOnly: true })
+  const early = opened(writer.dir, { readOnly: true })
+  early.collectAbortedTransactions(0n, 2n)
   expect(writer.deleteOldSegments()).toBe(1)
-  expect(reader.collectAbortedTransactions(0n, 2n)).toMatchObject([{ producerId: 7n }])
+  expect(() => reader.collectAbortedTransactions(0n, 2n)).toThrow('was removed or replaced')
+  expect(early.collectAbortedTransactions(0n, 2n)).toMatchObject([{ producerId: 7n }])
 })
 
 it('a read that fails during the replay hides no open transaction', () => {
