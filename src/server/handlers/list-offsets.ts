@@ -147,7 +147,7 @@ function* lookup(
   if (timestamp < 0n && apiVersion < (SPECIAL_TARGETS.get(timestamp) ?? Infinity)) {
     return refused(wanted, 'UNSUPPORTED_VERSION')
   }
-  if (request.isolationLevel === 1 && log.unreplayedOffsets > 0n) yield* loadProducers(log)
+  if (request.isolationLevel === 1) yield* loadProducers(log)
   // Replicas and a debugging consumer (−2) see the log end, others the bound of their isolation level.
   const bound =
     request.replicaId !== -1

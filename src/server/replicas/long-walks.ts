@@ -87,6 +87,8 @@ export class LongWalks {
 
 /** {@link LongWalks.hasProducers} for who can wait. The batch at the log start is looked up if a transaction is open below it. */
 export function* loadProducers(log: Log): Steps<void> {
+  // It reports an earlier failure of the disk.
+  if (log.unreplayedOffsets === 0n) return yield* log.loadProducerState()
   const { segments, logStartOffset } = log
   try {
     yield* (

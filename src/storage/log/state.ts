@@ -13,6 +13,8 @@ import { rebuildProducerState, type RebuildParams } from '../opening/producer-st
 import { inOneGo, type Steps } from '../segments/in-one-go.ts'
 import type { SegmentContext } from '../segments/segment.ts'
 
+const REPLAY_PAUSE_MS = 60_000n
+
 /**
  * What an open partition consists of, and the offsets that hold it together:
  *
@@ -37,6 +39,7 @@ export class LogState {
   #producerState: ProducerState
   /** The disk has ended the replay. Any record that follows may be undecided. */
   #replayFailure: StorageIoError | undefined
+  #nextReplayMs = 0n
   #producerStateIsLoaded: boolean
   /** Of a log that was opened read-only, once it has begun. */
   #replay: Steps<void> | undefined
@@ -117,7 +120,7 @@ export class LogState {
     return count > 0n ? count : 1n
   }
 
-  /** Several may do these steps at the same time. They throw once, and the state then has what came before the damage. */
+  /** Several may do these steps at the same time. They throw once for damage, and the state then has what could be read; for a failure of the disk each time. */
   *loadProducerState(): Steps<void> {
     while (!this.#producerStateIsLoaded) {
       this.#replay ??= this.#rebuilding(this.logEndOffset, { highWatermark: this.highWatermark })
@@ -132,6 +135,7 @@ export class LogState {
       this.#producerStateIsLoaded = false
       yield
     }
+    this.#reportReplayFailure()
     this.#producerState.onHighWatermarkUpdated(this.highWatermark)
   }
 
@@ -207,12 +211,20 @@ export class LogState {
     return isolation === 'read_committed' ? this.#committedEnd() : this.highWatermark
   }
 
-  /** Other readers do without the producers. This one reports why they are missing, and the next one replays them again. */
   #committedEnd(): bigint {
+    this.#reportReplayFailure()
+    return this.lastStableOffset
+  }
+
+  /** To who depends on the producers. They are replayed again, but not always: all other readers wait meanwhile. */
+  #reportReplayFailure(): void {
     const failure = this.#replayFailure
-    if (failure === undefined) return this.lastStableOffset
-    this.#replayFailure = this.#replay = undefined
-    this.#producerStateIsLoaded = false
+    if (failure === undefined) return
+    if (this.context.now() >= this.#nextReplayMs) {
+      this.#nextReplayMs = this.context.now() + REPLAY_PAUSE_MS
+      this.#replayFailure = this.#replay = undefined
+      this.#producerStateIsLoaded = false
+    }
     throw failure
   }
 

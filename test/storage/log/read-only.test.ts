@@ -49,3 +49,16 @@ it('a read that fails during the replay hides no open transaction', () => {
   expect(reader.read(0n, { isolation: 'read_committed' }).slice).toBeUndefined()
   expect(reader.producerState.ongoingCount).toBe(1)
 })
+
+it('a lasting failure is reported each time, and causes a replay once a minute', () => {
+  let now = 0n
+  const reader = opened(withOpenTransaction().dir, { readOnly: true, now: () => now })
+  const read = vi
+    .spyOn(reader.segments[0]?.file ?? expect.fail('no segment'), 'read')
+    .mockImplementation(() => {
+      throw new StorageIoError('the disk is away')
+    })
+  for (; now < 100_000n; now += 10_000n)
+    expect(() => [...reader.loadProducerState()]).toThrow('away')
+  expect(read).toHaveBeenCalledTimes(3)
+})
