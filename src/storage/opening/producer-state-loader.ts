@@ -1,3 +1,4 @@
+import { CorruptBatchError } from '../../errors.ts'
 import { JavaLongHashMap } from '../producers/java-long-hash-map.ts'
 import type { CompletedTxn, ProducerAppendInfo } from '../producers/append-info.ts'
 import { MANY_PRODUCERS, type ProducerState } from '../producers/state.ts'
@@ -48,6 +49,7 @@ export function* rebuildProducerState(params: RebuildParams): Steps<void> {
   const { hadNoProducers = producerState.isEmpty } = params
   const wasEmpty = hadNoProducers && producerState.mapEndOffset >= lastOffset
   yield* producerState.truncateAndReload(logStartOffset, lastOffset)
+  let damage: CorruptBatchError | undefined
   if (lastOffset > producerState.mapEndOffset && !wasEmpty) {
     const lastSegment = segments.floor(lastOffset)
     for (const segment of segments.range(producerState.mapEndOffset, lastOffset)) {
@@ -58,7 +60,8 @@ export function* rebuildProducerState(params: RebuildParams): Steps<void> {
         segment === lastSegment
           ? (segment.translateOffsetAsKafka(lastOffset)?.position ?? segment.size)
           : segment.size
-      yield* replaySegment(params, segment, startOffset, end)
+      const found = yield* replaySegment(params, segment, startOffset, end)
+      damage ??= found
       yield
     }
   }
@@ -67,22 +70,27 @@ export function* rebuildProducerState(params: RebuildParams): Steps<void> {
     sync: params.syncLater === undefined,
   })
   if (snapshot !== undefined) params.syncLater?.(snapshot)
+  if (damage !== undefined) throw damage
 }
 
 function max(...offsets: readonly bigint[]): bigint {
   return offsets.reduce((a, b) => (a > b ? a : b))
 }
 
-/** Applies the batches of one segment from the one that holds `startOffset` up to byte position `end`. */
+/**
+ * Applies the batches of one segment from the one that holds `startOffset` up to byte position `end`.
+ * @returns what has ended the walk of a segment that is only read; the transactions before it, and in later segments, still count
+ */
 function* replaySegment(
   { producerState, highWatermark = -1n }: RebuildParams,
   segment: LogSegment,
   startOffset: bigint,
   end: number,
-): Steps<void> {
+): Steps<CorruptBatchError | undefined> {
   if (segment.isReadOnly) yield* segment.approach(startOffset)
   const start = segment.translateOffsetAsKafka(startOffset)
-  if (start === undefined) return
+  if (start === undefined) return undefined
+  let damage: CorruptBatchError | undefined
   let infos = new JavaLongHashMap<ProducerAppendInfo>()
   let completed: CompletedTxn[] = []
   const scanner = segment.scanner({ start: start.position, end, read: 'headers' })
@@ -119,8 +127,12 @@ function* replaySegment(
       // A segment may have millions, and nothing is kept of those below the high watermark.
       if (txn.lastOffset >= highWatermark || !info.forget(txn)) completed.push(txn)
     }
+  } catch (error) {
+    if (!segment.isReadOnly || !(error instanceof CorruptBatchError)) throw error
+    damage = error
   } finally {
     scanner.close()
   }
   yield* takeOver()
+  return damage
 }

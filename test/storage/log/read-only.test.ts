@@ -1,5 +1,12 @@
+import { appendFileSync, rmSync } from 'node:fs'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { BatchBuilder, buildEndTransactionMarker, Log, StorageIoError } from '../../../src/index.ts'
+import {
+  BatchBuilder,
+  buildEndTransactionMarker,
+  CorruptBatchError,
+  Log,
+  StorageIoError,
+} from '../../../src/index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const PRODUCER = { producerId: 7n, producerEpoch: 0 }
@@ -61,4 +68,14 @@ it('a lasting failure is reported each time, and causes a replay once a minute',
   for (; now < 100_000n; now += 10_000n)
     expect(() => [...reader.loadProducerState()]).toThrow('away')
   expect(read).toHaveBeenCalledTimes(3)
+})
+
+it('damage behind an open transaction does not hide it', () => {
+  const writer = withOpenTransaction()
+  writer.roll()
+  rmSync(`${writer.dir}/${'1'.padStart(20, '0')}.snapshot`)
+  appendFileSync(writer.segments[0]?.logPath ?? '', Buffer.alloc(100, 0xff))
+  const reader = opened(writer.dir, { readOnly: true })
+  expect(() => [...reader.loadProducerState()]).toThrow(CorruptBatchError)
+  expect(reader.lastStableOffset).toBe(0n)
 })
