@@ -16,6 +16,8 @@ interface Page {
  * page: those in the same buckets of the map.
  */
 export class SnapshotDraft {
+  /** A roll has prepared it, and has not written it yet. */
+  isAwaited = false
   readonly #producers: JavaLongHashMap<ProducerStateEntry>
   /** Of the map when the pages were made. */
   #capacity = 0
@@ -57,6 +59,7 @@ export class SnapshotDraft {
   /** All entries, in order. */
   pieces(): readonly Buffer[] {
     inOneGo(this.encode())
+    this.isAwaited = false
     return this.#pages.flatMap((page) => page?.pieces ?? [])
   }
 

@@ -259,7 +259,7 @@ export class ProducerState {
       }
       if (++count % PRODUCERS_A_STEP === 0) yield
     }
-    this.#prepared = undefined
+    if (this.#prepared?.isAwaited !== true) this.#prepared = undefined
     const steps = this.#verifications.expire(now - this.#options.producerIdExpirationMs)
     while (steps.next().done !== true) {
       if (++count % PRODUCERS_A_STEP === 0) yield
@@ -346,8 +346,10 @@ export class ProducerState {
 
   /** Encodes in steps what {@link takeSnapshot} writes. */
   *prepareSnapshot(): Generator<void, void, void> {
-    if (this.needsPreparation)
-      yield* (this.#prepared ??= new SnapshotDraft(this.#producers)).encode()
+    if (this.#producers.size < PRODUCERS_A_STEP) return
+    this.#prepared ??= new SnapshotDraft(this.#producers)
+    this.#prepared.isAwaited = true
+    yield* this.#prepared.encode()
   }
 
   /**

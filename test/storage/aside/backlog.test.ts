@@ -229,6 +229,7 @@ it.each([
     for (let id = 0n; id < 5000n; id++) appendOf(id)
     if (prepares) expect([...log.producerState.prepareSnapshot()]).toHaveLength(2)
     if (isDisturbed) appendOf(5000n)
+    Array.from(log.producerState.removeExpiredProducers())
     const written = vi.spyOn(DataView.prototype, 'setInt16')
     log.roll()
     if (prepares) expect(written.mock.calls.length).toBe(encoded)
