@@ -155,12 +155,18 @@ export class Users {
   }
 
   async #verifierOf(name: string, mechanism: ScramMechanism): Promise<ScramVerifier> {
+    // For every name, so that the time tells nothing.
+    const decoy = this.#decoyOf(name, mechanism)
     const user = this.#usersOfScram.get(name)
     const kept =
       user === undefined ? this.#stored?.of(name, mechanism) : user.verifiers?.[mechanism]
     if (kept !== undefined) return kept
     if (user?.password !== undefined) return this.#madeVerifier(name, user.password, mechanism)
-    // No password matches these keys.
+    return decoy
+  }
+
+  /** No password matches its keys. */
+  #decoyOf(name: string, mechanism: ScramMechanism): ScramVerifier {
     const { keyBytes } = SCRAM_MECHANISMS[mechanism]
     const [storedKey, serverKey] = [randomBytes(keyBytes), randomBytes(keyBytes)]
     const samples = this.#stored?.samples(mechanism) ?? []

@@ -193,3 +193,13 @@ it.each([
   }
   expect(kinds).toEqual(new Set(['4096 false', `${ITERATIONS} true`]))
 })
+
+it('a known name gets the work that imitates one, too', async () => {
+  const samples = vi.fn(() => [])
+  const users = new Users([{ name: 'ada', password: 'secret' }], {
+    saltSecret: SALT_SECRET,
+    stored: { of: () => undefined, samples },
+  })
+  for (const name of ['ada', 'unknown']) await first(users, 'SCRAM-SHA-256', name)
+  expect(samples).toHaveBeenCalledTimes(2)
+})
