@@ -30,6 +30,7 @@ import {
 } from '../exchanges.ts'
 import { heartbeat, staticJoin } from '../groups.ts'
 import { connectAll } from '../node/waiting.ts'
+import { stableOffsetOf } from './drifts.ts'
 
 const HANDSHAKE = { request: SASL_HANDSHAKE_REQUEST, response: SASL_HANDSHAKE_RESPONSE }
 const AUTHENTICATE = { request: SASL_AUTHENTICATE_REQUEST, response: SASL_AUTHENTICATE_RESPONSE }
@@ -332,13 +333,7 @@ export const ATTACKS_IN_SHOALS: readonly Attack[] = [
         retentionTimeMs: -1n,
         topics: offsetsOf([0]),
       })
-      const topics = [{ name: 'wide', partitionIndexes: [0] }]
-      const answer = await client.call(OFFSET_FETCH, 7, {
-        groupId: 'g',
-        groups: [],
-        topics,
-        requireStable: true,
-      })
+      const answer = await client.call(OFFSET_FETCH, 7, stableOffsetOf('g'))
       const code = answer?.topics[0]?.partitions[0]?.errorCode
       assert(code !== ERROR_CODES.UNSTABLE_OFFSET_COMMIT, 'unstable after its timeout and a commit')
       return `error ${code}`

@@ -5,6 +5,7 @@ import { MalformedMessageError } from '../../protocol/malformed-message-error.ts
 import type { Answer, Connection } from '../network/connection.ts'
 import type { RequestGate } from '../network/request-dispatcher.ts'
 import type { ClientSession, RequestContext } from '../network/request-context.ts'
+import { inLaterTurn } from '../network/slices.ts'
 import { TURNS } from '../network/turns.ts'
 import { AuthenticationAttempts } from './attempts.ts'
 import { CheckQueue } from './check-queue.ts'
@@ -249,7 +250,7 @@ export class Authentication implements RequestGate {
 /** The timers of a crowd fire together. */
 async function pause(ms: number, options?: { readonly ref: boolean }): Promise<void> {
   await sleep(ms, undefined, options)
-  await new Promise<void>((goOn) => TURNS.lane('failed logins').wait(goOn))
+  await inLaterTurn({ lane: TURNS.lane('failed logins') }, () => undefined)
 }
 
 function addressOf({ socket }: Connection): string {
