@@ -15,6 +15,10 @@ import type { Outcome } from './transitions.ts'
 export const MARKING = { lane: TURNS.lane('markers') }
 /** Each takes a write. */
 const MARKERS_AT_ONCE = 100
+/** The tables of all logs may grow with a marker's producer. */
+const AT_ONCE_MS = 10
+/** What the client of a small transaction sees does not depend on the machine's speed. */
+const ALWAYS_AT_ONCE = 4
 /** The event loop flushes these, if `flush.messages` asks for it. */
 const OF_OFFSETS_AT_ONCE = 4
 /** Of markers that wait for the disk. Above it each transaction has one at a time. */
@@ -81,12 +85,17 @@ export class TransactionMarkers {
       partitions.filter(({ topic }) => topic === OFFSETS_TOPIC).length <= OF_OFFSETS_AT_ONCE &&
       this.#waitingCount <= MANY_WAITING &&
       !this.#hasUnopened(partitions)
-    if (areFew && this.prepare(partitions) === undefined) {
-      const all = partitions.map(({ topic, partition }) => this.write(topic, partition, marker))
-      return all.every((each) => typeof each === 'string') ? all : whenWritten(all)
-    }
     const answers: Written[] = []
-    const steps = this.#writeInSteps(partitions, marker, answers)
+    if (areFew && this.prepare(partitions) === undefined) {
+      const endMs = this.#clock.now() + AT_ONCE_MS
+      for (const { topic, partition } of partitions) {
+        answers.push(this.write(topic, partition, marker))
+        if (answers.length >= ALWAYS_AT_ONCE && this.#clock.now() > endMs) break
+      }
+      if (answers.length === partitions.length)
+        return answers.every((each) => typeof each === 'string') ? answers : whenWritten(answers)
+    }
+    const steps = this.#writeInSteps(partitions.slice(answers.length), marker, answers)
     return stepsInTurns(steps, () => false, MARKING.lane).then(() => whenWritten(answers))
   }
 

@@ -95,3 +95,17 @@ it('markers for many partitions of offsets are written in steps', async () => {
   expect(markers.writeAll(partitions.slice(1), COMMIT)).toHaveLength(4)
   await expect(markers.writeAll(partitions, COMMIT)).resolves.toHaveLength(5)
 })
+
+it('markers that take long go on in later turns', async () => {
+  const { replicas, groups } = (await served({ topics: { orders: {} } })).services
+  const clock = new ManualClock()
+  const markers = new TransactionMarkers({ replicas, groups, clock })
+  const write = vi.spyOn(markers, 'write')
+  vi.spyOn(clock, 'now').mockImplementation(() => 2 * write.mock.calls.length)
+  const partitions = Array.from({ length: 20 }, () => ({ topic: 'orders', partition: 0 }))
+  await markers.prepare(partitions)
+  const written = markers.writeAll(partitions, COMMIT)
+  expect(write).toHaveBeenCalledTimes(6)
+  expect(await written).toEqual(partitions.map(() => 'NONE'))
+  expect(write).toHaveBeenCalledTimes(20)
+})
