@@ -1,18 +1,16 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ErrorName } from '../../error-codes.ts'
-import type { Steps, VerificationGuard } from '../../storage/index.ts'
+import type { VerificationGuard } from '../../storage/index.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { errorNameOf } from '../replicas/api-error.ts'
 import type { Partition } from '../replicas/partition.ts'
-import { stepsInTurns } from '../start/turns.ts'
 import type { TransactionCoordinator } from './coordinator.ts'
 import type { ProducerIdAndEpoch } from './transitions.ts'
-import { inLaterTurn } from '../network/slices.ts'
+import { inLaterTurn, mapInSlices } from '../network/slices.ts'
 import { TURNS } from '../network/turns.ts'
 
 const RETRIES = { lane: TURNS.lane('verification retries') }
-
-const STARTED_AT_ONCE = 100
+const WIDE = { lane: TURNS.lane('wide verifications') }
 
 /** A producer that appends within its transaction. */
 export interface TransactionalProducer extends ProducerIdAndEpoch {
@@ -74,7 +72,7 @@ export class TransactionVerification {
     return this.#config.boolean('transaction.partition.verification.enable')
   }
 
-  /** @returns one for each of `appends`; a promise if they are many, or another broker is asked */
+  /** @returns one for each of `appends`; a promise if they take long, or another broker is asked */
   verify(
     producer: TransactionalProducer,
     appends: readonly TransactionalAppend[],
@@ -187,16 +185,8 @@ function startAll(
       return { partition, verdict: errorNameOf(error), isAsked: false }
     }
   }
-  if (appends.length <= STARTED_AT_ONCE) return appends.map(start)
   // The tables of all logs may grow with this producer.
-  const started: Started[] = []
-  const steps = function* (): Steps<void> {
-    for (const append of appends) {
-      started.push(start(append))
-      yield
-    }
-  }
-  return stepsInTurns(steps(), () => false, TURNS.lane('wide verifications')).then(() => started)
+  return mapInSlices(WIDE, appends, start, (started) => started)
 }
 
 /** On the data path a fenced producer gets the error that it got before there was another one. */

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import type { ErrorName } from '../../../src/error-codes.ts'
 import { OutOfOrderSequenceError } from '../../../src/errors.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
@@ -9,14 +9,17 @@ import {
 import type { Log } from '../../../src/storage/index.ts'
 import { served } from '../../support/server/served.ts'
 
-it('the logs of a wide request note its producer in later turns', async () => {
+it('logs that take long to note a producer go on in later turns', async () => {
   const { replicas, verification } = (await served({ topics: { orders: {} } })).services
   const partition = replicas.partition('orders', 0)
   if (typeof partition === 'string') return expect.fail(partition)
   const producer = { transactionalId: 'none', producerId: 7n, producerEpoch: 0 }
-  const appends = Array.from({ length: 101 }, () => ({ partition, baseSequence: 0 }))
+  const appends = Array.from({ length: 20 }, () => ({ partition, baseSequence: 0 }))
+  const start = vi.spyOn(partition.log, 'startVerification')
+  const now = vi.spyOn(performance, 'now').mockImplementation(() => start.mock.calls.length)
   const wide = verification.verifyPatiently(producer, appends, true)
-  expect(partition.log.producerState.verificationCount).toBe(0)
+  now.mockRestore()
+  expect(start).toHaveBeenCalledTimes(2)
   const [error] = await verification.verifyPatiently(producer, appends.slice(1), true)
   expect(await wide).toEqual(appends.map(() => error))
 })
