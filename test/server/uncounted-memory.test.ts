@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import type { Socket } from 'node:net'
+import { createConnection, type Socket } from 'node:net'
 import { Duplex, PassThrough } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { connect } from 'node:tls'
@@ -16,6 +16,7 @@ import { ConsumerGroup } from '../../src/server/groups/consumer/group.ts'
 import { newMember } from '../../src/server/groups/consumer/member.ts'
 import { memberRecord, memberTombstones } from '../../src/server/groups/consumer/records.ts'
 import { GroupMember } from '../../src/server/groups/member.ts'
+import { MetricsEndpoint } from '../../src/server/metrics/endpoint.ts'
 import { Handshakes } from '../../src/server/network/tls/handshakes.ts'
 import { TURNS } from '../../src/server/network/turns.ts'
 import { FetchSessionCache, type FetchContext } from '../../src/server/replicas/fetch-session.ts'
@@ -221,4 +222,24 @@ it('the offsets of many groups share the names of their topics', () => {
   })
   expect(long - short).toBeLessThan(6_000_000)
   expect(store.size).toBe(100_000)
+})
+
+it('a scrape does not keep the slow one that it has ended', async () => {
+  const kept: WeakRef<object>[] = []
+  const endpoint = await MetricsEndpoint.open({ host: '127.0.0.1', port: 0 }, () => {
+    const sample = { labels: { group: 'g'.repeat(100_000) }, value: 1 }
+    kept.push(new WeakRef(sample))
+    const samples = Array.from({ length: 10_000 }, () => sample)
+    return Promise.resolve([{ name: 'x', help: '', type: 'gauge', samples }])
+  })
+  atEndOfTest(() => endpoint.close())
+  using now = vi.spyOn(performance, 'now')
+  for (const ms of [0, 0, 0, 10_001]) {
+    now.mockReturnValue(ms)
+    const socket = createConnection(endpoint.address).on('error', () => undefined)
+    atEndOfTest(() => void socket.destroy())
+    socket.write('GET /metrics HTTP/1.1\r\nhost: x\r\n\r\n')
+    await once(socket, 'readable')
+  }
+  await expect.poll(() => Promise.all(kept.map(isKept))).toEqual([false, true, true, true])
 })

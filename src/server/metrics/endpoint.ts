@@ -86,6 +86,14 @@ export class MetricsEndpoint {
     await closed
   }
 
+  /** Not part of a function that waits, whose frame would keep the scrapes that it has ended. */
+  #admit(response: ServerResponse): void {
+    const now = performance.now()
+    const slow = [...this.#scrapes].filter(([, since]) => now - since > SLOW_SCRAPES.afterMs)
+    for (const [other] of slow.slice(0, -SLOW_SCRAPES.most)) other.destroy()
+    this.#scrapes.set(response, now)
+  }
+
   async #answer({ method, url = '' }: IncomingMessage, response: ServerResponse): Promise<void> {
     const [path] = url.split('?')
     const isRead = method === 'GET' || method === 'HEAD'
@@ -97,10 +105,7 @@ export class MetricsEndpoint {
     if (!isRead || path !== '/metrics')
       return send(isRead ? 404 : 405, ['see /metrics and /health\n'])
     if (this.#scrapes.size === MAX_SCRAPES) return send(503, ['too many scrapes at a time\n'])
-    const now = performance.now()
-    const slow = [...this.#scrapes].filter(([, since]) => now - since > SLOW_SCRAPES.afterMs)
-    for (const [other] of slow.slice(0, -SLOW_SCRAPES.most)) other.destroy()
-    this.#scrapes.set(response, now)
+    this.#admit(response)
     try {
       const metrics = await this.#collect()
       if (!response.destroyed) await send(200, piecesOf(metrics, this.#process.collect()))
