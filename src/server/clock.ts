@@ -23,7 +23,7 @@ export const SYSTEM_CLOCK: Clock = {
     const due = (): void => {
       if (isWanted) run()
     }
-    const timer = setTimeout(() => lane.run(due), Math.min(delayMs, MAX_DELAY_MS))
+    const timer = setTimeout(() => lane.runFairly(due), Math.min(delayMs, MAX_DELAY_MS))
     timer.unref()
     return () => {
       isWanted = false

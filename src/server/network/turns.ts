@@ -74,6 +74,11 @@ export class Turns {
     }
   }
 
+  /** Whether some lane may have work to do. */
+  get hasWaiting(): boolean {
+    return this.#ready.size > 0
+  }
+
   get isHandingOver(): boolean {
     return this.#isHandingOver
   }
@@ -221,6 +226,12 @@ export class Lane {
   run(work: Work): void {
     if (this.mayGoOn()) work()
     else this.wait(work)
+  }
+
+  /** {@link run}, but it waits if other lanes do. Work that is done at once counts for no lane, and a timer is first in each turn. */
+  runFairly(work: Work): void {
+    if (this.#turns.hasWaiting) this.wait(work)
+    else this.run(work)
   }
 
   /** Nothing new begins until the returned function is called, once. */

@@ -182,3 +182,19 @@ it('requests that are handed over wait in their lanes, although the turn has tim
   expect(loop.done).toEqual(['b0'])
   expect(loop.turn()).toEqual(['a0'])
 })
+
+it('a timer that starts itself again gets no more time than a crowd', () => {
+  const loop = new Loop()
+  for (let i = 0; i < 200; i++) loop.arrive('a')
+  const due = [
+    function load(): void {
+      loop.ms += 10
+      due.push(load)
+    },
+  ]
+  while (loop.done.length < 200) {
+    for (const work of due.splice(0)) loop.turns.lane('timers').runFairly(work)
+    loop.turn()
+  }
+  expect(loop.ms).toBeLessThanOrEqual(410)
+})
