@@ -22,6 +22,8 @@ const QUICK_RATIO = 256
 const QUICK_RECORDS = 4000
 /** And one of more headers: each takes 30 ns, and a batch that is refused is walked three times. */
 const QUICK_HEADERS = 200_000
+/** Above it a compression takes long however few its bytes are. */
+const QUICK_ZSTD_LEVEL = 12
 
 const HEADERS = 10_000
 const KEY_BYTES = 8 * 1024 * 1024
@@ -61,6 +63,7 @@ export function looksQuick(records: Buffer, config: LogConfig, batchBytes: numbe
   if (bytes > Math.min(maxMessageBytes, batchBytes)) return true
   const isCopied =
     !isCompressed(records) && (compressionType === 'producer' || compressionType === 'none')
+  if (!isCopied && config.compressionZstdLevel > QUICK_ZSTD_LEVEL) return false
   return (
     records.readInt32BE(RECORDS_COUNT_POSITION) <= QUICK_RECORDS &&
     records.length <= (isCopied ? QUICK_COPIED_BYTES : QUICK_BYTES)

@@ -24,6 +24,7 @@ describe('a batch of a client', () => {
     const topics = {
       kept: { config: { 'max.message.bytes': '5000000' } },
       packed: { config: { 'compression.type': 'lz4' } },
+      dense: { config: { 'compression.type': 'zstd', 'compression.zstd.level': '13' } },
     }
     const { replicas } = (await served({ topics })).services
     const outcomes = async (topic: string, records: Buffer): Promise<unknown> => {
@@ -40,6 +41,7 @@ describe('a batch of a client', () => {
     expect(await outcomes('kept', batchOf(4000))).toEqual({ ...quick, baseOffset: 0n })
     expect(await outcomes('kept', batchOf(4001))).toEqual({ ...slow, baseOffset: 4000n })
     expect(await outcomes('kept', batchOf(1, large))).toEqual({ ...quick, baseOffset: 8001n })
+    expect(await outcomes('dense', batchOf(1))).toEqual({ ...slow, baseOffset: 0n })
     expect(await outcomes('packed', batchOf(1))).toEqual({ ...quick, baseOffset: 0n })
     expect(await outcomes('packed', batchOf(1, large))).toEqual({ ...slow, baseOffset: 1n })
     const packed = batchOf(10_001, { codec: 'gzip' })
