@@ -277,10 +277,12 @@ function answerOrWait(
   })
   const kind = parts.length > FEW_ELEMENTS ? 'wide fetch' : 'fetch'
   const retries = TURNS.lane(`${kind} retries`)
+  // Even the first append may try a crowd of these in vain.
+  const wantsMore = follower === undefined && limits.minBytes > 1
   replicas.fetches.tryCompleteElseWatch(operation, Math.min(maxWaitMs, MAX_WAIT_MS), {
     signal: connection.signal,
     hurry: connection.leaving,
-    lane: unlessSlow(connection.lane === SLOW_READS ? retries : connection.lane),
+    lane: unlessSlow(connection.lane === SLOW_READS || wantsMore ? retries : connection.lane),
     expiryLane:
       follower === undefined ? unlessSlow(TURNS.lane(`${kind} expiries`)) : connection.lane,
     laterLane: follower === undefined ? unlessSlow(retries) : connection.lane,
