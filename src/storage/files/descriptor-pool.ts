@@ -27,6 +27,8 @@ const LARGE_FILE_BYTES = 16 * 1024 * 1024
 const SMALL_FILE_BYTES = 1024 * 1024
 /** While so many files wait to be freed, only large ones join them. */
 const MOST_FREEING = 64
+/** Each takes 10 to 20 µs. */
+const CLOSED_AT_ONCE = 200
 /** Writes that another thread has taken. Each holds a descriptor, so they are an eighth of all at most. */
 const MOST_WRITES_AHEAD = 64
 /** The system has no more descriptors for the process, or for anybody. */
@@ -52,6 +54,9 @@ export class DescriptorPool extends ForwardingFileSystem {
   #isSyncedLater = false
   #isSyncingAhead = false
   #freesAtOnce = false
+  /** See {@link closeInTurns}. */
+  #closesLeft = Infinity
+  readonly #unclosed: OpenFile[] = []
   /** The files that were removed and are not freed yet, one after the other. */
   #freeing = Promise.resolve()
   #freeingCount = 0
@@ -78,6 +83,7 @@ export class DescriptorPool extends ForwardingFileSystem {
 
   /** Opens a file of the other file system once there is a descriptor for it. */
   openBelow(path: string, mode: OpenMode): OpenFile {
+    this.#closeUnclosed(1)
     if (this.#open.size >= this.#maxOpen) this.#giveUp()
     return this.#withDescriptor(() => super.open(path, mode))
   }
@@ -86,11 +92,43 @@ export class DescriptorPool extends ForwardingFileSystem {
     this.#open.add(file)
   }
 
-  closed(file: PooledFile): void {
+  /** @param below its descriptor, if it has one */
+  close(file: PooledFile, below: OpenFile | undefined): void {
     this.#open.delete(file)
     const others = (this.#byPath.get(file.path) ?? []).filter((other) => other !== file)
     if (others.length === 0) this.#byPath.delete(file.path)
     else this.#byPath.set(file.path, others)
+    if (below === undefined) return
+    if (this.#closesLeft-- > 0) below.close()
+    else if (this.#unclosed.push(below) === 1) setImmediate(this.#closeNext)
+  }
+
+  /** Gives up a log. If it has thousands of files, most descriptors are closed in later turns, or when they are needed. */
+  closeInTurns(work: () => void): void {
+    this.#closesLeft = CLOSED_AT_ONCE
+    try {
+      work()
+    } finally {
+      this.#closesLeft = Infinity
+    }
+  }
+
+  readonly #closeNext = (): void => {
+    this.#closeUnclosed(CLOSED_AT_ONCE)
+    if (this.#unclosed.length > 0) setImmediate(this.#closeNext)
+  }
+
+  /** @returns how many */
+  #closeUnclosed(most: number): number {
+    const files = this.#unclosed.splice(-most)
+    for (const file of files) {
+      try {
+        file.close()
+      } catch {
+        // Its log was given up, and the system frees a descriptor in any case.
+      }
+    }
+    return files.length
   }
 
   override readFile(path: string, maxBytes: number): Buffer {
@@ -199,6 +237,7 @@ export class DescriptorPool extends ForwardingFileSystem {
 
   /** Does something that has to make space on the disk before it returns. */
   freeAtOnce<T>(work: () => T): T {
+    this.#closeUnclosed(Infinity)
     this.#freesAtOnce = true
     try {
       return work()
@@ -228,6 +267,7 @@ export class DescriptorPool extends ForwardingFileSystem {
 
   /** Takes descriptors from files that were not used since they were last looked at. @returns how many */
   #giveUp(): number {
+    if (this.#unclosed.length > 0) return this.#closeUnclosed(CLOSED_AT_ONCE)
     const wanted = Math.max(1, Math.floor(this.#open.size * GIVEN_UP_AT_ONCE))
     let looksLeft = this.#open.size * 2
     let count = 0
@@ -453,7 +493,6 @@ class PooledFile implements OpenFile {
     }
     this.#ahead = undefined
     this.#isClosed = true
-    this.#pool.closed(this)
-    this.#file?.close()
+    this.#pool.close(this, this.#file)
   }
 }

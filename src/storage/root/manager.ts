@@ -325,7 +325,7 @@ export class LogManager {
   /** Closes a partition and knows nothing of it any more. Its folder stays. */
   forget({ topic, partition }: TopicPartition): void {
     const name = partitionFolderName(topic, partition)
-    this.#logs.get(name)?.log.abandon()
+    this.#fs.closeInTurns(() => this.#logs.get(name)?.log.abandon())
     this.#logs.delete(name)
     this.#waiting.delete(name)
     this.#offline.delete(name)

@@ -10,7 +10,7 @@ import {
 import { basename, join } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import fc from 'fast-check'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, type MockInstance, vi } from 'vitest'
 import { StorageIoError } from '../../../src/errors.ts'
 import { linuxCalls } from '../../../src/linux.ts'
 import { DescriptorPool } from '../../../src/storage/files/descriptor-pool.ts'
@@ -362,4 +362,30 @@ describe('many syncs', () => {
     disk?.close()
     expect(() => disk?.sync()).toThrow(/EBADF/)
   })
+})
+
+it('closes the files of a long log in turns, and stays within its descriptors meanwhile', async () => {
+  const closes: MockInstance[] = []
+  class Watched extends ForwardingFileSystem {
+    override open(path: string, mode: OpenMode): OpenFile {
+      const file = super.open(path, mode)
+      closes.push(vi.spyOn(file, 'close'))
+      return file
+    }
+  }
+  const openCount = (): number => closes.filter(({ mock }) => mock.calls.length === 0).length
+  const path = join(temporaryFolder(), 'file')
+  writeFileSync(path, '')
+  const pool = new DescriptorPool(new Watched(diskFileSystem), 700)
+  const open = (length: number): OpenFile[] => Array.from({ length }, () => pool.open(path, 'read'))
+  const files = open(700)
+  pool.closeInTurns(() => files.forEach((file) => file.close()))
+  expect(openCount()).toBe(500)
+  const others = open(250)
+  expect(openCount()).toBe(500)
+  for (const file of others) file.close()
+  await nextTurn()
+  expect(openCount()).toBe(50)
+  await nextTurn()
+  expect(openCount()).toBe(0)
 })
