@@ -22,6 +22,7 @@ export class SnapshotDraft {
   /** Of the map when the pages were made. */
   #capacity = 0
   #pages: (Page | undefined)[] = []
+  #hasExpired = false
 
   constructor(producers: JavaLongHashMap<ProducerStateEntry>) {
     this.#producers = producers
@@ -35,6 +36,12 @@ export class SnapshotDraft {
   /** The producer was added, changed or removed. */
   changed(producerId: bigint): void {
     this.#current()[Math.floor(this.#producers.bucketOf(producerId) / BUCKETS_A_PAGE)] = undefined
+  }
+
+  /** The producer was removed for its age. A snapshot that is awaited may still have it: its reader drops it, too. */
+  expired(producerId: bigint): void {
+    if (this.isAwaited) this.#hasExpired = true
+    else this.changed(producerId)
   }
 
   /** Encodes each missing page once, with a pause after each {@link PRODUCERS_A_STEP}. */
@@ -59,8 +66,10 @@ export class SnapshotDraft {
   /** All entries, in order. */
   pieces(): readonly Buffer[] {
     inOneGo(this.encode())
-    this.isAwaited = false
-    return this.#pages.flatMap((page) => page?.pieces ?? [])
+    const pieces = this.#pages.flatMap((page) => page?.pieces ?? [])
+    if (this.#hasExpired) this.#pages.fill(undefined)
+    this.isAwaited = this.#hasExpired = false
+    return pieces
   }
 
   #current(): (Page | undefined)[] {

@@ -255,7 +255,7 @@ export class ProducerState {
       const { producerId } = entry
       if (this.#isExpired(entry, now) && this.#producers.get(producerId) === entry) {
         this.#producers.delete(producerId)
-        this.#prepared?.changed(producerId)
+        this.#prepared?.expired(producerId)
       }
       if (++count % PRODUCERS_A_STEP === 0) yield
     }

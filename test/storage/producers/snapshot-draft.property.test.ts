@@ -41,3 +41,17 @@ it('a draft has the producers as they are now, whatever changed in its pauses', 
   )
   fc.assert(property, { numRuns: runs(40) })
 })
+
+it('producers that expire do not undo a draft that a roll awaits, and the next lacks them', () => {
+  const producers = new JavaLongHashMap<ProducerStateEntry>()
+  for (const id of [1n, 2n]) producers.put(id, new ProducerStateEntry(id, { producerEpoch: 0 }))
+  const draft = new SnapshotDraft(producers)
+  const written = (): bigint[] =>
+    readProducerSnapshot(joinSnapshot(draft.pieces())).map(({ producerId }) => producerId)
+  draft.isAwaited = true
+  Array.from(draft.encode())
+  producers.delete(1n)
+  draft.expired(1n)
+  expect(draft.isComplete).toBe(true)
+  expect([written(), written()]).toEqual([[1n, 2n], [2n]])
+})
