@@ -16,7 +16,11 @@ import type { RepairResult } from '../../src/operations/repair/result.ts'
 import type { SalvageResult } from '../../src/operations/repair/salvage.ts'
 import { diskFileSystem } from '../../src/storage/files/disk.ts'
 import { Log } from '../../src/storage/log/log.ts'
-import { readSnapshotFile, writeSnapshotFile } from '../../src/storage/producers/snapshot.ts'
+import {
+  encodeSnapshotEntries,
+  readSnapshotFile,
+  writeSnapshotFile,
+} from '../../src/storage/producers/snapshot.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
 import { folderState } from '../support/folders/state.ts'
 import { folderBytes } from '../support/folders/repaired.ts'
@@ -224,7 +228,7 @@ describe('recover', () => {
     const [known] = readSnapshotFile(diskFileSystem, snapshot)
     if (known === undefined) throw new Error('no producer')
     const silent = { ...known, producerId: 77n, timestamp: BigInt(Date.parse(time)) }
-    writeSnapshotFile(diskFileSystem, snapshot, [known, silent])
+    writeSnapshotFile(diskFileSystem, snapshot, [encodeSnapshotEntries([known, silent])])
     const flags = ['--dry-run', '--json', '--config', 'index.interval.bytes=1024', ...NOW]
     const run = await runCommand(Recover, [dir, ...flags])
     expect(parseJsonExact(run.stdout)).toMatchObject({

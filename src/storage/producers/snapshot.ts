@@ -105,11 +105,18 @@ export function encodeProducerSnapshot(entries: readonly ProducerSnapshotEntry[]
 
 /** The bytes of a snapshot whose entries {@link encodeSnapshotEntries} has encoded. */
 export function joinSnapshot(pieces: readonly Buffer[]): Buffer {
-  const bytes = Buffer.concat([Buffer.alloc(HEADER_BYTES), ...pieces])
-  bytes.writeInt16BE(SNAPSHOT_VERSION, 0)
-  bytes.writeInt32BE((bytes.length - HEADER_BYTES) / SNAPSHOT_ENTRY_BYTES, ENTRIES_POSITION)
-  bytes.writeUInt32BE(crc32c(bytes.subarray(ENTRIES_POSITION)), CRC_POSITION)
-  return bytes
+  return Buffer.concat([headerOf(pieces), ...pieces])
+}
+
+function headerOf(pieces: readonly Buffer[]): Buffer {
+  const header = Buffer.alloc(HEADER_BYTES)
+  const bytes = pieces.reduce((sum, { length }) => sum + length, 0)
+  header.writeInt16BE(SNAPSHOT_VERSION, 0)
+  header.writeInt32BE(bytes / SNAPSHOT_ENTRY_BYTES, ENTRIES_POSITION)
+  let crc = crc32c(header.subarray(ENTRIES_POSITION))
+  for (const piece of pieces) crc = crc32c(piece, crc)
+  header.writeUInt32BE(crc, CRC_POSITION)
+  return header
 }
 
 /** Entries as a snapshot has them, without its header. */
@@ -182,20 +189,20 @@ export function* readSnapshotInSteps(
 /**
  * Writes a snapshot in place; a snapshot torn by a crash fails its checksum, and an older one or the log replaces it.
  * An existing file is emptied first (Kafka does not, and leaves the tail of a longer one in place).
- * @param entries or their bytes
+ * @param pieces from {@link encodeSnapshotEntries}
  * @param options.sync return when it is on the disk
  */
 export function writeSnapshotFile(
   fileSystem: FileSystem,
   path: string,
-  entries: readonly ProducerSnapshotEntry[] | Buffer,
+  pieces: readonly Buffer[],
   options: { readonly sync: boolean } = { sync: true },
 ): void {
   const file = fileSystem.open(path, 'create')
   try {
     // ext4 begins to write a file out when it is closed after a truncation, and the caller waits for that.
     if (file.size() > 0) file.truncate(0)
-    file.write(Buffer.isBuffer(entries) ? entries : encodeProducerSnapshot(entries), 0)
+    file.writev([headerOf(pieces), ...pieces.filter(({ length }) => length > 0)], 0)
     if (options.sync) file.sync()
   } finally {
     file.close()

@@ -13,7 +13,6 @@ import { JavaLongHashMap } from './java-long-hash-map.ts'
 import { ProducerAppendInfo, type AppendOrigin, type CompletedTxn } from './append-info.ts'
 import {
   readSnapshotInSteps,
-  joinSnapshot,
   PRODUCERS_A_STEP,
   SNAPSHOT_ENTRY_BYTES,
   writeSnapshotFile,
@@ -323,7 +322,7 @@ export class ProducerState {
     const path = pathIn(this.#options.dir, snapshotFileName(this.#mapEndOffset))
     if (this.#options.readOnly !== true) {
       const pieces = (this.#prepared ?? new SnapshotDraft(this.#producers)).pieces()
-      writeSnapshotFile(this.#options.fs, path, joinSnapshot(pieces), options)
+      writeSnapshotFile(this.#options.fs, path, pieces, options)
       this.#snapshots.set(this.#mapEndOffset, path)
     }
     this.#lastSnapshotOffset = this.#mapEndOffset

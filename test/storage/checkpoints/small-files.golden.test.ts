@@ -21,6 +21,7 @@ import {
   type ProducerSnapshotEntry,
   readProducerSnapshot,
   readSnapshotFile,
+  encodeSnapshotEntries,
   writeSnapshotFile,
 } from '../../../src/storage/producers/snapshot.ts'
 import {
@@ -119,7 +120,7 @@ describe('producer snapshots', () => {
       writeSnapshotFile(
         diskFileSystem,
         scratch,
-        Array.from(map.entries(), ([, entry]) => entry),
+        [encodeSnapshotEntries(Array.from(map.entries(), ([, entry]) => entry))],
         {
           sync: false,
         },

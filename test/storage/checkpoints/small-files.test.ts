@@ -25,6 +25,7 @@ import {
   encodeProducerSnapshot,
   readProducerSnapshot,
   readSnapshotFile,
+  encodeSnapshotEntries,
   writeSnapshotFile,
 } from '../../../src/storage/producers/snapshot.ts'
 import { formatUuid, parseUuid, randomUuid, ZERO_UUID } from '../../../src/bytes/uuid.ts'
@@ -207,8 +208,10 @@ describe('producer snapshots', () => {
   })
 
   test('a shorter one leaves nothing of a longer', () => {
-    writeSnapshotFile(diskFileSystem, path, [entry, { ...entry, producerId: 8n }])
-    writeSnapshotFile(diskFileSystem, path, [entry], { sync: false })
+    writeSnapshotFile(diskFileSystem, path, [
+      encodeSnapshotEntries([entry, { ...entry, producerId: 8n }]),
+    ])
+    writeSnapshotFile(diskFileSystem, path, [encodeSnapshotEntries([entry])], { sync: false })
     expect(fs.statSync(path).size).toBe(56)
     expect(readSnapshotFile(diskFileSystem, path)).toEqual([entry])
   })

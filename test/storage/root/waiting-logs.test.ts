@@ -10,7 +10,10 @@ import {
   type LogManagerOptions,
   UntouchedFileSystem,
 } from '../../../src/storage/index.ts'
-import { writeSnapshotFile } from '../../../src/storage/producers/snapshot.ts'
+import {
+  encodeSnapshotEntries,
+  writeSnapshotFile,
+} from '../../../src/storage/producers/snapshot.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const TOPIC_ID = 'AAECAwQFBgcICQoLDA0ODw'
@@ -254,7 +257,7 @@ describe('the logs of a large root that was not closed', () => {
       ...{ offsetDelta: 0, timestamp: 5n, coordinatorEpoch: -1, currentTxnFirstOffset: -1n },
     }))
     const path = join(log.dir, `${'2'.padStart(20, '0')}.snapshot`)
-    writeSnapshotFile(diskFileSystem, path, expired, { sync: false })
+    writeSnapshotFile(diskFileSystem, path, [encodeSnapshotEntries(expired)], { sync: false })
     const manager = openKilled(root)
     expect(openedIn(manager)).toEqual(['orders-1'])
     manager.close()
