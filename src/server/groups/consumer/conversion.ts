@@ -14,7 +14,13 @@ import { GroupMember, sizeOfProtocols } from '../member.ts'
 import { MAX_TOPICS, topicCountOf } from '../subscribed-topics.ts'
 import { readAssignment, readSubscription, writeAssignment } from './embedded-protocol.ts'
 import { ConsumerGroup } from './group.ts'
-import { MEMBER_STATES, newMember, topicNamesOf, type ConsumerMember } from './member.ts'
+import {
+  MEMBER_STATES,
+  newMember,
+  prepareNames,
+  topicNamesOf,
+  type ConsumerMember,
+} from './member.ts'
 import {
   epochRecord,
   memberRecord,
@@ -84,6 +90,7 @@ export function* upgraded(classic: ClassicGroup, image: MetadataImage): Steps<Gr
     yield
     const record = memberRecord(groupId, converted)
     yield
+    yield* prepareNames(record)
     group.replay(record)
     group.replay(progressRecord(groupId, converted))
     yield
