@@ -20,6 +20,7 @@ import { ATTACKS_BY_EDDIES } from './memory/eddies.ts'
 import { ATTACKS_IN_SHOALS } from './memory/shoals.ts'
 import { ATTACKS_ON_REEFS } from './memory/reefs.ts'
 import { ATTACKS_IN_STRAITS } from './memory/straits.ts'
+import { ATTACKS_IN_CHANNELS } from './memory/channels.ts'
 import { ATTACKS_ON_GROUPS } from './groups.ts'
 import { ATTACKS_BY_HOLDING } from './holding.ts'
 import { ATTACKS_AT_LIMITS } from './limits.ts'
@@ -141,4 +142,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_IN_SHOALS,
   ...ATTACKS_ON_REEFS,
   ...ATTACKS_IN_STRAITS,
+  ...ATTACKS_IN_CHANNELS,
 ]
