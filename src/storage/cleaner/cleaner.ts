@@ -280,6 +280,8 @@ export class Cleaner {
     try {
       transactions.cleanedIndex = cleaned.txnIndex
       for (const [index, segment] of group.entries()) {
+        // Only a batch takes aborts from the queue, and the next segment reads them all again.
+        if (segment.size === 0 && segment.txnIndex.entries === 0) continue
         const upperBound = group[index + 1]?.baseOffset ?? (yield* readNextOffset(segment))
         const aborts = yield* this.#readAborts(transactions, segment.baseOffset, upperBound)
         const retainsLegacyTombstones = segment.modifiedMs > legacyHorizonMs

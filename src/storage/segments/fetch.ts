@@ -71,9 +71,16 @@ export function fetch(params: FetchParams): FetchData {
         ? { ...data, abortedTransactions: abortedTransactions(segment, data, params) }
         : data
     }
-    segment = segments.higher(segment.baseOffset)
+    segment = nextFilled(segments, segment)
   }
   return { fetchOffset: logEndOffset, slice: undefined, firstEntryIncomplete: false }
+}
+
+/** Compaction may leave thousands without a batch. Their indexes stay closed. */
+function nextFilled(segments: LogSegments, after: LogSegment): LogSegment | undefined {
+  let segment = segments.higher(after.baseOffset)
+  while (segment?.size === 0) segment = segments.higher(segment.baseOffset)
+  return segment
 }
 
 function empty(fetchOffset: OffsetMetadata, includeAbortedTxns: boolean): FetchData {
@@ -135,7 +142,7 @@ export function locateOffset(
   for (
     let segment = segments.floor(offset);
     segment !== undefined;
-    segment = segments.higher(segment.baseOffset)
+    segment = nextFilled(segments, segment)
   ) {
     const found = segment.translateOffset(offset, { unpacks: true })
     if (found !== undefined) {
