@@ -70,7 +70,7 @@ function* filterRecords(
 ): Steps<Buffer | undefined> {
   const { retention, containsMarkerForEmptyTxn } = verdict
   /** Whether each record stays. A batch may unpack to millions, so the records themselves are read again. */
-  const stays: boolean[] = []
+  const stays = new Flags()
   const isPauseDue = pauses(RECORDS_A_STEP)
   let retainedCount = 0
   let containsTombstones = false
@@ -104,7 +104,7 @@ function* rebuild(
     deleteHorizonMs,
     codecs,
   }: {
-    readonly stays: readonly boolean[]
+    readonly stays: Flags
     readonly deleteHorizonMs: bigint | undefined
     readonly codecs: BatchCodecs | undefined
   },
@@ -121,7 +121,7 @@ function* rebuild(
   let index = 0
   for (const record of batch.records(options)) {
     if (isPauseDue(record) || index === 0) yield
-    if (stays[index++] !== true) continue
+    if (!stays.at(index++)) continue
     builder ??= new BatchBuilder({
       compressionType: batch.compressionType,
       baseOffset: isV2 ? batch.baseOffset : record.offset,
@@ -165,6 +165,21 @@ function* touch(memory: Buffer): Steps<void> {
   for (let at = 0; at < memory.length; at += BYTES_A_STEP) {
     memory.subarray(at, at + BYTES_A_STEP).fill(0)
     yield
+  }
+}
+
+/** A list with a bit for each element. An array of millions takes 100 ms to grow. */
+class Flags {
+  length = 0
+  readonly #words: number[] = []
+
+  push(flag: boolean): void {
+    const at = this.length >>> 4
+    this.#words[at] = (this.#words[at] ?? 0) | (Number(flag) << (this.length++ & 15))
+  }
+
+  at(index: number): boolean {
+    return ((this.#words[index >>> 4] ?? 0) & (1 << (index & 15))) !== 0
   }
 }
 

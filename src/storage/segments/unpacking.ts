@@ -43,7 +43,9 @@ export const COMPRESSED_A_STEP = 16 * 1024
 export function pauses(most: number): (record: LogRecord) => boolean {
   let work = 0
   return ({ key, value, headers }) => {
-    work += 1 + headers.length + (((key?.length ?? 0) + (value?.length ?? 0)) >>> 12)
+    let bytes = (key?.length ?? 0) + (value?.length ?? 0)
+    for (const header of headers) bytes += header.key.length + (header.value?.length ?? 0)
+    work += 1 + headers.length + (bytes >>> 12)
     if (work < most) return false
     work = 0
     return true

@@ -3,7 +3,7 @@ import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { batchAt } from '../../../src/records/batches.ts'
 import { compress, decompress } from '../../../src/records/compression.ts'
 import { type BatchFilter, filterBatch } from '../../../src/storage/cleaner/batch-filter.ts'
-import { BYTES_A_STEP } from '../../../src/storage/segments/in-one-go.ts'
+import { BYTES_A_STEP, inOneGo } from '../../../src/storage/segments/in-one-go.ts'
 import type { BatchCodecs } from '../../../src/storage/segments/unpacking.ts'
 
 const KEEPS_ALL: BatchFilter = {
@@ -39,4 +39,25 @@ it('rebuilds a large batch in memory that does not grow, and prepares that in st
     value === null ? values[i] === null : values[i]?.equals(value),
   )
   expect(areSame).toEqual([true, true, true])
+})
+
+it('bytes in headers take as many steps as bytes in values', () => {
+  const [key, long] = [Buffer.of(1), Buffer.alloc(500_000)]
+  const counts = [{ value: long }, { value: key, headers: [{ key, value: long }] }].map((rest) => {
+    const builder = new BatchBuilder()
+    for (let i = 0; i < 20; i++) builder.append(1n, { key, ...rest })
+    return [...filterBatch(batchAt(builder.build() ?? Buffer.alloc(0)), KEEPS_ALL)].length
+  })
+  expect(counts).toEqual([4, 4])
+})
+
+it('keeps just the chosen records of a long batch', () => {
+  const offsets = Array.from({ length: 200 }, (_, i) => BigInt(i))
+  const isChosen = (offset: bigint): boolean => offset % 7n < 3n
+  const builder = new BatchBuilder()
+  for (const time of offsets) builder.append(time, { key: null, value: Buffer.of(1) })
+  const filter: BatchFilter = { ...KEEPS_ALL, retainsRecord: (_, { offset }) => isChosen(offset) }
+  const bytes = inOneGo(filterBatch(batchAt(builder.build() ?? Buffer.alloc(0)), filter))
+  const left = Array.from(batchAt(bytes ?? Buffer.alloc(0)).records(), ({ offset }) => offset)
+  expect(left).toEqual(offsets.filter(isChosen))
 })
