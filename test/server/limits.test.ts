@@ -26,6 +26,7 @@ import { PRODUCE_RESPONSE } from '../../src/protocol/messages/produce-response.t
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import type { RawClient } from '../support/server/raw-client.ts'
+import { callJson } from '../support/protocol/json-requests.ts'
 import { connected, served } from '../support/server/served.ts'
 
 const DESCRIBE = { request: DESCRIBE_CONFIGS_REQUEST, response: DESCRIBE_CONFIGS_RESPONSE }
@@ -324,3 +325,27 @@ it('ListGroups does not lower the case of a long filter', async () => {
   expect(lowering.mock.contexts).toContain(long.slice(0, 32))
   expect(lowering.mock.contexts).not.toContain(long)
 })
+
+const LONGEST = 'x'.repeat(32_767)
+it.each([
+  ['DescribeGroups', 6, { groups: [LONGEST], includeAuthorizedOperations: false }],
+  ['ConsumerGroupDescribe', 0, { groupIds: [LONGEST], includeAuthorizedOperations: false }],
+  [
+    'ConsumerGroupHeartbeat',
+    0,
+    {
+      ...{ groupId: 'g', memberId: 'm', memberEpoch: 1, instanceId: null, rackId: null },
+      ...{ rebalanceTimeoutMs: -1, subscribedTopicNames: null, topicPartitions: null },
+      subscribedTopicRegex: null,
+      serverAssignor: LONGEST,
+    },
+  ],
+] as const)(
+  'an error of %s repeats only the start of a long name',
+  async (api, version, request) => {
+    const client = await connected(await served({}))
+    await callJson(client, 'FindCoordinator', 0, { key: 'g', keyType: 0, coordinatorKeys: [] })
+    const answer = await callJson(client, api, version, request)
+    expect(JSON.stringify(answer)).toMatch(/"errorMessage":"\w+ x{1025} /)
+  },
+)

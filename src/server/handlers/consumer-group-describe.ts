@@ -14,6 +14,7 @@ import { withoutRepetitions } from '../network/repetitions.ts'
 import { inSlices } from '../network/slices.ts'
 import { authorizedOperations, type Rights } from '../security/authorizer.ts'
 import { eachInSteps, filterInSteps } from '../steps.ts'
+import { keptName } from '../long-names.ts'
 import type { BrokerServices } from './broker-services.ts'
 
 const MEMBER_TYPE_VERSION = 1
@@ -107,7 +108,7 @@ const HIDDEN_TOPICS = {
 function refused(groupId: string, error: ErrorName, reason?: string): DescribedGroup {
   return {
     errorCode: ERROR_CODES[error],
-    errorMessage: reason === undefined ? null : `Group ${groupId} ${reason}.`,
+    errorMessage: reason === undefined ? null : `Group ${keptName(groupId)} ${reason}.`,
     groupId,
     groupState: '',
     groupEpoch: 0,

@@ -9,6 +9,7 @@ import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { withoutRepetitions } from '../network/repetitions.ts'
 import { mapInSlices } from '../network/slices.ts'
 import { authorizedOperations } from '../security/authorizer.ts'
+import { keptName } from '../long-names.ts'
 import type { BrokerServices } from './broker-services.ts'
 
 /** First version in which an unknown group is an error; before, it is a group in state Dead. */
@@ -27,7 +28,7 @@ export function describeGroupsHandler({ groups }: BrokerServices): ApiHandler {
         groupState: 'Dead',
         ...(isError && {
           errorCode: ERROR_CODES.GROUP_ID_NOT_FOUND,
-          errorMessage: `Group ${groupId} ${group === undefined ? 'not found' : 'is not a classic group'}.`,
+          errorMessage: `Group ${keptName(groupId)} ${group === undefined ? 'not found' : 'is not a classic group'}.`,
         }),
       }
     }
