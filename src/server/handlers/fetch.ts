@@ -267,7 +267,7 @@ function answerOrWait(
     fail: (error) => fail(error),
   })
   // The first of a crowd that wakes may find that the log is slow.
-  const unlessSlow = (lane: Lane): Pick<Lane, 'run'> => ({
+  const unlessSlow = (lane: Pick<Lane, 'run'>): Pick<Lane, 'run'> => ({
     run: (work) =>
       lane.run(() => {
         const slowLog = slowLogOf(services, { parts, follower })
@@ -276,7 +276,10 @@ function answerOrWait(
       }),
   })
   const kind = parts.length > FEW_ELEMENTS ? 'wide fetch' : 'fetch'
-  const retries = TURNS.lane(`${kind} retries`)
+  // Each append causes more of them, and most are in vain.
+  const retries: Pick<Lane, 'run'> = {
+    run: (work) => TURNS.lane(`${kind} retries`, { share: 1 / 4 }).runFairly(work),
+  }
   // Even the first append may try a crowd of these in vain.
   const wantsMore = follower === undefined && limits.minBytes > 1
   replicas.fetches.tryCompleteElseWatch(operation, Math.min(maxWaitMs, MAX_WAIT_MS), {

@@ -205,7 +205,7 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
   ): Reply<Response> | Promise<Reply<Response>> => {
     const { connection, apiVersion, requestBytes } = context
     if (spec.listsAll?.(body, apiVersion) === true)
-      return handleIn(TURNS.lane(`lists of ${api.name}`, 1), body, context)
+      return handleIn(TURNS.lane(`lists of ${api.name}`, { maxBegun: 1 }), body, context)
     const hasMany = elements > FEW_ELEMENTS
     // Only those that are counted may wait decoded with many elements.
     const mayMove = !hasMany || spec.waitsForOthers !== true

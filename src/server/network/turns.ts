@@ -12,6 +12,13 @@ const OVERRUN_MS = 10
 /** It must not throw. */
 export type Work = () => void
 
+interface LaneOptions {
+  /** In the place of {@link MAX_BEGUN}. */
+  readonly maxBegun?: number
+  /** Of the time that another lane gets, while both have work; 1 by default. */
+  readonly share?: number
+}
+
 /** What {@link Turns} needs of the event loop. */
 export interface EventLoop {
   /** In ms. */
@@ -48,11 +55,11 @@ export class Turns {
 
   /**
    * A lane stays for ever, so there must be few kinds.
-   * @param maxBegun in the place of {@link MAX_BEGUN}; the same for each call with this kind
+   * @param options the same for each call with this kind
    */
-  lane(kind: string | number, maxBegun?: number): Lane {
+  lane(kind: string | number, options?: LaneOptions): Lane {
     let lane = this.#lanes.get(kind)
-    if (lane === undefined) this.#lanes.set(kind, (lane = new Lane(this, maxBegun)))
+    if (lane === undefined) this.#lanes.set(kind, (lane = new Lane(this, options)))
     return lane
   }
 
@@ -133,7 +140,7 @@ export class Turns {
     const startMs = this.#now()
     this.#levelMs = lane.usedMs
     this.#loop.afterPromises(() => {
-      lane.usedMs += this.#now() - startMs
+      lane.usedMs += (this.#now() - startMs) / lane.share
       this.#runNext()
     })
     lane.runNext()
@@ -153,6 +160,7 @@ export class Turns {
 export class Lane {
   /** For {@link Turns}: the time that it has had. */
   usedMs = 0
+  readonly share: number
   readonly #turns: Turns
   readonly #maxBegun: number
   readonly #new = new Queue<Work>()
@@ -162,7 +170,8 @@ export class Lane {
   #stops = 0
   #wide: Lane | undefined
 
-  constructor(turns: Turns, maxBegun = MAX_BEGUN) {
+  constructor(turns: Turns, { maxBegun = MAX_BEGUN, share = 1 }: LaneOptions = {}) {
+    this.share = share
     this.#turns = turns
     this.#maxBegun = maxBegun
   }
@@ -228,7 +237,7 @@ export class Lane {
     else this.wait(work)
   }
 
-  /** {@link run}, but it waits if other lanes do. Work that is done at once counts for no lane, and a timer is first in each turn. */
+  /** {@link run}, but it waits if other lanes do. For work that comes again in each turn: what is done at once does not count for this lane. */
   runFairly(work: Work): void {
     if (this.#turns.hasWaiting) this.wait(work)
     else this.run(work)

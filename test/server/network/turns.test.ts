@@ -198,3 +198,11 @@ it('a timer that starts itself again gets no more time than a crowd', () => {
   }
   expect(loop.ms).toBeLessThanOrEqual(410)
 })
+
+it('a lane with a smaller share gets so much less time', () => {
+  const loop = new Loop()
+  loop.turns.lane('b', { share: 1 / 4 })
+  for (const name of 'ab'.repeat(100)) loop.arrive(name)
+  while (loop.done.length < 52) loop.turn()
+  expect(loop.done.slice(2).filter((name) => name === 'b')).toHaveLength(10)
+})

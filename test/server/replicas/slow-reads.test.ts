@@ -76,7 +76,7 @@ it.each([
     topics: [{ topic: 'orders', partitions }],
   })
   await expect.poll(() => fetches.size).toBe(1)
-  using run = vi.spyOn(TURNS.lane('fetch retries'), 'run')
+  using run = vi.spyOn(TURNS.lane('fetch retries'), 'runFairly')
   fetches.check('orders-0')
   await Promise.resolve()
   expect(run).toHaveBeenCalledTimes(count)
