@@ -7,6 +7,8 @@ import { applyRetention } from './upkeep.ts'
 
 /** Of the logs that are not compacted. */
 const SKIPPED_AT_ONCE = 500
+/** Each compacted log pays for so many lines of the cleaner's checkpoint. What a crash takes of it is compacted again. */
+const LINES_A_LOG = 100
 
 interface CompactedLog {
   readonly log: Log
@@ -38,6 +40,8 @@ export class Compaction {
   readonly #offsets: Map<string, bigint>
   readonly #uncleanable = new Set<string>()
   readonly #write: WriteCheckpoints
+  /** Logs that were compacted since the cleaner's checkpoint was written. */
+  #unwritten = 0
   #pass: { readonly log: Log; owesRetention: boolean } | undefined
 
   constructor(
@@ -155,6 +159,11 @@ export class Compaction {
         failed(name, error)
       }
     }
+    try {
+      if (this.#unwritten > 0) yield* this.#writeOffsets(codecs)
+    } catch (error) {
+      failures.push(error)
+    }
     if (failures.length > 0) throw failures[0]
     return cleaned
   }
@@ -182,7 +191,12 @@ export class Compaction {
     if (result === undefined) return false
     this.#offsets.set(name, result.endOffset)
     yield
-    yield* this.#write('cleaner', codecs !== undefined)
+    if (++this.#unwritten * LINES_A_LOG >= this.#offsets.size) yield* this.#writeOffsets(codecs)
     return true
+  }
+
+  #writeOffsets(codecs: BatchCodecs | undefined): Steps<void> {
+    this.#unwritten = 0
+    return this.#write('cleaner', codecs !== undefined)
   }
 }

@@ -2,6 +2,7 @@ import { expect, it } from 'vitest'
 import { InvalidRecordError } from '../../../src/errors.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { inOneGo, type Log } from '../../../src/storage/index.ts'
+import { Compaction } from '../../../src/storage/root/compaction.ts'
 import { LogManager } from '../../../src/storage/root/manager.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
@@ -63,4 +64,22 @@ it.each(['ends', 'fails'])('retention waits until a pass of compaction %s', (out
     expect(() => inOneGo(steps)).toThrow('unreadable')
   }
   expect(log.logStartOffset).toBe(3n)
+})
+
+it("writes the cleaner's checkpoint less often if it is long, and at the end", () => {
+  const manager = open({ 'cleanup.policy': 'compact' })
+  const logs = new Map(
+    ['a', 'b', 'c', 'd'].map((topic) => [
+      `${topic}-0`,
+      { log: addSegments(create(manager, topic), [NOW]) },
+    ]),
+  )
+  const offsets = new Map(Array.from({ length: 250 }, (_, i) => [`other-${i}`, 1n]))
+  const written: number[] = []
+  const compaction = new Compaction(offsets, logs, undefined, function* (kind) {
+    if (kind === 'cleaner') written.push(offsets.size)
+    yield
+  })
+  inOneGo(compaction.cleanDirty(NOW))
+  expect(written).toEqual([253, 254])
 })
