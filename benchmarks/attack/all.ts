@@ -21,6 +21,7 @@ import { ATTACKS_IN_SHOALS } from './memory/shoals.ts'
 import { ATTACKS_ON_REEFS } from './memory/reefs.ts'
 import { ATTACKS_IN_STRAITS } from './memory/straits.ts'
 import { ATTACKS_IN_CHANNELS } from './memory/channels.ts'
+import { ATTACKS_IN_SOUNDS } from './memory/sounds.ts'
 import { ATTACKS_ON_GROUPS } from './groups.ts'
 import { ATTACKS_BY_HOLDING } from './holding.ts'
 import { ATTACKS_AT_LIMITS } from './limits.ts'
@@ -143,4 +144,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_ON_REEFS,
   ...ATTACKS_IN_STRAITS,
   ...ATTACKS_IN_CHANNELS,
+  ...ATTACKS_IN_SOUNDS,
 ]
