@@ -319,8 +319,9 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
         fatal(error)
       }
       questions.dropOutdated()
-      yield* roles.apply(now, before === undefined)
+      // Clients see the new settings already, and thousands of new logs take many seconds.
       yield* roles.configure(before, now)
+      yield* roles.apply(now, before === undefined)
       yield* markers.metadataChanged()
       yield* eachInSteps(deleted, (name) => replicas.traffic.removed(name))
       yield* deletion

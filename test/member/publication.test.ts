@@ -251,3 +251,15 @@ describe('between a change of the metadata and the new role of a partition', () 
     expect([...wrong]).toEqual([])
   })
 })
+
+test('logs follow new settings before other logs are created', async () => {
+  const controller = await MiniController.start()
+  controller.createTopic('orders', [NODE])
+  const { logs } = (await started(controller)).services
+  const [configure, create] = [vi.spyOn(logs, 'updateConfig'), vi.spyOn(logs, 'create')]
+  const value = { resourceType: 2, resourceName: 'orders', name: 'retention.ms', value: '-1' }
+  controller.write({ type: 'ConfigRecord', value })
+  controller.createTopic('other', [NODE])
+  await expect.poll(() => logs.logs.size).toBe(2)
+  expect(configure).toHaveBeenCalledBefore(create)
+})
