@@ -208,6 +208,10 @@ export class Roles {
         before?.topicId === replica.topicId &&
         before.partitionEpoch === replica.state.partitionEpoch
       if (isApplied && !this.isLeaving) continue
+      const mayPrepare = !isFirst && !logs.has(key) && !offline.has(key)
+      const prepared = mayPrepare ? this.#options.logs.prepareCreation(replica) : undefined
+      // The creation meets the same failure, and reports it.
+      if (prepared !== undefined) yield prepared.catch(() => undefined)
       this.#attempt(key, replica, () => this.#take(key, replica))
       yield
     }

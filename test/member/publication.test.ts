@@ -5,6 +5,7 @@ import { Roles } from '../../src/member/roles.ts'
 import type { Broker } from '../../src/server/broker.ts'
 import { whenReplicated } from '../../src/server/replicas/delayed-produce.ts'
 import type { Partition } from '../../src/server/replicas/partition.ts'
+import { Checkpoints } from '../../src/storage/root/checkpoints.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
 import { clientOf, NODE, recordAt, started } from '../support/kafka/mini-cluster.ts'
 import { MiniController } from '../support/kafka/mini-controller.ts'
@@ -262,4 +263,16 @@ test('logs follow new settings before other logs are created', async () => {
   controller.createTopic('other', [NODE])
   await expect.poll(() => logs.logs.size).toBe(2)
   expect(configure).toHaveBeenCalledBefore(create)
+})
+
+test('the event loop writes no checkpoints for a topic that is created again', async () => {
+  const controller = await MiniController.start()
+  const topicId = controller.createTopic('orders', [NODE])
+  const { logs } = (await started(controller)).services
+  await logs.checkpoint()
+  using write = vi.spyOn(Checkpoints.prototype, 'write')
+  controller.write({ type: 'RemoveTopicRecord', value: { topicId } })
+  const newId = controller.createTopic('orders', [NODE])
+  await expect.poll(() => logs.logs.get('orders-0')?.topicId).toBe(newId)
+  expect(write).not.toHaveBeenCalled()
 })
