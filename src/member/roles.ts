@@ -9,7 +9,7 @@ import {
 import type { PartitionState } from '../cluster/metadata/partition-state.ts'
 import { refusal } from '../client/refusal.ts'
 import { messageOf } from '../system-errors.ts'
-import { CorruptBatchError, KafkatsError, StorageIoError } from '../errors.ts'
+import { CorruptBatchError, InvalidArgumentError, KafkatsError, StorageIoError } from '../errors.ts'
 import type { PartitionData } from '../protocol/messages/fetch-response.ts'
 import type { BrokerConfig } from '../server/config/broker-config.ts'
 import type { ReplicaManager } from '../server/replicas/manager.ts'
@@ -26,6 +26,8 @@ import type { ClusterImage } from './metadata.ts'
 
 /** At partitions or topics for which there is nothing to do. */
 const LOOKS_A_STEP = 200
+/** The longest name of a topic passes it from partition 100,000 on. */
+const MAX_FOLDER_NAME_LENGTH = 255
 
 export interface RolesOptions {
   readonly nodeId: number
@@ -264,6 +266,13 @@ export class Roles {
       // Only the name is the same if the topic was created again.
       if ((this.#applied.get(key)?.topicId ?? topicId) === topicId) return
       logs.forget(replica)
+    }
+    if (key.length > MAX_FOLDER_NAME_LENGTH) {
+      this.#applied.set(key, { topicId, partitionEpoch: state.partitionEpoch })
+      // The system's error would count as a failure of the disk.
+      throw new InvalidArgumentError(`no folder can have this name of ${key.length} characters`, {
+        hint: 'use a topic with a shorter name',
+      })
     }
     const known = state.directories[state.replicas.indexOf(nodeId)]
     const managed =

@@ -276,3 +276,24 @@ test('the event loop writes no checkpoints for a topic that is created again', a
   await expect.poll(() => logs.logs.get('orders-0')?.topicId).toBe(newId)
   expect(write).not.toHaveBeenCalled()
 })
+
+test('a name that is too long for a folder costs only its partition', async () => {
+  const controller = await MiniController.start()
+  const onTaskFailure = vi.fn()
+  controller.addBroker(3, 1)
+  const topicId = controller.createTopic('x'.repeat(249), [3], undefined, 100_001)
+  const { logs } = await started(controller, { onTaskFailure })
+  const value = {
+    ...{ topicId, partitionId: 100_000, leader: NODE, isr: [NODE], replicas: [NODE] },
+    ...{ removingReplicas: null, addingReplicas: null, leaderRecoveryState: -1 },
+    ...{ directories: null, eligibleLeaderReplicas: null, lastKnownElr: null },
+  }
+  controller.write({ type: 'PartitionChangeRecord', value })
+  for (const name of ['first', 'second']) {
+    controller.createTopic(name, [NODE])
+    await expect.poll(() => logs.logs.has(`${name}-0`)).toBe(true)
+  }
+  expect(onTaskFailure.mock.calls.map(([, error]) => String(error))).toEqual([
+    expect.stringContaining('no folder can have this name of 256 characters'),
+  ])
+})
