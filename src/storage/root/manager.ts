@@ -567,7 +567,8 @@ export class LogManager {
       aside: this.#asideOf(topic, name),
       isCrowded: this.#options.onCrowded && this.#crowding(name),
       beforeTruncation: (offset) => {
-        if (this.#compaction.lowerTo(name, offset)) this.#checkpoints.writeAll()
+        if (this.#compaction.lowerTo(name, offset))
+          inOneGo(this.#checkpoints.writeSome('cleaner', false))
       },
       ...options,
     })

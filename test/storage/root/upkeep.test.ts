@@ -1,3 +1,4 @@
+import { existsSync, readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { InvalidRecordError } from '../../../src/errors.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
@@ -82,4 +83,15 @@ it("writes the cleaner's checkpoint less often if it is long, and at the end", (
   })
   inOneGo(compaction.cleanDirty(NOW))
   expect(written).toEqual([253, 254])
+})
+
+it("a cut into what is compacted writes only the cleaner's checkpoint", () => {
+  const manager = open({ 'cleanup.policy': 'compact' })
+  const log = addSegments(create(manager, 'orders'), [NOW, NOW])
+  inOneGo(manager.cleanDirty())
+  log.truncateTo(1n)
+  expect(readFileSync(`${manager.root}/cleaner-offset-checkpoint`, 'utf8')).toBe(
+    '0\n1\norders 0 1\n',
+  )
+  expect(existsSync(`${manager.root}/replication-offset-checkpoint`)).toBe(false)
 })
