@@ -162,6 +162,8 @@ const NONE: Dynamic = new Map()
 
 /** The broker's settings: what was altered while it ran, what was given, else the defaults. */
 export class BrokerConfig {
+  /** A number may be padded to 32 KB. */
+  readonly #numbers = new Map<string, { readonly text: string; readonly value: number }>()
   /** What was given to the broker when it was started, by Kafka's broker names. */
   readonly given: ReadonlyMap<string, string>
   readonly #values: ReadonlyMap<string, string>
@@ -227,15 +229,23 @@ export class BrokerConfig {
 
   /** Without blanks around it, as Kafka reads it. */
   get(name: BrokerSetting): string {
-    return (this.#dynamic().get(name) ?? this.#values.get(name) ?? BROKER_DEFAULTS[name]).trim()
+    return this.#text(name).trim()
+  }
+
+  #text(name: BrokerSetting): string {
+    return this.#dynamic().get(name) ?? this.#values.get(name) ?? BROKER_DEFAULTS[name]
   }
 
   /** Throws InvalidConfigError for a value that is not an integer. */
   number(name: BrokerSetting): number {
-    const value = Number(this.get(name))
+    const text = this.#text(name)
+    const known = this.#numbers.get(name)
+    if (known?.text === text) return known.value
+    const value = Number(text)
     if (!Number.isInteger(value)) {
       throw new InvalidConfigError(`${name} is ${JSON.stringify(this.get(name))}, not an integer`)
     }
+    this.#numbers.set(name, { text, value })
     return value
   }
 
