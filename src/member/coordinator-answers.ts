@@ -66,9 +66,8 @@ export function answeredWhenReplicated(
         })
         return Promise.resolve(answering).then(async (answer) => {
           const after = partitionsOf(api, ids)
-          const isCoordinator = before.every(({ partition, leaderEpoch }) =>
-            after.some((now) => now.partition === partition && now.leaderEpoch === leaderEpoch),
-          )
+          const epochs = new Map(after.map((now) => [now.partition, now.leaderEpoch]))
+          const isCoordinator = before.every((was) => epochs.get(was.partition) === was.leaderEpoch)
           if (!isCoordinator) return 'close'
           const { connection } = context
           ids = []
