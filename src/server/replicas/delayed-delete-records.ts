@@ -1,7 +1,11 @@
 import type { ErrorName } from '../../error-codes.ts'
+import { TURNS } from '../network/turns.ts'
 import { whenAllHaveOutcomes } from './delayed-outcomes.ts'
 import type { ReplicaManager } from './manager.ts'
 import type { Partition } from './partition.ts'
+
+/** Each append tries them again. Producers must not wait behind them. */
+const RETRIES = TURNS.lane('deletion retries')
 
 /** Records below `offset` were deleted from the leader's log. */
 export interface Deletion {
@@ -39,5 +43,5 @@ export function whenDeleted(
     }
     return { partition, outcome, timedOut: reached }
   })
-  return whenAllHaveOutcomes(replicas, awaited, timeoutMs, hurry)
+  return whenAllHaveOutcomes(replicas, awaited, timeoutMs, { hurry, lane: RETRIES })
 }

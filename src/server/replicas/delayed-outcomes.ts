@@ -2,7 +2,7 @@ import { setMaxListeners } from 'node:events'
 import type { ErrorName } from '../../error-codes.ts'
 import type { Steps } from '../../storage/index.ts'
 import { inSlices, MANY_ELEMENTS } from '../network/slices.ts'
-import { TURNS } from '../network/turns.ts'
+import { type Lane, TURNS } from '../network/turns.ts'
 import type { ReplicaManager } from './manager.ts'
 import { partitionKey, type Partition } from './partition.ts'
 import type { DelayedOperation } from './purgatory.ts'
@@ -25,16 +25,16 @@ export function whenAllHaveOutcomes<T>(
   replicas: ReplicaManager,
   awaited: readonly AwaitedOutcome<T>[],
   timeoutMs: number,
-  hurry?: AbortSignal,
+  options: { readonly hurry?: AbortSignal | undefined; readonly lane?: Pick<Lane, 'run'> },
 ): Promise<readonly T[]> {
   const watch = (few: typeof awaited): Promise<readonly T[]> =>
     new Promise((complete, fail) => {
       const operation = new DelayedOutcomes(replicas, few, complete, fail)
-      replicas.fetches.tryCompleteElseWatch(operation, timeoutMs, { hurry })
+      replicas.fetches.tryCompleteElseWatch(operation, timeoutMs, options)
     })
   if (awaited.length <= MANY_ELEMENTS) return watch(awaited)
   // Each piece listens.
-  if (hurry !== undefined) setMaxListeners(0, hurry)
+  if (options.hurry !== undefined) setMaxListeners(0, options.hurry)
   const watchInSteps = function* (): Steps<Promise<readonly T[]>> {
     const pieces: Promise<readonly T[]>[] = []
     for (let from = 0; from < awaited.length; from += MANY_ELEMENTS) {

@@ -33,5 +33,5 @@ export function whenReplicated(
     },
     timedOut: (): ErrorName => 'REQUEST_TIMED_OUT',
   }))
-  return whenAllHaveOutcomes(replicas, awaited, timeoutMs, hurry)
+  return whenAllHaveOutcomes(replicas, awaited, timeoutMs, { hurry })
 }
