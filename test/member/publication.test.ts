@@ -230,7 +230,7 @@ describe('between a change of the metadata and the new role of a partition', () 
     apply.mockImplementationOnce(function* (this: Roles, now, isFirst) {
       look()
       for (const step of this.apply(now, isFirst)) {
-        steps++
+        if (step === undefined) steps++
         look()
         yield step
       }
