@@ -360,10 +360,9 @@ export class Roles {
   }
 
   /** Topics follow their settings and the broker's, if these have changed: a step for each. */
-  *configure(
-    before: ClusterImage | undefined,
-    { image }: ClusterImage,
-  ): Generator<void, void, void> {
+  *configure(before: ClusterImage | undefined, now: ClusterImage): Generator<void, void, void> {
+    // Leaders take `min.insync.replicas` from it.
+    const { image } = (this.#now = now)
     const { logs, config, onFailure } = this.#options
     const isForAll = !isDeepStrictEqual(before?.image.brokerConfigs, image.brokerConfigs)
     for (const topic of image.topics.keys()) {

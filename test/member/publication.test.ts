@@ -297,3 +297,22 @@ test('a name that is too long for a folder costs only its partition', async () =
     expect.stringContaining('no folder can have this name of 256 characters'),
   ])
 })
+
+test('a leader follows min.insync.replicas from the first step on', async () => {
+  const controller = await MiniController.start()
+  controller.addBroker(3, 1)
+  const topicId = controller.createTopic('orders', [NODE])
+  const change = {
+    ...{ topicId, partitionId: 0, leader: NODE, isr: [NODE], replicas: [NODE, 3] },
+    ...{ removingReplicas: null, addingReplicas: null, leaderRecoveryState: -1 },
+    ...{ directories: null, eligibleLeaderReplicas: null, lastKnownElr: null },
+  }
+  controller.write({ type: 'PartitionChangeRecord', value: change })
+  const { logs, replicas } = (await started(controller)).services
+  const areEnough = (): unknown => replicas.followers?.get('orders-0')?.areEnough
+  const seen = [areEnough()]
+  vi.spyOn(logs, 'updateConfig').mockImplementationOnce(() => void seen.push(areEnough()))
+  const value = { resourceType: 2, resourceName: 'orders', name: 'min.insync.replicas', value: '2' }
+  controller.write({ type: 'ConfigRecord', value })
+  await expect.poll(() => seen).toEqual([true, false])
+})
