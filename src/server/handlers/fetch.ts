@@ -276,12 +276,11 @@ function answerOrWait(
       }),
   })
   const kind = parts.length > FEW_ELEMENTS ? 'wide fetch' : 'fetch'
-  // Each append causes more of them, and most are in vain.
-  const retries: Pick<Lane, 'run'> = {
-    run: (work) => TURNS.lane(`${kind} retries`, { share: 1 / 4 }).runFairly(work),
-  }
-  // Even the first append may try a crowd of these in vain.
+  // Each append may try a crowd of these in vain.
   const wantsMore = follower === undefined && limits.minBytes > 1
+  const retries: Pick<Lane, 'run'> = wantsMore
+    ? { run: (work) => TURNS.lane(`${kind} sizes`, { share: 1 / 4 }).runFairly(work) }
+    : TURNS.lane(`${kind} retries`)
   replicas.fetches.tryCompleteElseWatch(operation, Math.min(maxWaitMs, MAX_WAIT_MS), {
     signal: connection.signal,
     hurry: connection.leaving,

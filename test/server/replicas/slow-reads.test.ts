@@ -65,21 +65,24 @@ it('fetches of a slow log wait in a lane of their own, and those of others do no
 it.each([
   [1, 0],
   [1000, 1],
-])('the first event of a fetch for %d bytes makes %d retries', async (minBytes, count) => {
-  const broker = await served({ topics: { orders: {} } })
-  const { fetches } = broker.services.replicas
-  const wanted = { partition: 0, fetchOffset: 0, partitionMaxBytes: 1e6, logStartOffset: -1 }
-  const partitions = [{ ...wanted, currentLeaderEpoch: -1, lastFetchedEpoch: -1 }]
-  const waiting = callJson(await connected(broker), 'Fetch', 12, {
-    ...{ replicaId: -1, maxWaitMs: 60_000, minBytes, maxBytes: 1e6, isolationLevel: 0 },
-    ...{ sessionId: 0, sessionEpoch: -1, forgottenTopicsData: [], rackId: '' },
-    topics: [{ topic: 'orders', partitions }],
-  })
-  await expect.poll(() => fetches.size).toBe(1)
-  using run = vi.spyOn(TURNS.lane('fetch retries'), 'runFairly')
-  fetches.check('orders-0')
-  await Promise.resolve()
-  expect(run).toHaveBeenCalledTimes(count)
-  fetches.expireAll()
-  await waiting
-})
+])(
+  'the first event of a fetch for %d bytes makes %d looks in the lane of sizes',
+  async (minBytes, count) => {
+    const broker = await served({ topics: { orders: {} } })
+    const { fetches } = broker.services.replicas
+    const wanted = { partition: 0, fetchOffset: 0, partitionMaxBytes: 1e6, logStartOffset: -1 }
+    const partitions = [{ ...wanted, currentLeaderEpoch: -1, lastFetchedEpoch: -1 }]
+    const waiting = callJson(await connected(broker), 'Fetch', 12, {
+      ...{ replicaId: -1, maxWaitMs: 60_000, minBytes, maxBytes: 1e6, isolationLevel: 0 },
+      ...{ sessionId: 0, sessionEpoch: -1, forgottenTopicsData: [], rackId: '' },
+      topics: [{ topic: 'orders', partitions }],
+    })
+    await expect.poll(() => fetches.size).toBe(1)
+    using run = vi.spyOn(TURNS.lane('fetch sizes'), 'runFairly')
+    fetches.check('orders-0')
+    await Promise.resolve()
+    expect(run).toHaveBeenCalledTimes(count)
+    fetches.expireAll()
+    await waiting
+  },
+)
