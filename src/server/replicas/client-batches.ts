@@ -1,4 +1,5 @@
 /** What a client's batch may cost, and whether the event loop or another thread checks it. */
+import { COMPRESSION_TYPES } from '../../records/compression.ts'
 import {
   COMPRESSION_MASK,
   LOG_OVERHEAD_BYTES,
@@ -63,7 +64,9 @@ export function looksQuick(records: Buffer, config: LogConfig, batchBytes: numbe
   if (bytes > Math.min(maxMessageBytes, batchBytes)) return true
   const isCopied =
     !isCompressed(records) && (compressionType === 'producer' || compressionType === 'none')
-  if (!isCopied && config.compressionZstdLevel > QUICK_ZSTD_LEVEL) return false
+  const codec =
+    compressionType === 'producer' ? COMPRESSION_TYPES[codecIdOf(records)] : compressionType
+  if (codec === 'zstd' && config.compressionZstdLevel > QUICK_ZSTD_LEVEL) return false
   return (
     records.readInt32BE(RECORDS_COUNT_POSITION) <= QUICK_RECORDS &&
     records.length <= (isCopied ? QUICK_COPIED_BYTES : QUICK_BYTES)
@@ -71,5 +74,9 @@ export function looksQuick(records: Buffer, config: LogConfig, batchBytes: numbe
 }
 
 function isCompressed(records: Buffer): boolean {
-  return ((records[LOW_ATTRIBUTES_POSITION] ?? 0) & COMPRESSION_MASK) !== 0
+  return codecIdOf(records) !== 0
+}
+
+function codecIdOf(records: Buffer): number {
+  return (records[LOW_ATTRIBUTES_POSITION] ?? 0) & COMPRESSION_MASK
 }

@@ -23,7 +23,7 @@ describe('a batch of a client', () => {
   it('is left to another thread if it has many records, or is large and has to be compressed', async () => {
     const topics = {
       kept: { config: { 'max.message.bytes': '5000000' } },
-      packed: { config: { 'compression.type': 'lz4' } },
+      packed: { config: { 'compression.type': 'lz4', 'compression.zstd.level': '13' } },
       dense: { config: { 'compression.type': 'zstd', 'compression.zstd.level': '13' } },
     }
     const { replicas } = (await served({ topics })).services
