@@ -84,17 +84,12 @@ export class Checkpoints {
     this.#names.add(partition)
   }
 
-  /** Writes all of them but that of the cleaner. */
-  write(): void {
+  /** Writes all of them; by default that of the cleaner only if it is behind. */
+  write({ withCleaner } = { withCleaner: this.#compaction.hasUnwritten }): void {
     this.#writeAtOnce([...inOneGo(this.#recovery()), ...inOneGo(this.#highWatermarks())])
     this.#names = this.#allNames()
     this.#earlierNames.clear()
-  }
-
-  /** {@link write}, and that of the cleaner. */
-  writeAll(): void {
-    this.write()
-    inOneGo(this.writeSome('cleaner', false))
+    if (withCleaner) inOneGo(this.writeSome('cleaner', false))
   }
 
   /** Writes all of them aside, and that of the cleaner. Afterwards no file names a partition that is gone. */

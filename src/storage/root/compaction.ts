@@ -64,6 +64,11 @@ export class Compaction {
     return this.#offsets
   }
 
+  /** Whether the checkpoint lacks a pass. */
+  get hasUnwritten(): boolean {
+    return this.#unwritten > 0
+  }
+
   /** The log was deleted. */
   forget(name: string): void {
     this.#offsets.delete(name)
@@ -160,7 +165,7 @@ export class Compaction {
       }
     }
     try {
-      if (this.#unwritten > 0) yield* this.#writeOffsets(codecs)
+      if (this.hasUnwritten) yield* this.#writeOffsets(codecs)
     } catch (error) {
       failures.push(error)
     }
@@ -190,8 +195,9 @@ export class Compaction {
     })
     if (result === undefined) return false
     this.#offsets.set(name, result.endOffset)
+    this.#unwritten++
     yield
-    if (++this.#unwritten * LINES_A_LOG >= this.#offsets.size) yield* this.#writeOffsets(codecs)
+    if (this.#unwritten * LINES_A_LOG >= this.#offsets.size) yield* this.#writeOffsets(codecs)
     return true
   }
 

@@ -258,7 +258,7 @@ export class LogManager {
     this.#compaction.forget(name)
     try {
       // After a crash it must not get the checkpoint entries of a deleted partition of the same name.
-      if (this.#checkpoints.mayName(name)) this.#checkpoints.writeAll()
+      if (this.#checkpoints.mayName(name)) this.#checkpoints.write({ withCleaner: true })
       const aside = how.aside === true ? this.#asideOf(topic, name, topicId) : undefined
       const id = aside === undefined ? { topicId } : { knownTopicId: topicId, aside }
       // Without the checkpoints of the start: they may name a deleted partition of the same name.

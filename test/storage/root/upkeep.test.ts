@@ -95,3 +95,12 @@ it("a cut into what is compacted writes only the cleaner's checkpoint", () => {
   )
   expect(existsSync(`${manager.root}/replication-offset-checkpoint`)).toBe(false)
 })
+
+it("a stop writes what the cleaner's checkpoint lacks", () => {
+  const manager = open({ 'cleanup.policy': 'compact' })
+  const log = addSegments(create(manager, 'orders'), [NOW, NOW])
+  const steps = manager.cleanDirty()
+  while (log.segments.length > 2) expect(steps.next().done).toBe(false)
+  manager.close()
+  expect(readFileSync(`${manager.root}/cleaner-offset-checkpoint`, 'utf8')).toContain('orders 0 2')
+})
