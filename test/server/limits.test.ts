@@ -334,10 +334,10 @@ it.each([
     'ConsumerGroupHeartbeat',
     0,
     {
-      ...{ groupId: 'g', memberId: 'm', memberEpoch: 1, instanceId: null, rackId: null },
+      ...{ groupId: LONGEST, memberId: 'm', memberEpoch: 1, instanceId: null, rackId: null },
       ...{ rebalanceTimeoutMs: -1, subscribedTopicNames: null, topicPartitions: null },
       subscribedTopicRegex: null,
-      serverAssignor: LONGEST,
+      serverAssignor: null,
     },
   ],
 ] as const)(
@@ -346,6 +346,6 @@ it.each([
     const client = await connected(await served({}))
     await callJson(client, 'FindCoordinator', 0, { key: 'g', keyType: 0, coordinatorKeys: [] })
     const answer = await callJson(client, api, version, request)
-    expect(JSON.stringify(answer)).toMatch(/"errorMessage":"\w+ x{1025} /)
+    expect(JSON.stringify(answer)).toMatch(/"errorMessage":"[\w ]+ x{1025,10000}[^x]/)
   },
 )

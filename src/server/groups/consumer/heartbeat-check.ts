@@ -3,7 +3,6 @@ import type { ConsumerGroupHeartbeatRequest } from '../../../protocol/messages/c
 import {
   isLongName,
   isLongSubscription,
-  keptName,
   MAX_NAME_LENGTH,
   MAX_SUBSCRIPTION_LENGTH,
 } from '../../long-names.ts'
@@ -61,7 +60,7 @@ export function checkHeartbeat(
   if (serverAssignor !== null && !assignors.includes(serverAssignor)) {
     throw new GroupRefusal(
       'UNSUPPORTED_ASSIGNOR',
-      `ServerAssignor ${keptName(serverAssignor)} is not supported. Supported assignors: ${assignors.join(', ')}.`,
+      `ServerAssignor ${serverAssignor} is not supported. Supported assignors: ${assignors.join(', ')}.`,
     )
   }
 }

@@ -1,5 +1,8 @@
 import type { ErrorName } from '../../../error-codes.ts'
 
+/** It may repeat any name of the request, and an answer holds 32,767 bytes of it. */
+const MAX_MESSAGE_LENGTH = 10_000
+
 /**
  * A request that a group refuses, thrown from where that is found out to where the request is answered. Nothing has
  * changed then: a group changes when its records are written, which is the last step.
@@ -9,7 +12,7 @@ export class GroupRefusal extends Error {
 
   /** @param message Kafka's own, because clients print it */
   constructor(code: ErrorName, message: string) {
-    super(message)
+    super(message.slice(0, MAX_MESSAGE_LENGTH))
     this.name = 'GroupRefusal'
     this.code = code
   }
