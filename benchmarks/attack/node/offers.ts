@@ -87,6 +87,8 @@ export const ATTACKS_BY_OFFERS: readonly Attack[] = [
     run: async (port) => {
       await producer(port)
       const clients = await resumed(port, 9000)
+      // The last handshake has to end first: to encrypt 900 MB takes longer than the broker waits for that.
+      await sleep(100)
       const frame = frameOf(PRODUCE.request, 9, produceTo([{ name: 't', records: batch(100_000) }]))
       const answers = await Promise.all(clients.map(({ tls }) => answerOf(tls, frame)))
       return `${answers.filter(({ length }) => length > 0).length} answered`
