@@ -16,6 +16,8 @@ import {
 } from '../storage/index.ts'
 import type { ControllerLink } from './controller-link.ts'
 import { DESCRIBE_QUORUM } from './exchanges.ts'
+import type { ClusterImage } from './metadata.ts'
+import { UNKNOWN_DIRECTORIES } from './nodes.ts'
 import { REGISTRATION_MS } from './registration.ts'
 
 /** Which broker a data root belongs to. */
@@ -80,6 +82,39 @@ export function identitiesOf(
     })
   }
   return all
+}
+
+/**
+ * A disk that is not mounted looks like a new one, and its partitions would begin again, empty. Kafka refuses every directory that is
+ * not formatted.
+ * @throws InvalidArgumentError if some roots are not formatted, others are, and none of them is the one of a replica
+ */
+export function refuseMissingDisk(
+  roots: ReturnType<typeof identitiesOf>,
+  { image, partitions }: ClusterImage,
+): void {
+  const isFormatted = ({ path }: (typeof roots)[number]): boolean =>
+    disk.exists(join(path, META_PROPERTIES_NAME))
+  const [blank, formatted] = [roots.find((root) => !isFormatted(root)), roots.find(isFormatted)]
+  if (blank === undefined || formatted === undefined) return
+  const known = new Set([
+    undefined,
+    ...UNKNOWN_DIRECTORIES,
+    ...roots.map((root) => root.directoryId),
+  ])
+  for (const { name, topicId } of image.topics.values()) {
+    const lost = (partitions.get(topicId) ?? []).findIndex(
+      ({ directories, replicas }) => !known.has(directories[replicas.indexOf(blank.nodeId)]),
+    )
+    if (lost < 0) continue
+    throw new InvalidArgumentError(
+      `${blank.path} has no ${META_PROPERTIES_NAME}, and the log directory of ${name}-${lost} is missing`,
+      {
+        file: blank.path,
+        hint: `mount its disk; to begin with an empty one, copy ${join(formatted.path, META_PROPERTIES_NAME)} there without the line of directory.id`,
+      },
+    )
+  }
 }
 
 /** The epoch in which the broker stopped cleanly; −1 after a crash, or if its data roots do not agree. */

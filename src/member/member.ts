@@ -51,7 +51,7 @@ import { coordinatorsHandler } from './coordinators.ts'
 import { type MemberListener, openEntrance, type WaitingEntrance } from './entrance.ts'
 import { Fetchers } from './fetchers.ts'
 import { forwardingHandlers } from './forwarding.ts'
-import { identitiesOf, refuseControllersId, stoppedEpoch } from './identity.ts'
+import { identitiesOf, refuseControllersId, refuseMissingDisk, stoppedEpoch } from './identity.ts'
 import { IsrChanges } from './isr-changes.ts'
 import { LeaderLinks } from './leader-links.ts'
 import { markersToLeaders } from './markers.ts'
@@ -165,6 +165,7 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
     config.useDynamic(() => metadata.image.brokerConfigs)
     const dirs = [dir, ...(options.moreDirs ?? [])]
     const roots = identitiesOf(dirs, metadata.clusterId, nodeId)
+    refuseMissingDisk(roots, metadata.now)
     // Or the controllers would refuse a second broker of this id, after a minute.
     for (const root of dirs) if (diskFileSystem.exists(root)) ensureNoBroker(diskFileSystem, root)
     const leader = (): Address | undefined => metadata.controller

@@ -82,14 +82,17 @@ export class ClusterNodes implements Nodes {
   }
 
   /** Kafka: common/DirectoryId.java, isOnline */
-  #isOnline(id: number, directory = UNKNOWN[0]): boolean {
+  #isOnline(id: number, directory = UNKNOWN_DIRECTORIES[0]): boolean {
     const online = this.#now().brokers.get(id)?.logDirs ?? []
-    if (UNKNOWN.includes(directory)) return true
+    if (UNKNOWN_DIRECTORIES.includes(directory)) return true
     return directory !== LOST && (online.length === 0 || online.includes(directory))
   }
 }
 
 /** Ids of log directories that nobody knows yet, and of one that is gone. */
-const UNKNOWN: readonly [string, string] = ['AAAAAAAAAAAAAAAAAAAAAA', 'AAAAAAAAAAAAAAAAAAAAAQ']
+export const UNKNOWN_DIRECTORIES: readonly [string, string] = [
+  'AAAAAAAAAAAAAAAAAAAAAA',
+  'AAAAAAAAAAAAAAAAAAAAAQ',
+]
 const LOST = 'AAAAAAAAAAAAAAAAAAAAAg'
 const NOBODY = { leader: -1, leaderEpoch: -1 }

@@ -1,0 +1,38 @@
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import {
+  diskFileSystem,
+  META_PROPERTIES_NAME as META,
+  readMetaProperties,
+} from '../../src/storage/index.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { NODE, started, startedAlone } from '../support/kafka/mini-cluster.ts'
+import { MiniController } from '../support/kafka/mini-controller.ts'
+
+const idOf = (root: string): string =>
+  readMetaProperties(diskFileSystem, join(root, META)).directoryId ?? ''
+
+test('does not take a disk that is missing for a new one, until that is formatted', async () => {
+  const controller = await MiniController.start()
+  const [dir, other] = [temporaryFolder(), temporaryFolder()]
+  const first = await startedAlone(controller, { dir, moreDirs: [other] })
+  controller.createTopic('orders', [NODE], [idOf(other)])
+  await expect.poll(() => first.logs.logs.size).toBe(1)
+  await first.close()
+  const options = { dir, moreDirs: [other, temporaryFolder()] }
+  await (await startedAlone(controller, options)).close()
+
+  rmSync(other, { recursive: true })
+  await expect(startedAlone(controller, options)).rejects.toThrow(
+    `${other} has no meta.properties, and the log directory of orders-0 is missing`,
+  )
+  expect([other, join(dir, 'orders-0')].filter(existsSync)).toEqual([])
+
+  mkdirSync(other)
+  writeFileSync(
+    join(other, META),
+    readFileSync(join(dir, META), 'latin1').replace(/directory.id.*\n/, ''),
+  )
+  expect((await started(controller, options)).logs.logs.has('orders-0')).toBe(true)
+})
