@@ -34,6 +34,7 @@ import type { WriteMarkers } from '../server/transactions/markers.ts'
 import { TransactionVerification } from '../server/transactions/verification.ts'
 import {
   diskFileSystem,
+  isOutOfDescriptors,
   ensureNoBroker,
   LogDirectories,
   META_PROPERTIES_NAME,
@@ -379,7 +380,7 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
       },
       onFailure: (task, error) => {
         onTaskFailure(task, error)
-        if (error instanceof StorageIoError) diskFailed(error)
+        if (error instanceof StorageIoError && !isOutOfDescriptors(error)) diskFailed(error)
       },
     })
     return Broker.of({

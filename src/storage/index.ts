@@ -60,7 +60,13 @@ export {
 export { leaveToFolderOwner } from './files/folder-owner.ts'
 export { alignedMemory, PAGE_BYTES } from './files/io-buffer.ts'
 export { DescriptorPool } from './files/descriptor-pool.ts'
-export { isOutOfSpace, isPermissionDenied, osErrorCode, storageIoError } from './files/io-errors.ts'
+export {
+  isOutOfDescriptors,
+  isOutOfSpace,
+  isPermissionDenied,
+  osErrorCode,
+  storageIoError,
+} from './files/io-errors.ts'
 export { DisplacedSegments } from './log/displaced-segments.ts'
 export { descriptorShares } from './files/open-file-limit.ts'
 export {

@@ -10,7 +10,7 @@ import {
   type OpenMode,
 } from './file-system.ts'
 import { ForwardingFileSystem } from './forwarding.ts'
-import { osErrorCode } from './io-errors.ts'
+import { isOutOfDescriptors } from './io-errors.ts'
 import { TMP_SUFFIX } from './names.ts'
 import type { WriteJob, Writer } from './writer.ts'
 import { WriterThread } from './writer-thread.ts'
@@ -31,8 +31,6 @@ const MOST_FREEING = 64
 const CLOSED_AT_ONCE = 200
 /** Writes that another thread has taken. Each holds a descriptor, so they are an eighth of all at most. */
 const MOST_WRITES_AHEAD = 64
-/** The system has no more descriptors for the process, or for anybody. */
-const USED_UP: ReadonlySet<string | undefined> = new Set(['EMFILE', 'ENFILE'])
 
 /**
  * Another file system whose files share a number of descriptors. A file stays open for who opened it; if others
@@ -153,7 +151,7 @@ export class DescriptorPool extends ForwardingFileSystem {
 
   override syncDirectoryAside(dir: string): Promise<void> | undefined {
     return super.syncDirectoryAside(dir)?.catch((error: unknown) => {
-      if (!USED_UP.has(osErrorCode(error)) || this.#giveUp() === 0) throw error
+      if (!isOutOfDescriptors(error) || this.#giveUp() === 0) throw error
       return super.syncDirectoryAside(dir)
     })
   }
@@ -164,7 +162,11 @@ export class DescriptorPool extends ForwardingFileSystem {
     pieces: readonly Uint8Array[],
     isWanted: () => boolean,
   ): Promise<boolean> {
-    return replaceFileAside(this.below, path, pieces, isWanted)
+    const replace = (): Promise<boolean> => replaceFileAside(this.below, path, pieces, isWanted)
+    return replace().catch((error: unknown) => {
+      if (!isOutOfDescriptors(error) || this.#giveUp() === 0) throw error
+      return isWanted() && replace()
+    })
   }
 
   /**
@@ -260,7 +262,7 @@ export class DescriptorPool extends ForwardingFileSystem {
     try {
       return work()
     } catch (error) {
-      if (!USED_UP.has(osErrorCode(error)) || this.#giveUp() === 0) throw error
+      if (!isOutOfDescriptors(error) || this.#giveUp() === 0) throw error
       return work()
     }
   }

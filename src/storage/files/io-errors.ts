@@ -39,3 +39,9 @@ export function attempt<T>(action: string, path: string, operation: () => T): T 
     throw error instanceof StorageIoError ? error : storageIoError(action, path, error)
   }
 }
+
+/** Whether the system has no more descriptors for the process, or for anybody. */
+export function isOutOfDescriptors(error: unknown): boolean {
+  const code = osErrorCode(error)
+  return code === 'EMFILE' || code === 'ENFILE'
+}

@@ -52,6 +52,9 @@ export type BrokerLogs = Pick<
   | 'wasClosedCleanly'
 >
 
+/** Of the descriptors for logs. The rest is for the connections to other brokers. */
+const FOR_FILES = 3 / 4
+
 /** A data root and the id in its `meta.properties`. */
 export interface IdentifiedRoot {
   readonly path: string
@@ -94,7 +97,7 @@ export class LogDirectories implements BrokerLogs {
     options: LogManagerOptions,
     brokerEpoch: bigint,
   ): LogDirectories {
-    const maxOpenFiles = Math.floor(descriptorShares().logs / roots.length)
+    const maxOpenFiles = Math.floor((descriptorShares().logs * FOR_FILES) / roots.length)
     const all: Directory[] = []
     try {
       for (const { path, directoryId: id } of roots) {

@@ -389,3 +389,18 @@ it('closes the files of a long log in turns, and stays within its descriptors me
   await nextTurn()
   expect(openCount()).toBe(0)
 })
+
+it('gives descriptors up for a file that is replaced aside', async () => {
+  const dir = temporaryFolder()
+  class Scarce extends ForwardingFileSystem {
+    override open(path: string, mode: OpenMode): OpenFile {
+      if (pool.openCount === 0) return super.open(path, mode)
+      throw storageIoError('open', path, Object.assign(new Error('none left'), { code: 'EMFILE' }))
+    }
+  }
+  const pool: DescriptorPool = new DescriptorPool(new Scarce(diskFileSystem), 100)
+  const file = pool.open(join(dir, 'log'), 'create')
+  await pool.replaceAside(join(dir, 'checkpoint'), [Buffer.from('new')], () => true)
+  expect(readFileSync(join(dir, 'checkpoint'), 'utf8')).toBe('new')
+  file.close()
+})
