@@ -277,6 +277,8 @@ export class Roles {
     const known = state.directories[state.replicas.indexOf(nodeId)]
     const managed =
       logs.logs.get(key) ?? logs.create({ topic, partition }, topicId, { directoryId: known })
+    // If the disk fails from here on, it is known whose log is offline.
+    this.#applied.set(key, { topicId, partitionEpoch: -1 })
     const directoryId = logs.directoryOf(managed)
     if (directoryId !== undefined && directoryId !== known) {
       this.#options.onPlaced({ topicId, partition, directoryId })

@@ -1,8 +1,10 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
+import { StorageIoError } from '../../src/errors.ts'
 import {
   diskFileSystem,
+  LogDirectories,
   META_PROPERTIES_NAME as META,
   readMetaProperties,
 } from '../../src/storage/index.ts'
@@ -35,4 +37,19 @@ test('does not take a disk that is missing for a new one, until that is formatte
     readFileSync(join(dir, META), 'latin1').replace(/directory.id.*\n/, ''),
   )
   expect((await started(controller, options)).logs.logs.has('orders-0')).toBe(true)
+})
+
+test('has a topic whose earlier namesake lost its disk before it had a role', async () => {
+  const controller = await MiniController.start()
+  const [dir, other] = [temporaryFolder(), temporaryFolder()]
+  const { logs } = await started(controller, { dir, moreDirs: [other], onTaskFailure: vi.fn() })
+  using afterCreation = vi.spyOn(LogDirectories.prototype, 'directoryOf')
+  afterCreation.mockImplementationOnce(() => {
+    throw new StorageIoError('no disk')
+  })
+  const topicId = controller.createTopic('orders', [NODE], [idOf(other)])
+  await expect.poll(() => logs.offline.size).toBe(1)
+  controller.write({ type: 'RemoveTopicRecord', value: { topicId } })
+  const newId = controller.createTopic('orders', [NODE])
+  await expect.poll(() => logs.logs.get('orders-0')?.topicId).toBe(newId)
 })
