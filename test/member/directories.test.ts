@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import { StorageIoError } from '../../src/errors.ts'
@@ -11,6 +11,8 @@ import {
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { NODE, started, startedAlone } from '../support/kafka/mini-cluster.ts'
 import { MiniController } from '../support/kafka/mini-controller.ts'
+import { callJson } from '../support/protocol/json-requests.ts'
+import { connected } from '../support/server/served.ts'
 
 const idOf = (root: string): string =>
   readMetaProperties(diskFileSystem, join(root, META)).directoryId ?? ''
@@ -52,4 +54,15 @@ test('has a topic whose earlier namesake lost its disk before it had a role', as
   controller.write({ type: 'RemoveTopicRecord', value: { topicId } })
   const newId = controller.createTopic('orders', [NODE])
   await expect.poll(() => logs.logs.get('orders-0')?.topicId).toBe(newId)
+})
+
+test('describes its directories when one has just gone', async () => {
+  const other = temporaryFolder()
+  const client = await connected(await started(await MiniController.start(), { moreDirs: [other] }))
+  const away = join(temporaryFolder(), 'away')
+  renameSync(other, away)
+  expect(await callJson(client, 'DescribeLogDirs', 4, { topics: null })).toMatchObject({
+    results: [{ errorCode: 0 }, { errorCode: 56 }],
+  })
+  renameSync(away, other)
 })

@@ -87,7 +87,12 @@ function* topicsIn(
   return Array.from(topics, ([name, partitions]) => ({ name, partitions }))
 }
 
-function diskOf(root: string): { readonly totalBytes: bigint; readonly usableBytes: bigint } {
-  const { blocks, bavail, bsize } = statfsSync(root, { bigint: true })
-  return { totalBytes: blocks * bsize, usableBytes: bavail * bsize }
+/** A disk may have gone before anybody has noticed. */
+function diskOf(root: string): Partial<DescribeLogDirsResult> {
+  try {
+    const { blocks, bavail, bsize } = statfsSync(root, { bigint: true })
+    return { totalBytes: blocks * bsize, usableBytes: bavail * bsize }
+  } catch {
+    return { errorCode: ERROR_CODES.KAFKA_STORAGE_ERROR, topics: [] }
+  }
 }
