@@ -318,9 +318,16 @@ function ensureApart(managers: readonly LogManager[]): void {
       // The topic was created again after the first root had failed.
       if (topicId !== undefined && other.topicId !== undefined && topicId !== other.topicId)
         continue
+      // The remains of a creation during which the disk failed.
+      const empty = managers
+        .map((each) => each.logs.get(name)?.log)
+        .find((log) => log?.logEndOffset === 0n)
       throw new InvalidArgumentError(`${name} is in ${other.root} and in ${root}`, {
         file: root,
-        hint: 'move one of the folders out of the data root: the other replicas have what it lacks',
+        hint:
+          empty !== undefined
+            ? `move ${empty.dir} out of the data root: it has no records`
+            : 'move one of the folders out of the data root: the other replicas have what it lacks',
       })
     }
   }

@@ -78,12 +78,14 @@ it('finds the root of an error that names a file', () => {
 it('refuses a partition that is in two roots, and leaves both as they were closed', () => {
   const [a, b] = twoRoots()
   const logs = open([a, b])
-  logs.create(at(0), TOPIC_ID, { directoryId: a.directoryId })
+  logs.create(at(0), TOPIC_ID, { directoryId: a.directoryId }).log.truncateFullyAndStartAt(5n)
   logs.close()
   const other = open([b])
   other.create(at(0), TOPIC_ID)
   other.close()
   expect(() => open([a, b])).toThrow(/^orders-0 is in .*a and in .*b$/)
+  const hint = `move ${join(b.path, 'orders-0')} out of the data root: it has no records`
+  expect(() => open([a, b])).toThrow(expect.objectContaining({ hint }))
   expect([a, b].every(({ path }) => existsSync(join(path, MARKER)))).toBe(true)
   renameSync(join(b.path, 'orders-0'), join(b.path, '..', 'orders-0'))
   expect(open([a, b]).logs.size).toBe(1)
