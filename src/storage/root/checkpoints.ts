@@ -84,8 +84,8 @@ export class Checkpoints {
     this.#names.add(partition)
   }
 
-  /** Writes all of them; by default that of the cleaner only if it is behind. */
-  write({ withCleaner } = { withCleaner: this.#compaction.hasUnwritten }): void {
+  /** Writes all of them; by default that of the cleaner only if it has entries. */
+  write({ withCleaner } = { withCleaner: this.#compaction.offsets.size > 0 }): void {
     this.#writeAtOnce([...inOneGo(this.#recovery()), ...inOneGo(this.#highWatermarks())])
     this.#names = this.#allNames()
     this.#earlierNames.clear()

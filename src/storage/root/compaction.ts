@@ -64,11 +64,6 @@ export class Compaction {
     return this.#offsets
   }
 
-  /** Whether the checkpoint lacks a pass. */
-  get hasUnwritten(): boolean {
-    return this.#unwritten > 0
-  }
-
   /** The log was deleted. */
   forget(name: string): void {
     this.#offsets.delete(name)
@@ -165,7 +160,7 @@ export class Compaction {
       }
     }
     try {
-      if (this.hasUnwritten) yield* this.#writeOffsets(codecs)
+      if (this.#unwritten > 0) yield* this.#writeOffsets(codecs)
     } catch (error) {
       failures.push(error)
     }

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, rmdirSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { InvalidRecordError } from '../../../src/errors.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
@@ -98,9 +98,11 @@ it("a cut into what is compacted writes only the cleaner's checkpoint", () => {
 
 it("a stop writes what the cleaner's checkpoint lacks", () => {
   const manager = open({ 'cleanup.policy': 'compact' })
-  const log = addSegments(create(manager, 'orders'), [NOW, NOW])
-  const steps = manager.cleanDirty()
-  while (log.segments.length > 2) expect(steps.next().done).toBe(false)
+  addSegments(create(manager, 'orders'), [NOW, NOW])
+  const obstacle = `${manager.root}/cleaner-offset-checkpoint.tmp`
+  mkdirSync(obstacle)
+  expect(() => inOneGo(manager.cleanDirty())).toThrow(obstacle)
+  rmdirSync(obstacle)
   manager.close()
   expect(readFileSync(`${manager.root}/cleaner-offset-checkpoint`, 'utf8')).toContain('orders 0 2')
 })
