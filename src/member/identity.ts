@@ -87,11 +87,11 @@ export function identitiesOf(
 /**
  * A disk that is not mounted looks like a new one, and its partitions would begin again, empty. Kafka refuses every directory that is
  * not formatted.
- * @throws InvalidArgumentError if some roots are not formatted, others are, and none of them is the one of a replica
+ * @throws InvalidArgumentError if some roots are not formatted, others are, and the metadata knows a further one
  */
 export function refuseMissingDisk(
   roots: ReturnType<typeof identitiesOf>,
-  { image, partitions }: ClusterImage,
+  { brokers, partitions }: ClusterImage,
 ): void {
   const isFormatted = ({ path }: (typeof roots)[number]): boolean =>
     disk.exists(join(path, META_PROPERTIES_NAME))
@@ -102,19 +102,22 @@ export function refuseMissingDisk(
     ...UNKNOWN_DIRECTORIES,
     ...roots.map((root) => root.directoryId),
   ])
-  for (const { name, topicId } of image.topics.values()) {
-    const lost = (partitions.get(topicId) ?? []).findIndex(
-      ({ directories, replicas }) => !known.has(directories[replicas.indexOf(blank.nodeId)]),
-    )
-    if (lost < 0) continue
-    throw new InvalidArgumentError(
-      `${blank.path} has no ${META_PROPERTIES_NAME}, and the log directory of ${name}-${lost} is missing`,
-      {
-        file: blank.path,
-        hint: `mount its disk; to begin with an empty one, copy ${join(formatted.path, META_PROPERTIES_NAME)} there without the line of directory.id`,
-      },
-    )
-  }
+  const { nodeId, path } = blank
+  // The registration lacks those that have failed.
+  const ofReplicas = [...partitions.values()].flatMap((states) =>
+    states.map(({ directories, replicas }) => directories[replicas.indexOf(nodeId)]),
+  )
+  const missing = [...(brokers.get(nodeId)?.logDirs ?? []), ...ofReplicas].find(
+    (id) => !known.has(id),
+  )
+  if (missing === undefined) return
+  throw new InvalidArgumentError(
+    `${path} has no ${META_PROPERTIES_NAME}, and log directory ${missing} is missing`,
+    {
+      file: path,
+      hint: `mount its disk; to begin with an empty one, copy ${join(formatted.path, META_PROPERTIES_NAME)} there without the line of directory.id`,
+    },
+  )
 }
 
 /** The epoch in which the broker stopped cleanly; −1 after a crash, or if its data roots do not agree. */

@@ -27,9 +27,10 @@ test('does not take a disk that is missing for a new one, until that is formatte
   const options = { dir, moreDirs: [other, temporaryFolder()] }
   await (await startedAlone(controller, options)).close()
 
+  const id = idOf(other)
   rmSync(other, { recursive: true })
   await expect(startedAlone(controller, options)).rejects.toThrow(
-    `${other} has no meta.properties, and the log directory of orders-0 is missing`,
+    `${other} has no meta.properties, and log directory ${id} is missing`,
   )
   expect([other, join(dir, 'orders-0')].filter(existsSync)).toEqual([])
 
@@ -65,4 +66,13 @@ test('describes its directories when one has just gone', async () => {
     results: [{ errorCode: 0 }, { errorCode: 56 }],
   })
   renameSync(away, other)
+})
+
+test('does not format the place of a missing disk that has no replicas yet', async () => {
+  const controller = await MiniController.start()
+  const other = temporaryFolder()
+  const options = { dir: temporaryFolder(), moreDirs: [other] }
+  await (await startedAlone(controller, options)).close()
+  rmSync(other, { recursive: true })
+  await expect(startedAlone(controller, options)).rejects.toThrow('has no meta.properties')
 })
