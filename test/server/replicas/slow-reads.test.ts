@@ -79,9 +79,11 @@ it.each([
     })
     await expect.poll(() => fetches.size).toBe(1)
     using run = vi.spyOn(TURNS.lane('fetch sizes'), 'runFairly')
+    using retry = vi.spyOn(TURNS.lane('fetch retries'), 'run')
     fetches.check('orders-0')
     await Promise.resolve()
     expect(run).toHaveBeenCalledTimes(count)
+    expect(retry).not.toHaveBeenCalled()
     fetches.expireAll()
     await waiting
   },
