@@ -96,7 +96,10 @@ function aside(name: string, work: (site: Site) => Promise<string>): Attack {
         ...{ child, port, ensureAlive, client: await AttackClient.connect(port) },
         heapMb: async () =>
           child.kill('SIGUSR2') ? Math.round((await nextNumber()) / 1e5) / 10 : NaN,
-        stop: () => Promise.all([child.kill(), ended]),
+        stop: () => {
+          child.kill()
+          return ended
+        },
       }
     }
     const idOf = (dir: string): string =>
