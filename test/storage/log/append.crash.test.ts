@@ -82,7 +82,9 @@ test('what was written before a failing write stays, with its answers', () => {
   log.appendAsLeader(appendOf('x'.repeat(100)).bytes)
   const appends = Array.from({ length: 30 }, (_, i) => appendOf(`${i} `.padEnd(100, 'y')))
   let writes = 0
-  fs.failWhen((operation) => operation === 'writev' && ++writes === 2)
+  fs.failWhen(
+    (operation, _, path) => operation === 'writev' && path.endsWith('.log') && ++writes === 2,
+  )
   const outcomes = log.appendAllAsLeader(appends)
   const accepted = outcomes.filter((outcome) => 'info' in outcome)
   expect(outcomes).toHaveLength(30)
