@@ -137,7 +137,7 @@ function elect(controller: MiniController, topicId: string, count: number, leade
   }
 }
 
-/** No share of the descriptors counts the connections of the fetchers. */
+/** The connections of the fetchers need descriptors, too. */
 function crowded(leaders: number, files: number): Attack {
   return aside(
     `a follower of ${leaders} leaders with ${files} descriptors, and all the clients that it admits`,
@@ -151,7 +151,7 @@ function crowded(leaders: number, files: number): Attack {
       await sleep(2000)
       const count = (): number => fs.readdirSync(`/proc/${child.pid}/fd`).length
       // The files of logs take between 15/16 of their share and all of it.
-      const fullCount = files / 2 + 4 * leaders + 15
+      const fullCount = (3 * files) / 8 + 4 * leaders + 15
       for (let i = 0; count() < fullCount; i++) {
         controller.createTopic(`more${i}`, [2], undefined, Math.ceil((fullCount - count()) / 4))
         await untilLed(client, `more${i}`)
