@@ -102,9 +102,9 @@ export class DescriptorPool extends ForwardingFileSystem {
   }
 
   /** Gives up a log. If it has thousands of files, most descriptors are closed in later turns, or when they are needed. */
-  closeInTurns(work: () => void, atOnce = CLOSED_AT_ONCE): void {
+  closeInTurns(work: () => void): void {
     // Windows renames no folder with open files.
-    if (process.platform !== 'win32') this.#closesLeft = atOnce
+    if (process.platform !== 'win32') this.#closesLeft = CLOSED_AT_ONCE
     try {
       work()
     } finally {

@@ -486,7 +486,7 @@ export class LogManager {
     this.#logs.delete(name)
     this.#waiting.delete(name)
     this.#offline.set(name, { topic, partition, dir: pathIn(this.root, name), error })
-    this.#fs.closeInTurns(() => log?.abandon(), 0) // all logs of a disk may fail together
+    log?.abandon()
   }
 
   /**
