@@ -216,8 +216,9 @@ export class DescriptorPool extends ForwardingFileSystem {
     try {
       super.remove(path)
     } finally {
-      if (file !== undefined) {
-        const free = (): void | Promise<void> => file.closeAside?.() ?? file.close()
+      if (file?.closeAside === undefined) file?.close()
+      else {
+        const free = file.closeAside.bind(file)
         // The file is gone for everybody, whatever the disk says.
         const freed = (): void => void this.#freeingCount--
         this.#freeingCount++

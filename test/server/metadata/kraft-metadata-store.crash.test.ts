@@ -141,7 +141,9 @@ test(
     const session = new Session(fs)
     let checks = 0
     fs.onOperation = (operation, n, path) => {
-      if (!isTaken(n, STEP)) return
+      // The next opening then removes a large file.
+      const isInRebuild = operation === 'truncate' && path.endsWith('.index.cleaned')
+      if (!isTaken(n, STEP) && !isInRebuild) return
       for (const loss of LOSSES) {
         try {
           check(fs.powerLoss({ ...loss, seed: n }), session)
