@@ -26,6 +26,8 @@ import type { ClusterImage } from './metadata.ts'
 
 /** At partitions or topics for which there is nothing to do. */
 const LOOKS_A_STEP = 200
+/** Logs that are created before the next change of the metadata is read. Each takes milliseconds. */
+const CREATED_AT_ONCE = 50
 /** The longest name of a topic passes it from partition 100,000 on. */
 const MAX_FOLDER_NAME_LENGTH = 255
 
@@ -136,6 +138,8 @@ export class Roles {
   /** Replicas that were reported. */
   #failing: ReadonlyMap<string, unknown> = new Map()
   #looks = 0
+  /** Creates the logs that the last publication has left. */
+  #creation: Steps<void> | undefined
   #lagTimer: NodeJS.Timeout | undefined
   /** How often replicas have joined in-sync replicas, and left them. */
   readonly isrChanges: Record<IsrChange, number> = { expand: 0, shrink: 0 }
@@ -187,11 +191,12 @@ export class Roles {
 
   /**
    * Takes over what the controllers decided, a partition at a time. The first time, logs that the metadata does not give this node
-   * are set aside.
+   * are set aside. Later, many new logs are created after the last step, so that no election waits for them.
    */
   *apply(now: ClusterImage, isFirst: boolean): Steps<void> {
     this.#now = now
     this.#looks = 0
+    this.#creation = undefined
     const assigned = yield* this.#assigned()
     const { logs, offline } = this.#options.logs
     // A topic may have been created again under the same name.
@@ -203,6 +208,7 @@ export class Roles {
       this.#attempt(key, managed, () => this.#remove(key, managed, isFirst))
       yield
     }
+    const missing = new Map<string, Assigned[]>()
     for (const [key, replica] of assigned) {
       if (this.#isStepOver()) yield
       const before = this.#applied.get(key)
@@ -210,8 +216,30 @@ export class Roles {
         before?.topicId === replica.topicId &&
         before.partitionEpoch === replica.state.partitionEpoch
       if (isApplied && !this.isLeaving) continue
-      const mayPrepare = !isFirst && !logs.has(key) && !offline.has(key)
-      const prepared = mayPrepare ? this.#options.logs.prepareCreation(replica) : undefined
+      if (isFirst || logs.has(key) || offline.has(key)) {
+        this.#attempt(key, replica, () => this.#take(key, replica))
+        yield
+      } else if (missing.has(replica.topic)) missing.get(replica.topic)?.push(replica)
+      else missing.set(replica.topic, [replica])
+    }
+    // A small topic does not wait for a large one.
+    const wanted = [...missing.values()].sort((a, b) => a.length - b.length).flat()
+    yield* this.#create(wanted.splice(0, CREATED_AT_ONCE))
+    if (wanted.length > 0) this.#createLater(wanted)
+  }
+
+  /** Ends at the next publication, which decides anew what is missing. */
+  #createLater(wanted: readonly Assigned[]): void {
+    const steps = (this.#creation = this.#create(wanted))
+    stepsInTurns(steps, () => this.#creation !== steps || this.#lagTimer === undefined).catch(
+      (error: unknown) => this.#options.onFailure('new replicas', error),
+    )
+  }
+
+  *#create(wanted: readonly Assigned[]): Steps<void> {
+    for (const replica of wanted) {
+      const key = partitionKey(replica.topic, replica.partition)
+      const prepared = this.#options.logs.prepareCreation(replica)
       // The creation meets the same failure, and reports it.
       if (prepared !== undefined) yield prepared.catch(() => undefined)
       this.#attempt(key, replica, () => this.#take(key, replica))

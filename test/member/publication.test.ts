@@ -316,3 +316,33 @@ test('a leader follows min.insync.replicas from the first step on', async () => 
   controller.write({ type: 'ConfigRecord', value })
   await expect.poll(() => seen).toEqual([true, false])
 })
+
+test('no change waits for the logs of a large topic, and these follow the latest one', async () => {
+  const controller = await MiniController.start()
+  controller.addBroker(3, 1)
+  const orders = controller.createTopic('orders', [NODE, 3])
+  const { logs, replicas } = (await started(controller)).services
+  let goOn = (): void => undefined
+  const held = new Promise<void>((resolve) => (goOn = resolve))
+  atEndOfTest(goOn)
+  const holdAt = (place: number): unknown =>
+    vi
+      .spyOn(logs, 'prepareCreation')
+      .mockImplementation(({ partition }) => (partition === place ? held : undefined))
+  holdAt(60)
+  const topicId = controller.createTopic('wide', [NODE], undefined, 200)
+  await expect.poll(() => logs.logs.size).toBe(61)
+  holdAt(170)
+  controller.moveLeader(orders, 3)
+  controller.createTopic('small', [NODE])
+  await expect.poll(() => replicas.partition('small', 0)).toHaveProperty('log')
+  expect(replicas.partition('orders', 0)).toBe('NOT_LEADER_OR_FOLLOWER')
+  await expect.poll(() => logs.logs.size).toBe(172)
+  controller.write({ type: 'RemoveTopicRecord', value: { topicId } })
+  await expect.poll(() => logs.logs.size).toBe(2)
+  goOn()
+  const create = vi.spyOn(logs, 'create')
+  controller.createTopic('last', [NODE], undefined, 60)
+  await expect.poll(() => replicas.partition('last', 59)).toHaveProperty('log')
+  expect(create).toHaveBeenCalledTimes(60)
+})
