@@ -362,6 +362,7 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
     services.groups.start()
     services.transactions.start()
     await registration.enterService()
+    await metadata.untilUnfenced()
     const [entrance, ...moreEntrances] = entrances.map((each) => each.serve(dispatcherOf(each)))
     assert(entrance !== undefined)
     const background = BackgroundWork.start({

@@ -42,6 +42,8 @@ export function coordinatorOf(now: ClusterImage, topic: string, key: string): nu
 
 /** After an answer of the controllers that asking again hardly changes. */
 const RETRY_MS = 5000
+/** A start continues after this time: the controllers may have fenced the broker again. */
+const UNFENCING_MS = 5000
 
 /**
  * The metadata of a cluster as its controllers write it. A change is published before the next one is read.
@@ -117,6 +119,14 @@ export class ObservedMetadata implements MetadataStore {
     // The observer may be in the middle of a change.
     const steps = onPublish(this.#published)
     if (steps !== undefined) inOneGo(steps)
+  }
+
+  /** The answer to a heartbeat may overtake the record. Until that comes, Metadata would not list this broker. */
+  async untilUnfenced(): Promise<void> {
+    const endMs = performance.now() + UNFENCING_MS
+    while (this.now.brokers.get(this.#nodeId)?.fenced !== false && performance.now() < endMs) {
+      await sleep(5)
+    }
   }
 
   get now(): ClusterImage {

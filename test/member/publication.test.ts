@@ -1,5 +1,6 @@
-import { setImmediate as nextTurn } from 'node:timers/promises'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, test, vi } from 'vitest'
+import { MetadataObserver } from '../../src/client/metadata-observer.ts'
 import { ERROR_CODES } from '../../src/error-codes.ts'
 import { Roles } from '../../src/member/roles.ts'
 import type { Broker } from '../../src/server/broker.ts'
@@ -345,4 +346,15 @@ test('no change waits for the logs of a large topic, and these follow the latest
   controller.createTopic('last', [NODE], undefined, 60)
   await expect.poll(() => replicas.partition('last', 59)).toHaveProperty('log')
   expect(create).toHaveBeenCalledTimes(60)
+})
+
+test('a broker that has started knows that it is in service, also if the metadata lags', async () => {
+  const advance = Reflect.get(MetadataObserver.prototype, 'advance')
+  using late = vi.spyOn(MetadataObserver.prototype, 'advance')
+  late.mockImplementation(function (this: MetadataObserver) {
+    return advance.call(this).then(() => sleep(100))
+  })
+  const client = await connected(await started(await MiniController.start()))
+  const answer = await callJson(client, 'Metadata', 4, { topics: [] })
+  expect(answer).toMatchObject({ brokers: [{ nodeId: NODE }] })
 })
