@@ -1,6 +1,11 @@
+import fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
+import { FetchSessionHandler } from '../../src/client/following/fetch-session-handler.ts'
 import { fetchFollowing } from '../../src/client/following/replica-fetch.ts'
+import { ERROR_CODES } from '../../src/error-codes.ts'
 import type { FetchRequest } from '../../src/protocol/messages/fetch-request.ts'
+import type { FetchResponse } from '../../src/protocol/messages/fetch-response.ts'
+import { FetchSessionCache } from '../../src/server/replicas/fetch-session.ts'
 
 /** Fetches a partition for each letter, which is its topic, and checks that each gets its answer. */
 async function topicsAsked(letters: string): Promise<FetchRequest['topics']> {
@@ -29,4 +34,84 @@ test('a fetch keeps the order of the copies, and names a topic twice for that', 
 
 test('the order does not give a fetch more elements than a broker takes', async () => {
   expect(await topicsAsked('ab'.repeat(10_000))).toHaveLength(5000)
+})
+
+/** A leader with sessions, whose answer for a partition shows all that it knows of the copy. */
+class Leader {
+  sessions = Leader.newSessions(10)
+  losesAnswer = false
+  named = 0
+  highWatermarks = [0n, 0n, 0n, 0n]
+
+  static newSessions(slots: number): FetchSessionCache {
+    return new FetchSessionCache({ slots, maxPartitions: 100, maxOwnPartitions: 100 })
+  }
+
+  answer(request: FetchRequest): FetchResponse {
+    const targets = request.topics.flatMap((topic) =>
+      topic.partitions.map((each) => ({ ...topic, ...each })),
+    )
+    const forgotten = request.forgottenTopicsData.flatMap((topic) =>
+      topic.partitions.map((partition) => ({ ...topic, partition })),
+    )
+    this.named = targets.length
+    const context = this.sessions.open({ ...request, targets, forgotten, usesTopicIds: true })
+    if (typeof context === 'string') return { errorCode: ERROR_CODES[context], responses: [] }
+    const found = context.targets.map((each) => ({
+      partitionIndex: each.partition,
+      errorCode: each.currentLeaderEpoch % 2,
+      highWatermark:
+        each.currentLeaderEpoch % 2 === 0 ? (this.highWatermarks[each.partition] ?? 0n) : -1n,
+      logStartOffset: each.fetchOffset + each.logStartOffset + BigInt(each.lastFetchedEpoch),
+      records: null,
+    }))
+    const { sessionId, answered } = context.conclude(
+      found.map((data) => ({ ...data, recordsBytes: 0, isDiverging: false })),
+    )
+    if (this.losesAnswer) throw new Error('lost')
+    const responses = answered.map((i) => ({
+      topicId: context.targets[i]?.topicId ?? '',
+      partitions: found.slice(i, i + 1),
+    }))
+    return { sessionId, responses }
+  }
+}
+
+test('a session changes no answer, and names only what has changed', async () => {
+  const ofCopy = ['fetchOffset', 'logStartOffset', 'leaderEpoch', 'lastFetchedEpoch'] as const
+  const event = fc.tuple(fc.constantFrom(...ofCopy, 'append', 'pause', 'evict', 'lose'), fc.nat(3))
+  const property = fc.asyncProperty(fc.array(event, { size: 'medium' }), async (events) => {
+    const [leader, session] = [new Leader(), new FetchSessionHandler()]
+    const ask = (_id: number, _exchange: unknown, request: unknown): Promise<never> =>
+      Promise.resolve(leader.answer(request as FetchRequest) as never)
+    const cluster = { bootstrap: '', ask, leadersOf: vi.fn(), close: vi.fn() }
+    const end = { leaderEpoch: 0, fetchOffset: 0n, lastFetchedEpoch: -1, logStartOffset: 0n }
+    const copies = Array.from('abab', (topicId, partition) => ({ ...end, topicId, partition }))
+    const paused = new Set<number>()
+    const fetch = (within?: FetchSessionHandler): Promise<unknown> => {
+      const due = structuredClone(copies).filter(({ partition }) => !paused.has(partition))
+      const limits = { maxWaitMs: 0, maxBytes: 1, partitionMaxBytes: 1 }
+      return fetchFollowing(cluster, 1, due, limits, undefined, within)
+    }
+    for (const [what, place] of events) {
+      const copy = copies[place] ?? end
+      if (what === 'evict') leader.sessions = Leader.newSessions(place)
+      else if (what === 'pause') {
+        if (!paused.delete(place)) paused.add(place)
+      } else if (what === 'append' || what === 'lose') {
+        leader.highWatermarks[place] = (leader.highWatermarks[place] ?? 0n) + 1n
+      } else copy[what]++
+      leader.losesAnswer = what === 'lose'
+      if (leader.losesAnswer) await expect(fetch(session)).rejects.toThrow('lost')
+      else expect(await fetch(session)).toEqual(await fetch())
+    }
+    Object.assign(leader, { losesAnswer: false, sessions: Leader.newSessions(1) })
+    for (const copy of copies) copy.leaderEpoch = 0
+    paused.clear()
+    await fetch(session)
+    paused.add(0)
+    await fetch(session)
+    expect([leader.named, leader.sessions.partitionCount]).toEqual([0, 3])
+  })
+  await fc.assert(property)
 })

@@ -359,7 +359,7 @@ const GROWTH = aside(
   },
 )
 
-/** A follower has no fetch session: each of its requests names all partitions. */
+/** The leader looks at all partitions for each fetch of the follower. */
 function besideIdle(count: number): Attack {
   return aside(
     `acks=all between two members, beside ${count} idle partitions`,

@@ -12,9 +12,10 @@ import type { PartitionData } from '../../protocol/messages/fetch-response.ts'
 import { batchesIn } from '../../records/batches.ts'
 import { Bell } from './bell.ts'
 import { CutQueue, SHORT_CUT_MS } from './cut-queue.ts'
+import { type Answers, type CopyEnd, FetchSessionHandler } from './fetch-session-handler.ts'
 import { leaderRanges, type RangeOf } from './leader-ranges.ts'
 import { divergingEpochOf, type PartitionCopy } from './partition-copy.ts'
-import { type CopyEnd, fetchFollowing, type ReplicaIdentity } from './replica-fetch.ts'
+import { fetchFollowing, type ReplicaIdentity } from './replica-fetch.ts'
 
 const MAX_BYTES = 8 * 1024 * 1024
 const PARTITION_MAX_BYTES = 2 * 1024 * 1024
@@ -187,6 +188,8 @@ export class Following {
 
   async #follow(leader: number): Promise<void> {
     let maxWaitMs = this.#options.once ? 0 : WAIT_MS
+    // Nobody waits for other copies, and a cluster has few places for sessions.
+    const session = this.#options.replica && new FetchSessionHandler()
     for (;;) {
       await this.#options.pause?.()
       if (this.isOver) return
@@ -197,7 +200,7 @@ export class Following {
         await this.#bell.wait(FIRST_RETRY_MS)
         continue
       }
-      const bytes = await this.#round(leader, due, maxWaitMs)
+      const bytes = await this.#round(leader, due, maxWaitMs, session)
       // At the end of all logs a request waits for records; whoever ends there does not need them.
       maxWaitMs = this.#options.once && bytes > 0 ? 0 : WAIT_MS
       await this.#keepRate(bytes)
@@ -217,7 +220,12 @@ export class Following {
     )
   }
 
-  async #round(leader: number, due: readonly Followed[], maxWaitMs: number): Promise<number> {
+  async #round(
+    leader: number,
+    due: readonly Followed[],
+    maxWaitMs: number,
+    session: FetchSessionHandler | undefined,
+  ): Promise<number> {
     const { cluster, bytesPerSecond = MAX_BYTES, replica } = this.#options
     const ends = due.map(({ copy }) => copy.end)
     const maxBytes = Math.min(MAX_BYTES, bytesPerSecond)
@@ -226,9 +234,9 @@ export class Following {
       maxBytes,
       partitionMaxBytes: Math.min(PARTITION_MAX_BYTES, maxBytes),
     }
-    let answers: readonly (PartitionData | undefined)[]
+    let answers: Answers
     try {
-      answers = await fetchFollowing(cluster, leader, ends, limits, replica)
+      answers = await fetchFollowing(cluster, leader, ends, limits, replica, session)
     } catch (error) {
       // A copy of a cluster ends with one that is too old. A replica has other leaders.
       const isTooOld = isOfFetch(error) && error.kafkaError === 'UNSUPPORTED_VERSION'
@@ -255,6 +263,8 @@ export class Following {
         this.#failed(followed, refusal('LEADER_NOT_AVAILABLE', left))
         continue
       }
+      const isSound = session !== undefined && followed.problem === undefined
+      if (isSound && followed.copy.isUpTo(answer)) continue
       const cut = cutFor(followed.copy, answer, rangeOf)
       if (cut === undefined) bytes += await this.#takeInPieces(followed, answer, end)
       else this.#cutAside(followed, end, cut)

@@ -1,3 +1,4 @@
+import { ERROR_CODES } from '../../error-codes.ts'
 import { CorruptBatchError } from '../../errors.ts'
 import type { PartitionData } from '../../protocol/messages/fetch-response.ts'
 import { batchesIn } from '../../records/batches.ts'
@@ -8,7 +9,7 @@ import {
   RECORD_BATCH_OVERHEAD,
 } from '../../records/layout.ts'
 import { followerTruncation, type Log } from '../../storage/index.ts'
-import type { CopyEnd } from './replica-fetch.ts'
+import type { CopyEnd } from './fetch-session-handler.ts'
 
 /** Which offsets the leader has. */
 export interface LeaderRange {
@@ -72,6 +73,19 @@ export class PartitionCopy {
     const lastFetchedEpoch = log.leaderEpochs.latestEpoch ?? -1
     const { logEndOffset: fetchOffset, logStartOffset } = log
     return { topicId, partition, leaderEpoch, fetchOffset, lastFetchedEpoch, logStartOffset }
+  }
+
+  /** If true, {@link take} would change nothing. */
+  isUpTo(data: PartitionData): boolean {
+    const { errorCode, records, highWatermark, logStartOffset = -1n } = data
+    return (
+      errorCode === ERROR_CODES.NONE &&
+      records === null &&
+      divergingEpochOf(data) === undefined &&
+      highWatermark === this.highWatermark &&
+      highWatermark === this.log.highWatermark &&
+      logStartOffset <= this.log.logStartOffset
+    )
   }
 
   /** Before {@link take}: a full segment may have a gigabyte to sync, or to read for a cut. */

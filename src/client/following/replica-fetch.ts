@@ -5,18 +5,7 @@ import type { PartitionData } from '../../protocol/messages/fetch-response.ts'
 import type { Brokers } from '../cluster.ts'
 import { FETCH_BY_ID } from '../exchanges.ts'
 import { refusal } from '../refusal.ts'
-
-/** Where a copy of a partition ends. */
-export interface CopyEnd {
-  readonly topicId: string
-  readonly partition: number
-  /** Another epoch than the leader's is refused. */
-  readonly leaderEpoch: number
-  readonly fetchOffset: bigint
-  /** Of the last record; −1 for none. If the leader's log went another way since, it answers where. */
-  readonly lastFetchedEpoch: number
-  readonly logStartOffset: bigint
-}
+import type { Answers, CopyEnd, FetchSessionHandler } from './fetch-session-handler.ts'
 
 /** A broker that asks for its replicas, which gives it what is above the high watermark, too. */
 export interface ReplicaIdentity {
@@ -39,7 +28,7 @@ const CONSUMER: ReplicaIdentity = { replicaId: -1, replicaEpoch: -1n }
 /**
  * Asks a leader for what follows several copies: whole batches as it stores them, control batches and aborted ones among them. A
  * consumer gets them up to the high watermark.
- * @returns in the order of `copies`; undefined for one that the broker left out
+ * @param session with that leader; the answers are the same without one
  */
 export async function fetchFollowing(
   cluster: Brokers,
@@ -47,7 +36,9 @@ export async function fetchFollowing(
   copies: readonly CopyEnd[],
   limits: FetchLimits,
   replica: ReplicaIdentity = CONSUMER,
-): Promise<readonly (PartitionData | undefined)[]> {
+  session?: FetchSessionHandler,
+): Promise<Answers> {
+  const fetch = session?.next(copies)
   const answer = await cluster.ask(leader, FETCH_BY_ID, {
     clusterId: null,
     replicaId: -1,
@@ -56,13 +47,17 @@ export async function fetchFollowing(
     minBytes: 1,
     maxBytes: limits.maxBytes,
     isolationLevel: 0,
-    sessionId: 0,
-    sessionEpoch: -1,
-    topics: topicsOf(copies, limits),
-    forgottenTopicsData: [],
+    sessionId: fetch?.sessionId ?? 0,
+    sessionEpoch: fetch?.sessionEpoch ?? -1,
+    topics: topicsOf(fetch?.named ?? copies, limits),
+    forgottenTopicsData: fetch?.forgotten ?? [],
     rackId: '',
   })
-  const { responses, errorCode = ERROR_CODES.NONE, throttleTimeMs = 0 } = answer
+  const { responses, errorCode = ERROR_CODES.NONE, throttleTimeMs = 0, sessionId = 0 } = answer
+  // Leaders evict sessions. Producers may wait, so the full fetch follows at once.
+  if (errorCode !== ERROR_CODES.NONE && fetch !== undefined && fetch.sessionEpoch > 0) {
+    return fetchFollowing(cluster, leader, copies, limits, replica, session)
+  }
   if (errorCode !== ERROR_CODES.NONE) {
     throw refusal(errorName(errorCode), `broker ${leader} returns no records`)
   }
@@ -75,7 +70,8 @@ export async function fetchFollowing(
     answers.set(topicId, ofTopic)
     for (const data of partitions) ofTopic.set(data.partitionIndex, data)
   }
-  return copies.map(({ topicId, partition }) => answers.get(topicId)?.get(partition))
+  const found = copies.map(({ topicId, partition }) => answers.get(topicId)?.get(partition))
+  return fetch?.conclude(sessionId, found) ?? found
 }
 
 /**

@@ -97,14 +97,14 @@ export function readFetch<Whole>(
 
 /** Tells a partition how far a follower is. @returns why it gets nothing, if it is not taken for a replica */
 function tellOf(
-  follower: Follower,
+  { brokerId, brokerEpoch }: Follower,
   { partition, target: { fetchOffset, logStartOffset } }: FetchPart,
   { errorCode, divergingEpoch }: ReadResult,
 ): ErrorName | undefined {
   if (!('log' in partition) || errorCode !== 0 || divergingEpoch !== undefined) return undefined
   return partition.followers === undefined
     ? 'NOT_LEADER_OR_FOLLOWER'
-    : partition.followers.fetched({ ...follower, fetchOffset, logStartOffset })
+    : partition.followers.fetched({ brokerId, brokerEpoch, fetchOffset, logStartOffset })
 }
 
 /** Grows whenever the fetch may read further; undefined if it may not read. The last stable offset itself may take a walk through a file. */

@@ -1,0 +1,120 @@
+import { MAX_INT32 } from '../../bytes/limits.ts'
+import { ERROR_CODES } from '../../error-codes.ts'
+import type { ForgottenTopic } from '../../protocol/messages/fetch-request.ts'
+import type { PartitionData } from '../../protocol/messages/fetch-response.ts'
+
+/** Where a copy of a partition ends. */
+export interface CopyEnd {
+  readonly topicId: string
+  readonly partition: number
+  /** Another epoch than the leader's is refused. */
+  readonly leaderEpoch: number
+  readonly fetchOffset: bigint
+  /** Of the last record; −1 for none. If the leader's log went another way since, it answers where. */
+  readonly lastFetchedEpoch: number
+  readonly logStartOffset: bigint
+}
+
+/** In the order of the copies; undefined for one that the leader left out. */
+export type Answers = readonly (PartitionData | undefined)[]
+
+/** One fetch of a session. */
+export interface SessionFetch {
+  readonly sessionId: number
+  readonly sessionEpoch: number
+  /** The copies that the request has to name. */
+  readonly named: readonly CopyEnd[]
+  readonly forgotten: readonly ForgottenTopic[]
+  /** Takes the response, and fills in what a fetch without a session would have got. Without this call the next fetch is full. */
+  readonly conclude: (sessionId: number, answers: Answers) => Answers
+}
+
+/** A partition as the leader's session has it. */
+interface Cached {
+  end: CopyEnd
+  /** Of the last fetch that wanted it. */
+  epoch: number
+  /** What a response means that leaves it out. */
+  unchanged: PartitionData | undefined
+}
+
+const NO_SESSION = 0
+const INITIAL_EPOCH = 0
+
+/**
+ * A follower's side of a fetch session (KIP-227): requests and responses hold only partitions that changed. One fetch at a time,
+ * always with the same limit of bytes for a partition.
+ *
+ * Kafka: clients/FetchSessionHandler.java
+ */
+export class FetchSessionHandler {
+  #id = NO_SESSION
+  #epoch = INITIAL_EPOCH
+  /** By topic id and partition. */
+  readonly #cached = new Map<string, Map<number, Cached>>()
+
+  next(copies: readonly CopyEnd[]): SessionFetch {
+    const epoch = this.#epoch
+    // With the id, which closes the old session.
+    this.#epoch = INITIAL_EPOCH
+    if (epoch === INITIAL_EPOCH) this.#cached.clear()
+    const named: CopyEnd[] = []
+    const wanted = copies.map((end) => {
+      let ofTopic = this.#cached.get(end.topicId)
+      if (ofTopic === undefined)
+        this.#cached.set(end.topicId, (ofTopic = new Map<number, Cached>()))
+      let cached = ofTopic.get(end.partition)
+      if (cached === undefined) {
+        ofTopic.set(end.partition, (cached = { end, epoch, unchanged: undefined }))
+        named.push(end)
+      } else if (!isSame(cached.end, end)) named.push((cached.end = end))
+      cached.epoch = epoch
+      return cached
+    })
+    return {
+      sessionId: this.#id,
+      sessionEpoch: epoch,
+      named,
+      forgotten: this.#forgetOthers(epoch),
+      conclude: (sessionId, answers) => {
+        this.#id = sessionId
+        if (sessionId === NO_SESSION) return answers
+        this.#epoch = (epoch % MAX_INT32) + 1
+        return wanted.map((cached, place) => {
+          const answer = answers[place]
+          if (answer !== undefined) cached.unchanged = withoutNews(answer)
+          return answer ?? cached.unchanged
+        })
+      },
+    }
+  }
+
+  #forgetOthers(epoch: number): ForgottenTopic[] {
+    const forgotten: ForgottenTopic[] = []
+    for (const [topicId, ofTopic] of this.#cached) {
+      const partitions: number[] = []
+      for (const each of ofTopic.values())
+        if (each.epoch !== epoch) partitions.push(each.end.partition)
+      for (const partition of partitions) ofTopic.delete(partition)
+      if (partitions.length > 0) forgotten.push({ topic: '', topicId, partitions })
+      if (ofTopic.size === 0) this.#cached.delete(topicId)
+    }
+    return forgotten
+  }
+}
+
+function isSame(one: CopyEnd, other: CopyEnd): boolean {
+  return (
+    one.fetchOffset === other.fetchOffset &&
+    one.leaderEpoch === other.leaderEpoch &&
+    one.lastFetchedEpoch === other.lastFetchedEpoch &&
+    one.logStartOffset === other.logStartOffset
+  )
+}
+
+/** Undefined after an error: the leader reports its end. */
+function withoutNews(answer: PartitionData): PartitionData | undefined {
+  const { partitionIndex, errorCode, highWatermark, logStartOffset = -1n } = answer
+  if (errorCode !== ERROR_CODES.NONE) return undefined
+  return { partitionIndex, errorCode, highWatermark, logStartOffset, records: null }
+}
