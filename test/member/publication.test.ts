@@ -52,10 +52,13 @@ test('forgets what groups have committed for a topic that is deleted', async () 
 
 test('looks for deleted topics before it publishes, and hides them together when it does', async () => {
   const controller = await MiniController.start()
-  const names = Array.from({ length: 500 }, (_, i) => `topic-${i}`)
+  const names = Array.from({ length: 499 }, (_, i) => `topic-${i}`)
   controller.addBroker(3, 1)
   const ids = names.map((name) => controller.createTopic(name, [3]))
-  const { metadata, groups } = (await started(controller)).services
+  const { metadata, groups, logs } = (await started(controller)).services
+  // Its log shows that the changes before it are taken over.
+  ids.push(controller.createTopic('last', [NODE]))
+  await expect.poll(() => logs.logs.size).toBe(1)
   const { topics } = metadata.image
   const all = topics.values.bind(topics)
   const events: string[] = []

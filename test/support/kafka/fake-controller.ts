@@ -35,6 +35,8 @@ export interface ControllerRequest {
 export interface ControllerScript {
   /** Asked for every Fetch. `replicaId` says who asks; −1 is nobody. */
   readonly fetch: (question: FetchPartition, replicaId: number) => FetchAnswer
+  /** What a Fetch waits for before it is answered. An observer sends nothing meanwhile. */
+  readonly news?: (question: FetchPartition, maxWaitMs: number) => Promise<void> | undefined
   /** Read when it is asked for. */
   readonly snapshot?: Buffer | undefined
   readonly snapshotPartBytes?: number
@@ -50,7 +52,7 @@ export async function fakeController(
   atEnd: (close: () => void) => void = onTestFinished,
 ): Promise<number> {
   const { fetch, snapshotPartBytes = SNAPSHOT_PART, others = {} } = script
-  const answer = (frame: Buffer): Buffer => {
+  const answer = (frame: Buffer, mayWait = true): Buffer | Promise<Buffer> => {
     const { api, header, reader } = readRequestStart(frame)
     const { requestApiVersion: apiVersion, correlationId } = header
     const respond = <T>(message: Message<T>, value: T): Buffer =>
@@ -79,13 +81,12 @@ export async function fakeController(
           clusterAuthorizedOperations: 0,
         })
       case 'Fetch': {
-        const { topics, replicaState } = FETCH_REQUEST.read(reader, apiVersion)
+        const { topics, replicaState, maxWaitMs } = FETCH_REQUEST.read(reader, apiVersion)
         const [topic] = topics
-        const {
-          nodeEndpoints,
-          topError = 0,
-          ...data
-        } = fetch(topic?.partitions[0] as FetchPartition, replicaState.replicaId)
+        const question = topic?.partitions[0] as FetchPartition
+        const news = mayWait ? script.news?.(question, maxWaitMs) : undefined
+        if (news !== undefined) return news.then(() => answer(frame, false))
+        const { nodeEndpoints, topError = 0, ...data } = fetch(question, replicaState.replicaId)
         const partition = { partitionIndex: 0, errorCode: 0, highWatermark: 0n, records: null }
         const partitions = [{ ...partition, ...data }]
         const responses = [{ topicId: topic?.topicId, partitions }]
@@ -116,7 +117,9 @@ export async function fakeController(
       received = Buffer.concat([received, chunk])
       while (received.length >= 4 && received.length >= 4 + received.readInt32BE(0)) {
         const end = 4 + received.readInt32BE(0)
-        socket.write(answer(received.subarray(4, end)))
+        const bytes = answer(received.subarray(4, end))
+        if (bytes instanceof Promise) void bytes.then((later) => socket.write(later))
+        else socket.write(bytes)
         received = received.subarray(end)
       }
     })

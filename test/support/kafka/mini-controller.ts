@@ -1,4 +1,5 @@
 import { randomUuid, ZERO_UUID } from '../../../src/bytes/uuid.ts'
+import { Bell } from '../../../src/client/following/bell.ts'
 import { metadataBatch, snapshotBatches } from '../../../src/cluster/metadata/kraft-control.ts'
 import { encodeMetadataRecord } from '../../../src/cluster/metadata/record-version.ts'
 import { ERROR_CODES } from '../../../src/error-codes.ts'
@@ -60,6 +61,7 @@ const LEADER = { leaderId: CONTROLLER, leaderEpoch: EPOCH }
 export class MiniController {
   readonly #log: Buffer[] = []
   readonly #topicNames = new Set<string>()
+  readonly #written = new Bell()
   #port = 0
   #snapshot: { readonly bytes: Buffer; readonly endOffset: bigint } | undefined
   /** Who has read the metadata; −1 is nobody. */
@@ -105,6 +107,8 @@ export class MiniController {
             highWatermark: BigInt(controller.#log.length),
           }
         },
+        news: ({ fetchOffset }, maxWaitMs) =>
+          fetchOffset < controller.#log.length ? undefined : controller.#written.wait(maxWaitMs),
         get snapshot() {
           return controller.#snapshot?.bytes
         },
@@ -128,6 +132,7 @@ export class MiniController {
       const value = encodeMetadataRecord(record, LEVEL)
       this.#log.push(metadataBatch({ baseOffset, epoch: EPOCH, timestamp: 0n }, [value]))
     }
+    this.#written.ring()
     return first
   }
 
