@@ -68,7 +68,7 @@ export function* prepareDeletion(state: LogState, log: RetainedLog): Steps<void>
   const { backlog, local } = state
   if (backlog === undefined) return
   const { delete: deletes, retentionMs } = state.config
-  if (state.isOpen && deletes && retentionMs >= 0n)
+  if (state.isOpen && deletes && retentionMs >= 0n && log.sizeInBytes > 0)
     yield* learnTimestamps(log.segments, state.context.now() - retentionMs)
   const deletableCount = (): number => {
     state.checkWritable()

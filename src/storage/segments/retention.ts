@@ -25,8 +25,8 @@ function deletablePrefix(
   for (const [index, segment] of log.segments.entries()) {
     const next = log.segments[index + 1]
     const upperBound = next?.baseOffset ?? log.logEndOffset
-    if (log.highWatermark < upperBound || !isDoomed(segment, next)) break
     if (next === undefined && segment.size === 0) break
+    if (log.highWatermark < upperBound || !isDoomed(segment, next)) break
     doomed.push(segment)
   }
   return doomed
