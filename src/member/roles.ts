@@ -17,7 +17,13 @@ import { partitionKey } from '../server/replicas/partition.ts'
 import { minInsyncReplicas } from '../server/replicas/min-insync-replicas.ts'
 import { stepsInTurns } from '../server/start/turns.ts'
 import { usableTopicProperties } from '../server/topics/usable-configs.ts'
-import type { LogDirectories, ManagedLog, Steps, TopicPartition } from '../storage/index.ts'
+import {
+  type LogDirectories,
+  type ManagedLog,
+  MAX_FOLDER_NAME_LENGTH,
+  type Steps,
+  type TopicPartition,
+} from '../storage/index.ts'
 import type { DirectoryAssignment } from './directory-assignments.ts'
 import type { Fetchers } from './fetchers.ts'
 import type { IsrChanges } from './isr-changes.ts'
@@ -28,8 +34,6 @@ import type { ClusterImage } from './metadata.ts'
 const LOOKS_A_STEP = 200
 /** Logs that are created before the next change of the metadata is read. Each takes milliseconds. */
 const CREATED_AT_ONCE = 50
-/** The longest name of a topic passes it from partition 100,000 on. */
-const MAX_FOLDER_NAME_LENGTH = 255
 
 export interface RolesOptions {
   readonly nodeId: number

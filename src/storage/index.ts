@@ -79,6 +79,7 @@ export {
   isCheckpointedFolder,
   isLivePartitionFolder,
   isValidTopicName,
+  MAX_FOLDER_NAME_LENGTH,
   MAX_TOPIC_NAME_LENGTH,
   KRAFT_SNAPSHOT_SUFFIX,
   PART_SUFFIX,

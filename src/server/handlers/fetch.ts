@@ -278,9 +278,10 @@ function answerOrWait(
   const kind = parts.length > FEW_ELEMENTS ? 'wide fetch' : 'fetch'
   // Each append may try a crowd of these in vain.
   const wantsMore = follower === undefined && limits.minBytes > 1
-  const retries: Pick<Lane, 'run'> = wantsMore
-    ? { run: (work) => TURNS.lane(`${kind} sizes`, { share: 1 / 4 }).runFairly(work) }
+  const later = wantsMore
+    ? TURNS.lane(`${kind} sizes`, { share: 1 / 4 })
     : TURNS.lane(`${kind} retries`)
+  const retries = wantsMore ? { run: (work: Work) => later.runFairly(work) } : later
   replicas.fetches.tryCompleteElseWatch(operation, Math.min(maxWaitMs, MAX_WAIT_MS), {
     signal: connection.signal,
     hurry: connection.leaving,

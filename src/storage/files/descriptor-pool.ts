@@ -152,7 +152,7 @@ export class DescriptorPool extends ForwardingFileSystem {
 
   override syncDirectoryAside(dir: string): Promise<void> | undefined {
     return super.syncDirectoryAside(dir)?.catch((error: unknown) => {
-      if (!isOutOfDescriptors(error) || this.#giveUp() === 0) throw error
+      this.#makeRoomAfter(error)
       return super.syncDirectoryAside(dir)
     })
   }
@@ -165,7 +165,7 @@ export class DescriptorPool extends ForwardingFileSystem {
   ): Promise<boolean> {
     const replace = (): Promise<boolean> => replaceFileAside(this.below, path, pieces, isWanted)
     return replace().catch((error: unknown) => {
-      if (!isOutOfDescriptors(error) || this.#giveUp() === 0) throw error
+      this.#makeRoomAfter(error)
       return isWanted() && replace()
     })
   }
@@ -264,9 +264,14 @@ export class DescriptorPool extends ForwardingFileSystem {
     try {
       return work()
     } catch (error) {
-      if (!isOutOfDescriptors(error) || this.#giveUp() === 0) throw error
+      this.#makeRoomAfter(error)
       return work()
     }
+  }
+
+  /** @throws the error, unless descriptors were lacking and some are free now */
+  #makeRoomAfter(error: unknown): void {
+    if (!isOutOfDescriptors(error) || this.#giveUp() === 0) throw error
   }
 
   /** Takes descriptors from files that were not used since they were last looked at. @returns how many */

@@ -194,13 +194,15 @@ export function partitionFolderName(topic: string, partition: number): string {
  */
 export function asideName(name: string, id: string, folderSuffix: FolderSuffix): string {
   const suffix = `.${Buffer.from(id, 'base64url').toString('hex')}${folderSuffix}`
-  // A folder's name is at most 255 bytes long. The topic is cut, never what follows it: without its number no broker takes the folder.
+  // The topic is cut, never what follows it: without its number no broker takes the folder.
   const numberAt = name.lastIndexOf('-')
   const rest = `${name.slice(numberAt)}${suffix}`
-  return `${name.slice(0, Math.min(numberAt, 255 - rest.length))}${rest}`
+  return `${name.slice(0, Math.min(numberAt, MAX_FOLDER_NAME_LENGTH - rest.length))}${rest}`
 }
 
 export const MAX_TOPIC_NAME_LENGTH = 249
+/** The longest name of a topic passes it from partition 100,000 on. */
+export const MAX_FOLDER_NAME_LENGTH = 255
 
 /** Whether Kafka would take the name for a topic: 1 to 249 of `[a-zA-Z0-9._-]`, neither `.` nor `..`. */
 export function isValidTopicName(topic: string): boolean {
