@@ -53,8 +53,10 @@ export interface Attack {
   readonly removesRoot?: boolean
   /** The address of the broker's name server. */
   readonly nameServer?: string
-  /** The broker is node 2 of a cluster, whose metadata this writes before the start. */
-  readonly cluster?: (controller: MiniController) => void
+  /** The broker is node 2 of a cluster, whose metadata this writes before the start. With TLS, `work` has `cert.pem`, `key.pem` and `ca.pem`. */
+  readonly cluster?: (controller: MiniController, work: string) => void
+  /** Of its logins at other brokers, in place of PLAIN. */
+  readonly mechanism?: 'SCRAM-SHA-512'
   /** @param root the broker's folder */
   readonly run: (port: number, root: string) => Promise<Outcome>
 }

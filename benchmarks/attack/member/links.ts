@@ -15,8 +15,11 @@ import { ADD_PARTITIONS_TO_TXN, API_VERSIONS } from '../exchanges.ts'
 import { served } from './peer.ts'
 import { soon } from './replicas.ts'
 
-const HANDSHAKE = { request: SASL_HANDSHAKE_REQUEST, response: SASL_HANDSHAKE_RESPONSE }
-const AUTHENTICATE = { request: SASL_AUTHENTICATE_REQUEST, response: SASL_AUTHENTICATE_RESPONSE }
+export const HANDSHAKE = { request: SASL_HANDSHAKE_REQUEST, response: SASL_HANDSHAKE_RESPONSE }
+export const AUTHENTICATE = {
+  request: SASL_AUTHENTICATE_REQUEST,
+  response: SASL_AUTHENTICATE_RESPONSE,
+}
 const NAME_SERVER = '127.0.0.77'
 
 /** Adds broker 3, which agrees to every transaction. Like Kafka it closes idle connections, and those with a request inside a login. */

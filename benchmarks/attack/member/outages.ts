@@ -25,9 +25,9 @@ const OFFSETS = '__consumer_offsets'
 /** A silent broker 3 leads, and then leads again at another address. */
 export function returning(addSilent: NonNullable<Attack['cluster']>): Omit<Attack, 'name'> {
   return {
-    cluster: (controller) => {
+    cluster: (controller, work) => {
       const topicId = controller.createTopic('wide', [3, 2])
-      addSilent(controller)
+      addSilent(controller, work)
       const fetches = servedFetches(20, (offset) => ({
         highWatermark: 1n,
         records: offset === 0n ? placed(batch(10), 0n) : null,

@@ -45,25 +45,40 @@ interface Member {
   readonly stop: () => Promise<unknown>
 }
 
-interface Site {
+export interface Site {
   readonly controller: MiniController
   readonly pathOf: (name: string) => string
   readonly idOf: (dir: string) => string
   readonly start: (
     dirs: readonly string[],
-    options?: { readonly files?: number; readonly node?: number },
+    options?: {
+      readonly files?: number
+      readonly node?: number
+      readonly startMs?: number
+      /** A command that runs it. */
+      readonly within?: readonly string[]
+      /** In place of a file with settings. */
+      readonly flags?: readonly string[]
+    },
   ) => Promise<Member>
 }
 
 /** Members of the same build, beside the broker that is measured: only the outcome counts. */
-function aside(name: string, work: (site: Site) => Promise<string>): Attack {
+export function aside(
+  name: string,
+  work: (site: Site) => Promise<string>,
+  family = 'lagoons',
+): Attack {
   const run: Attack['run'] = async (_, root) => {
     const controller = await MiniController.start(() => undefined)
     const folder = fs.mkdtempSync('/dev/shm/kafkats-attack-')
     const pathOf = (each: string): string => join(folder, each)
     const words = fs.readFileSync(join(processOf(root), 'cmdline'), 'utf8').split('\0')
     const children: ChildProcess[] = []
-    const start: Site['start'] = async (dirs, { files = 20_000, node = 2 } = {}) => {
+    const start: Site['start'] = async (
+      dirs,
+      { files = 20_000, node = 2, within = [], flags, startMs = 80_000 } = {},
+    ) => {
       const settings = [
         ...['process.roles=broker', `node.id=${node}`, `log.dirs=${dirs.map(pathOf).join()}`],
         `controller.quorum.bootstrap.servers=127.0.0.1:${controller.address.port}`,
@@ -77,8 +92,16 @@ function aside(name: string, work: (site: Site) => Promise<string>): Attack {
       ]
       fs.writeFileSync(pathOf('settings'), settings.join('\n'))
       const child = spawn('prlimit', [
-        ...[`--nofile=${files}`, process.execPath, '--expose-gc', '--import', HEAP_METER],
-        ...[words[words.indexOf('serve') - 1] ?? '', 'serve', '--config-file', pathOf('settings')],
+        ...[
+          `--nofile=${files}`,
+          ...within,
+          process.execPath,
+          '--expose-gc',
+          '--import',
+          HEAP_METER,
+        ],
+        ...[words[words.indexOf('serve') - 1] ?? '', 'serve'],
+        ...(flags ?? ['--config-file', pathOf('settings')]),
       ])
       children.push(child)
       let said = ''
@@ -91,7 +114,8 @@ function aside(name: string, work: (site: Site) => Promise<string>): Attack {
         ensureAlive()
         return Number(line.split(':').at(-1))
       }
-      const port = await nextNumber()
+      const stuck = sleep(startMs).then(() => assert.fail(`it neither serves nor ends: ${said}`))
+      const port = await Promise.race([nextNumber(), stuck])
       return {
         ...{ child, port, ensureAlive, client: await AttackClient.connect(port) },
         heapMb: async () =>
@@ -112,10 +136,10 @@ function aside(name: string, work: (site: Site) => Promise<string>): Attack {
       fs.rmSync(folder, { recursive: true })
     }
   }
-  return { name: `lagoons: ${name}`, startsBrokers: true, run }
+  return { name: `${family}: ${name}`, startsBrokers: true, run }
 }
 
-async function untilLed(client: AttackClient, name: string): Promise<void> {
+export async function untilLed(client: AttackClient, name: string): Promise<void> {
   while ((await append(client, batchOf({ a: 'b' }), name)) !== 0 && !client.isClosed)
     await sleep(20)
 }

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, writeFileSync } from 'node:fs'
+import { copyFileSync, existsSync, writeFileSync } from 'node:fs'
 import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -58,14 +58,19 @@ export function kafkats(build: string, options: { readonly profile: boolean }): 
     let closeController = (): void => undefined
     if (cluster !== undefined) {
       const controller = await MiniController.start((close) => (closeController = close))
-      cluster(controller)
+      if (tls === true) {
+        copyFileSync(join(work, 'cert.pem'), join(work, 'ca.pem'))
+        flags.push('--tls-ca', join(work, 'ca.pem'))
+      }
+      cluster(controller, work)
       flags.push('--bootstrap-controller', `127.0.0.1:${controller.address.port}`, '--node-id', '2')
       if (sasl === true) {
         writeFileSync(join(work, 'password'), 'secret', { mode: 0o600 })
         flags.push('--sasl-user', 'alice', '--sasl-password-file', join(work, 'password'))
-        flags.push('--sasl-mechanism', 'PLAIN', '--controller-protocol', 'PLAINTEXT')
-        flags.push('--listener-name', 'PLAINTEXT')
+        flags.push('--sasl-mechanism', attack.mechanism ?? 'PLAIN')
       }
+      if (sasl === true || tls === true)
+        flags.push('--controller-protocol', 'PLAINTEXT', '--listener-name', 'PLAINTEXT')
     }
     const command = [join(build, 'bin/run.js'), 'serve', join(work, 'root'), ...flags]
     const env = { ...process.env, KAFKATS_ATTACK_PROFILE: options.profile ? '1' : '0' }
