@@ -1,3 +1,4 @@
+import { createSecureContext, type SecureContext } from 'node:tls'
 import type * as Library from '@platformatic/kafka'
 import type { ConnectionOptions, SASLCustomAuthenticator } from '@platformatic/kafka'
 import { OWN_CONTEXT } from './library.ts'
@@ -17,10 +18,15 @@ export interface Credentials {
 
 export const CLIENT_ID = 'kafkats'
 
-/** Kafka stores 16,384 at most. They take a thread that the disk needs, too. */
+/** Kafka stores 16,384 at most. */
 const MAX_ITERATIONS = 1_000_000
 /** The timer that renews a login overflows above it. */
 const MAX_SESSION_MS = 0x7fffffffn
+
+/** The authorities of a system take 50 ms to parse. */
+const CONTEXTS = new WeakMap<Buffer, SecureContext>()
+/** The last password that is hashed. One at a time leaves threads to the disk. */
+let hashing: Promise<unknown> = Promise.resolve()
 
 /** The same for the client library. */
 export function libraryOptions(
@@ -29,7 +35,7 @@ export function libraryOptions(
 ): Pick<ConnectionOptions, 'tls' | 'sasl' | 'context'> {
   return {
     context: OWN_CONTEXT,
-    ...(tlsCa !== undefined && { tls: { ca: tlsCa } }),
+    ...(tlsCa !== undefined && { tls: { secureContext: contextOf(tlsCa) } }),
     ...(sasl !== undefined && {
       sasl: {
         mechanism: sasl.mechanism,
@@ -41,15 +47,14 @@ export function libraryOptions(
   }
 }
 
+function contextOf(ca: Buffer): SecureContext {
+  let context = CONTEXTS.get(ca)
+  if (context === undefined) CONTEXTS.set(ca, (context = createSecureContext({ ca })))
+  return context
+}
+
 /** The library's login, with limits on what the other side chooses. */
 function boundedLogin({ saslPlain, saslScramSha }: typeof Library): SASLCustomAuthenticator {
-  const crypto: typeof saslScramSha.defaultCrypto = {
-    ...saslScramSha.defaultCrypto,
-    hi: (algorithm, password, salt, iterations) =>
-      iterations <= MAX_ITERATIONS
-        ? saslScramSha.hi(algorithm, password, salt, iterations)
-        : Promise.reject(new Error(`it asks for ${iterations} iterations of SCRAM`)),
-  }
   return (...[mechanism, connection, api, user = '', password = '', , callback]) => {
     const done: typeof callback = (error, answer) => {
       if (answer && answer.sessionLifetimeMs > MAX_SESSION_MS)
@@ -57,6 +62,20 @@ function boundedLogin({ saslPlain, saslScramSha }: typeof Library): SASLCustomAu
       callback(error, answer)
     }
     if (mechanism === 'PLAIN') return saslPlain.authenticate(api, connection, user, password, done)
+    const hi: typeof saslScramSha.hi = (definition, secret, salt, iterations) => {
+      const hash = hashing.then(() => {
+        if (iterations > MAX_ITERATIONS)
+          throw new Error(`it asks for ${iterations} iterations of SCRAM`)
+        if (connection.socket.destroyed) throw new Error('the connection is closed')
+        return saslScramSha.hi(definition, secret, salt, iterations)
+      })
+      hashing = hash.then(
+        () => undefined,
+        () => undefined,
+      )
+      return hash
+    }
+    const crypto = { ...saslScramSha.defaultCrypto, hi }
     const algorithm = mechanism === 'SCRAM-SHA-256' ? 'SHA-256' : 'SHA-512'
     saslScramSha.authenticate(api, connection, algorithm, user, password, crypto, done)
   }

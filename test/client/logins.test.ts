@@ -1,7 +1,11 @@
+import { createHook } from 'node:async_hooks'
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
+import { rootCertificates } from 'node:tls'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { served } from '../../benchmarks/attack/member/peer.ts'
+import { libraryOptions } from '../../src/client/credentials.ts'
+import { clientLibrary } from '../../src/client/library.ts'
 import { NodeConnection } from '../../src/client/node-connection.ts'
 import { LeaderLinks } from '../../src/member/leader-links.ts'
 import type { ClusterImage } from '../../src/member/metadata.ts'
@@ -18,21 +22,25 @@ const HANDSHAKE = { request: SASL_HANDSHAKE_REQUEST, response: SASL_HANDSHAKE_RE
 const AUTHENTICATE = { request: SASL_AUTHENTICATE_REQUEST, response: SASL_AUTHENTICATE_RESPONSE }
 const REQUEST = { clientSoftwareName: 'a', clientSoftwareVersion: '1', clusterId: null, nodeId: -1 }
 const sasl = { mechanism: 'PLAIN', user: 'a', password: 'b' } as const
+const SCRAM = { sasl: { ...sasl, mechanism: 'SCRAM-SHA-256' } } as const
 const LOGIN = ['SaslHandshake', 'SaslAuthenticate']
 const DAY_MS = 86_400_000
 
 /** A node that takes every login of PLAIN. The test moves the clock. */
-async function peer(lifetimeMs: number) {
+async function peer(
+  lifetimeMs: number,
+  { challenge = 's=AAAA,i=1000001', mechanisms = [''] } = {},
+) {
   const [asked, sockets]: [string[], Socket[]] = [[], []]
   const apis = [
     served(VERSIONS, () => ({
       errorCode: 0,
       apiKeys: [{ apiKey: 18, minVersion: 0, maxVersion: 3 }],
     })),
-    served(HANDSHAKE, () => ({ errorCode: 0, mechanisms: [] })),
+    served(HANDSHAKE, () => ({ errorCode: 0, mechanisms })),
     served(AUTHENTICATE, ({ authBytes }) => ({
       ...{ errorCode: 0, errorMessage: null, sessionLifetimeMs: BigInt(lifetimeMs) },
-      authBytes: Buffer.from(`${String(authBytes).split(',').at(-1)},s=AAAA,i=1000001`),
+      authBytes: Buffer.from(`${String(authBytes).split(',').at(-1)},${challenge}`),
     })),
   ]
   const server = createServer((socket) => {
@@ -82,6 +90,34 @@ test('a connection that a broker has closed leaves no timer, and the next reques
 
 test('a node cannot ask for any number of iterations', async () => {
   const { address } = await peer(0)
-  const opening = NodeConnection.open(address, { sasl: { ...sasl, mechanism: 'SCRAM-SHA-256' } })
+  const opening = NodeConnection.open(address, SCRAM)
   await expect(opening).rejects.toThrow('1000001 iterations')
+})
+
+test.each([
+  ['challenge', { challenge: 'x'.repeat(3000) }],
+  ['list of mechanisms', { mechanisms: Array<string>(3000).fill('') }],
+])('a long %s is not parsed', async (_, answers) => {
+  const { address } = await peer(0, answers)
+  await expect(NodeConnection.open(address, SCRAM)).rejects.toThrow('of 2048 at most')
+})
+
+test('logins take one thread at a time', async () => {
+  const { address } = await peer(0, { challenge: 's=AAAA,i=100000' })
+  const running = new Set<number>()
+  const counts: number[] = []
+  const hook = createHook({
+    init: (id, type) => void (type === 'PBKDF2REQUEST' && counts.push(running.add(id).size)),
+    before: (id) => void running.delete(id),
+  }).enable()
+  await Promise.allSettled([1, 2, 3].map(() => NodeConnection.open(address, SCRAM)))
+  hook.disable()
+  expect(counts).toEqual([1, 1, 1])
+})
+
+test('connections share the authorities that were parsed for the first', async () => {
+  const [library, tlsCa] = [await clientLibrary(), Buffer.from(rootCertificates[0] ?? '')]
+  const [one, other] = [1, 2].map(() => libraryOptions(library, { tlsCa }).tls?.secureContext)
+  expect(one).toBeDefined()
+  expect(other).toBe(one)
 })

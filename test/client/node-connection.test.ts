@@ -3,6 +3,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { Cluster } from '../../src/client/cluster.ts'
+import { clientLibrary, OWN_CONTEXT } from '../../src/client/library.ts'
 import { type Address, NodeConnection } from '../../src/client/node-connection.ts'
 import { BrokerUnreachableError } from '../../src/errors.ts'
 import { ENVELOPE } from '../../src/member/exchanges.ts'
@@ -121,4 +122,27 @@ test('a size that no answer has ends the connection before the rest has come', a
   const bootstrap = `${address.host}:${address.port}`
   for (const sasl of [undefined, { mechanism: 'PLAIN', user: 'a', password: 'b' } as const])
     await expect(Cluster.connect({ bootstrap, sasl })).rejects.toThrow(BrokerUnreachableError)
+})
+
+test('an answer that comes byte by byte is kept in few chunks', async () => {
+  const { host, port } = await listening(() => undefined)
+  const { Connection, Writer } = await clientLibrary()
+  const connection = new Connection('a', { context: OWN_CONTEXT })
+  await connection.connect(host, port)
+  const kept = new Promise<Buffer[]>((parsed) => {
+    connection.send(
+      18,
+      0,
+      () => Writer.create(),
+      (...answer) => parsed(answer[3].buffer.buffers),
+      false,
+      false,
+      () => undefined,
+    )
+  })
+  const body = 'abcdefg'.repeat(6000)
+  const frame = Writer.create().appendInt32(1).append(Buffer.from(body)).prependLength().buffer
+  for (const byte of frame) connection.socket.emit('data', Buffer.of(byte))
+  expect((await kept).join('')).toBe(body)
+  expect((await kept).length).toBeLessThan(10)
 })
