@@ -35,6 +35,7 @@ import { TransactionVerification } from '../server/transactions/verification.ts'
 import {
   diskFileSystem,
   isOutOfDescriptors,
+  isOutOfSpace,
   ensureNoBroker,
   LogDirectories,
   META_PROPERTIES_NAME,
@@ -222,6 +223,9 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
     const recovered = !logs.wasClosedCleanly && logs.logs.size + logs.offline.size > 0
     toClose.push(() => logs.close({ brokerEpoch }))
     refuseDamaged(logs)
+    for (const { failure } of logs.directories)
+      if (failure) onTaskFailure('log directories', failure)
+    registration.directoriesFailed(logs.failedIds)
     for (const root of roots.filter(({ isNew }) => isNew)) {
       const path = join(root.path, META_PROPERTIES_NAME)
       writeMetaProperties(diskFileSystem, path, root, Date.now())
@@ -381,6 +385,8 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
       },
       onFailure: (task, error) => {
         onTaskFailure(task, error)
+        // Its copy was taken back. Each start would fail in the same way.
+        if (task === 'compaction' && isOutOfSpace(error)) return
         if (error instanceof StorageIoError && !isOutOfDescriptors(error)) diskFailed(error)
       },
     })
@@ -410,7 +416,8 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
       },
     })
   } catch (error) {
-    for (const close of toClose.reverse()) await close()
+    // On a full disk the logs fail to close, too. Whatever stays open keeps the process alive.
+    for (const close of toClose.reverse()) await Promise.resolve().then(close).catch(failed('stop'))
     throw error
   }
 }
@@ -474,15 +481,23 @@ function checkSelector(config: BrokerConfig): void {
   )
 }
 
-/** Kafka stops, too: it would be asked to lead what it does not have. @throws StorageIoError */
-function refuseDamaged({ offline }: LogDirectories): void {
-  const [damaged] = offline.values()
+/**
+ * Gives up directories that are too full for a recovery, while another is left. For other logs that are offline Kafka stops, too: it
+ * would be asked to lead what it does not have.
+ * @throws StorageIoError
+ */
+function refuseDamaged(logs: LogDirectories): void {
+  const damaged = [...logs.offline.values()].find(
+    (log) => !(isOutOfSpace(log.error) && logs.fail(log.error)),
+  )
   if (damaged === undefined) return
   const { dir, error } = damaged
   throw new StorageIoError(`${dir} cannot be opened: ${messageOf(error)}`, {
     file: dir,
     cause: error,
-    hint: 'move the folder out of the data root: this broker then copies the partition from the other replicas',
+    hint: isOutOfSpace(error)
+      ? 'free some space on that disk, and start again'
+      : 'move the folder out of the data root: this broker then copies the partition from the other replicas',
   })
 }
 

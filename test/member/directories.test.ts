@@ -1,15 +1,17 @@
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, test, vi } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { StorageIoError } from '../../src/errors.ts'
+import { ObservedMetadata } from '../../src/member/metadata.ts'
 import {
   diskFileSystem,
   LogDirectories,
+  LogManager,
   META_PROPERTIES_NAME as META,
   readMetaProperties,
 } from '../../src/storage/index.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
-import { NODE, started, startedAlone } from '../support/kafka/mini-cluster.ts'
+import { FAST, NODE, started, startedAlone } from '../support/kafka/mini-cluster.ts'
 import { MiniController } from '../support/kafka/mini-controller.ts'
 import { callJson } from '../support/protocol/json-requests.ts'
 import { connected } from '../support/server/served.ts'
@@ -75,4 +77,59 @@ test('does not format the place of a missing disk that has no replicas yet', asy
   await (await startedAlone(controller, options)).close()
   rmSync(other, { recursive: true })
   await expect(startedAlone(controller, options)).rejects.toThrow('has no meta.properties')
+})
+
+describe('a full disk', () => {
+  const full = (file: string): StorageIoError =>
+    new StorageIoError('no space', { file, cause: Object.assign(new Error(), { code: 'ENOSPC' }) })
+
+  /** `orders-0` cannot be recovered in the first directory that is opened, nor a checkpoint be written. */
+  function filled(): void {
+    const open = vi.spyOn(LogManager, 'open').mockImplementationOnce((root, options) => {
+      const logs = LogManager.open(root, options)
+      logs.setOffline({ topic: 'orders', partition: 0 }, full(root))
+      logs.close = () => {
+        logs.abandon()
+        throw full(root)
+      }
+      return logs
+    })
+    onTestFinished(() => open.mockRestore())
+  }
+
+  test('ends a start, and all that it has begun', async () => {
+    using close = vi.spyOn(ObservedMetadata.prototype, 'close')
+    filled()
+    await expect(startedAlone(await MiniController.start())).rejects.toThrow(
+      'orders-0 cannot be opened',
+    )
+    expect(close).toHaveBeenCalled()
+  })
+
+  test('is offline from the start if there is another, which gets none of its logs', async () => {
+    const [controller, dir] = [await MiniController.start(), temporaryFolder()]
+    for (const name of ['orders', 'other']) controller.createTopic(name, [NODE])
+    filled()
+    const { logs } = await started(controller, { dir, moreDirs: [temporaryFolder()] })
+    expect(controller.offlineLogDirs).toEqual([idOf(dir)])
+    expect([...logs.logs.keys()]).toEqual(['other-0'])
+  })
+
+  test('does not end the broker if only a compaction lacks space', async () => {
+    const [onFatal, onTaskFailure] = [vi.fn(), vi.fn()]
+    const brokerConfig = { ...FAST, 'log.cleaner.backoff.ms': '10' }
+    const {
+      services: { logs },
+    } = await started(await MiniController.start(), {
+      brokerConfig,
+      onFatal,
+      onTaskFailure,
+    })
+    vi.spyOn(logs, 'cleanDirty').mockImplementationOnce(function* () {
+      yield
+      throw full(logs.root)
+    })
+    await expect.poll(() => onTaskFailure.mock.lastCall).toContain('compaction')
+    expect(onFatal).not.toHaveBeenCalled()
+  })
 })

@@ -333,7 +333,12 @@ function stillFull(others: readonly string[]): Attack {
       await first.stop()
       fill('small')
       controller.write({ type: 'RemoveTopicRecord', value: { topicId } })
-      const second = await start(dirs, { within, startMs: 10_000 })
+      const starting = start(dirs, { within, startMs: 10_000 })
+      if (others.length === 0) {
+        await assert.rejects(starting, /ended with status 1/)
+        return 'it ends with status 1, as documented'
+      }
+      const second = await starting
       await sleep(6000)
       second.ensureAlive()
       return `it serves; ${controller.offlineLogDirs.length} directories are offline`

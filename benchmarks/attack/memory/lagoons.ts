@@ -347,6 +347,7 @@ const WIDE_FAILURE = aside(
     controller.createTopic('wide', [2], [idOf('b')], 10_000)
     controller.createTopic('t', [2], [idOf('a')])
     await untilLed(client, 't')
+    while (!fs.existsSync(pathOf('b/wide-9999'))) await sleep(100)
     fs.renameSync(pathOf('b'), pathOf('gone'))
     let longest = 0
     while (controller.offlineLogDirs.length === 0)

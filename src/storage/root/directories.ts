@@ -107,7 +107,7 @@ export class LogDirectories implements BrokerLogs {
       ensureApart(all.map(({ logs }) => logs))
       return new LogDirectories(all)
     } catch (error) {
-      for (const { logs } of all) logs.close({ brokerEpoch })
+      for (const { logs } of all) unlessBroken(() => logs.close({ brokerEpoch }))
       throw error
     }
   }
