@@ -35,7 +35,7 @@ export function libraryOptions(
 ): Pick<ConnectionOptions, 'tls' | 'sasl' | 'context'> {
   return {
     context: OWN_CONTEXT,
-    ...(tlsCa !== undefined && { tls: { secureContext: contextOf(tlsCa) } }),
+    ...(tlsCa !== undefined && { tls: { secureContext: secureContextOf(tlsCa) } }),
     ...(sasl !== undefined && {
       sasl: {
         mechanism: sasl.mechanism,
@@ -47,7 +47,8 @@ export function libraryOptions(
   }
 }
 
-function contextOf(ca: Buffer): SecureContext {
+/** Parsed at the first call. */
+export function secureContextOf(ca: Buffer): SecureContext {
   let context = CONTEXTS.get(ca)
   if (context === undefined) CONTEXTS.set(ca, (context = createSecureContext({ ca })))
   return context

@@ -11,6 +11,7 @@ const MAX_ANSWER_BYTES = 256 * 1024 * 1024
 const SIZE_BYTES = 4
 /** Smaller chunks of an answer are joined: the library keeps each, and walks through all in one turn. */
 const MIN_CHUNK_BYTES = 16 * 1024
+const CHUNKS_A_TURN = 2000
 /** The library parses these at once, SCRAM's in quadratic time. Kafka's have about 200 bytes. */
 const MAX_LOGIN_ANSWER_BYTES = 2048
 const LOGIN_APIS: readonly number[] = [APIS.SaslHandshake.key, APIS.SaslAuthenticate.key]
@@ -61,7 +62,10 @@ function guard(socket: Socket): void {
     try {
       heldBytes += chunk.length
       if (follow(chunk) && heldBytes < MIN_CHUNK_BYTES) {
-        held.push(chunk)
+        if (held.push(chunk) % CHUNKS_A_TURN === 0) {
+          socket.pause()
+          setImmediate(() => socket.resume())
+        }
         return true
       }
       heldBytes = 0

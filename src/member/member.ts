@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
-import type { Credentials } from '../client/credentials.ts'
+import { type Credentials, secureContextOf } from '../client/credentials.ts'
 import type { Address } from '../client/node-connection.ts'
 import { InvalidConfigError, StorageIoError } from '../errors.ts'
 import { messageOf } from '../system-errors.ts'
@@ -133,6 +133,8 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
   checkBrokerSettings(config.given)
   parseLogConfig(config.topicDefaults)
   checkSelector(config)
+  // While no client waits.
+  if (credentials.tlsCa !== undefined) secureContextOf(credentials.tlsCa)
   const { host, port, advertised, allowAnonymous, tls } = options
   const listeners: readonly MemberListener[] = [
     { host, port, advertised, allowAnonymous, tls, sasl, name: listenerName },
