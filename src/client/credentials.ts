@@ -18,15 +18,16 @@ export interface Credentials {
 
 export const CLIENT_ID = 'kafkats'
 
-/** Kafka stores 16,384 at most. */
+/** Kafka stores no more. Logins with up to so many never wait for longer ones. */
+const USUAL_ITERATIONS = 16_384
 const MAX_ITERATIONS = 1_000_000
 /** The timer that renews a login overflows above it. */
 const MAX_SESSION_MS = 0x7fffffffn
 
 /** The authorities of a system take 50 ms to parse. */
 const CONTEXTS = new WeakMap<Buffer, SecureContext>()
-/** The last password that is hashed. One at a time leaves threads to the disk. */
-let hashing: Promise<unknown> = Promise.resolve()
+/** The ends of two lines of hashes. One at a time leaves threads to the disk. */
+const hashing = { usual: Promise.resolve(), long: Promise.resolve() }
 
 /** The same for the client library. */
 export function libraryOptions(
@@ -64,13 +65,14 @@ function boundedLogin({ saslPlain, saslScramSha }: typeof Library): SASLCustomAu
     }
     if (mechanism === 'PLAIN') return saslPlain.authenticate(api, connection, user, password, done)
     const hi: typeof saslScramSha.hi = (definition, secret, salt, iterations) => {
-      const hash = hashing.then(() => {
+      const line = iterations > USUAL_ITERATIONS ? 'long' : 'usual'
+      const hash = hashing[line].then(() => {
         if (iterations > MAX_ITERATIONS)
           throw new Error(`it asks for ${iterations} iterations of SCRAM`)
         if (connection.socket.destroyed) throw new Error('the connection is closed')
         return saslScramSha.hi(definition, secret, salt, iterations)
       })
-      hashing = hash.then(
+      hashing[line] = hash.then(
         () => undefined,
         () => undefined,
       )

@@ -11,7 +11,8 @@ const MAX_ANSWER_BYTES = 256 * 1024 * 1024
 const SIZE_BYTES = 4
 /** Smaller chunks of an answer are joined: the library keeps each, and walks through all in one turn. */
 const MIN_CHUNK_BYTES = 16 * 1024
-const CHUNKS_A_TURN = 2000
+/** No network cuts so fine. One read of TLS may bring 90,000 records of a byte. */
+const MAX_HELD_CHUNKS = 2000
 /** The library parses these at once, SCRAM's in quadratic time. Kafka's have about 200 bytes. */
 const MAX_LOGIN_ANSWER_BYTES = 2048
 const LOGIN_APIS: readonly number[] = [APIS.SaslHandshake.key, APIS.SaslAuthenticate.key]
@@ -58,14 +59,13 @@ function guard(socket: Socket): void {
   let heldBytes = 0
   socket.emit = (event: string, ...rest: unknown[]): boolean => {
     if (event !== 'data') return emit(event, ...rest)
+    if (socket.destroyed) return true
     const chunk = rest[0] as Buffer
     try {
       heldBytes += chunk.length
       if (follow(chunk) && heldBytes < MIN_CHUNK_BYTES) {
-        if (held.push(chunk) % CHUNKS_A_TURN === 0) {
-          socket.pause()
-          setImmediate(() => socket.resume())
-        }
+        if (held.push(chunk) > MAX_HELD_CHUNKS)
+          throw new MalformedMessageError('it comes a few bytes at a time', {})
         return true
       }
       heldBytes = 0

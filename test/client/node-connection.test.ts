@@ -124,7 +124,7 @@ test('a size that no answer has ends the connection before the rest has come', a
     await expect(Cluster.connect({ bootstrap, sasl })).rejects.toThrow(BrokerUnreachableError)
 })
 
-test('an answer that comes byte by byte is kept in few chunks', async () => {
+test('an answer that comes in small chunks is kept in few, and one in single bytes is refused', async () => {
   const { host, port } = await listening(() => undefined)
   const { Connection, Writer } = await clientLibrary()
   const connection = new Connection('a', { context: OWN_CONTEXT })
@@ -142,7 +142,10 @@ test('an answer that comes byte by byte is kept in few chunks', async () => {
   })
   const body = 'abcdefg'.repeat(6000)
   const frame = Writer.create().appendInt32(1).append(Buffer.from(body)).prependLength().buffer
-  for (const byte of frame) connection.socket.emit('data', Buffer.of(byte))
+  const { socket } = connection
+  for (let at = 0; at < frame.length; at += 10) socket.emit('data', frame.subarray(at, at + 10))
   expect((await kept).join('')).toBe(body)
   expect((await kept).length).toBeLessThan(10)
+  for (const byte of frame.subarray(0, 3000)) socket.emit('data', Buffer.of(byte))
+  expect(socket.errored?.message).toContain('a few bytes at a time')
 })
