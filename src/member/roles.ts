@@ -294,11 +294,8 @@ export class Roles {
   #take(key: string, replica: Assigned): void {
     const { logs, nodeId, replicas } = this.#options
     const { topic, topicId, partition, state } = replica
-    if (logs.offline.has(key)) {
-      // Only the name is the same if the topic was created again.
-      if ((this.#applied.get(key)?.topicId ?? topicId) === topicId) return
-      logs.forget(replica)
-    }
+    if (logs.offline.has(key)) logs.forgetNamesakes(replica)
+    if (logs.offline.has(key)) return
     if (key.length > MAX_FOLDER_NAME_LENGTH) {
       this.#applied.set(key, { topicId, partitionEpoch: state.partitionEpoch })
       // The system's error would count as a failure of the disk.
@@ -309,8 +306,6 @@ export class Roles {
     const known = state.directories[state.replicas.indexOf(nodeId)]
     const managed =
       logs.logs.get(key) ?? logs.create({ topic, partition }, topicId, { directoryId: known })
-    // If the disk fails from here on, it is known whose log is offline.
-    this.#applied.set(key, { topicId, partitionEpoch: -1 })
     const directoryId = logs.directoryOf(managed)
     if (directoryId !== undefined && directoryId !== known) {
       this.#options.onPlaced({ topicId, partition, directoryId })

@@ -87,7 +87,9 @@ describe('a full disk', () => {
   function filled(): void {
     const open = vi.spyOn(LogManager, 'open').mockImplementationOnce((root, options) => {
       const logs = LogManager.open(root, options)
-      logs.setOffline({ topic: 'orders', partition: 0 }, full(root))
+      const partition = { topic: 'orders', partition: 0 }
+      logs.forget(partition)
+      logs.setOffline(partition, full(root))
       logs.close = () => {
         logs.abandon()
         throw full(root)
@@ -113,6 +115,21 @@ describe('a full disk', () => {
     const { logs } = await started(controller, { dir, moreDirs: [temporaryFolder()] })
     expect(controller.offlineLogDirs).toEqual([idOf(dir)])
     expect([...logs.logs.keys()]).toEqual(['other-0'])
+  })
+
+  test('does not keep a topic that is created again from another disk, at any start', async () => {
+    const controller = await MiniController.start()
+    const options = { dir: temporaryFolder(), moreDirs: [temporaryFolder()] }
+    const topicId = controller.createTopic('orders', [NODE])
+    await (await startedAlone(controller, options)).close()
+    controller.write({ type: 'RemoveTopicRecord', value: { topicId } })
+    const newId = controller.createTopic('orders', [NODE])
+    for (let start = 0; start < 2; start++) {
+      filled()
+      const broker = await started(controller, options)
+      expect(broker.services.replicas.partition('orders', 0)).toHaveProperty('topicId', newId)
+      await broker.close()
+    }
   })
 
   test('does not end the broker if only a compaction lacks space', async () => {

@@ -155,7 +155,8 @@ export class LogDirectories implements BrokerLogs {
     const name = partitionFolderName(wanted.topic, wanted.partition)
     return (
       this.#all.find(({ logs }) => logs.logs.get(name) === wanted) ??
-      this.#all.find(({ logs }) => logs.logs.has(name) || logs.offline.has(name))
+      this.#all.find(({ logs }) => logs.logs.has(name)) ??
+      this.#all.find(({ logs }) => logs.offline.has(name))
     )
   }
 
@@ -210,9 +211,12 @@ export class LogDirectories implements BrokerLogs {
     await Promise.all(this.#online.map(({ logs }) => logs.syncRoot()))
   }
 
-  /** The partition that a failed root has belongs to a topic that is gone. Its folder stays as it is. */
-  forget(partition: TopicPartition): void {
-    this.#holder(partition)?.logs.forget(partition)
+  /** Forgets offline logs that have a partition's name and belong to an earlier topic. Their folders stay as they are. */
+  forgetNamesakes({ topic, partition, topicId }: IdentifiedPartition): void {
+    for (const { logs } of this.#all) {
+      const found = logs.offline.get(partitionFolderName(topic, partition))
+      if (found?.topicId !== undefined && found.topicId !== topicId) logs.forget(found)
+    }
   }
 
   setStray(partition: TopicPartition): string {
@@ -312,7 +316,7 @@ function ensureApart(managers: readonly LogManager[]): void {
   for (const { root, logs, offline } of managers) {
     for (const name of [...logs.keys(), ...offline.keys()]) {
       const other = found.get(name)
-      const topicId = logs.get(name)?.topicId
+      const topicId = (logs.get(name) ?? offline.get(name))?.topicId
       found.set(name, { root, topicId })
       if (other === undefined) continue
       // The topic was created again after the first root had failed.

@@ -25,6 +25,8 @@ export interface ManagedLog extends IdentifiedPartition {
 /** A partition folder whose log could not be opened. The others are not concerned. */
 export interface OfflineLog extends TopicPartition {
   readonly dir: string
+  /** Known if the log was open, or only lacks space. */
+  readonly topicId?: string | undefined
   readonly error: unknown
 }
 

@@ -34,7 +34,7 @@ import { crowding } from '../segments/crowding.ts'
 import { inOneGo, type Steps } from '../segments/in-one-go.ts'
 import type { BatchCodecs } from '../segments/unpacking.ts'
 import { openRecoveredInMemory } from '../log/recovered-view.ts'
-import { rootFolders } from './folders.ts'
+import { rootFolders, topicIdIn } from './folders.ts'
 import { openAsLeft, StateBefore } from './state-before.ts'
 import { isOutOfSpace } from '../files/io-errors.ts'
 import { Checkpoints } from './checkpoints.ts'
@@ -485,7 +485,9 @@ export class LogManager {
     if (log !== undefined) this.#before.keep(name, log)
     this.#logs.delete(name)
     this.#waiting.delete(name)
-    this.#offline.set(name, { topic, partition, dir: pathIn(this.root, name), error })
+    const dir = pathIn(this.root, name)
+    const topicId = log?.topicId ?? (isOutOfSpace(error) ? topicIdIn(this.#fs, dir) : undefined)
+    this.#offline.set(name, { topic, partition, topicId, dir, error })
     log?.abandon()
   }
 

@@ -96,7 +96,7 @@ it('has two topics of one name until the older one is set aside', () => {
   const logs = open([a, b])
   logs.create(at(0), TOPIC_ID, { directoryId: a.directoryId })
   logs.fail(new StorageIoError('no disk'), at(0))
-  logs.forget(at(0))
+  logs.forgetNamesakes({ ...at(0), topicId: randomUuid() })
   const topicId = randomUuid()
   const managed = logs.create(at(0), topicId, { directoryId: a.directoryId })
   expect(logs.directoryOf(managed)).toBe(b.directoryId)
