@@ -492,6 +492,7 @@ function refuseDamaged(logs: LogDirectories): void {
   const damaged = [...logs.offline.values()].find(
     (log) => !(isOutOfSpace(log.error) && logs.fail(log.error)),
   )
+  while (logs.takeOffline().length > 0);
   if (damaged === undefined) return
   const { dir, error } = damaged
   throw new StorageIoError(`${dir} cannot be opened: ${messageOf(error)}`, {

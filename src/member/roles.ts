@@ -15,7 +15,7 @@ import type { BrokerConfig } from '../server/config/broker-config.ts'
 import type { ReplicaManager } from '../server/replicas/manager.ts'
 import { partitionKey } from '../server/replicas/partition.ts'
 import { minInsyncReplicas } from '../server/replicas/min-insync-replicas.ts'
-import { stepsInTurns } from '../server/start/turns.ts'
+import { inTurns, stepsInTurns } from '../server/start/turns.ts'
 import { usableTopicProperties } from '../server/topics/usable-configs.ts'
 import {
   type LogDirectories,
@@ -405,14 +405,20 @@ export class Roles {
     }
   }
 
-  /** The logs of a directory that has failed are neither led nor followed any more. */
+  /** The logs of a directory that has failed are neither led nor followed any more: some at once, thousands a few turns later. */
   dropOffline(): void {
-    const { logs, replicas } = this.#options
-    for (const [key, offline] of logs.offline) {
-      this.#resign(key, offline)
-      this.#unfollow(key)
-      replicas.fetches.check(key)
+    const { logs, replicas, onFailure } = this.#options
+    const dropSome = (): boolean => {
+      const taken = logs.takeOffline()
+      for (const offline of taken) {
+        const key = partitionKey(offline.topic, offline.partition)
+        this.#resign(key, offline)
+        this.#unfollow(key)
+        replicas.fetches.check(key)
+      }
+      return taken.length > 0
     }
+    if (dropSome()) inTurns(dropSome).catch((error: unknown) => onFailure('log directories', error))
   }
 
   async stop(): Promise<void> {

@@ -150,3 +150,12 @@ describe('a full disk', () => {
     expect(onFatal).not.toHaveBeenCalled()
   })
 })
+
+test('gives up the logs of a disk that fails in several turns', async () => {
+  const controller = await MiniController.start()
+  controller.createTopic('orders', [NODE], undefined, 300)
+  const { logs, replicas } = (await started(controller, { moreDirs: [temporaryFolder()] })).services
+  replicas.failed('orders-0', new StorageIoError('no disk'))
+  expect([logs.offline.size, replicas.followers?.size]).toEqual([100, 200])
+  await expect.poll(() => [logs.offline.size, replicas.followers?.size]).toEqual([150, 150])
+})

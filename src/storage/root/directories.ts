@@ -55,6 +55,9 @@ export type BrokerLogs = Pick<
 /** Of the descriptors for logs. The rest is for the connections to other brokers. */
 const FOR_FILES = 3 / 4
 
+/** Of the logs of a root that has failed. */
+const OFFLINE_AT_ONCE = 100
+
 /** A data root and the id in its `meta.properties`. */
 export interface IdentifiedRoot {
   readonly path: string
@@ -161,7 +164,7 @@ export class LogDirectories implements BrokerLogs {
   }
 
   /**
-   * Gives up the root that an error came from: its partitions are offline from now on.
+   * Gives up the root that an error came from: it gets no new logs and no upkeep. {@link takeOffline} has to follow.
    * @param partition whose log has failed; without it the error's file says which root it is
    * @returns false if no other root is left, and nothing has changed
    */
@@ -175,12 +178,21 @@ export class LogDirectories implements BrokerLogs {
     const { root } = failed.logs
     const options = { file: root, cause: error }
     failed.failure = new StorageIoError(`${root} failed: ${messageOf(error)}`, options)
-    const { logs, failure } = failed
-    for (const managed of [...logs.logs.values()]) {
-      unlessBroken(() => logs.setOffline(managed, failure))
-    }
-    unlessBroken(() => logs.abandon())
     return true
+  }
+
+  /** Makes some logs of failed roots offline. @returns those; none if all are */
+  takeOffline(): readonly TopicPartition[] {
+    const taken: TopicPartition[] = []
+    for (const { logs, failure } of this.#all) {
+      if (failure === undefined) continue
+      for (const managed of logs.opened.values()) {
+        unlessBroken(() => logs.setOffline(managed, failure))
+        if (taken.push(managed) === OFFLINE_AT_ONCE) return taken
+      }
+      unlessBroken(() => logs.abandon())
+    }
+    return taken
   }
 
   prepareCreation(partition: TopicPartition): Promise<void> | undefined {
@@ -292,6 +304,7 @@ export class LogDirectories implements BrokerLogs {
   }
 
   close(options: { readonly brokerEpoch?: bigint | undefined } = {}): void {
+    while (this.takeOffline().length > 0);
     this.#forEach((logs) => logs.close(options))
   }
 
