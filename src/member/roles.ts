@@ -44,8 +44,8 @@ export interface RolesOptions {
   readonly fetchers: Fetchers
   readonly isrChanges: IsrChanges
   readonly onFailure: (task: string, error: unknown) => void
-  /** The disk that has a partition fails: this node must not lead it any more. */
-  readonly onDiskFailure: (error: unknown, partition: TopicPartition) => void
+  /** The disk that has a partition, or else the error's file, fails: this node must not lead what is on it any more. */
+  readonly onDiskFailure: (error: unknown, partition?: TopicPartition) => void
   /** A replica is in another log directory than the metadata has. */
   readonly onPlaced: (assignment: DirectoryAssignment) => void
   /** Called when a partition that this node leads, or led, gets a leader or a leader epoch. */
@@ -203,6 +203,7 @@ export class Roles {
     this.#creation = undefined
     const assigned = yield* this.#assigned()
     const { logs, offline } = this.#options.logs
+    let hasRemoved = false
     // A topic may have been created again under the same name.
     for (const [key, managed] of [...logs]) {
       if (this.#isStepOver()) yield
@@ -210,8 +211,11 @@ export class Roles {
       // Its directory may have failed since the first step.
       if (offline.has(key) && logs.get(key) !== managed) continue
       this.#attempt(key, managed, () => this.#remove(key, managed, isFirst))
+      hasRemoved = true
       yield
     }
+    if (hasRemoved && !isFirst)
+      yield this.#options.logs.syncRoot().catch(this.#options.onDiskFailure)
     const missing = new Map<string, Assigned[]>()
     for (const [key, replica] of assigned) {
       if (this.#isStepOver()) yield
@@ -241,7 +245,9 @@ export class Roles {
   }
 
   *#create(wanted: readonly Assigned[]): Steps<void> {
-    for (const replica of wanted) {
+    for (const [i, replica] of wanted.entries()) {
+      // Producers may wait for the replicas that there are by now.
+      if (i % CREATED_AT_ONCE === 0) this.#options.fetchers.refresh()
       const key = partitionKey(replica.topic, replica.partition)
       const prepared = this.#options.logs.prepareCreation(replica)
       // The creation meets the same failure, and reports it.
@@ -287,7 +293,7 @@ export class Roles {
     this.#unfollow(key)
     this.#applied.delete(key)
     if (isStray) logs.setStray(managed)
-    else logs.delete([{ topic, partition }])
+    else logs.delete([{ topic, partition }], { sync: false })
     replicas.removed(topic, partition)
   }
 

@@ -2,6 +2,7 @@ import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promi
 import { describe, expect, test, vi } from 'vitest'
 import { MetadataObserver } from '../../src/client/metadata-observer.ts'
 import { ERROR_CODES } from '../../src/error-codes.ts'
+import { LeaderLinks } from '../../src/member/leader-links.ts'
 import { Roles } from '../../src/member/roles.ts'
 import type { Broker } from '../../src/server/broker.ts'
 import { whenReplicated } from '../../src/server/replicas/delayed-produce.ts'
@@ -360,4 +361,30 @@ test('a broker that has started knows that it is in service, also if the metadat
   const client = await connected(await started(await MiniController.start()))
   const answer = await callJson(client, 'Metadata', 4, { topics: [] })
   expect(answer).toMatchObject({ brokers: [{ nodeId: NODE }] })
+})
+
+test('follows the first replicas of a large topic before the last are created', async () => {
+  const controller = await MiniController.start()
+  controller.addBroker(3, 1)
+  const { logs } = (await started(controller)).services
+  using ask = vi.spyOn(LeaderLinks.prototype, 'ask')
+  const never = new Promise<void>(() => undefined)
+  vi.spyOn(logs, 'prepareCreation').mockImplementation(({ partition }) =>
+    partition === 90 ? never : undefined,
+  )
+  controller.createTopic('first', [NODE], undefined, 60)
+  controller.createTopic('wide', [3, NODE], undefined, 100)
+  await expect.poll(() => ask.mock.lastCall?.[0]).toBe(3)
+})
+
+test('syncs the root once for the logs of a deleted topic, before a namesake is created', async () => {
+  const controller = await MiniController.start()
+  const topicId = controller.createTopic('orders', [NODE], undefined, 3)
+  const { logs } = (await started(controller)).services
+  const [sync, create] = [vi.spyOn(logs, 'syncRoot'), vi.spyOn(logs, 'create')]
+  controller.write({ type: 'RemoveTopicRecord', value: { topicId } })
+  controller.createTopic('orders', [NODE])
+  await expect.poll(() => create.mock.calls).toHaveLength(1)
+  expect(sync).toHaveBeenCalledOnce()
+  expect(sync).toHaveBeenCalledBefore(create)
 })
