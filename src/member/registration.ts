@@ -66,6 +66,8 @@ export class Registration {
   #state: HeartbeatState = { isCaughtUp: false, isFenced: true, mayStop: false }
   #isStopped = false
   #failedDirectories: readonly string[] = []
+  /** How many of them the controllers know of. */
+  #reportedCount = 0
   #beating: Promise<void> | undefined
   /** Ended by each answer. */
   readonly #answered = new Bell()
@@ -175,9 +177,12 @@ export class Registration {
 
   async #beat(): Promise<void> {
     while (!this.#isStopped) {
-      const wish = this.#wish
       const failed = this.#failedDirectories
+      // Or the same heartbeat could make this broker the leader of what has failed.
+      const isEarly = this.#state.isFenced && failed.length > this.#reportedCount
+      const wish = isEarly && this.#wish === 'unfenced' ? 'fenced' : this.#wish
       const isAnswered = await this.#ask(wish)
+      if (isAnswered) this.#reportedCount = failed.length
       this.#answered.ring()
       if (this.#isStopped) return
       // What was wished for meanwhile is asked at once, and what has failed is reported.

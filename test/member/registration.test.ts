@@ -56,3 +56,20 @@ test('a start that meets the registration of an earlier run says what it waits f
     'the controllers still count broker 1 as running: waiting for at most 60 s until the session of an earlier run is over',
   ])
 })
+
+test('a broker reports a failed log directory before it asks to be unfenced', async () => {
+  const wishes: boolean[] = []
+  const ask = (_: unknown, { wantFence = true, offlineLogDirs = [] }) => {
+    if (offlineLogDirs.length > 0) wishes.push(wantFence)
+    return Promise.resolve({ errorCode: 0, brokerEpoch: 1n, isCaughtUp: true, isFenced: wantFence })
+  }
+  const registration = await Registration.make({
+    ...OPTIONS,
+    link: { ask } as unknown as ControllerLink,
+  })
+  atEndOfTest(() => registration.stop())
+  await registration.catchUp()
+  registration.directoriesFailed(['a'])
+  await registration.enterService()
+  expect(wishes).toEqual([true, false])
+})
