@@ -1,4 +1,5 @@
 import { LogClosedError } from '../../errors.ts'
+import { isOutOfSpace } from '../files/io-errors.ts'
 import type { Steps } from '../segments/in-one-go.ts'
 import { type BatchCodecs, isOfMachine } from '../segments/unpacking.ts'
 import { cleanableRange, isOverdue, prepareCleanableRange } from '../log/cleanable.ts'
@@ -9,6 +10,7 @@ import { applyRetention } from './upkeep.ts'
 const SKIPPED_AT_ONCE = 500
 /** Each compacted log pays for so many lines of the cleaner's checkpoint. What a crash takes of it is compacted again. */
 const LINES_A_LOG = 100
+const LONGEST_PAUSE_MS = 3_600_000n
 
 interface CompactedLog {
   readonly log: Log
@@ -39,6 +41,8 @@ export class Compaction {
   readonly #dedupeBufferBytes: number | undefined
   readonly #offsets: Map<string, bigint>
   readonly #uncleanable = new Set<string>()
+  /** Logs whose copies found no space. Each attempt fills the disk for a moment, so the pauses double. */
+  readonly #unfitting = new WeakMap<Log, { readonly since: bigint; readonly nextAt: bigint }>()
   readonly #write: WriteCheckpoints
   /** Logs that were compacted since the cleaner's checkpoint was written. */
   #unwritten = 0
@@ -111,7 +115,13 @@ export class Compaction {
     }
     let skipped = 0
     for (const [name, { log, writeFailure }] of this.#logs) {
-      if (!log.config.compact || this.#uncleanable.has(name) || writeFailure !== undefined) {
+      const isPaused = now < (this.#unfitting.get(log)?.nextAt ?? now)
+      if (
+        !log.config.compact ||
+        isPaused ||
+        this.#uncleanable.has(name) ||
+        writeFailure !== undefined
+      ) {
         if (++skipped % SKIPPED_AT_ONCE === 0) yield
         continue
       }
@@ -148,7 +158,9 @@ export class Compaction {
       const pass = (this.#pass = { log, owesRetention: false as boolean })
       try {
         if (yield* this.#clean(candidate, now, codecs)) cleaned.push(name)
+        this.#unfitting.delete(log)
       } catch (error) {
+        if (isOutOfSpace(error)) this.#pause(log, now)
         failed(name, error)
       } finally {
         this.#pass = undefined
@@ -166,6 +178,12 @@ export class Compaction {
     }
     if (failures.length > 0) throw failures[0]
     return cleaned
+  }
+
+  #pause(log: Log, now: bigint): void {
+    const since = this.#unfitting.get(log)?.since ?? now
+    const pauseMs = now - since < LONGEST_PAUSE_MS ? now - since : LONGEST_PAUSE_MS
+    this.#unfitting.set(log, { since, nextAt: now + pauseMs })
   }
 
   /** @returns false if something else needed the log */

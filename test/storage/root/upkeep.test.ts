@@ -1,5 +1,6 @@
 import { existsSync, mkdirSync, readFileSync, rmdirSync } from 'node:fs'
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
+import { StorageIoError } from '../../../src/errors.ts'
 import { InvalidRecordError } from '../../../src/errors.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { inOneGo, type Log } from '../../../src/storage/index.ts'
@@ -105,4 +106,28 @@ it("a stop writes what the cleaner's checkpoint lacks", () => {
   rmdirSync(obstacle)
   manager.close()
   expect(readFileSync(`${manager.root}/cleaner-offset-checkpoint`, 'utf8')).toContain('orders 0 2')
+})
+
+it('a compaction without space is tried again after pauses that double, up to an hour', () => {
+  const log = addSegments(create(open({ 'cleanup.policy': 'compact' }), 'orders'), [NOW])
+  vi.spyOn(log, 'cleanInSteps').mockImplementation(() => {
+    throw new StorageIoError('full', { cause: Object.assign(new Error(), { code: 'ENOSPC' }) })
+  })
+  const compaction = new Compaction(
+    new Map(),
+    new Map([['orders-0', { log }]]),
+    undefined,
+    function* () {
+      yield
+    },
+  )
+  const tried: number[] = []
+  for (let minute = 0; minute < 200; minute++) {
+    try {
+      inOneGo(compaction.cleanDirty(NOW + BigInt(minute * 60_000)))
+    } catch {
+      tried.push(minute)
+    }
+  }
+  expect(tried).toEqual([0, 1, 2, 4, 8, 16, 32, 64, 124, 184])
 })
