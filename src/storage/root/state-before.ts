@@ -8,6 +8,7 @@ import type { FileSystem } from '../files/file-system.ts'
 import { CLEAN_SHUTDOWN_NAME } from '../locks/data-root.ts'
 import type { LeftLog } from './waiting-logs.ts'
 import type { LogOptions } from '../opening/options.ts'
+import { endsWithWholeBatch } from '../segments/header-walks.ts'
 import type { Steps } from '../segments/in-one-go.ts'
 import { SoundLogs } from '../segments/sound-logs.ts'
 import { Log } from '../log/log.ts'
@@ -77,13 +78,26 @@ export class StateBefore {
 }
 
 /**
- * Opens a log. One that was closed ends where the recovery point is. If it ends earlier, its index or its end is damaged, and it is recovered: a
- * broker trusts it, hides the records after that, and writes others in their place.
+ * Opens a log, and recovers it if it does not look as a clean stop leaves it: it is damaged, or a copy of a running broker lies over
+ * that of a stopped one. Kafka trusts the marker. It then hides records, appends behind a torn batch, or takes new records for old.
  */
 export function* openAsLeft(dir: string, options: LogOptions): Steps<Log> {
   const log = yield* Log.openInSteps(dir, options)
-  const { cleanShutdown, readOnly, recoveryPoint = 0n } = options
-  if (cleanShutdown !== true || readOnly === true || log.logEndOffset >= recoveryPoint) return log
-  log.abandon()
-  return yield* Log.openInSteps(dir, { ...options, cleanShutdown: false })
+  const { cleanShutdown, readOnly, recoveryPoint = log.logEndOffset } = options
+  if (cleanShutdown !== true || readOnly === true) return log
+  let isClosed = false
+  try {
+    isClosed = log.logEndOffset === recoveryPoint && (yield* hasClosedEnd(log))
+  } finally {
+    if (!isClosed) log.abandon()
+  }
+  return isClosed ? log : yield* Log.openInSteps(dir, { ...options, cleanShutdown: false })
+}
+
+function* hasClosedEnd({ segments }: Log): Steps<boolean> {
+  const last = segments.at(-1)
+  if (last === undefined) return true
+  const { entries, lastEntry } = last.timeIndex
+  const isUntrimmed = entries > 1 && lastEntry.timestamp === 0n
+  return !isUntrimmed && (last.size === 0 || (yield* endsWithWholeBatch(last)))
 }

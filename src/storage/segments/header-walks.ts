@@ -127,6 +127,20 @@ export function* readNextOffset(segment: WalkedSegment): Steps<bigint> {
   return next
 }
 
+/** Whether no bytes follow the batch at which {@link readNextOffset} ends. */
+export function* endsWithWholeBatch(segment: WalkedSegment): Steps<boolean> {
+  const start = segment.translateOffsetAsKafka(segment.offsetIndex.lastOffset)?.position
+  if (start === undefined) return false
+  const scanner = segment.scanner({ start, read: 'headers' })
+  try {
+    for (let count = 1; scanner.next() !== undefined; count++)
+      if (count % HEADERS_A_STEP === 0) yield
+    return scanner.position === scanner.end
+  } finally {
+    scanner.close()
+  }
+}
+
 interface Waypoint {
   readonly position: number
   /** No batch that was passed on the way to it ends above this. */

@@ -1,0 +1,43 @@
+// Data roots that were copied while a broker wrote to them, or whose files were moved.
+import * as fs from 'node:fs'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import { BatchBuilder } from '../../../src/records/batch-builder.ts'
+import type { Broker } from '../../../src/server/broker.ts'
+import type { Log } from '../../../src/storage/index.ts'
+import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { served } from '../../support/server/served.ts'
+
+const logOf = ({ logs }: Broker): Log => logs.logs.get('orders-0')?.log ?? expect.fail('no log')
+const first = (dir: string, suffix: string): string =>
+  join(dir, 'orders-0', `${'0'.repeat(20)}.${suffix}`)
+
+function batchAt(offset: bigint, timestamp: bigint, producerId?: bigint): Buffer {
+  const builder = new BatchBuilder(
+    producerId === undefined ? {} : { producerId, producerEpoch: 0, baseSequence: 0 },
+  )
+  builder.append(timestamp, { key: null, value: Buffer.from('value') })
+  const batch = Buffer.from(builder.build() ?? [])
+  batch.writeBigInt64BE(offset, 0)
+  return batch
+}
+
+async function closedWith(...batches: readonly Buffer[]): Promise<string> {
+  const dir = temporaryFolder()
+  const broker = await served({ dir, topics: { orders: {} } })
+  for (const batch of batches) logOf(broker).appendAsLeader(batch)
+  await broker.close()
+  return dir
+}
+
+it.each([
+  ['an index that is not trimmed', 'timeindex', Buffer.alloc(1200), 1000n, 1],
+  ['a torn batch', 'log', batchAt(1n, 2000n).subarray(0, 65), 1000n, 1],
+  ['a newer batch', 'log', batchAt(1n, 2000n), 2000n, 2],
+])('%s refutes the marker of a clean stop', async (_, suffix, added, timestamp, count) => {
+  const batch = batchAt(0n, 1000n)
+  const dir = await closedWith(batch)
+  fs.appendFileSync(first(dir, suffix), added)
+  const { segments, sizeInBytes } = logOf(await served({ dir }))
+  expect([segments[0]?.largestTimestamp, sizeInBytes]).toEqual([timestamp, count * batch.length])
+})
