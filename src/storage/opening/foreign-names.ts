@@ -61,3 +61,16 @@ export function foreignNameReason(name: string): string | undefined {
   const base = name.slice(0, name.indexOf('.'))
   return `${name} has a suffix of Kafka's but is not named by an offset (NumberFormatException: For input string: "${base}")`
 }
+
+/**
+ * Whether a file of a log is a regular one.
+ * @throws NotAPartitionError for a link in the place of a segment. Kafka follows it; to leave it out would drop its records
+ */
+export function isRegular(fs: FileSystem, file: string): boolean {
+  const stat = fs.stat(file)
+  if (stat?.isSymbolicLink !== true || !file.endsWith(LOG_SUFFIX)) return stat?.isFile === true
+  throw new NotAPartitionError(`${file} is a symbolic link`, {
+    file,
+    hint: 'put the file itself in its place, and try again',
+  })
+}

@@ -22,7 +22,7 @@ import { entriesOf } from '../files/file-system.ts'
 import { pathIn } from '../files/path-in.ts'
 import type { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import type { ProducerState } from '../producers/state.ts'
-import { foreignName } from './foreign-names.ts'
+import { foreignName, isRegular } from './foreign-names.ts'
 import { rebuildProducerState } from './producer-state-loader.ts'
 import { deleteSegments, splitOverflowedSegment } from '../segments/files.ts'
 import type { Steps } from '../segments/in-one-go.ts'
@@ -151,7 +151,7 @@ export class LogLoader {
     return [...entries.keys()]
       .filter((name) => suffixes.some((suffix) => name.endsWith(suffix)))
       .filter((name) => offsetOfFileName(name) !== undefined || name.endsWith(DELETED_SUFFIX))
-      .filter((name) => entries.get(name) === 'file' || fs.stat(pathIn(dir, name))?.isFile === true)
+      .filter((name) => entries.get(name) === 'file' || isRegular(fs, pathIn(dir, name)))
   }
 
   /** Removes what is doomed or unfinished; returns the names of the `.swap` files that count. */

@@ -41,3 +41,17 @@ it.each([
   const { segments, sizeInBytes } = logOf(await served({ dir }))
   expect([segments[0]?.largestTimestamp, sizeInBytes]).toEqual([timestamp, count * batch.length])
 })
+
+it('a link in the place of an old segment leaves the partition offline, and as it is', async () => {
+  const dir = await closedWith(batchAt(0n, 1000n), batchAt(0n, 1_000_000_000n))
+  const moved = join(temporaryFolder(), 'moved')
+  fs.renameSync(first(dir, 'log'), moved)
+  fs.symlinkSync(moved, first(dir, 'log'))
+  const names = fs.readdirSync(join(dir, 'orders-0'))
+  const broker = await served({ dir })
+  expect(String(broker.logs.offline.get('orders-0')?.error)).toContain('is a symbolic link')
+  expect(fs.readdirSync(join(dir, 'orders-0'))).toEqual(names)
+  await broker.close()
+  fs.renameSync(moved, first(dir, 'log'))
+  expect(logOf(await served({ dir })).segments).toHaveLength(2)
+})
