@@ -1,5 +1,5 @@
 import { MAX_INT32 } from '../../bytes/limits.ts'
-import { RecordListTooLargeError, StorageIoError } from '../../errors.ts'
+import { CorruptBatchError, RecordListTooLargeError, StorageIoError } from '../../errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
@@ -187,7 +187,7 @@ export class Cleaner {
     const start = segment.indexedPosition(firstDirtyOffset)
     const scanner = segment.scanner({ start, read: 'buffered' })
     try {
-      for (let batch; (batch = yield* this.#next(scanner)) !== undefined;) {
+      for (let batch; (batch = yield* this.#next(scanner, segment)) !== undefined;) {
         yield* aborts.catchUp(batch.lastOffset)
         if (batch.isControl) transactions.onControlBatch(batch)
         else if (!transactions.onDataBatch(batch)) {
@@ -217,11 +217,18 @@ export class Cleaner {
     }
   }
 
-  *#next(scanner: BatchScanner): Steps<Batch | undefined> {
+  *#next(scanner: BatchScanner, { logPath: file }: LogSegment): Steps<Batch | undefined> {
     const prefetched = this.#params.codecs && scanner.prefetch()
     if (prefetched !== undefined) yield prefetched
     const batch = scanner.next()
-    return batch && (yield* scanner.wholeInSteps(batch))
+    if (batch !== undefined) return yield* scanner.wholeInSteps(batch)
+    if (scanner.position >= scanner.end) return undefined
+    // The copy would lack all that follows.
+    throw new CorruptBatchError('a batch reaches beyond the end of its segment', {
+      file,
+      position: scanner.position,
+      hint: '"kafkats verify" shows how much of the file is intact',
+    })
   }
 
   /** Neighbours that together make one segment, by their sizes before. */
@@ -350,7 +357,7 @@ export class Cleaner {
     let syncedBytes = target.size
     const scanner = source.scanner({ read: 'buffered' })
     try {
-      for (let batch; (batch = yield* this.#next(scanner)) !== undefined;) {
+      for (let batch; (batch = yield* this.#next(scanner, source)) !== undefined;) {
         yield* aborts.catchUp(batch.lastOffset)
         const bytes = yield* filterBatch(batch, filter, this.#params.codecs)
         if (bytes === undefined) continue

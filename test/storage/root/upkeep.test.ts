@@ -1,7 +1,6 @@
-import { existsSync, mkdirSync, readFileSync, rmdirSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
 import { expect, it, vi } from 'vitest'
-import { StorageIoError } from '../../../src/errors.ts'
-import { InvalidRecordError } from '../../../src/errors.ts'
+import { InvalidRecordError, KafkatsError, StorageIoError } from '../../../src/errors.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { inOneGo, type Log } from '../../../src/storage/index.ts'
 import { Compaction } from '../../../src/storage/root/compaction.ts'
@@ -130,4 +129,25 @@ it('a compaction without space is tried again after pauses that double, up to an
     }
   }
   expect(tried).toEqual([0, 1, 2, 4, 8, 16, 32, 64, 124, 184])
+})
+
+it('no wrong bit in the size of a batch lets a compaction drop the batches behind it', () => {
+  const batches = ['a', 'b', 'last key'].map((key) => {
+    const builder = new BatchBuilder()
+    builder.append(NOW, { key: Buffer.from(key), value: Buffer.from('value') })
+    return Buffer.from(builder.build() ?? [])
+  })
+  const at = (batches[0]?.length ?? 0) + 8
+  for (let bit = 0; bit < 32; bit++) {
+    const manager = open({ 'cleanup.policy': 'compact' })
+    const log = create(manager, 'orders')
+    for (const batch of batches) log.appendAsLeader(Buffer.from(batch))
+    log.roll()
+    const path = log.segments[0]?.logPath ?? ''
+    const bytes = readFileSync(path)
+    bytes.writeInt32BE(bytes.readInt32BE(at) ^ (1 << bit), at)
+    writeFileSync(path, bytes)
+    expect(() => inOneGo(manager.cleanDirty()), `bit ${bit}`).toThrow(KafkatsError)
+    expect(readFileSync(path)).toEqual(bytes)
+  }
 })
