@@ -1,9 +1,11 @@
 import type { MetadataChange, MetadataStore } from '../../cluster/metadata/image.ts'
-import type { Steps } from '../../storage/index.ts'
+import type { ManagedLog, Steps } from '../../storage/index.ts'
 import { Lock } from '../lock.ts'
 
 /** Kafka: server-common/ProducerIdsBlock.PRODUCER_ID_BLOCK_SIZE */
 const BLOCK_SIZE = 1000n
+/** Clients may make up ids. Those further ahead of the metadata are taken for such. */
+const MOST_SKIPPED = 1_000_000n
 
 /**
  * Assigns producer ids. A block is reserved before its first id is assigned, so no id is assigned twice, even after a
@@ -18,8 +20,22 @@ export class ProducerIdManager {
   #next = 0n
   #blockEnd = 0n
 
-  constructor(metadata: MetadataStore) {
+  /** No block begins below it. */
+  readonly #least: bigint
+
+  /** @param logs in a copy they may be newer than the metadata, and would take the batches of new producers for duplicates */
+  constructor(metadata: MetadataStore, logs: Iterable<ManagedLog> = []) {
     this.#metadata = metadata
+    let least = metadata.image.nextProducerId
+    const end = least + MOST_SKIPPED
+    for (const { log, writeFailure } of logs) {
+      // One that is only read would be replayed for it.
+      if (writeFailure !== undefined) continue
+      for (const { producerId: id } of log.producerState.producers()) {
+        if (id >= least && id < end) least = (id / BLOCK_SIZE + 1n) * BLOCK_SIZE
+      }
+    }
+    this.#least = least
   }
 
   /** Makes sure that {@link next} need not wait for the disk. Throws if a block cannot be reserved. */
@@ -45,7 +61,8 @@ export class ProducerIdManager {
   /** None while ids are left. */
   #changes(): readonly MetadataChange[] {
     if (this.#next < this.#blockEnd) return []
-    const nextProducerId = this.#metadata.image.nextProducerId + BLOCK_SIZE
+    const { nextProducerId: known } = this.#metadata.image
+    const nextProducerId = (known > this.#least ? known : this.#least) + BLOCK_SIZE
     return [{ kind: 'reserve-producer-ids', nextProducerId }]
   }
 

@@ -164,7 +164,7 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
       }
     }
     const replicas = new ReplicaManager(logs, () => store.image, options.onWritability)
-    const producerIds = new ProducerIdManager(store)
+    const producerIds = new ProducerIdManager(store, readOnly ? [] : logs.opened.values())
     const groups = new GroupCoordinator({
       config,
       replicas,

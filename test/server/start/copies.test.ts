@@ -55,3 +55,9 @@ it('a link in the place of an old segment leaves the partition offline, and as i
   fs.renameSync(moved, first(dir, 'log'))
   expect(logOf(await served({ dir })).segments).toHaveLength(2)
 })
+
+it('new producers get no ids that the logs have, unless these are far off', async () => {
+  const now = BigInt(Date.now())
+  const dir = await closedWith(batchAt(0n, now, 1005n), batchAt(0n, now, 2n ** 62n))
+  expect((await served({ dir })).services.producerIds.next()).toBe(2000n)
+})
