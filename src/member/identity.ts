@@ -13,6 +13,8 @@ import {
   diskFileSystem as disk,
   META_PROPERTIES_NAME,
   readMetaProperties,
+  readRootCheckpoint,
+  RECOVERY_POINT_CHECKPOINT_NAME,
 } from '../storage/index.ts'
 import type { ControllerLink } from './controller-link.ts'
 import { DESCRIBE_QUORUM } from './exchanges.ts'
@@ -120,10 +122,15 @@ export function refuseMissingDisk(
   )
 }
 
-/** The epoch in which the broker stopped cleanly; −1 after a crash, or if its data roots do not agree. */
+/** The epoch in which the broker stopped cleanly; −1 after a crash, if its data roots do not agree, or if a log is gone. */
 export function stoppedEpoch(roots: readonly string[]): bigint {
   const [epoch = -1n, ...others] = new Set(roots.map(stoppedEpochIn))
-  return others.length === 0 ? epoch : -1n
+  // Or the controllers could elect its empty replica, and the others would cut theirs.
+  const hasAll = (root: string): boolean =>
+    [...readRootCheckpoint(disk, root, RECOVERY_POINT_CHECKPOINT_NAME).keys()].every((name) =>
+      [root, ...roots].some((each) => disk.exists(join(each, name))),
+    )
+  return others.length === 0 && epoch !== -1n && roots.every(hasAll) ? epoch : -1n
 }
 
 function stoppedEpochIn(root: string): bigint {

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { type Credentials, secureContextOf } from '../client/credentials.ts'
 import type { Address } from '../client/node-connection.ts'
+import { refusal } from '../client/refusal.ts'
 import { InvalidConfigError, StorageIoError } from '../errors.ts'
 import { messageOf } from '../system-errors.ts'
 import { BackgroundWork } from '../server/background-work.ts'
@@ -321,6 +322,13 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
       })
     }
     const takeOver = function* (now: ClusterImage, deletion: Iterable<void>): Steps<void> {
+      if ((now.brokers.get(nodeId)?.brokerEpoch ?? brokerEpoch) > brokerEpoch) {
+        // The roles in the metadata are the other one's, and there is nothing to hand over.
+        replicas.followers = new Map()
+        void registration.stop()
+        fatal(refusal('STALE_BROKER_EPOCH', `another broker has registered as node ${nodeId}`))
+        return
+      }
       try {
         if (authorizer === undefined) refuseNewLists(now)
       } catch (error) {

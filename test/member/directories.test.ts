@@ -159,3 +159,25 @@ test('gives up the logs of a disk that fails in several turns', async () => {
   expect([logs.offline.size, replicas.followers?.size]).toEqual([100, 200])
   await expect.poll(() => [logs.offline.size, replicas.followers?.size]).toEqual([150, 150])
 })
+
+test('a stop counts as clean only while all its logs are there', async () => {
+  const [controller, dir] = [await MiniController.start(), temporaryFolder()]
+  controller.createTopic('orders', [NODE])
+  for (let i = 0; i < 2; i++) await (await startedAlone(controller, { dir })).close()
+  rmSync(join(dir, 'orders-0'), { recursive: true })
+  await started(controller, { dir })
+  const areClean = controller.registrations.map((each) => each.previousBrokerEpoch >= 0n)
+  expect(areClean).toEqual([false, true, false])
+})
+
+test('a broker that another has replaced leads nothing, and ends without consent', async () => {
+  const [controller, onFatal] = [await MiniController.start(), vi.fn()]
+  controller.createTopic('orders', [NODE])
+  const old = await started(controller, { onFatal })
+  await started(controller)
+  await expect.poll(() => String(onFatal.mock.lastCall)).toContain('another broker has registered')
+  expect(old.services.replicas.partition('orders', 0)).toBe('NOT_LEADER_OR_FOLLOWER')
+  controller.held.add(NODE)
+  await old.close()
+  controller.held.clear()
+})
