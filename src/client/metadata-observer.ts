@@ -209,20 +209,23 @@ export class MetadataObserver {
     if (data.errorCode !== ERROR_CODES.NONE) return this.#passOn(node, data.errorCode, isNews)
     const { divergingEpoch, snapshotId } = data
     if (snapshotId?.endOffset !== undefined && snapshotId.endOffset >= 0n) {
-      return this.#readSnapshot(node, {
-        offset: snapshotId.endOffset,
-        epoch: snapshotId.epoch ?? 0,
-      })
+      const end = { offset: snapshotId.endOffset, epoch: snapshotId.epoch ?? 0 }
+      if (end.offset < this.#log.committed.offset) throw this.#lossAt(node, end)
+      return this.#readSnapshot(node, end)
     }
     if (divergingEpoch?.endOffset !== undefined && divergingEpoch.endOffset >= 0n) {
       const end = { offset: divergingEpoch.endOffset, epoch: divergingEpoch.epoch ?? 0 }
       if (this.#log.truncate(end)) return
-      throw refusal(
-        'UNKNOWN_SERVER_ERROR',
-        `the controllers lost committed metadata: ${node.address} ends at offset ${end.offset} in epoch ${end.epoch}, ${this.#log.committed.offset} was committed`,
-      )
+      throw this.#lossAt(node, end)
     }
     await this.#append(data)
+  }
+
+  #lossAt({ address }: NodeConnection, end: LogEnd): KafkatsError {
+    return refusal(
+      'UNKNOWN_SERVER_ERROR',
+      `the controllers lost committed metadata: ${address} ends at offset ${end.offset} in epoch ${end.epoch}, ${this.#log.committed.offset} was committed`,
+    )
   }
 
   #replay(steps: Steps<void>): void | Promise<void> {

@@ -96,9 +96,11 @@ it('does not follow controllers that lost what was committed', async () => {
   const answers: FetchAnswer[] = [
     { currentLeader: LEADER, records: topic(0n, 3, 'a'), highWatermark: 1n },
     { divergingEpoch: { epoch: 1, endOffset: 0n } },
+    { snapshotId: { epoch: 1, endOffset: 0n } },
   ]
   const observer = await opened([await fakeController({ fetch: () => answers.shift() ?? {} })])
-  await expect(observer.advance()).rejects.toThrow('the controllers lost committed metadata')
+  while (answers.length > 0)
+    await expect(observer.advance()).rejects.toThrow('the controllers lost committed metadata')
   expect(namesIn(observer)).toEqual(['a'])
 })
 
