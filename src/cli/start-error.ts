@@ -12,7 +12,8 @@ export function startError(error: unknown, address: HostPort, flag = '--listen')
       hint: 'give the certificate to --tls-cert and its key to --tls-key, both as PEM',
     })
   }
-  if (error instanceof PartitionLockedError) {
+  // A lock that may be a dead one's keeps the advice to remove it.
+  if (error instanceof PartitionLockedError && error.hint?.includes('remove') !== true) {
     return new PartitionLockedError(error.message, {
       file: error.file,
       hint: 'stop the other one first, or serve the folder beside it with --read-only on another port',

@@ -22,6 +22,8 @@ export interface LockOwner {
   readonly host: string
   /** When the process began, in the kernel's own unit; distinguishes it from a later process with the same number. */
   readonly startTime: string
+  /** It also holds an OS lock on the file, which ends with it. */
+  readonly hasOsLock?: true
 }
 
 export interface LockOptions {
@@ -219,18 +221,19 @@ function ownerIn(bytes: Buffer): LockOwner | undefined {
   try {
     const value: unknown = JSON.parse(bytes.toString('utf8'))
     if (typeof value !== 'object' || value === null) return undefined
-    const { pid, host, startTime } = value as Partial<Record<keyof LockOwner, unknown>>
+    const { pid, host, startTime, hasOsLock } = value as Partial<Record<keyof LockOwner, unknown>>
     if (typeof pid !== 'number' || typeof host !== 'string' || typeof startTime !== 'string') {
       return undefined
     }
-    return { pid, host, startTime }
+    return { pid, host, startTime, ...(hasOsLock === true && { hasOsLock }) }
   } catch (error) {
     if (error instanceof SyntaxError) return undefined
     throw error
   }
 }
 
-function thisProcess(): LockOwner {
+/** As a lock names it. */
+export function thisProcess(): LockOwner {
   return { pid: process.pid, host: hostname(), startTime: statOf(process.pid)?.startTime ?? '' }
 }
 
