@@ -1,5 +1,6 @@
 import { Args } from '@oclif/core'
-import { rmSync, statSync } from 'node:fs'
+import { realpathSync, rmSync, statSync } from 'node:fs'
+import { isAbsolute } from 'node:path'
 import { BaseCommand, EXIT } from '../cli/base-command.ts'
 import { splitAtDashes } from '../cli/child-command.ts'
 import { reasonOf } from '../cli/errors.ts'
@@ -13,6 +14,7 @@ import { startServed } from '../cli/serve/start.ts'
 import { partitionsIn, requireDataRoot } from '../operations/locate/data-root.ts'
 import { adoptionText } from '../render/adoption.ts'
 import { openedLines } from '../render/opened-logs.ts'
+import { diskFileSystem, rootLockState } from '../storage/index.ts'
 
 const READABLE_BY_OTHERS = 0o077
 
@@ -94,8 +96,10 @@ verifier instead of the password.`
     for (const note of notes) lines.tell(note, 'warn')
     warnOfReaders(lines, [flags['sasl-users'], settings.secretsFile])
     for (const each of [dir, ...moreDirs]) requireDataRoot(each)
-    // The file of an earlier run would announce this one.
-    if (readyFile !== undefined) rmSync(readyFile, { force: true })
+    // The file of an earlier run would announce this one. That of a broker that runs stays.
+    const isRefused = (): boolean =>
+      !flags['read-only'] && rootLockState(diskFileSystem, dir) === 'held'
+    if (readyFile !== undefined && !isRefused()) rmSync(readyFile, { force: true })
     if (flags.adopt !== undefined) await this.#adopt(dir, flags.adopt, flags)
     let fail = (): void => undefined
     const failed = new Promise<void>((done) => (fail = done))
@@ -106,6 +110,8 @@ verifier instead of the password.`
     const listen = command === undefined ? DEFAULT_LISTEN : FREE_PORT
     const broker = await startServed(settings, flags, { listen, lines, onFatal })
     this.#hasStarted = true
+    if ([dir, ...moreDirs, readyFile ?? dir].every((path) => isAbsolute(path)))
+      process.on('worker', leaveRemovedFolder)
     try {
       const opened = openedLines(broker.logs, {
         topics: broker.services.metadata.image.topics.size,
@@ -120,6 +126,7 @@ verifier instead of the password.`
       const print = (line: string): void => this.print(line)
       await runServed(broker, { command, readyFile, advertise, metrics, lines, print, failed })
     } finally {
+      process.off('worker', leaveRemovedFolder)
       if (readyFile !== undefined) rmSync(readyFile, { force: true })
       await broker.close()
       lines.end()
@@ -143,6 +150,15 @@ verifier instead of the password.`
     // The others are served, so that is no failure of this command.
     for (const { error } of refused) this.reportError(error, EXIT.ok)
     process.stderr.write(`${adoptionText(adoption, this.width)}\n`)
+  }
+}
+
+/** Node cannot start a thread in a working directory that was removed. */
+function leaveRemovedFolder(): void {
+  try {
+    realpathSync.native('.')
+  } catch {
+    process.chdir('/')
   }
 }
 

@@ -108,7 +108,12 @@ export { removeTree } from './files/remove-tree.ts'
 export { segmentBases } from './files/segment-bases.ts'
 export { isZero, isZeroBytes } from './files/zeros.ts'
 export { type FileChange, OverlayFileSystem } from './files/overlay-file-system.ts'
-export { ensureNoBroker, hasLiveWriter, type LockProbe } from './locks/data-root-guard.ts'
+export {
+  ensureNoBroker,
+  hasLiveWriter,
+  type LockProbe,
+  rootLockState,
+} from './locks/data-root-guard.ts'
 export {
   CLEAN_SHUTDOWN_NAME,
   dataRootOf,

@@ -138,6 +138,8 @@ const OLDER_METADATA = attack(
 
 const NEW_CONTAINER = attack('a kill, and a start in a container of another name', async (site) => {
   const { child } = await serve(site, 'a', 'hostname first')
+  await sleep(UPKEEP_MS)
+  await assert.rejects(serve(site, 'a', 'hostname second'), /a broker is running/)
   child.kill('SIGKILL')
   await once(child, 'exit')
   return serve(site, 'a', 'hostname second').then(() => 'it starts')
