@@ -112,15 +112,10 @@ function tryLock(
  * Takes the OS lock on a data root's `.lock`, which exists, so that no broker starts before the file is closed.
  * Throws PartitionLockedError if a broker was faster; if the system has no such call, the file alone has to do.
  */
-export function holdRootLock(
-  fs: FileSystem,
-  root: string,
-  probe: LockProbe = SYSTEM,
-): { readonly file: OpenFile; readonly isLocked: boolean } {
+export function holdRootLock(fs: FileSystem, root: string, probe: LockProbe = SYSTEM): OpenFile {
   const path = join(root, ROOT_LOCK_NAME)
   const file = fs.open(path, 'read-write')
-  const outcome = probe.lock(file.fd)
-  if (outcome !== 'held') return { file, isLocked: outcome === 'acquired' }
+  if (probe.lock(file.fd) !== 'held') return file
   file.close()
   throw new PartitionLockedError(`a broker has just started on ${root}`, {
     file: path,

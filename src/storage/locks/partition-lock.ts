@@ -22,8 +22,6 @@ export interface LockOwner {
   readonly host: string
   /** When the process began, in the kernel's own unit; distinguishes it from a later process with the same number. */
   readonly startTime: string
-  /** It also holds an OS lock on the file, which ends with it. */
-  readonly hasOsLock?: true
 }
 
 export interface LockOptions {
@@ -221,19 +219,18 @@ function ownerIn(bytes: Buffer): LockOwner | undefined {
   try {
     const value: unknown = JSON.parse(bytes.toString('utf8'))
     if (typeof value !== 'object' || value === null) return undefined
-    const { pid, host, startTime, hasOsLock } = value as Partial<Record<keyof LockOwner, unknown>>
+    const { pid, host, startTime } = value as Partial<Record<keyof LockOwner, unknown>>
     if (typeof pid !== 'number' || typeof host !== 'string' || typeof startTime !== 'string') {
       return undefined
     }
-    return { pid, host, startTime, ...(hasOsLock === true && { hasOsLock }) }
+    return { pid, host, startTime }
   } catch (error) {
     if (error instanceof SyntaxError) return undefined
     throw error
   }
 }
 
-/** As a lock names it. */
-export function thisProcess(): LockOwner {
+function thisProcess(): LockOwner {
   return { pid: process.pid, host: hostname(), startTime: statOf(process.pid)?.startTime ?? '' }
 }
 

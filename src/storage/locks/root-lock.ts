@@ -1,6 +1,5 @@
 import { join } from 'node:path'
 import { PartitionLockedError } from '../../errors.ts'
-import { linuxCalls } from '../../linux.ts'
 import {
   ensureNoBroker,
   holdEmptyRootLock,
@@ -10,7 +9,7 @@ import {
 import { ROOT_LOCK_NAME } from './data-root.ts'
 import type { FileSystem, OpenFile } from '../files/file-system.ts'
 import { isOutOfSpace } from '../files/io-errors.ts'
-import { isOwnerAlive, PartitionLock, thisProcess } from './partition-lock.ts'
+import { PartitionLock } from './partition-lock.ts'
 
 /** The `.lock` of a data root, taken from other writers by its content and from brokers by an OS lock. */
 export class RootLock {
@@ -43,24 +42,16 @@ export class RootLock {
       ? holdRootLock(fs, root, probe)
       : undefined
     try {
-      const lock = PartitionLock.acquire(fs, root, {
-        owner: { ...thisProcess(), ...(linuxCalls() !== undefined && { hasOsLock: true }) },
-        isAlive: (owner) => {
-          const isAlive = isOwnerAlive(owner)
-          // A container that starts again has another host name.
-          const hasLetGo = owner.hasOsLock === true && existing?.isLocked === true
-          return isAlive === 'unknown' && hasLetGo ? false : isAlive
-        },
-      })
+      const lock = PartitionLock.acquire(fs, root)
       try {
-        return new RootLock(() => lock.release(), holdRootLock(fs, root, probe).file)
+        return new RootLock(() => lock.release(), holdRootLock(fs, root, probe))
       } catch (error) {
         // A broker that was faster has this file for its lock now, so it stays.
         if (!(error instanceof PartitionLockedError)) lock.release()
         throw error
       }
     } finally {
-      existing?.file.close()
+      existing?.close()
     }
   }
 

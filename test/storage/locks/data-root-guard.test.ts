@@ -9,7 +9,6 @@ import {
   rootLockState,
   type LockProbe,
 } from '../../../src/storage/locks/data-root-guard.ts'
-import { lockDataRoot } from '../../../src/storage/locks/root-lock.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
@@ -94,23 +93,3 @@ describe('a live writer', () => {
     expect(hasLiveWriter(diskFileSystem, partition, dir, NO_LIST)).toBe(true)
   })
 })
-
-test.each([
-  [true, 'acquired', undefined],
-  [true, 'held', 'a broker has just started'],
-  [true, 'unavailable', 'locked by process 1 on elsewhere'],
-  [false, 'acquired', 'locked by process 1 on elsewhere'],
-] as const)(
-  "another host's lock (hasOsLock: %s) whose OS lock is %s: %s",
-  (hasOsLock, outcome, refusal) => {
-    const dir = root({
-      lock: JSON.stringify({ pid: 1, host: 'elsewhere', startTime: '1', hasOsLock }),
-    })
-    const take = (): void =>
-      lockDataRoot(diskFileSystem, dir, {
-        lockProbe: { ...NOT_HELD, lock: () => outcome },
-      }).release()
-    if (refusal === undefined) expect(take).not.toThrow()
-    else expect(take).toThrow(refusal)
-  },
-)
