@@ -139,6 +139,7 @@ export {
   type TopicPartition,
 } from './root/manager.ts'
 export { followerTruncation } from './log/replica-reconciliation.ts'
+export { openAsLeft } from './root/state-before.ts'
 export { readRootCheckpoint } from './root/checkpoint-files.ts'
 export {
   foreignName,

@@ -6,10 +6,11 @@ import {
   diskFileSystem,
   ensureLossAccepted,
   ensureNoBroker,
-  Log,
+  inOneGo,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   LogManager,
   lostRecords,
+  openAsLeft,
   OverlayFileSystem,
   RECOVERY_POINT_CHECKPOINT_NAME,
 } from '../../storage/index.ts'
@@ -32,7 +33,7 @@ export interface TrialOptions {
  * Opens in memory all logs that the adoption recovers, those to be adopted and those that the root has, so that nothing is written
  * if it would lose records.
  * @returns how many valid records each copy will lack, by `topic-partition`; refused partitions are not among them
- * @throws LossNotAcceptedError, and without `onRefused` what {@link Log.open} throws for a partition that is to be adopted
+ * @throws LossNotAcceptedError, and without `onRefused` what `Log.open` throws for a partition that is to be adopted
  */
 export function tryLogs(
   sources: readonly Source[],
@@ -56,7 +57,7 @@ export function tryLogs(
     const folders = dirs.length === 1 ? dirs : [...new Set(dirs.map((dir) => dirname(dir)))]
     return `"kafkats recover ${folders.map(shellQuoted).join(' ')} --salvage FOLDER" copies them, to be adopted instead; --accept-loss adopts the rest`
   })
-  if (existsSync(root) && !cleanShutdown) ensureRootKeeps(root, areClosed, options)
+  if (existsSync(root)) ensureRootKeeps(root, areClosed, options)
   return new Map(copies.map(({ name, records }) => [name, records]))
 }
 
@@ -69,14 +70,16 @@ function recordsLost(
   for (const file of fs.list(dir)) {
     if (!isPartOfLog(file) && fs.stat(join(dir, file))?.isFile === true) fs.remove(join(dir, file))
   }
-  const log = Log.open(dir, {
-    ...options,
-    fs,
-    create: false,
-    rootIsLocked: true,
-    recoveryPoint: from.checkpoints.get(RECOVERY_POINT_CHECKPOINT_NAME)?.get(name),
-    logStartOffset: from.checkpoints.get(LOG_START_OFFSET_CHECKPOINT_NAME)?.get(name),
-  })
+  const log = inOneGo(
+    openAsLeft(dir, {
+      ...options,
+      fs,
+      create: false,
+      rootIsLocked: true,
+      recoveryPoint: from.checkpoints.get(RECOVERY_POINT_CHECKPOINT_NAME)?.get(name),
+      logStartOffset: from.checkpoints.get(LOG_START_OFFSET_CHECKPOINT_NAME)?.get(name),
+    }),
+  )
   try {
     return lostRecords(diskFileSystem, log.loadFindings).records
   } finally {
@@ -84,7 +87,7 @@ function recordsLost(
   }
 }
 
-/** The logs of a root that was not closed, or that counts as such because of the copies, are recovered, too. */
+/** The logs of a root that was not closed, or that counts as such because of the copies, are recovered, too, and so are damaged ones. */
 function ensureRootKeeps(root: string, areClosed: boolean, options: TrialOptions): void {
   ensureNoBroker(diskFileSystem, root)
   const fs = new OverlayFileSystem(diskFileSystem)

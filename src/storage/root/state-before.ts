@@ -85,13 +85,23 @@ export function* openAsLeft(dir: string, options: LogOptions): Steps<Log> {
   const log = yield* Log.openInSteps(dir, options)
   const { cleanShutdown, readOnly, recoveryPoint = log.logEndOffset } = options
   if (cleanShutdown !== true || readOnly === true) return log
+  // Recovery is not safe for compacted segments. A checkpoint that was rebuilt may lie among them.
+  const lastBase = log.segments.at(-1)?.baseOffset ?? 0n
+  const from = recoveryPoint > lastBase ? recoveryPoint : lastBase
   let isClosed = false
   try {
     isClosed = log.logEndOffset === recoveryPoint && (yield* hasClosedEnd(log))
   } finally {
     if (!isClosed) log.abandon()
   }
-  return isClosed ? log : yield* Log.openInSteps(dir, { ...options, cleanShutdown: false })
+  if (isClosed) return log
+  const again = yield* Log.openInSteps(dir, {
+    ...options,
+    cleanShutdown: false,
+    recoveryPoint: from,
+  })
+  // The first opening may have cut it, too.
+  return Object.assign(again, { loadFindings: [...log.loadFindings, ...again.loadFindings] })
 }
 
 function* hasClosedEnd({ segments }: Log): Steps<boolean> {

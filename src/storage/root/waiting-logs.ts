@@ -18,6 +18,8 @@ import { isIntact, type UnflushedLog } from '../opening/intact-log.ts'
 import { checkSnapshotFile } from '../producers/snapshot.ts'
 import type { IdentifiedPartition, TopicPartition } from './managed-log.ts'
 
+/** A larger time index was probably not trimmed, and its segment is recovered. */
+const MAX_TRIMMED_BYTES = 4 * 1024 * 1024
 /** A log is opened in one step, which takes some 20 ms with so many. */
 const MAX_FILES = 1200
 /** And with so many bytes of producers. */
@@ -120,6 +122,7 @@ function needsWalk(
     const [last = ''] = stems.slice(-1)
     const isLong = sizeOf(last + LOG_SUFFIX) > MAX_UNINDEXED_BYTES
     if (isLong && sizeOf(last + OFFSET_INDEX_SUFFIX) === 0) return true
+    if (isLong && sizeOf(last + TIME_INDEX_SUFFIX) > MAX_TRIMMED_BYTES) return true
     // A log that was closed without any snapshot has no producers.
     if ((isLong || stems.length > 1) && names.some((name) => name.endsWith(SNAPSHOT_SUFFIX)))
       stem = point

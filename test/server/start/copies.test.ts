@@ -3,6 +3,7 @@ import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
+import { adopt } from '../../../src/server/adopt/adopt.ts'
 import type { Broker } from '../../../src/server/broker.ts'
 import type { Log } from '../../../src/storage/index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
@@ -60,4 +61,24 @@ it('new producers get no ids that the logs have, unless these are far off', asyn
   const now = BigInt(Date.now())
   const dir = await closedWith(batchAt(0n, now, 1005n), batchAt(0n, now, 2n ** 62n))
   expect((await served({ dir })).services.producerIds.next()).toBe(2000n)
+})
+
+/** Three batches, of which the first has a wrong checksum. */
+async function damaged(): Promise<string> {
+  const dir = await closedWith(...[1n, 2n, 3n].map((timestamp) => batchAt(0n, timestamp)))
+  const bytes = fs.readFileSync(first(dir, 'log'))
+  fs.writeFileSync(first(dir, 'log'), bytes.fill(0, 68, 70))
+  return dir
+}
+
+it.each([
+  ['a lost index', (dir: string) => fs.rmSync(first(dir, 'index'))],
+  ['an untrimmed index', (dir: string) => fs.truncateSync(first(dir, 'timeindex'), 1200)],
+])('no recovery for %s cuts valid records without consent', async (_, change) => {
+  const dir = await damaged()
+  change(dir)
+  await expect(served({ dir })).rejects.toThrow('3 offsets would be removed')
+  const into = temporaryFolder()
+  await (await served({ dir: into })).close()
+  expect(() => adopt([join(dir, 'orders-0')], into)).toThrow('valid records')
 })
