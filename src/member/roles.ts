@@ -144,6 +144,8 @@ export class Roles {
   #looks = 0
   /** Creates the logs that the last publication has left. */
   #creation: Steps<void> | undefined
+  /** Ends when the folders of deleted logs have their new names on the disk. */
+  #removal: Promise<void> | undefined
   #lagTimer: NodeJS.Timeout | undefined
   /** How often replicas have joined in-sync replicas, and left them. */
   readonly isrChanges: Record<IsrChange, number> = { expand: 0, shrink: 0 }
@@ -215,7 +217,7 @@ export class Roles {
       yield
     }
     if (hasRemoved && !isFirst)
-      yield this.#options.logs.syncRoot().catch(this.#options.onDiskFailure)
+      this.#removal = this.#options.logs.syncRoot().catch(this.#options.onDiskFailure)
     const missing = new Map<string, Assigned[]>()
     for (const [key, replica] of assigned) {
       if (this.#isStepOver()) yield
@@ -245,6 +247,7 @@ export class Roles {
   }
 
   *#create(wanted: readonly Assigned[]): Steps<void> {
+    if (wanted.length > 0 && this.#removal !== undefined) yield this.#removal
     for (const [i, replica] of wanted.entries()) {
       // Producers may wait for the replicas that there are by now.
       if (i % CREATED_AT_ONCE === 0) this.#options.fetchers.refresh()
