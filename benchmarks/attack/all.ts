@@ -25,6 +25,7 @@ import { ATTACKS_IN_SOUNDS } from './memory/sounds.ts'
 import { ATTACKS_IN_LAGOONS } from './memory/lagoons.ts'
 import { ATTACKS_IN_HARBOURS } from './memory/harbours.ts'
 import { ATTACKS_IN_ESTUARIES } from './memory/estuaries.ts'
+import { ATTACKS_IN_INLETS } from './memory/inlets.ts'
 import { ATTACKS_ON_GROUPS } from './groups.ts'
 import { ATTACKS_BY_HOLDING } from './holding.ts'
 import { ATTACKS_AT_LIMITS } from './limits.ts'
@@ -151,4 +152,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_IN_LAGOONS,
   ...ATTACKS_IN_HARBOURS,
   ...ATTACKS_IN_ESTUARIES,
+  ...ATTACKS_IN_INLETS,
 ]
