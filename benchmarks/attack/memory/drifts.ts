@@ -49,7 +49,8 @@ export async function accepted<Answer extends { readonly errorCode?: number | un
   what: string,
   ask: () => Promise<Answer | undefined>,
 ): Promise<Answer> {
-  for (const end = Date.now() + 20_000; ; await sleep(10)) {
+  // Longer than kills last: until their end a replica may not catch up.
+  for (const end = Date.now() + 50_000; ; await sleep(10)) {
     const answer = await ask()
     if (answer?.errorCode === 0) return answer
     assert(
