@@ -77,7 +77,13 @@ async function classic(client: AttackClient, groupId: string, topics: string[]):
   const join = { ...staticJoin(0), groupId, sessionTimeoutMs, protocols: subscribedTo(topics) }
   const joined = await client.call(JOIN_GROUP, 9, join)
   assert.equal(joined?.errorCode, 0)
-  const member = { ...join, ...joined, generationId: joined.generationId ?? -1, assignments: [] }
+  const member = {
+    ...join,
+    ...joined,
+    protocolType: join.protocolType,
+    generationId: joined.generationId ?? -1,
+    assignments: [],
+  }
   await client.call(SYNC_GROUP, 5, member)
   return (each) => each.call(HEARTBEAT, 4, member)
 }
