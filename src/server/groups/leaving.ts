@@ -1,3 +1,4 @@
+import { partitionCountOf } from '../../assignors/assignment.ts'
 import { RECORD_BYTES } from '../replicas/coordinator-append.ts'
 import { patternOf, sizeOfNames } from './consumer/member.ts'
 import type { GroupLog } from './log.ts'
@@ -9,6 +10,8 @@ const MEMBERS_AT_ONCE = 1000
 const NAMES_AT_ONCE = 10_000
 /** A longer name counts as several. */
 const BYTES_A_NAME = 256
+/** So many take as long to release. */
+const PARTITIONS_A_NAME = 5
 /** Or if their tombstones would not fit a batch, whose refusal would leave them all in the group; so many bytes at most. */
 const BYTES_AT_ONCE = 1_000_000
 /** Of a member of a consumer group. */
@@ -39,7 +42,11 @@ function namesOf(group: Group, { memberId, groupInstanceId }: Leaving): number {
   if (group.type === 'consumer') {
     const member = group.members.get(memberId) ?? group.staticMember(groupInstanceId)
     const names = member?.topicNames ?? []
-    return Math.max(names.length, sizeOfNames(names) / BYTES_A_NAME)
+    const held =
+      member === undefined
+        ? 0
+        : partitionCountOf(member.assigned) + partitionCountOf(member.revoking)
+    return Math.max(names.length, sizeOfNames(names) / BYTES_A_NAME, held / PARTITIONS_A_NAME)
   }
   const id = memberId === '' ? group.staticMember(groupInstanceId ?? '') : memberId
   return group.members.get(id ?? '')?.protocols.length ?? 0

@@ -27,8 +27,8 @@ export function consumerGroupHeartbeatHandler({ groups }: BrokerServices): ApiHa
     response: CONSUMER_GROUP_HEARTBEAT_RESPONSE,
     namesPartitions: true,
     takesLong: ({ groupId, memberEpoch, subscribedTopicNames }) =>
-      memberEpoch > 0 &&
-      subscribedTopicNames === null &&
+      memberEpoch !== 0 &&
+      (subscribedTopicNames ?? []).length === 0 &&
       groups.memberBytes(groupId) > LARGE_GROUP_BYTES,
     handle: (request, { apiVersion, clientId, connection, rights }) => {
       const maySee = visibilityFor(rights)

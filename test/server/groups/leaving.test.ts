@@ -1,5 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { TimelineMap } from '../../../src/bytes/java-order.ts'
+import { randomUuid } from '../../../src/bytes/uuid.ts'
 import { PatternResolver } from '../../../src/server/groups/consumer/pattern-resolver.ts'
 import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
 import { parseLogConfig } from '../../../src/storage/config/log-config.ts'
@@ -84,3 +85,37 @@ it('members whose sessions end together are all taken out if batches may only be
   groups.clock.advance(60_000)
   expect(groups.coordinator.describeConsumerGroup('g')).toHaveProperty('state', 'Empty')
 })
+
+function withWideMembers(count: number, partitionCount: number): GroupHarness {
+  const groups = harness()
+  for (const id of range(count)) {
+    groups.createTopic(id, randomUuid(), partitionCount)
+    const join = { rebalanceTimeoutMs: 1000, topicPartitions: [], subscribedTopicNames: [id] }
+    groups.heartbeat('g', id, 0, { ...join, instanceId: id })
+  }
+  return groups
+}
+
+it('members with many partitions leave one at a time', () => {
+  const { coordinator } = withWideMembers(2, 26_000)
+  coordinator
+    .leaveInSteps(
+      'g',
+      range(2).map((memberId) => ({ memberId, groupInstanceId: null })),
+    )
+    .next()
+  expect(coordinator.describeConsumerGroup('g')).toHaveProperty('members.length', 1)
+})
+
+it.each([
+  [1000, 3],
+  [1001, 1],
+])(
+  'a static member with %i partitions that leaves three times writes %i batches',
+  (count, written) => {
+    const groups = withWideMembers(1, count)
+    const { length } = groups.batches()
+    for (let i = 0; i < 3; i++) groups.heartbeat('g', '0', -2, { instanceId: '0' })
+    expect(groups.batches()).toHaveLength(length + written)
+  },
+)

@@ -240,8 +240,22 @@ function findLeaving(
   return memberId === '' || memberId === member.memberId ? member : 'FENCED_INSTANCE_ID'
 }
 
+/** Each heartbeat asks, and a member may have 100,000 partitions. */
+const WAITING = new WeakMap<
+  ConsumerMember,
+  { readonly revision: number; readonly waits: boolean }
+>()
+
+function isWaiting(group: ConsumerGroup, member: ConsumerMember): boolean {
+  const { revision } = group
+  let known = WAITING.get(member)
+  if (known?.revision !== revision)
+    WAITING.set(member, (known = { revision, waits: wantsHeld(group, member) }))
+  return known.waits
+}
+
 /** Some partition of its target is still with another member. */
-function isWaiting(group: ConsumerGroup, { memberId, assigned }: ConsumerMember): boolean {
+function wantsHeld(group: ConsumerGroup, { memberId, assigned }: ConsumerMember): boolean {
   return [...(group.target(memberId) ?? [])].some(([topicId, partitions]) => {
     const own = new Set(assigned.get(topicId))
     return partitions.some((partition) => !own.has(partition) && group.isHeld(topicId, partition))

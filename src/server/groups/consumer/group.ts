@@ -358,7 +358,7 @@ export class ConsumerGroup {
     this.#countNames(this.#members.get(memberId)?.topicNames ?? [], member.topicNames)
     this.#countPattern(member, 1)
     this.#countPattern(this.#members.get(memberId), -1)
-    this.#release(memberId)
+    this.#release(memberId, member.assigned)
     this.#members.set(memberId, member)
     if (instanceId !== null) this.#staticMembers.set(instanceId, memberId)
     for (const assignment of [member.assigned, member.revoking]) {
@@ -385,8 +385,11 @@ export class ConsumerGroup {
     this.timers.delete(memberId)
   }
 
-  /** Nobody holds the member's partitions and instance id, unless another has taken them over. */
-  #release(memberId: string): void {
+  /**
+   * Nobody holds the member's partitions and instance id, unless another has taken them over.
+   * @param next what it takes again at once
+   */
+  #release(memberId: string, next = NOTHING_ASSIGNED): void {
     this.#protocolBytes = undefined
     const member = this.#members.get(memberId)
     if (member === undefined) return
@@ -397,6 +400,9 @@ export class ConsumerGroup {
     for (const assignment of [member.assigned, member.revoking]) {
       this.#assignedBytes -= sizeOfTarget(assignment)
       for (const [topicId, partitions] of assignment) {
+        const kept = next.get(topicId)
+        if (kept !== undefined && partitions.every((partition, i) => partition === kept[i]))
+          continue
         const holders = this.#holders.get(topicId)
         for (const partition of partitions) {
           if (holders?.get(partition) === memberId) holders.delete(partition)

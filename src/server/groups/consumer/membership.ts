@@ -1,3 +1,4 @@
+import { partitionCountOf } from '../../../assignors/assignment.ts'
 import { isSameAssignment, type Assignment } from '../../../assignors/assignment.ts'
 import { randomUuid } from '../../../bytes/uuid.ts'
 import type { ConsumerGroupHeartbeatRequest } from '../../../protocol/messages/consumer-group-heartbeat-request.ts'
@@ -47,6 +48,9 @@ import {
 import { GroupRefusal, refuseChangingGroup } from './refusal.ts'
 import { membershipWith, metadataHashOf } from './subscriptions.ts'
 import { MemberTimers } from './timers.ts'
+
+/** The record of a member with so many takes under a millisecond. */
+const FEW_PARTITIONS = 1000
 
 /** Pause before a member is taken out again, if its records could not be written. */
 const RETRY_MS = 500
@@ -332,7 +336,11 @@ export class ConsumerMembership {
     if (member === undefined) throw unknownMember(group, memberId)
     if (memberEpoch === LEAVING) {
       this.fence(group, [member])
-    } else {
+    } else if (
+      member.epoch !== LEAVING_STATIC ||
+      partitionCountOf(member.assigned) <= FEW_PARTITIONS
+    ) {
+      // Kafka writes the same record again for a member that is away, however large it is.
       const away = { ...member, epoch: LEAVING_STATIC, revoking: new Map<string, number[]>() }
       this.options.table.write(groupId, [progressRecord(groupId, away)])
     }
