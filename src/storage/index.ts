@@ -8,6 +8,7 @@ export {
   type DamagedFile,
   damageOf,
   ROOT_CHECKPOINTS,
+  topicIdIn,
 } from './checkpoints/damaged-files.ts'
 export {
   type DumpRules,

@@ -12,14 +12,13 @@ import {
 } from '../../cluster/metadata/snapshot-files.ts'
 import {
   BatchScanner,
-  damageOf,
   type FileSystem,
   isOfMacOs,
   KRAFT_SNAPSHOT_SUFFIX,
   logFileName,
   PARTITION_METADATA_NAME,
-  readPartitionMetadata,
   segmentBases,
+  topicIdIn,
 } from '../../storage/index.ts'
 import { type FindingReporter, FROM_CONTROLLER_HINT, reportMacOsFiles } from '../verify/finding.ts'
 
@@ -44,17 +43,16 @@ export function checkMetadataFiles(fs: FileSystem, dir: string, reporter: Findin
   const newest = newestSnapshot(fs, dir)
   checkStart(fs, dir, newest, reporter)
   if (newest !== undefined) checkSnapshot(fs, newest.file, reporter)
-  checkTopicId(fs, join(dir, PARTITION_METADATA_NAME), reporter)
+  checkTopicId(fs, dir, reporter)
 }
 
 /** One that cannot be read is reported with the partition. */
-function checkTopicId(fs: FileSystem, path: string, reporter: FindingReporter): void {
-  if (!fs.exists(path) || damageOf(fs, path, readPartitionMetadata) !== undefined) return
-  const { topicId } = readPartitionMetadata(fs, path)
-  if (topicId === METADATA_TOPIC_ID) return
+function checkTopicId(fs: FileSystem, dir: string, reporter: FindingReporter): void {
+  const topicId = topicIdIn(fs, dir)
+  if (topicId === undefined || topicId === METADATA_TOPIC_ID) return
   reporter.report(
     'P1-not-loaded',
-    { file: path },
+    { file: join(dir, PARTITION_METADATA_NAME) },
     `a broker does not load the partition (InconsistentTopicIdException): the topic id is ${topicId}, that of every metadata log is ${METADATA_TOPIC_ID}`,
     'remove the file: a broker writes it again',
   )

@@ -1,17 +1,14 @@
 import { isDeepStrictEqual } from 'node:util'
-import { join } from 'node:path'
 import { isKafkasOwn } from '../../cluster/internal-topics.ts'
 import type { MetadataImage } from '../../cluster/metadata/image.ts'
 import { KafkatsError } from '../../errors.ts'
 import {
-  damageOf,
   diskFileSystem,
   type FileSystem,
   type Log,
   type LogSegment,
   parseLogConfig,
-  PARTITION_METADATA_NAME,
-  readPartitionMetadata,
+  topicIdIn,
 } from '../../storage/index.ts'
 import { livePartitions, metadataOf } from '../locate/cluster-metadata.ts'
 import { openToInspect } from '../locate/partition-log.ts'
@@ -205,9 +202,8 @@ function summaryOf(
 /** The first that can be read. */
 function idInFolders(partitions: readonly PartitionPath[], fs: FileSystem): string | null {
   for (const { dir } of partitions) {
-    const path = join(dir, PARTITION_METADATA_NAME)
-    if (fs.exists(path) && damageOf(fs, path, readPartitionMetadata) === undefined)
-      return readPartitionMetadata(fs, path).topicId
+    const topicId = topicIdIn(fs, dir)
+    if (topicId !== undefined) return topicId
   }
   return null
 }

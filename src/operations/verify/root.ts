@@ -4,7 +4,6 @@ import {
   CheckpointNumberError,
   CLEANER_OFFSET_CHECKPOINT_NAME,
   type ConfigProperties,
-  damageOf,
   type FileSystem,
   isDataRoot,
   isFolder,
@@ -13,13 +12,13 @@ import {
   META_PROPERTIES_NAME,
   type MetaProperties,
   parseLogConfig,
-  PARTITION_METADATA_NAME,
   parsePartitionFolder,
+  PARTITION_METADATA_NAME,
   readMetaProperties,
   readOffsetCheckpoint,
-  readPartitionMetadata,
   RECOVERY_POINT_CHECKPOINT_NAME,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
+  topicIdIn,
 } from '../../storage/index.ts'
 import {
   type FindingCode,
@@ -345,15 +344,9 @@ export class RootFiles implements PlacedRoot {
   #compareIds(): boolean {
     const { metadata } = this
     if (metadata === undefined || metadata.failure !== undefined) return false
-    const ids = this.folders.flatMap((name) => {
-      const path = join(this.dir, name, PARTITION_METADATA_NAME)
-      const isLive = isLivePartitionFolder(name) && name !== METADATA_FOLDER
-      const isReadable =
-        isLive &&
-        damageOf(this.#fileSystem, path, readPartitionMetadata) === undefined &&
-        this.#fileSystem.exists(path)
-      return isReadable ? [readPartitionMetadata(this.#fileSystem, path).topicId] : []
-    })
+    const ids = this.folders
+      .filter((name) => isLivePartitionFolder(name) && name !== METADATA_FOLDER)
+      .flatMap((name) => topicIdIn(this.#fileSystem, join(this.dir, name)) ?? [])
     if (ids.length < 2 || ids.some((id) => metadata.state.topics.has(id))) return false
     this.#reporter.report(
       'K27-foreign-metadata',

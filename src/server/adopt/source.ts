@@ -8,18 +8,16 @@ import { readReadableMetadata } from '../../cluster/metadata/read-metadata-image
 import {
   CLEAN_SHUTDOWN_NAME,
   CLEANER_OFFSET_CHECKPOINT_NAME,
-  damageOf,
   diskFileSystem,
   ensureNoBroker,
   isValidTopicName,
   LOG_START_OFFSET_CHECKPOINT_NAME,
-  PARTITION_METADATA_NAME,
   parsePartitionFolder,
   partitionFolderName,
-  readPartitionMetadata,
   readRootCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
+  topicIdIn,
   type TopicPartition,
 } from '../../storage/index.ts'
 
@@ -87,13 +85,7 @@ export function sourcesOf(
     const root = dirname(path)
     const from = roots.get(root) ?? sourceRoot(root, onNote)
     roots.set(root, from)
-    const metadata = join(path, PARTITION_METADATA_NAME)
-    const isReadable =
-      diskFileSystem.exists(metadata) &&
-      damageOf(diskFileSystem, metadata, readPartitionMetadata) === undefined
-    const topicId = isReadable
-      ? readPartitionMetadata(diskFileSystem, metadata).topicId
-      : from.image?.topics.get(topic)?.topicId
+    const topicId = topicIdIn(diskFileSystem, path) ?? from.image?.topics.get(topic)?.topicId
     sources.set(name, { dir: path, name, topic, partition, topicId, from })
   }
   return [...sources.values()]

@@ -59,6 +59,15 @@ function failureOf(
   }
 }
 
+/** The id in the `partition.metadata` of a partition folder; undefined if that is missing or cannot be read. */
+export function topicIdIn(fs: FileSystem, dir: string): string | undefined {
+  let topicId: string | undefined
+  failureOf(fs, join(dir, PARTITION_METADATA_NAME), (...file) => {
+    topicId = readPartitionMetadata(...file).topicId
+  })
+  return topicId
+}
+
 /** The damaged ones of a partition's `leader-epoch-checkpoint` and `partition.metadata`. */
 export function damagedPartitionFiles(fs: FileSystem, dir: string): readonly DamagedFile[] {
   return [

@@ -18,7 +18,7 @@ import { pathIn } from '../files/path-in.ts'
 import { diskFileSystem } from '../files/disk.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { OpeningFileSystem } from '../files/opening-file-system.ts'
-import { damageOf } from '../checkpoints/damaged-files.ts'
+import { damageOf, topicIdIn } from '../checkpoints/damaged-files.ts'
 import { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import type { Steps } from '../segments/in-one-go.ts'
 import { parseLogConfig, type ConfigProperties, type LogConfig } from '../config/log-config.ts'
@@ -227,7 +227,6 @@ function openReadOnly(given: SegmentContext, options: LogOptions): OpenedLog {
   const lastBatch =
     logEndOffset > last.baseOffset ? last.translateOffset(logEndOffset - 1n) : undefined
   const checkpoint = options.logStartOffset ?? 0n
-  const metadata = pathIn(dir, PARTITION_METADATA_NAME)
   return {
     context,
     segments,
@@ -241,10 +240,7 @@ function openReadOnly(given: SegmentContext, options: LogOptions): OpenedLog {
     logEndPosition: lastBatch === undefined ? 0 : lastBatch.position + lastBatch.sizeInBytes,
     findings: [],
     isAsClosed: false,
-    topicId:
-      fs.exists(metadata) && damageOf(fs, metadata, readPartitionMetadata) === undefined
-        ? readPartitionMetadata(fs, metadata).topicId
-        : undefined,
+    topicId: topicIdIn(fs, dir),
   }
 }
 

@@ -1,11 +1,6 @@
-import { NotAPartitionError, KafkatsError } from '../../errors.ts'
-import { readPartitionMetadata } from '../checkpoints/partition-metadata.ts'
+import { NotAPartitionError } from '../../errors.ts'
 import { entriesOf, type FileSystem, isFolder } from '../files/file-system.ts'
-import {
-  PARTITION_METADATA_NAME,
-  parsePartitionFolder,
-  type PartitionFolder,
-} from '../files/names.ts'
+import { parsePartitionFolder, type PartitionFolder } from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'
 
 /** Log directories that belong to the broker, not to a topic. */
@@ -51,14 +46,4 @@ function linkError(dir: string): NotAPartitionError {
     file: dir,
     hint: 'move the folder that it leads to here, because a log must not change outside of its data root; --read-only follows the link',
   })
-}
-
-/** Of a partition folder; undefined if it cannot be read. */
-export function topicIdIn(fs: FileSystem, dir: string): string | undefined {
-  try {
-    return readPartitionMetadata(fs, pathIn(dir, PARTITION_METADATA_NAME)).topicId
-  } catch (error) {
-    if (!(error instanceof KafkatsError)) throw error
-    return undefined
-  }
 }
