@@ -1,6 +1,7 @@
 import { createSecureContext, type SecureContext } from 'node:tls'
 import type * as Library from '@platformatic/kafka'
 import type { ConnectionOptions, SASLCustomAuthenticator } from '@platformatic/kafka'
+import { Line } from '../storage/index.ts'
 import { OWN_CONTEXT } from './library.ts'
 
 /** How to connect and log in to a node. */
@@ -26,8 +27,8 @@ const MAX_SESSION_MS = 0x7fffffffn
 
 /** The authorities of a system take 50 ms to parse. */
 const CONTEXTS = new WeakMap<Buffer, SecureContext>()
-/** The ends of two lines of hashes. One at a time leaves threads to the disk. */
-const hashing = { usual: Promise.resolve(), long: Promise.resolve() }
+/** One hash at a time leaves threads to the disk. */
+const hashing = { usual: new Line(), long: new Line() }
 
 /** The same for the client library. */
 export function libraryOptions(
@@ -66,17 +67,12 @@ function boundedLogin({ saslPlain, saslScramSha }: typeof Library): SASLCustomAu
     if (mechanism === 'PLAIN') return saslPlain.authenticate(api, connection, user, password, done)
     const hi: typeof saslScramSha.hi = (definition, secret, salt, iterations) => {
       const line = iterations > USUAL_ITERATIONS ? 'long' : 'usual'
-      const hash = hashing[line].then(() => {
+      return hashing[line].join(() => {
         if (iterations > MAX_ITERATIONS)
           throw new Error(`it asks for ${iterations} iterations of SCRAM`)
         if (connection.socket.destroyed) throw new Error('the connection is closed')
         return saslScramSha.hi(definition, secret, salt, iterations)
       })
-      hashing[line] = hash.then(
-        () => undefined,
-        () => undefined,
-      )
-      return hash
     }
     const crypto = { ...saslScramSha.defaultCrypto, hi }
     const algorithm = mechanism === 'SCRAM-SHA-256' ? 'SHA-256' : 'SHA-512'
