@@ -15,8 +15,8 @@ export interface LinuxCalls {
   readonly poll: (entries: Uint8Array, timeoutMs: number) => number
   /** fcntl(2), for the commands that take a number or nothing. */
   readonly fcntl: (fd: number, command: number, argument: number) => number
-  /** fcntl(2) with F_SETLK: locks a whole file for writing, or returns at once if another process has a lock on it. */
-  readonly lock: (fd: number) => number
+  /** fcntl(2), for the commands that take a lock: one on the whole file, for writing. Returns its `l_type` after the call. */
+  readonly lock: (fd: number, command: number) => number
   /** eventfd(2) */
   readonly eventfd: (initial: number, flags: number) => number
   /** syncfs(2): makes everything on the disk that holds an open file durable. */

@@ -23,6 +23,8 @@ const { EAGAIN, EBADF, EINVAL, EPIPE } = constants.errno
 const CLOSED_FD = 99_999
 const MSG_NOSIGNAL = 0x4000
 const F_DUPFD = 0
+const F_SETLK = 6
+const F_WRLCK = 1
 const F_GETFL = 3
 const O_ACCMODE = 3
 const O_RDONLY = 0
@@ -158,23 +160,23 @@ describe.runIf(isBuilt)('the calls', () => {
     const { path, fd } = openFile('')
     const other = (): string => {
       const code = `const fd = require('node:fs').openSync(process.argv[2], 'r+')
-        console.log(require(process.argv[1]).lock(fd))`
+        console.log(require(process.argv[1]).lock(fd, ${F_SETLK}))`
       const { stdout } = spawnSync(process.execPath, ['-e', code, MODULE, path], {
         encoding: 'utf8',
       })
       return stdout.trim()
     }
-    expect(other()).toBe('0')
-    expect(calls.lock(fd)).toBe(0)
-    expect(calls.lock(fd)).toBe(0)
+    expect(other()).toBe(`${F_WRLCK}`)
+    expect(calls.lock(fd, F_SETLK)).toBe(F_WRLCK)
+    expect(calls.lock(fd, F_SETLK)).toBe(F_WRLCK)
     expect(other()).toBe(`${-EAGAIN}`)
     closeSync(openSync(path, 'r'))
-    expect(other()).toBe('0')
+    expect(other()).toBe(`${F_WRLCK}`)
   })
 
   it('lock reports a closed file, and one that is open for reading only', () => {
-    expect(calls.lock(CLOSED_FD)).toBe(-EBADF)
-    expect(calls.lock(openFile('', 'r').fd)).toBe(-EBADF)
+    expect(calls.lock(CLOSED_FD, F_SETLK)).toBe(-EBADF)
+    expect(calls.lock(openFile('', 'r').fd, F_SETLK)).toBe(-EBADF)
   })
 
   it('eventfd gives a counter that poll waits for', () => {

@@ -33,7 +33,7 @@ extern int close(int fd);
 /* Null with musl, which returns free pages without being asked. */
 extern int malloc_trim(size kept) __attribute__((weak));
 
-enum { F_SETLK = 6, F_WRLCK = 1 };
+enum { F_WRLCK = 1 };
 
 /* The arguments of a call: each number at its place, and the bytes. */
 struct given {
@@ -65,7 +65,7 @@ static i64 call_fcntl(const struct given *given) {
 
 static i64 call_lock(const struct given *given) {
   struct flock whole_file = {.type = F_WRLCK};
-  return fcntl((int)given->number[0], F_SETLK, &whole_file);
+  return fcntl((int)given->number[0], (int)given->number[1], &whole_file) < 0 ? -1 : whole_file.type;
 }
 
 static i64 call_eventfd(const struct given *given) {
@@ -94,7 +94,7 @@ static const struct call {
     {"recv", "nbn", call_recv},
     {"poll", "bn", call_poll},
     {"fcntl", "nnn", call_fcntl},
-    {"lock", "n", call_lock},
+    {"lock", "nn", call_lock},
     {"eventfd", "nn", call_eventfd},
     {"syncfs", "n", call_syncfs},
     {"close", "n", call_close},

@@ -142,11 +142,7 @@ const NEW_CONTAINER = attack('a kill, and a start in a container of another name
   await assert.rejects(serve(site, 'a', 'hostname second'), /a broker is running/)
   child.kill('SIGKILL')
   await once(child, 'exit')
-  for (const lock of ['a/.lock', 'a/__cluster_metadata-0/.lock']) {
-    await assert.rejects(serve(site, 'a', 'hostname second'), /no longer runs, remove/)
-    fs.rmSync(site.pathOf(lock))
-  }
-  return serve(site, 'a', 'hostname second').then(() => 'it is refused, and its hints work')
+  return serve(site, 'a', 'hostname second').then(() => 'it starts')
 })
 
 const SECOND_START = attack('a second start with the same ready file', async (site) => {

@@ -4,10 +4,12 @@ import { PartitionLockedError } from '../../errors.ts'
 import { CLEAN_SHUTDOWN_NAME, ROOT_LOCK_NAME } from './data-root.ts'
 import type { FileSystem, OpenFile } from '../files/file-system.ts'
 import { isOwnerAlive, PARTITION_LOCK_NAME, readLockOwner } from './partition-lock.ts'
-import { tryPosixLock } from './posix-lock.ts'
+import { isPosixLocked, tryPosixLock } from './posix-lock.ts'
 
 /** How the guard learns of OS locks; tests put their own in its place. */
 export interface LockProbe {
+  /** See {@link isPosixLocked}. */
+  readonly isLocked?: (path: string) => boolean | undefined
   /** The text of `/proc/locks`; undefined if the system has none. */
   readonly locks: () => string | undefined
   /** The inode of a file. */
@@ -17,6 +19,7 @@ export interface LockProbe {
 }
 
 const SYSTEM: LockProbe = {
+  isLocked: isPosixLocked,
   locks: () => {
     try {
       return readFileSync('/proc/locks', 'utf8')
@@ -47,10 +50,10 @@ export function rootLockState(
   const path = join(root, ROOT_LOCK_NAME)
   // A running broker always has the file; one of ours names its writer and is examined when it is taken.
   if (!fs.exists(path)) return 'free'
-  const locks = probe.locks()
-  if (locks !== undefined && listsInode(locks, probe.inode(path))) return 'held'
+  const isLocked = probe.isLocked?.(path) ?? isListed(probe, path)
+  if (isLocked === true) return 'held'
   if (namesLivingWriter(fs, path)) return 'free'
-  return locks !== undefined && fs.exists(join(root, CLEAN_SHUTDOWN_NAME)) ? 'free' : 'unknown'
+  return isLocked === false && fs.exists(join(root, CLEAN_SHUTDOWN_NAME)) ? 'free' : 'unknown'
 }
 
 /**
@@ -155,7 +158,10 @@ export function hasLiveWriter(
 }
 
 /** The last but two fields of a line of /proc/locks is `major:minor:inode`; device numbers differ on some file systems. */
-function listsInode(locks: string, inode: bigint): boolean {
+function isListed(probe: LockProbe, path: string): boolean | undefined {
+  const locks = probe.locks()
+  if (locks === undefined) return undefined
+  const inode = probe.inode(path)
   return locks.split('\n').some((line) => {
     const device = /\s[0-9a-f]+:[0-9a-f]+:(\d+)\s/i.exec(line)
     return device?.[1] !== undefined && BigInt(device[1]) === inode
@@ -165,5 +171,5 @@ function listsInode(locks: string, inode: bigint): boolean {
 /** Whether a lock file names a kafkats that runs, or may run on another machine. */
 function namesLivingWriter(fs: FileSystem, path: string): boolean {
   const owner = readLockOwner(fs, path)
-  return owner !== undefined && isOwnerAlive(owner) !== false
+  return owner !== undefined && isOwnerAlive(owner, path) !== false
 }

@@ -1,9 +1,10 @@
-import { readFileSync } from 'node:fs'
+import { closeSync, readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { PartitionLockedError } from '../../errors.ts'
 import { osErrorCode } from '../files/io-errors.ts'
-import type { FileSystem } from '../files/file-system.ts'
+import type { FileSystem, OpenFile } from '../files/file-system.ts'
+import { isOnLocalDisk, isPosixLocked, lockOnLocalDisk } from './posix-lock.ts'
 
 /** The file in a partition folder that names its writer. A broker does not read it. */
 export const PARTITION_LOCK_NAME = '.lock'
@@ -22,12 +23,25 @@ export interface LockOwner {
   readonly host: string
   /** When the process began, in the kernel's own unit; distinguishes it from a later process with the same number. */
   readonly startTime: string
+  /** It has held an OS lock on the file since before the file got its name. */
+  readonly hasOsLock?: true
 }
 
 export interface LockOptions {
   readonly owner?: LockOwner | undefined
   /** Whether the process that a lock names still runs; `unknown` if it is another machine's. */
   readonly isAlive?: ((owner: LockOwner) => boolean | 'unknown') | undefined
+}
+
+interface AcquireOptions extends LockOptions {
+  /** Keeps others from a dead writer's file while it is replaced, or throws. */
+  readonly holdDead?: () => OpenFile
+}
+
+interface WrittenLock {
+  readonly text: Buffer
+  /** Holds the OS lock. */
+  readonly fd: number | undefined
 }
 
 /**
@@ -37,29 +51,43 @@ export interface LockOptions {
 export class PartitionLock {
   readonly #fs: FileSystem
   readonly #path: string
-  readonly #owner: LockOwner
+  readonly #text: Buffer
+  #fd: number | undefined
   /** A dead writer's lock was found. */
   readonly tookOver: boolean
 
-  private constructor(fs: FileSystem, path: string, owner: LockOwner, tookOver: boolean) {
+  private constructor(fs: FileSystem, path: string, { text, fd }: WrittenLock, tookOver: boolean) {
     this.#fs = fs
     this.#path = path
-    this.#owner = owner
+    this.#text = text
+    this.#fd = fd
     this.tookOver = tookOver
   }
 
   /** Throws PartitionLockedError if another writer has the folder. */
-  static acquire(fs: FileSystem, dir: string, options: LockOptions = {}): PartitionLock {
+  static acquire(fs: FileSystem, dir: string, options: AcquireOptions = {}): PartitionLock {
     const path = join(dir, PARTITION_LOCK_NAME)
     const owner = options.owner ?? thisProcess()
     const isAlive = (holder: LockOwner): boolean | 'unknown' =>
-      stuckPaths.has(path) && lockText(holder).equals(lockText(owner))
+      stuckPaths.has(path) && isSameProcess(holder, owner)
         ? false
-        : (options.isAlive ?? isOwnerAlive)(holder)
+        : (options.isAlive?.(holder) ?? isOwnerAlive(holder, path))
     // Before anything is written: a folder that is refused stays as it is.
     const existing = lockAt(fs, path)
     if (existing !== undefined) ensureDead(dir, path, existing, isAlive)
-    if (!writeLock(fs, path, owner)) takeOver(fs, dir, path, owner, isAlive)
+    let written = writeLock(fs, path, owner)
+    if (written === undefined) {
+      const judged = readLock(fs, path)
+      ensureDead(dir, path, judged, isAlive)
+      const dead = options.holdDead?.()
+      try {
+        written = takeOver(fs, path, owner, judged)
+      } finally {
+        dead?.close()
+      }
+    }
+    if (written === undefined)
+      throw new PartitionLockedError(`${dir} was just locked by another writer`, { file: path })
     stuckPaths.delete(path)
     try {
       const names = fs.list(dir)
@@ -68,16 +96,25 @@ export class PartitionLock {
       for (const name of [...aside, ...names.filter((name) => NEW_NAME.test(name))]) {
         fs.remove(join(dir, name))
       }
-      return new PartitionLock(fs, path, owner, aside.length > 0)
+      return new PartitionLock(fs, path, written, aside.length > 0)
     } catch (error) {
-      new PartitionLock(fs, path, owner, true).abandon()
+      new PartitionLock(fs, path, written, true).abandon()
       throw error
     }
   }
 
+  /** Whether it holds an OS lock on its file, which also keeps a broker out. */
+  get hasOsLock(): boolean {
+    return this.#fd !== undefined
+  }
+
   /** The log was closed: the lock is removed. */
   release(): void {
-    if (this.#isOurs()) this.#fs.remove(this.#path)
+    try {
+      if (this.#isOurs()) this.#fs.remove(this.#path)
+    } finally {
+      this.#unlock()
+    }
   }
 
   /** The log was not closed: the lock stays after as that of a dead writer. */
@@ -87,7 +124,14 @@ export class PartitionLock {
     } catch (error) {
       stuckPaths.add(this.#path)
       throw error
+    } finally {
+      this.#unlock()
     }
+  }
+
+  #unlock(): void {
+    if (this.#fd !== undefined) closeSync(this.#fd)
+    this.#fd = undefined
   }
 
   #empty(): void {
@@ -106,25 +150,13 @@ export class PartitionLock {
 
   /** The lock there now may be another's: only our own is touched. */
   #isOurs(): boolean {
-    return (
-      this.#fs.exists(this.#path) && readLock(this.#fs, this.#path).equals(lockText(this.#owner))
-    )
+    return this.#fs.exists(this.#path) && readLock(this.#fs, this.#path).equals(this.#text)
   }
 }
 
-/** Writes a lock's text under a separate name, which is then linked: no process ever sees a half-written lock. */
-function stageLock(fs: FileSystem, staged: string, owner: LockOwner): void {
-  fs.remove(staged)
-  const file = fs.open(staged, 'create-new')
-  try {
-    file.write(lockText(owner), 0)
-    file.sync()
-  } catch (error) {
-    fs.remove(staged) // on a full disk it would stay
-    throw error
-  } finally {
-    file.close()
-  }
+/** The processes of several containers may have the same number. */
+function uniqueNumber(): number {
+  return Math.floor(Math.random() * 1e15)
 }
 
 function lockText(owner: LockOwner): Buffer {
@@ -156,40 +188,43 @@ function ensureDead(
   }
 }
 
-/** Puts the lock of a dead writer aside and writes our own. Throws PartitionLockedError if it is not dead. */
+/** Puts the lock of a dead writer aside and writes our own. Undefined if another writer was faster. */
 function takeOver(
   fs: FileSystem,
-  dir: string,
   path: string,
   owner: LockOwner,
-  isAlive: (owner: LockOwner) => boolean | 'unknown',
-): void {
-  const judged = readLock(fs, path)
-  ensureDead(dir, path, judged, isAlive)
-  const aside = `${path}.${owner.pid}.tmp`
+  judged: Buffer,
+): WrittenLock | undefined {
+  const aside = `${path}.${uniqueNumber()}.tmp`
   fs.rename(path, aside)
-  if (!readLock(fs, aside).equals(judged)) {
-    // Another process took the dead lock over meanwhile: this is its own, and is put back.
-    fs.link(aside, path)
-    fs.remove(aside)
-    throw new PartitionLockedError(`${dir} was just locked by another writer`, { file: path })
-  }
-  if (!writeLock(fs, path, owner)) {
-    throw new PartitionLockedError(`${dir} was just locked by another writer`, { file: path })
-  }
+  if (readLock(fs, aside).equals(judged)) return writeLock(fs, path, owner)
+  // Another process took the dead lock over meanwhile: this is its own, and is put back.
+  fs.link(aside, path)
+  fs.remove(aside)
+  return undefined
 }
 
-/** False if there is a lock already. */
-function writeLock(fs: FileSystem, path: string, owner: LockOwner): boolean {
-  const staged = `${path}.${owner.pid}.new`
-  stageLock(fs, staged, owner)
+/** Writes it under a separate name, which is then linked: no process ever sees half a lock. Undefined if there is one already. */
+function writeLock(fs: FileSystem, path: string, owner: LockOwner): WrittenLock | undefined {
+  const isThisProcess = isSameProcess(owner, thisProcess())
+  const staged = `${path}.${uniqueNumber()}.new`
+  const file = fs.open(staged, 'create-new')
+  const fd = file.fd >= 0 && isThisProcess ? lockOnLocalDisk(staged) : undefined
+  const text = lockText({ ...owner, ...(fd !== undefined && { hasOsLock: true }) })
   try {
+    try {
+      file.write(text, 0)
+      file.sync()
+    } finally {
+      file.close()
+    }
     fs.link(staged, path)
-    return true // what was staged is removed with all such leftovers
+    return { text, fd } // what was staged is removed with all such leftovers
   } catch (error) {
+    if (fd !== undefined) closeSync(fd)
     fs.remove(staged)
     // ENOENT: the owner of the lock has just removed what was staged for it
-    if (osErrorCode(error) === 'EEXIST' || osErrorCode(error) === 'ENOENT') return false
+    if (osErrorCode(error) === 'EEXIST' || osErrorCode(error) === 'ENOENT') return undefined
     throw error
   }
 }
@@ -219,24 +254,30 @@ function ownerIn(bytes: Buffer): LockOwner | undefined {
   try {
     const value: unknown = JSON.parse(bytes.toString('utf8'))
     if (typeof value !== 'object' || value === null) return undefined
-    const { pid, host, startTime } = value as Partial<Record<keyof LockOwner, unknown>>
+    const { pid, host, startTime, hasOsLock } = value as Partial<Record<keyof LockOwner, unknown>>
     if (typeof pid !== 'number' || typeof host !== 'string' || typeof startTime !== 'string') {
       return undefined
     }
-    return { pid, host, startTime }
+    return { pid, host, startTime, ...(hasOsLock === true && { hasOsLock }) }
   } catch (error) {
     if (error instanceof SyntaxError) return undefined
     throw error
   }
 }
 
+function isSameProcess(a: LockOwner, b: LockOwner): boolean {
+  return a.pid === b.pid && a.host === b.host && a.startTime === b.startTime
+}
+
 function thisProcess(): LockOwner {
   return { pid: process.pid, host: hostname(), startTime: statOf(process.pid)?.startTime ?? '' }
 }
 
-/** Whether the process still runs; `unknown` for one of another machine. */
-export function isOwnerAlive(owner: LockOwner): boolean | 'unknown' {
-  if (owner.host !== hostname()) return 'unknown'
+/** Whether the process that the lock at `path` names still runs; `unknown` for one of another host, unless its OS lock shows it. */
+export function isOwnerAlive(owner: LockOwner, path: string): boolean | 'unknown' {
+  const isLocked = owner.hasOsLock === true && isOnLocalDisk(path) ? isPosixLocked(path) : undefined
+  if (isLocked === true) return true
+  if (owner.host !== hostname()) return isLocked ?? 'unknown'
   try {
     process.kill(owner.pid, 0)
   } catch (error) {

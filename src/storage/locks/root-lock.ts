@@ -15,9 +15,9 @@ import { PartitionLock } from './partition-lock.ts'
 export class RootLock {
   /** Removes the lock file. */
   readonly #remove: () => void
-  readonly #file: OpenFile
+  readonly #file: OpenFile | undefined
 
-  private constructor(remove: () => void, file: OpenFile) {
+  private constructor(remove: () => void, file: OpenFile | undefined) {
     this.#remove = remove
     this.#file = file
   }
@@ -38,20 +38,14 @@ export class RootLock {
 
   static #acquire(fs: FileSystem, root: string, probe: LockProbe | undefined): RootLock {
     // A dead one's file is put aside by its name: first the OS lock on it, so that no broker has it meanwhile.
-    const existing = fs.exists(join(root, ROOT_LOCK_NAME))
-      ? holdRootLock(fs, root, probe)
-      : undefined
+    const hold = (): OpenFile => holdRootLock(fs, root, probe)
+    const lock = PartitionLock.acquire(fs, root, { holdDead: hold })
     try {
-      const lock = PartitionLock.acquire(fs, root)
-      try {
-        return new RootLock(() => lock.release(), holdRootLock(fs, root, probe))
-      } catch (error) {
-        // A broker that was faster has this file for its lock now, so it stays.
-        if (!(error instanceof PartitionLockedError)) lock.release()
-        throw error
-      }
-    } finally {
-      existing?.close()
+      return new RootLock(() => lock.release(), lock.hasOsLock ? undefined : hold())
+    } catch (error) {
+      // A broker that was faster has this file for its lock now, so it stays.
+      if (!(error instanceof PartitionLockedError)) lock.release()
+      throw error
     }
   }
 
@@ -59,7 +53,7 @@ export class RootLock {
     try {
       this.#remove()
     } finally {
-      this.#file.close()
+      this.#file?.close()
     }
   }
 }

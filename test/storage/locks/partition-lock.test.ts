@@ -150,9 +150,9 @@ test.runIf(process.platform === 'linux')(
       const stateOf = (): string => readFileSync(`/proc/${pid}/stat`, 'utf8').split(' ')[2] ?? ''
       const startTime = readFileSync(`/proc/${pid}/stat`, 'utf8').split(' ')[21] ?? ''
       const owner = { pid, host: hostname(), startTime }
-      expect(isOwnerAlive(owner)).toBe(true)
+      expect(isOwnerAlive(owner, '.lock')).toBe(true)
       await expect.poll(stateOf).toBe('Z')
-      expect(isOwnerAlive(owner)).toBe(false)
+      expect(isOwnerAlive(owner, '.lock')).toBe(false)
     } finally {
       shell.kill('SIGKILL')
     }

@@ -1,12 +1,16 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { closeSync, openSync, writeFileSync } from 'node:fs'
+import { closeSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { PartitionLockedError } from '../../../src/errors.ts'
 import { PartitionWriter } from '../../../src/storage/writer/partition-writer.ts'
-import { tryPosixLock } from '../../../src/storage/locks/posix-lock.ts'
+import {
+  isOnLocalDisk,
+  isPosixLocked,
+  tryPosixLock,
+} from '../../../src/storage/locks/posix-lock.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const isLinux = process.platform === 'linux' && ['x64', 'arm64'].includes(process.arch)
@@ -49,6 +53,8 @@ test('a writer keeps a broker out of the data root, and is kept out by one', asy
   writeFileSync(join(root, 'meta.properties'), 'version=1\ncluster.id=c\nnode.id=1\n')
   const lockPath = join(root, '.lock')
   const writer = PartitionWriter.open(join(root, 'orders-0'))
+  // The close of this descriptor would end a lock of the process.
+  readFileSync(lockPath)
   const refused = await otherProcess(lockPath)
   expect(refused.said).toBe(isLinux ? 'held' : 'unavailable')
   await refused.end()
@@ -62,4 +68,31 @@ test('a writer keeps a broker out of the data root, and is kept out by one', asy
   const open = (): PartitionWriter => PartitionWriter.open(join(root, 'orders-0'))
   if (isLinux) open().close({ flush: true })
   else expect(open).toThrow(PartitionLockedError)
+})
+
+test.each([
+  ['another host', { host: 'elsewhere' }],
+  ['another container with the same name', { startTime: '1' }],
+])('the OS lock shows whether a writer in %s lives', (_, other) => {
+  const dir = join(temporaryFolder(), 'orders-0')
+  const path = join(dir, '.lock')
+  const open = (): void => PartitionWriter.open(dir).close({ flush: true })
+  const writer = PartitionWriter.open(dir)
+  const owner = JSON.parse(readFileSync(path, 'utf8')) as object
+  writeFileSync(path, JSON.stringify({ ...owner, ...other }))
+  const hasOsLock = isLinux && isOnLocalDisk(dir)
+  expect('hasOsLock' in owner).toBe(hasOsLock)
+  if (hasOsLock) expect(open).toThrow('is being written by process')
+  // It leaves the file, which names another.
+  writer.close({ flush: true })
+  expect(isPosixLocked(path)).toBe(isLinux ? false : undefined)
+  if (hasOsLock || !('host' in other)) open()
+  else expect(open).toThrow('on elsewhere')
+})
+
+test('a free OS lock says nothing about a writer that took none', () => {
+  const dir = join(temporaryFolder(), 'orders-0')
+  PartitionWriter.open(dir).close({ flush: true })
+  writeFileSync(join(dir, '.lock'), JSON.stringify({ pid: 1, host: 'elsewhere', startTime: '1' }))
+  expect(() => PartitionWriter.open(dir)).toThrow('on elsewhere')
 })
