@@ -26,6 +26,7 @@ import { ATTACKS_IN_LAGOONS } from './memory/lagoons.ts'
 import { ATTACKS_IN_HARBOURS } from './memory/harbours.ts'
 import { ATTACKS_IN_ESTUARIES } from './memory/estuaries.ts'
 import { ATTACKS_IN_INLETS } from './memory/inlets.ts'
+import { ATTACKS_IN_NARROWS } from './memory/narrows.ts'
 import { ATTACKS_ON_GROUPS } from './groups.ts'
 import { ATTACKS_BY_HOLDING } from './holding.ts'
 import { ATTACKS_AT_LIMITS } from './limits.ts'
@@ -153,4 +154,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_IN_HARBOURS,
   ...ATTACKS_IN_ESTUARIES,
   ...ATTACKS_IN_INLETS,
+  ...ATTACKS_IN_NARROWS,
 ]
