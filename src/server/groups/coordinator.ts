@@ -275,7 +275,8 @@ export class GroupCoordinator {
 
   /** The group that a first member joins. A new one is written first, with what takes away the group that had its name. */
   #classicGroup(groupId: string, known: Group | undefined): ClassicGroup | ErrorName {
-    const tombstones = this.#table.otherTombstonesOf(groupId)
+    if (this.#table.others.isTooLarge(groupId)) return TOO_LARGE
+    const tombstones = this.#table.others.tombstonesOf(groupId)
     if (known?.type === 'classic' && tombstones.length === 0) return known
     if (known === undefined && !this.#table.hasRoom(groupId)) return 'GROUP_MAX_SIZE_REACHED'
     const before = known?.type === 'consumer' ? this.#table.groupTombstonesOf(groupId) : tombstones

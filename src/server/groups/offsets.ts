@@ -379,6 +379,8 @@ export class GroupOffsets {
     for (const group of this.#table.all()) {
       yield
       const { groupId } = group
+      // It only looks empty here.
+      if (this.#table.others.has(groupId)) continue
       yield* offsets.settleInSteps(groupId)
       yield* this.#expireOf(group)
       yield* offsets.settleInSteps(groupId)

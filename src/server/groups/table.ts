@@ -1,10 +1,5 @@
 import { ChurnedMap } from '../../bytes/churned-map.ts'
-import { lastingCopy } from '../../bytes/lasting-copy.ts'
-import {
-  readGroupRecord,
-  writeGroupRecord,
-  type CoordinatorRecord,
-} from '../../protocol/coordinator-record.ts'
+import { writeGroupRecord, type CoordinatorRecord } from '../../protocol/coordinator-record.ts'
 import type { GroupRecord } from '../../protocol/messages/group-records.ts'
 import type { ErrorName } from '../../error-codes.ts'
 import { ClassicGroup } from './classic-group.ts'
@@ -12,7 +7,7 @@ import type { Clock } from '../clock.ts'
 import { ConsumerGroup } from './consumer/group.ts'
 import { consumerGroupTombstones } from './consumer/records.ts'
 import { GroupRefusal } from './consumer/refusal.ts'
-import type { GroupBatch, GroupEvent, GroupLog } from './log.ts'
+import { TOO_LARGE, type GroupBatch, type GroupEvent, type GroupLog } from './log.ts'
 import {
   assignmentsOf,
   committedOffset,
@@ -27,6 +22,7 @@ import { inOneGo, isOfMachine, type Steps } from '../../storage/index.ts'
 import { isLongName, MAX_NAME_LENGTH } from '../long-names.ts'
 import { PARTITIONS_A_SLICE, RECORDS_A_SLICE, weightOf } from './load-slices.ts'
 import { hasSparePlace, Occupancy } from './occupancy.ts'
+import { OtherGroups } from './other-groups.ts'
 import type { SlicedReader } from './sliced-reader.ts'
 
 /** A group of either protocol. */
@@ -69,13 +65,12 @@ interface Loading {
 export class GroupTable {
   readonly log: GroupLog
   readonly offsets = new OffsetStore()
+  readonly others = new OtherGroups()
   readonly clock: Clock
   readonly #groups = new ChurnedMap<string, Group>()
   readonly #occupied = new Occupancy((group) => this.#isLeftover(group))
   /** Loaded groups for which `onLoaded` is still to be called. */
   readonly #unresumed = new Set<Group>()
-  /** Keys of live records of share and streams groups, by group. */
-  readonly #otherKeys = new Map<string, Map<string, Buffer>>()
   readonly #partitions = new Map<number, Loading>()
   /** Partitions that are not served until they may be read again. */
   readonly #unreadable = new Set<number>()
@@ -294,7 +289,7 @@ export class GroupTable {
 
   /** Its tombstones have been written: forgets the group and what a share or streams group has left, not its offsets. */
   forget(groupId: string): void {
-    this.#otherKeys.delete(groupId)
+    this.others.forget(groupId)
     this.remove(groupId)
   }
 
@@ -348,6 +343,7 @@ export class GroupTable {
 
   /** Takes a group and its offsets away, in the last step. Neither may change before that. */
   *delete(groupId: string): Steps<ErrorName> {
+    if (this.others.isTooLarge(groupId)) return TOO_LARGE
     yield* this.offsets.settleInSteps(groupId)
     const keys = yield* this.offsets.keysInSteps(groupId)
     const partition = this.log.partitionFor(groupId)
@@ -368,16 +364,7 @@ export class GroupTable {
     const group = this.#groups.get(groupId)
     return group?.type === 'consumer'
       ? consumerGroupTombstones(groupId, group.members.keys(), group.patterns.keys())
-      : [...this.otherTombstonesOf(groupId), groupTombstone(groupId)]
-  }
-
-  /** What takes the records of a share or streams group away. */
-  otherTombstonesOf(groupId: string): GroupRecord[] {
-    return Array.from(this.#otherKeys.get(groupId)?.values() ?? [], (key) => {
-      const record = readGroupRecord({ key, value: null })
-      if (record === undefined) throw new Error(`group ${groupId} has a record of unknown type`)
-      return record
-    })
+      : [...this.others.tombstonesOf(groupId), groupTombstone(groupId)]
   }
 
   /** The batch that {@link write} makes of records. */
@@ -565,21 +552,11 @@ export class GroupTable {
 
   #replayOther(record: Extract<GroupRecord, { key: { groupId: string } }>): void {
     const { groupId } = record.key
-    const { key } = writeGroupRecord({ ...record, value: null }, 0)
-    const name = key.toString('latin1')
-    let keys = this.#otherKeys.get(groupId)
-    if (record.value === null) {
-      keys?.delete(name)
-      if (keys?.size !== 0) return
-      this.#otherKeys.delete(groupId)
-      const group = this.#groups.get(groupId)
+    const group = this.#groups.get(groupId)
+    if (this.others.replay(record)) {
       const isBare = group?.type === 'classic' && group.protocolType === null
       if (isBare && this.offsets.eachOf(groupId).next().done === true) this.remove(groupId)
-      return
-    }
-    if (keys === undefined) this.#otherKeys.set(groupId, (keys = new Map<string, Buffer>()))
-    keys.set(name, lastingCopy(key))
-    if (!this.#groups.has(groupId)) {
+    } else if (group === undefined && record.value !== null) {
       this.#add(new ClassicGroup(groupId, this.clock))
     }
   }

@@ -1,10 +1,13 @@
 import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { expect, it } from 'vitest'
+import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { startBroker } from '../../../src/server/index.ts'
 import { REFUSALS, refusalsOf } from '../../support/server/coordinator-refusals.ts'
 import { KafkaBroker } from '../../support/kafka/broker.ts'
 import { JUDGE, JUDGE_VERSION } from '../../support/kafka/oracle.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'
+import { shareGroupRecords } from '../../support/server/other-groups.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
@@ -54,6 +57,32 @@ it('coordinators refuse what those of Kafka refuse, with the same errors', async
   } finally {
     for (const client of clients) client.close()
     await broker.close()
+    await kafka.kill()
+  }
+})
+
+it('Kafka loads a partition from which share groups were deleted', async () => {
+  const dir = temporaryFolder()
+  const options = { dir, port: 0, config: { 'offsets.topic.num.partitions': '1' } }
+  const first = await startBroker(options)
+  await prepared(first.address.port).finally(() => first.close())
+  const builder = new BatchBuilder({})
+  for (const record of ['empty', 'used', 'kept'].flatMap((id, i) => shareGroupRecords(id, i)))
+    builder.append(BigInt(Date.now()), record)
+  writeFileSync(join(dir, '__consumer_offsets-0', `${'0'.repeat(20)}.log`), builder.build() ?? '')
+  const second = await startBroker(options)
+  const deletion = { groupsNames: ['empty', 'used'] }
+  const deleted = await callJson(await prepared(second.address.port), 'DeleteGroups', 2, deletion)
+  second.services.groups.expireOffsets()
+  await second.close()
+  expect(deleted).toMatchObject({ results: [{ errorCode: 0 }, { errorCode: 0 }] })
+  const kafka = await KafkaBroker.over(temporaryFolder(), dir)
+  await kafka.start()
+  try {
+    const client = await prepared(Number(kafka.bootstrap.split(':')[1]))
+    const listed = await callJson(client, 'ListGroups', 5, { statesFilter: [], typesFilter: [] })
+    expect(listed).toMatchObject({ groups: [{ groupId: 'kept', groupType: 'share' }] })
+  } finally {
     await kafka.kill()
   }
 })

@@ -234,7 +234,8 @@ export class ConsumerMembership {
       throw new GroupRefusal('GROUP_ID_NOT_FOUND', reason)
     }
     if (known === undefined) return { group: new ConsumerGroup(groupId) }
-    records.push(...table.otherTombstonesOf(groupId), groupTombstone(groupId))
+    if (table.others.isTooLarge(groupId)) throw new GroupRefusal(TOO_LARGE, '')
+    records.push(...table.others.tombstonesOf(groupId), groupTombstone(groupId))
     if (known.state === 'Empty') return { group: new ConsumerGroup(groupId) }
     const refuse = (reason: string): GroupRefusal => upgradeRefusal(groupId, reason)
     if (!settings.allows('upgrade')) throw refuse('online upgrade is disabled')
