@@ -123,6 +123,7 @@ export {
   type RootState,
 } from './locks/data-root.ts'
 export { PARTITION_LOCK_NAME, PartitionLock } from './locks/partition-lock.ts'
+export { lockDataRoot } from './locks/root-lock.ts'
 export { ChangeRefused, UntouchedFileSystem } from './locks/untouched-file-system.ts'
 export type { AppendOutcome } from './log/append.ts'
 export { cleanableRange, type CleanableRange } from './log/cleanable.ts'

@@ -19,12 +19,13 @@ import {
   type FileSystem,
   LEADER_EPOCH_CHECKPOINT_NAME,
   LeaderEpochs,
+  lockDataRoot,
   Log,
   LOG_SUFFIX,
   offsetOfFileName,
   OverlayFileSystem,
-  PARTITION_METADATA_NAME,
   parseFileName,
+  PARTITION_METADATA_NAME,
   PartitionLock,
   type ProducerSnapshotEntry,
   readRootState,
@@ -382,11 +383,10 @@ function replaceDerived(
 ): void {
   const { dir } = target
   const root = dataRootOf(fs, dir)
-  if (root !== undefined) guardRoot(fs, root, options)
-  const locks = (root === undefined ? [dir] : [root, dir]).map((each) =>
-    PartitionLock.acquire(fs, each),
-  )
+  const rootLock = root === undefined ? undefined : lockDataRoot(fs, root, options)
+  let lock: PartitionLock | undefined
   try {
+    lock = PartitionLock.acquire(fs, dir)
     for (const { path, sizeAfter } of changes) {
       if (dirname(path) !== dir && options.backup && fs.exists(path))
         keepRootFile(fs, path, options)
@@ -396,7 +396,11 @@ function replaceDerived(
     fs.syncDirectory(dir)
   } finally {
     // Whole files were replaced one by one: there is nothing half done that the next opening must know of.
-    for (const lock of locks.reverse()) lock.release()
+    try {
+      lock?.release()
+    } finally {
+      rootLock?.release()
+    }
   }
 }
 

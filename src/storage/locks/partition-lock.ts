@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { PartitionLockedError } from '../../errors.ts'
 import { osErrorCode } from '../files/io-errors.ts'
 import type { FileSystem, OpenFile } from '../files/file-system.ts'
-import { isOnLocalDisk, isPosixLocked, lockOnLocalDisk } from './posix-lock.ts'
+import { isOnLocalDisk, isPosixLocked, lockOnLocalDisk, tryPosixLock } from './posix-lock.ts'
 
 /** The file in a partition folder that names its writer. A broker does not read it. */
 export const PARTITION_LOCK_NAME = '.lock'
@@ -42,6 +42,8 @@ interface WrittenLock {
   readonly text: Buffer
   /** Holds the OS lock. */
   readonly fd: number | undefined
+  /** Stays locked, too: a broker may have opened it a moment before. */
+  readonly replaced?: OpenFile | undefined
 }
 
 /**
@@ -52,15 +54,22 @@ export class PartitionLock {
   readonly #fs: FileSystem
   readonly #path: string
   readonly #text: Buffer
+  readonly #replaced: OpenFile | undefined
   #fd: number | undefined
   /** A dead writer's lock was found. */
   readonly tookOver: boolean
 
-  private constructor(fs: FileSystem, path: string, { text, fd }: WrittenLock, tookOver: boolean) {
+  private constructor(
+    fs: FileSystem,
+    path: string,
+    { text, fd, replaced }: WrittenLock,
+    tookOver: boolean,
+  ) {
     this.#fs = fs
     this.#path = path
     this.#text = text
     this.#fd = fd
+    this.#replaced = replaced
     this.tookOver = tookOver
   }
 
@@ -79,15 +88,18 @@ export class PartitionLock {
     if (written === undefined) {
       const judged = readLock(fs, path)
       ensureDead(dir, path, judged, isAlive)
-      const dead = options.holdDead?.()
+      const dead = options.holdDead?.() ?? holdDead(fs, dir, path)
       try {
-        written = takeOver(fs, path, owner, judged)
+        // Another writer may have replaced it before it was held.
+        const isSameFile = dead?.inode === undefined || fs.stat(path)?.inode === dead.inode
+        if (isSameFile && readLock(fs, path).equals(judged))
+          written = takeOver(fs, path, owner, judged)
       } finally {
-        dead?.close()
+        if (written?.fd === undefined) dead?.close()
+        else written = { ...written, replaced: dead }
       }
     }
-    if (written === undefined)
-      throw new PartitionLockedError(`${dir} was just locked by another writer`, { file: path })
+    if (written === undefined) throw justLocked(dir, path)
     stuckPaths.delete(path)
     try {
       const names = fs.list(dir)
@@ -130,8 +142,10 @@ export class PartitionLock {
   }
 
   #unlock(): void {
-    if (this.#fd !== undefined) closeSync(this.#fd)
+    if (this.#fd === undefined) return
+    closeSync(this.#fd)
     this.#fd = undefined
+    this.#replaced?.close()
   }
 
   #empty(): void {
@@ -186,6 +200,22 @@ function ensureDead(
       },
     )
   }
+}
+
+function justLocked(dir: string, file: string): PartitionLockedError {
+  return new PartitionLockedError(`${dir} was just locked by another writer`, { file })
+}
+
+/** Takes the OS lock on a dead writer's file, so that only one process replaces it. Undefined if it cannot be opened, as another user's. */
+function holdDead(fs: FileSystem, dir: string, path: string): OpenFile | undefined {
+  try {
+    const file = fs.open(path, 'read-write')
+    if (tryPosixLock(file.fd) !== 'held') return file
+    file.close()
+  } catch (error) {
+    if (osErrorCode(error) !== 'ENOENT') return undefined
+  }
+  throw justLocked(dir, path)
 }
 
 /** Puts the lock of a dead writer aside and writes our own. Undefined if another writer was faster. */
@@ -281,7 +311,7 @@ export function isOwnerAlive(owner: LockOwner, path: string): boolean | 'unknown
   try {
     process.kill(owner.pid, 0)
   } catch (error) {
-    return osErrorCode(error) === 'EPERM'
+    if (osErrorCode(error) !== 'EPERM') return false
   }
   const stat = statOf(owner.pid)
   // A dead process that its parent has not asked after still answers to signals, in some containers for ever.

@@ -162,10 +162,7 @@ export class PartitionWriter {
   }
 
   #restoreFolder(): void {
-    const lock = lockIfFree(this.#fs, this.log.dir)
-    if (lock === undefined) return
-    this.#restore?.()
-    lock.release()
+    if (!changeIfFree(this.#fs, this.log.dir, () => this.#restore?.())) return
     if (this.#mtimeMs !== undefined) restoreModified(this.#fs, this.log.dir, this.#mtimeMs)
   }
 
@@ -207,16 +204,16 @@ function highestMissing(fs: FileSystem, path: string): string | undefined {
 
 /** @param created the highest folder to remove, `dir` or one above it */
 function removeEmptyLog(fs: FileSystem, dir: string, created: string): void {
-  const lock = lockIfFree(fs, dir)
-  if (lock === undefined) return
-  const names = fs.list(dir).filter((name) => name !== PARTITION_LOCK_NAME)
-  const isEmpty = names.every(
-    (name) =>
-      parseFileName(name) !== undefined &&
-      (!name.endsWith(LOG_SUFFIX) || fs.stat(join(dir, name))?.size === 0),
-  )
-  if (isEmpty) for (const name of names) fs.remove(join(dir, name))
-  lock.release()
+  const wasFree = changeIfFree(fs, dir, () => {
+    const names = fs.list(dir).filter((name) => name !== PARTITION_LOCK_NAME)
+    const isEmpty = names.every(
+      (name) =>
+        parseFileName(name) !== undefined &&
+        (!name.endsWith(LOG_SUFFIX) || fs.stat(join(dir, name))?.size === 0),
+    )
+    if (isEmpty) for (const name of names) fs.remove(join(dir, name))
+  })
+  if (!wasFree) return
   for (let folder = dir; fs.list(folder).length === 0; folder = dirname(folder)) {
     fs.removeDirectory(folder)
     if (folder === created) return
@@ -231,4 +228,18 @@ function lockIfFree(fs: FileSystem, dir: string): PartitionLock | undefined {
     if (error instanceof PartitionLockedError) return undefined
     throw error
   }
+}
+
+/** @returns false if another writer has the folder */
+function changeIfFree(fs: FileSystem, dir: string, change: () => void): boolean {
+  const lock = lockIfFree(fs, dir)
+  if (lock === undefined) return false
+  try {
+    change()
+  } catch (error) {
+    lock.abandon()
+    throw error
+  }
+  lock.release()
+  return true
 }

@@ -5,6 +5,8 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { PartitionLockedError } from '../../../src/errors.ts'
+import { diskFileSystem } from '../../../src/storage/files/disk.ts'
+import { PartitionLock } from '../../../src/storage/locks/partition-lock.ts'
 import { PartitionWriter } from '../../../src/storage/writer/partition-writer.ts'
 import {
   isOnLocalDisk,
@@ -96,3 +98,21 @@ test('a free OS lock says nothing about a writer that took none', () => {
   writeFileSync(join(dir, '.lock'), JSON.stringify({ pid: 1, host: 'elsewhere', startTime: '1' }))
   expect(() => PartitionWriter.open(dir)).toThrow('on elsewhere')
 })
+
+test.runIf(isLinux)(
+  'only one process replaces a dead lock, and no broker gets the old file',
+  () => {
+    const dir = temporaryFolder()
+    const path = join(dir, '.lock')
+    const rival = openSync(path, 'w+')
+    const broker = openSync(path, 'r+')
+    expect(tryPosixLock(rival)).toBe('acquired')
+    expect(() => PartitionLock.acquire(diskFileSystem, dir)).toThrow('was just locked')
+    closeSync(rival)
+    const lock = PartitionLock.acquire(diskFileSystem, dir)
+    expect(tryPosixLock(broker)).toBe(isOnLocalDisk(dir) ? 'held' : 'acquired')
+    lock.release()
+    expect(tryPosixLock(broker)).toBe('acquired')
+    closeSync(broker)
+  },
+)
