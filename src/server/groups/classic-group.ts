@@ -109,6 +109,8 @@ export class ClassicGroup {
   #recordedMemberCount = 0
   /** A member joined during the initial delay, which is therefore extended. */
   newMemberAdded = false
+  /** For `Occupancy`: called with each change of its members, their bytes or its record. */
+  onChange: ((group: ClassicGroup) => void) | undefined
 
   constructor(groupId: string, clock: Clock) {
     this.groupId = groupId
@@ -163,7 +165,7 @@ export class ClassicGroup {
   }
 
   /** Members that were assigned an id and have not joined with it yet, with the timer that drops them. */
-  get pendingMembers(): Map<string, RestartableTimer> {
+  get pendingMembers(): ReadonlyMap<string, RestartableTimer> {
     return this.#own.pendingMembers
   }
 
@@ -236,6 +238,7 @@ export class ClassicGroup {
   /** Its record has been written, with these assignments. */
   markRecorded(assignments: GroupAssignments): void {
     const { members, protocolName } = this
+    this.onChange?.(this)
     this.#recordedMemberCount = members.size
     this.#recordedBytes = members.size * (protocolName?.length ?? 0)
     for (const [memberId, member] of members) {
@@ -259,6 +262,7 @@ export class ClassicGroup {
     const { protocols, assignment, memberId, groupInstanceId, clientId } = member
     this.#nameChars += by * (memberId.length + (groupInstanceId?.length ?? 0) + clientId.length)
     this.#revision++
+    this.onChange?.(this)
     this.#protocolBytes += by * (sizeOfProtocols(protocols) + assignment.length)
     const { supporters, supported } = this.#own
     if (by === 1) {
@@ -277,6 +281,7 @@ export class ClassicGroup {
 
   assign(member: GroupMember, assignment: Buffer): void {
     this.#revision++
+    this.onChange?.(this)
     this.#protocolBytes += assignment.length - member.assignment.length
     member.assignment = assignment
   }
@@ -369,9 +374,15 @@ export class ClassicGroup {
     this.pendingSync.delete(memberId)
   }
 
+  addPending(memberId: string, timer: RestartableTimer): void {
+    this.#own.pendingMembers.set(memberId, timer)
+    this.onChange?.(this)
+  }
+
   removePending(memberId: string): void {
     this.pendingMembers.get(memberId)?.stop()
-    this.pendingMembers.delete(memberId)
+    this.#own.pendingMembers.delete(memberId)
+    this.onChange?.(this)
   }
 
   #firstMember(): string | null {
@@ -513,6 +524,7 @@ export class ClassicGroup {
     const subscriptions = Array.from(members, (member) => member.metadata(this.protocolName))
     const kept = subscriptions.length === 0 ? NO_SUBSCRIPTIONS : new Set(subscriptions)
     this.#subscriptions = isKnown ? kept : undefined
+    this.onChange?.(this)
     this.#outdatedBytes = 0
     this.#topics = undefined
     this.#subscriptionBytes = subscriptions.reduce((sum, { length }) => sum + length, 0)

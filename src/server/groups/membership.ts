@@ -136,7 +136,7 @@ export class GroupMembership {
       else this.#replaceStatic(group, request, { groupInstanceId, known, memberId }, answer)
     } else if (request.apiVersion >= MEMBER_ID_VERSION) {
       const patience = new RestartableTimer(this.#clock)
-      group.pendingMembers.set(memberId, patience)
+      group.addPending(memberId, patience)
       patience.start(sessionTimeoutMs, () => this.expirePending(group, memberId))
       answer(refusedJoin('MEMBER_ID_REQUIRED', memberId))
     } else {

@@ -1,3 +1,4 @@
+import { ChurnedMap } from '../../bytes/churned-map.ts'
 import type { ClassicGroup } from './classic-group.ts'
 import type { ConsumerGroup } from './consumer/group.ts'
 
@@ -8,48 +9,63 @@ type Group = ClassicGroup | ConsumerGroup
  * it was: it counts with the larger of what it has and what its last record has. Only that group can use the difference.
  */
 export class Occupancy {
-  /** Among them all that count: most groups only keep offsets, and a join must not look at each. */
-  readonly #groups = new Set<Group>()
-  readonly #isGone: (group: Group) => boolean
-
-  constructor(isGone: (group: Group) => boolean) {
-    this.#isGone = isGone
-  }
+  /** What each has added to the sums. Most groups only keep offsets, and are not here. */
+  readonly #shares = new ChurnedMap<Group, { readonly places: number; readonly bytes: number }>()
+  /** Since the sums were last asked for: a join must not look at each group. */
+  readonly #changed = new Set<Group>()
+  /** Those that would count for less without one of their unused ids. */
+  readonly #withPending = new Set<ClassicGroup>()
+  readonly #onChange = (group: Group): void => void this.#changed.add(group)
+  #places = 0
+  #bytes = 0
 
   add(group: Group): void {
-    this.#groups.add(group)
+    group.onChange = this.#onChange
+    this.#changed.add(group)
   }
 
   delete(group: Group): void {
-    this.#groups.delete(group)
+    if (group.onChange === undefined) return
+    group.onChange = undefined
+    this.#changed.delete(group)
+    this.#count(group, 0, 0)
+    if (group.type === 'classic') this.#withPending.delete(group)
   }
 
-  *#counted(): Generator<Group, void, void> {
-    for (const group of this.#groups) {
-      if (placesOf(group) === 0 || this.#isGone(group)) this.#groups.delete(group)
-      else yield group
+  #count(group: Group, places: number, bytes: number): void {
+    const before = this.#shares.get(group)
+    this.#places += places - (before?.places ?? 0)
+    this.#bytes += bytes - (before?.bytes ?? 0)
+    if (places > 0) this.#shares.set(group, { places, bytes })
+    else this.#shares.delete(group)
+  }
+
+  #countChanged(): void {
+    for (const group of this.#changed) {
+      const places = placesOf(group)
+      this.#count(group, places, places === 0 ? 0 : bytesOf(group))
+      if (group.type !== 'classic') continue
+      if (group.pendingCount > 0 && places > group.recordedMemberCount) this.#withPending.add(group)
+      else this.#withPending.delete(group)
     }
+    this.#changed.clear()
   }
 
   get memberCount(): number {
-    let count = 0
-    for (const group of this.#counted()) count += placesOf(group)
-    return count
+    this.#countChanged()
+    return this.#places
   }
 
   get protocolBytes(): number {
-    let bytes = 0
-    for (const group of this.#counted()) {
-      bytes += group.type === 'classic' ? group.countedBytes : group.protocolBytes
-    }
-    return bytes
+    this.#countChanged()
+    return this.#bytes
   }
 
   /** The group with the most unused ids, among those that would count for less without one. */
   findMostPending(): ClassicGroup | undefined {
     let most: ClassicGroup | undefined
-    for (const group of this.#counted()) {
-      if (group.type !== 'classic' || memberCount(group) <= group.recordedMemberCount) continue
+    this.#countChanged()
+    for (const group of this.#withPending) {
       if (group.pendingCount > (most?.pendingCount ?? 0)) most = group
     }
     return most
@@ -59,6 +75,10 @@ export class Occupancy {
 /** Whether the group would count the same with one more member. */
 export function hasSparePlace(group: Group | undefined): boolean {
   return group !== undefined && memberCount(group) < placesOf(group)
+}
+
+function bytesOf(group: Group): number {
+  return group.type === 'classic' ? group.countedBytes : group.protocolBytes
 }
 
 function placesOf(group: Group): number {

@@ -68,7 +68,7 @@ export class GroupTable {
   readonly others = new OtherGroups()
   readonly clock: Clock
   readonly #groups = new ChurnedMap<string, Group>()
-  readonly #occupied = new Occupancy((group) => this.#isLeftover(group))
+  readonly #occupied = new Occupancy()
   /** Loaded groups for which `onLoaded` is still to be called. */
   readonly #unresumed = new Set<Group>()
   readonly #partitions = new Map<number, Loading>()
@@ -301,6 +301,7 @@ export class GroupTable {
     const groups = [...this.#groups.values()].filter(
       ({ idHash }) => idHash % partitionCount === partition,
     )
+    for (const group of groups) this.#occupied.delete(group)
     this.#leftovers = this.#leftovers.concat(groups)
     if (!this.#forgetLeftovers()) this.#onWaiting()
     return groups

@@ -84,6 +84,8 @@ export class ConsumerGroup {
   isResolving = false
   /** Raised by each commit of offsets. */
   commitCount = 0
+  /** For `Occupancy`: called with each record. */
+  onChange: ((group: ConsumerGroup) => void) | undefined
 
   constructor(groupId: string) {
     this.groupId = groupId
@@ -228,6 +230,7 @@ export class ConsumerGroup {
   /** Takes a record over. @returns whether the group is still there */
   replay(record: GroupRecord): boolean {
     this.#revision++
+    this.onChange?.(this)
     switch (record.type) {
       case 'ConsumerGroupMetadata':
         if (record.value === null) return false
