@@ -224,8 +224,8 @@ export class ClassicGroup {
   }
 
   /** Of the member's metadata, if it is large and among the generation's subscriptions. */
-  #keptBytesOf({ protocols }: GroupMember): number {
-    const metadata = protocols.find(({ name }) => name === this.protocolName)?.metadata
+  #keptBytesOf(member: GroupMember): number {
+    const metadata = member.findProtocol(this.protocolName)?.metadata
     if (metadata === undefined || metadata.length <= SMALL_SUBSCRIPTION_BYTES) return 0
     return this.#subscriptions?.has(metadata) === true ? metadata.length : 0
   }

@@ -38,7 +38,9 @@ export class GroupMember {
   readonly protocolType: string
   rebalanceTimeoutMs: number
   sessionTimeoutMs: number
-  protocols: readonly GroupProtocol[]
+  #protocols: readonly GroupProtocol[] = []
+  /** Only of more than a few: long names are slow to compare. */
+  #byName: ReadonlyMap<string | null, GroupProtocol> | undefined
   assignment: Buffer = NO_ASSIGNMENT
   /** In its first join phase: then silence ends it even while it waits. */
   isNew = false
@@ -71,6 +73,24 @@ export class GroupMember {
     this.session = new RestartableTimer(options.clock)
   }
 
+  get protocols(): readonly GroupProtocol[] {
+    return this.#protocols
+  }
+
+  set protocols(protocols: readonly GroupProtocol[]) {
+    this.#protocols = protocols
+    this.#byName =
+      protocols.length > FEW_PROTOCOLS
+        ? new Map(protocols.toReversed().map((each) => [each.name, each]))
+        : undefined
+  }
+
+  /** The first with that name. */
+  findProtocol(protocolName: string | null): GroupProtocol | undefined {
+    if (this.#byName !== undefined) return this.#byName.get(protocolName)
+    return this.#protocols.find(({ name }) => name === protocolName)
+  }
+
   /** It is known to be there without a heartbeat: it waits for an answer, and not for the first time. */
   get hasSatisfiedHeartbeat(): boolean {
     return !this.isNew && (this.awaitingJoin !== undefined || this.awaitingSync !== undefined)
@@ -78,7 +98,7 @@ export class GroupMember {
 
   /** @throws if the member does not support the protocol, which the vote rules out */
   metadata(protocolName: string | null): Buffer {
-    const protocol = this.protocols.find(({ name }) => name === protocolName)
+    const protocol = this.findProtocol(protocolName)
     if (protocol === undefined) {
       throw new Error(`the member ${this.memberId} does not support ${String(protocolName)}`)
     }

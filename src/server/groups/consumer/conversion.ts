@@ -49,8 +49,8 @@ export function isTooLargeToUpgrade({
 }: ClassicGroup): boolean {
   if (members.size > MAX_UPGRADED_MEMBERS) return true
   let topics = 0
-  for (const { protocols } of members.values()) {
-    const chosen = protocols.find(({ name }) => name === protocolName) ?? protocols[0]
+  for (const member of members.values()) {
+    const chosen = member.findProtocol(protocolName) ?? member.protocols[0]
     if (chosen !== undefined) topics += topicCountOf(chosen.metadata)
   }
   return protocolBytes > MAX_CONVERTED_BYTES || topics > MAX_TOPICS
