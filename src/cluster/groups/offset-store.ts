@@ -449,17 +449,22 @@ export class OffsetStore {
     return [...this.eachOf(group)]
   }
 
-  /** {@link keysOf} with pauses, in which transactions may end. The keys of those may be there twice. */
-  *keysInSteps(group: string): Generator<undefined, OffsetKey[], void> {
+  /**
+   * {@link keysOf} with pauses, in which transactions may end. The keys of those may be there twice.
+   * @param most it stops at so many
+   */
+  *keysInSteps(group: string, most = Infinity): Generator<undefined, OffsetKey[], void> {
     const pending: OffsetKey[] = []
     const committed: OffsetKey[] = []
     let count = 0
     // In this order, because pending offsets may be committed meanwhile.
     for (const key of this.#transactions.keysOf(group)) {
+      if (pending.length >= most) break
       if (this.get(key) === undefined && this.isPending(key)) pending.push(key)
       if (++count % SETTLED_AT_ONCE === 0) yield
     }
     for (const key of this.#committed.keysOf(group)) {
+      if (pending.length + committed.length >= most) break
       committed.push(key)
       if (++count % SETTLED_AT_ONCE === 0) yield
     }

@@ -22,6 +22,8 @@ const BYTES_A_STEP = 8192
 const MOST_BYTES = 8 * 1024 * 1024
 /** Of a classic group's record, which each return of a static member writes anew. */
 const MOST_RECORD_BYTES = 16 * 1024 * 1024
+/** Of an offset, without its names. */
+const TOMBSTONE_BYTES = 17
 
 /** What a client receives if its records do not fit a batch. */
 export const TOO_LARGE = coordinatorError('MESSAGE_TOO_LARGE')
@@ -112,6 +114,11 @@ export class GroupLog {
     return this.#readOnly || typeof target === 'string'
       ? MOST_RECORD_BYTES
       : Math.min(target.log.config.maxMessageBytes, MOST_RECORD_BYTES)
+  }
+
+  /** No batch holds so many tombstones of offsets beside that of their group. */
+  mostTombstones(partition: number): number {
+    return Math.floor(Math.min(this.maxBatchBytes(partition), MOST_BYTES) / TOMBSTONE_BYTES) + 1
   }
 
   /** Appends in one batch, whole or not at all. */

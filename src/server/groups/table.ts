@@ -346,8 +346,10 @@ export class GroupTable {
   *delete(groupId: string): Steps<ErrorName> {
     if (this.others.isTooLarge(groupId)) return TOO_LARGE
     yield* this.offsets.settleInSteps(groupId)
-    const keys = yield* this.offsets.keysInSteps(groupId)
     const partition = this.log.partitionFor(groupId)
+    const most = this.log.mostTombstones(partition)
+    const keys = yield* this.offsets.keysInSteps(groupId, most)
+    if (keys.length >= most && !this.log.isReadOnly) return TOO_LARGE
     const batch = yield* this.log.build(
       partition,
       [...keys, ...this.groupTombstonesOf(groupId)],

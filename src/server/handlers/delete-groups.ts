@@ -11,6 +11,7 @@ import { inSlices } from '../network/slices.ts'
 import type { Steps } from '../../storage/index.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from './broker-services.ts'
+import { haveManyOffsets } from './offset-fetch.ts'
 
 /** Kafka: core/server/KafkaApis.scala, handleDeleteGroupsRequest */
 export function deleteGroupsHandler({ groups }: BrokerServices): ApiHandler {
@@ -18,6 +19,7 @@ export function deleteGroupsHandler({ groups }: BrokerServices): ApiHandler {
     api: APIS.DeleteGroups,
     request: DELETE_GROUPS_REQUEST,
     response: DELETE_GROUPS_RESPONSE,
+    listsAll: ({ groupsNames }) => haveManyOffsets(groups, groupsNames),
     handle: ({ groupsNames }, { connection, rights }) =>
       inSlices(connection, deleteAll(new Set(groupsNames), rights)),
   })

@@ -31,8 +31,7 @@ const LEADER_EPOCH_VERSION = 5
 const BATCH_VERSION = 8
 /** First version in which topics have ids instead of names. */
 const TOPIC_ID_VERSION = 10
-/** Offsets, for the size of an answer: no request has as many elements by default. */
-const MOST_COUNTED = 50_000
+const MANY_OFFSETS = 5000
 const LITTLE_METADATA_CHARS = 4096
 
 interface WantedTopic {
@@ -127,13 +126,8 @@ export function offsetFetchHandler({ groups, metadata }: BrokerServices): ApiHan
     request: OFFSET_FETCH_REQUEST,
     response: OFFSET_FETCH_RESPONSE,
     namesPartitions: true,
-    responseBytes: (request) => {
-      const asked = [request, ...request.groups].filter(({ topics }) => topics === null)
-      let count = 0
-      for (const { groupId } of asked)
-        if (count < MOST_COUNTED) count += groups.offsetCount(groupId)
-      return count * ELEMENT_BYTES
-    },
+    listsAll: (request) => haveManyOffsets(groups, wholeGroupsOf(request)),
+    responseBytes: (request) => offsetCountOf(groups, wholeGroupsOf(request)) * ELEMENT_BYTES,
     handle: (request, context) => inSlices(context.connection, answerUnlessLong(request, context)),
   })
 
@@ -219,4 +213,24 @@ function* byTopic(
     })
   })
   return yield* mapInSteps(topics, ([name, partitions]) => ({ name, partitions }))
+}
+
+/** The groups of which all offsets are asked for. */
+function wholeGroupsOf(request: OffsetFetchRequest): string[] {
+  return [request, ...request.groups]
+    .filter(({ topics }) => topics === null)
+    .map(({ groupId }) => groupId)
+}
+
+/** It stops counting at many. */
+function offsetCountOf(groups: BrokerServices['groups'], groupIds: readonly string[]): number {
+  return groupIds.reduce((sum, id) => (sum < MANY_OFFSETS ? sum + groups.offsetCount(id) : sum), 0)
+}
+
+/** Requests that go through them share one lane: each may keep a million objects. */
+export function haveManyOffsets(
+  groups: BrokerServices['groups'],
+  groupIds: readonly string[],
+): boolean {
+  return offsetCountOf(groups, groupIds) >= MANY_OFFSETS
 }

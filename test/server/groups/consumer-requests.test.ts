@@ -144,3 +144,17 @@ it.each([
   }
   expect(enter).toHaveBeenCalledTimes(times)
 })
+
+it.each([
+  ['DeleteGroups', { groupsNames: ['g'] }],
+  ['OffsetFetch', { groupId: 'g', topics: null }],
+] as const)('%s of a group with many offsets waits among the lists', async (api, request) => {
+  const broker = await served()
+  const client = await connected(broker)
+  using enter = vi.spyOn(TURNS.lane(`lists of ${api}`, { maxBegun: 1 }), 'enter')
+  for (const [times, count] of [4999, 5000].entries()) {
+    vi.spyOn(broker.services.groups, 'offsetCount').mockReturnValue(count)
+    await callJson(client, api, 2, request)
+    expect(enter).toHaveBeenCalledTimes(times)
+  }
+})

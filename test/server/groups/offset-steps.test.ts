@@ -3,6 +3,7 @@ import { randomUuid, ZERO_UUID } from '../../../src/bytes/uuid.ts'
 import { OffsetStore } from '../../../src/cluster/groups/offset-store.ts'
 import { ERROR_CODES } from '../../../src/error-codes.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
+import { GroupLog } from '../../../src/server/groups/log.ts'
 import type { CommitRequest } from '../../../src/server/groups/offsets.ts'
 import { commitKnown } from '../../../src/server/handlers/committed-topics.ts'
 import { emptyImage } from '../../../src/server/metadata/apply-change.ts'
@@ -320,4 +321,17 @@ it('a transaction that ends while another is settled is settled in steps, too', 
   transact(1n)
   interrupted(coordinator.settleOffsets('g'), () => transact(2n))
   expect([...coordinator.settleOffsets('g')]).toEqual([])
+})
+
+it('a deletion does not collect more keys than a batch could hold', () => {
+  const groups = harness()
+  inOneGo(groups.coordinator.commitOffsets(request(5000)))
+  using limit = vi.spyOn(GroupLog.prototype, 'maxBatchBytes').mockReturnValue(1000)
+  expect(groups.coordinator.delete('g').next()).toEqual({
+    done: true,
+    value: 'UNKNOWN_SERVER_ERROR',
+  })
+  limit.mockRestore()
+  expect(groups.coordinator.offsetCount('g')).toBe(5000)
+  expect(inOneGo(groups.coordinator.delete('g'))).toBe('NONE')
 })
