@@ -24,6 +24,7 @@ export function addOffsetsToTxnHandler(services: BrokerServices): ApiHandler {
     request: ADD_OFFSETS_TO_TXN_REQUEST,
     response: ADD_OFFSETS_TO_TXN_RESPONSE,
     writes: true,
+    takesLong: ({ transactionalId }) => transactions.isWide(transactionalId),
     handle: (request, { apiVersion, connection, rights }) => {
       const { transactionalId, producerId, producerEpoch, groupId } = request
       const refused = (error: ErrorName): AddOffsetsToTxnResponse => {

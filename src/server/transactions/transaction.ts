@@ -67,16 +67,14 @@ export function withPartitions(
   partitions: TopicPartitions,
   added: TopicPartitions,
 ): TopicPartitions {
-  const union = new Map(partitions)
-  let isChanged = false
+  let union: Map<string, ReadonlySet<number>> | undefined
   for (const [topic, indexes] of added) {
     const known = partitions.get(topic)
-    const all = new Set([...(known ?? []), ...indexes])
-    if (all.size === (known?.size ?? 0)) continue
-    union.set(topic, all)
-    isChanged = true
+    if ([...indexes].every((index) => known?.has(index) === true)) continue
+    union ??= new Map(partitions)
+    union.set(topic, new Set([...(known ?? []), ...indexes]))
   }
-  return isChanged ? union : partitions
+  return union ?? partitions
 }
 
 export function partitionCount(partitions: TopicPartitions): number {
