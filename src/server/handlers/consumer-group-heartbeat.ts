@@ -18,6 +18,8 @@ import type { BrokerServices } from './broker-services.ts'
 
 /** About 200 topics. After each new topic a short heartbeat looks at all of them. */
 const LARGE_GROUP_BYTES = 128 * 1024
+/** A request with more has a lane for its size. */
+const FEW_NAMES = 10
 
 /** Kafka: core/server/KafkaApis.scala, handleConsumerGroupHeartbeat */
 export function consumerGroupHeartbeatHandler({ groups }: BrokerServices): ApiHandler {
@@ -26,9 +28,8 @@ export function consumerGroupHeartbeatHandler({ groups }: BrokerServices): ApiHa
     request: CONSUMER_GROUP_HEARTBEAT_REQUEST,
     response: CONSUMER_GROUP_HEARTBEAT_RESPONSE,
     namesPartitions: true,
-    takesLong: ({ groupId, memberEpoch, subscribedTopicNames }) =>
-      memberEpoch !== 0 &&
-      (subscribedTopicNames ?? []).length === 0 &&
+    takesLong: ({ groupId, subscribedTopicNames }) =>
+      (subscribedTopicNames ?? []).length <= FEW_NAMES &&
       groups.memberBytes(groupId) > LARGE_GROUP_BYTES,
     handle: (request, { apiVersion, clientId, connection, rights }) => {
       const maySee = visibilityFor(rights)
