@@ -109,6 +109,7 @@ async function together(port: number, before: Buffer, frames: readonly Buffer[])
     if ((await client.receive()) !== undefined) count++
   })
   await Promise.race([Promise.all(answers), sleep(PATIENCE_MS)])
+  assert(count >= clients.length / 2, `only ${count} answered`)
   return `${count} of ${clients.length} answered`
 }
 

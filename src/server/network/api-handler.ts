@@ -198,14 +198,14 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     connection.onRelease(connection.leavePlace)
     return work().finally(leave)
   }
+  const lists = (): Lane => TURNS.lane(`lists of ${api.name}`, { maxBegun: 1 })
   const begin = (
     body: Request,
     elements: number,
     context: RequestContext,
   ): Reply<Response> | Promise<Reply<Response>> => {
     const { connection, apiVersion, requestBytes } = context
-    if (spec.listsAll?.(body, apiVersion) === true)
-      return handleIn(TURNS.lane(`lists of ${api.name}`, { maxBegun: 1 }), body, context)
+    if (spec.listsAll?.(body, apiVersion) === true) return handleIn(lists(), body, context)
     const hasMany = elements > FEW_ELEMENTS
     // Only those that are counted may wait decoded with many elements.
     const mayMove = !hasMany || spec.waitsForOthers !== true
@@ -248,7 +248,11 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
           ? answer(settled, context, correlationId)
           : inLaterTurn(context.connection, () => answer(settled, context, correlationId)),
       )
-      return spec.mayListMuch === true ? answered.finally(context.connection.lane.stop()) : answered
+      const { lane } = context.connection
+      // Among the lists it has not begun yet, and would wait for itself.
+      return spec.mayListMuch === true && lane !== lists()
+        ? answered.finally(lane.stop())
+        : answered
     },
   }
 }

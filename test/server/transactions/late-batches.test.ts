@@ -93,3 +93,12 @@ it('a batch of a transaction with many topics waits in a lane of its own', async
     expect(enter).toHaveBeenCalledTimes(baseSequence)
   }
 })
+
+it('many transactions are described among the lists', async () => {
+  const { client } = await openTransaction()
+  using enter = vi.spyOn(TURNS.lane('lists of DescribeTransactions', { maxBegun: 1 }), 'enter')
+  const transactionalIds = Array.from({ length: 101 }, (_, i) => `${i}`)
+  const answer = await callJson(client, 'DescribeTransactions', 0, { transactionalIds })
+  expect(answer['transactionStates']).toHaveLength(101)
+  expect(enter).toHaveBeenCalledOnce()
+})
