@@ -13,7 +13,7 @@ import {
 } from './consumer/membership.ts'
 import { checkHeartbeat } from './consumer/heartbeat-check.ts'
 import { PatternResolver } from './consumer/pattern-resolver.ts'
-import { GroupRefusal } from './consumer/refusal.ts'
+import { GroupRefusal, unlessRefused } from './consumer/refusal.ts'
 import { TopicPatterns } from './consumer/topic-patterns.ts'
 import { allowsConsumerProtocol, consumerGroupSettings } from './consumer/settings.ts'
 import { DeletedTopics } from './deleted-topics.ts'
@@ -47,6 +47,7 @@ import {
 } from './offsets.ts'
 import { sizeOfProtocols } from './member.ts'
 import { groupRecord } from './records.ts'
+import { hasFalseLength } from './subscribed-topics.ts'
 import { GroupTable, type Group } from './table.ts'
 
 /** A member's protocols together: more would not fit the group's record. */
@@ -245,6 +246,9 @@ export class GroupCoordinator {
     if (known === undefined && memberId !== '') return refuse('UNKNOWN_MEMBER_ID')
     const bytes = sizeOfProtocols(request.protocols)
     if (bytes > MAX_METADATA_BYTES || hasLongName(request)) return refuse('UNKNOWN_SERVER_ERROR')
+    const isConsumer = request.protocolType === CONSUMER_PROTOCOL_TYPE
+    if (isConsumer && request.protocols.some(({ metadata }) => hasFalseLength(metadata)))
+      return refuse('UNKNOWN_SERVER_ERROR')
     const classic = known?.type === 'classic' ? known : undefined
     const before = classic?.findJoining(request)
     const addedBytes = bytes - ((before && classic?.freedBytes(before, request.protocols)) ?? 0)
@@ -275,7 +279,7 @@ export class GroupCoordinator {
 
   /** The group that a first member joins. A new one is written first, with what takes away the group that had its name. */
   #classicGroup(groupId: string, known: Group | undefined): ClassicGroup | ErrorName {
-    if (this.#table.others.isTooLarge(groupId)) return TOO_LARGE
+    if (!this.#table.others.givesWay(groupId, this.#image())) return 'INCONSISTENT_GROUP_PROTOCOL'
     const tombstones = this.#table.others.tombstonesOf(groupId)
     if (known?.type === 'classic' && tombstones.length === 0) return known
     if (known === undefined && !this.#table.hasRoom(groupId)) return 'GROUP_MAX_SIZE_REACHED'
@@ -584,15 +588,5 @@ export class GroupCoordinator {
     if (typeof appended === 'string') return appended
     group.markRecorded(assignments)
     return undefined
-  }
-}
-
-/** What an operation answers. @param refused makes the answer to a refused one */
-function unlessRefused<Answer>(run: () => Answer, refused: (error: ErrorName) => Answer): Answer {
-  try {
-    return run()
-  } catch (error) {
-    if (error instanceof GroupRefusal) return refused(error.code)
-    throw error
   }
 }

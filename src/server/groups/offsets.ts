@@ -174,6 +174,7 @@ export class GroupOffsets {
     const refusal = table.refusal(groupId)
     if (refusal !== undefined) return refusal
     const group = table.find(groupId)
+    if (table.others.isShareGroup(groupId)) return 'GROUP_ID_NOT_FOUND'
     if (group !== undefined) return group
     if (generation >= 0) {
       return apiVersion >= notFoundVersion ? 'GROUP_ID_NOT_FOUND' : 'ILLEGAL_GENERATION'

@@ -1,3 +1,5 @@
+import type { MetadataImage } from '../../cluster/metadata/image.ts'
+import { levelOfRelease, metadataLevel } from '../../cluster/metadata/releases.ts'
 import { readGroupRecord, writeGroupRecord } from '../../protocol/coordinator-record.ts'
 import type { GroupRecord } from '../../protocol/messages/group-records.ts'
 
@@ -29,9 +31,27 @@ export class OtherGroups {
     return this.#keys.has(groupId)
   }
 
-  /** Such a group is neither deleted nor replaced. */
-  isTooLarge(groupId: string): boolean {
-    return (this.#keys.get(groupId)?.size ?? 0) > MOST_RECORDS
+  isShareGroup(groupId: string): boolean {
+    const [key] = this.#keys.get(groupId) ?? []
+    return key !== undefined && tombstoneOf(key).type.startsWith('Share')
+  }
+
+  /** Not if it is too large, or has records in `__share_group_state`, which only a Kafka can remove. True without such a group. */
+  isRemovable(groupId: string): boolean {
+    const keys = this.#keys.get(groupId)
+    if (keys === undefined) return true
+    const state = keyOf({ type: 'ShareGroupStatePartitionMetadata', key: { groupId }, value: null })
+    return keys.size <= MOST_RECORDS && !keys.has(state)
+  }
+
+  /** Whether a join may take the name and the offsets. Before 4.2 Kafka could not load that after compaction. True without such a group. */
+  givesWay(groupId: string, { features }: MetadataImage): boolean {
+    if (!this.has(groupId)) return true
+    return (
+      metadataLevel(features) > levelOfRelease('4.1') &&
+      !this.isShareGroup(groupId) &&
+      this.isRemovable(groupId)
+    )
   }
 
   /** @returns whether the record took the last one of its group away */
@@ -51,14 +71,9 @@ export class OtherGroups {
   tombstonesOf(groupId: string): GroupRecord[] {
     const keys = this.#keys.get(groupId)
     if (keys === undefined) return []
-    const tombstones = Array.from(keys, (key) => {
-      const record = readGroupRecord({ key: Buffer.from(key, 'latin1'), value: null })
-      if (record === undefined) throw new Error(`group ${groupId} has a record of unknown type`)
-      return record
-    })
+    const tombstones = Array.from(keys, tombstoneOf)
     // Kafka needs this one, even if the group has never had a target.
-    const isShare = tombstones[0]?.type.startsWith('Share') === true
-    const type = isShare
+    const type = this.isShareGroup(groupId)
       ? 'ShareGroupTargetAssignmentMetadata'
       : 'StreamsGroupTargetAssignmentMetadata'
     const target: GroupRecord = { type, key: { groupId }, value: null }
@@ -71,4 +86,10 @@ export class OtherGroups {
 
 function keyOf(record: GroupRecord): string {
   return writeGroupRecord({ ...record, value: null }, 0).key.toString('latin1')
+}
+
+function tombstoneOf(key: string): GroupRecord {
+  const record = readGroupRecord({ key: Buffer.from(key, 'latin1'), value: null })
+  if (record === undefined) throw new Error('a group has a record of unknown type')
+  return record
 }

@@ -42,3 +42,25 @@ export function topicsIn(subscriptions: Iterable<Buffer>): ReadonlySet<string> |
   }
   return topics
 }
+
+/**
+ * Whether a count or length in a subscription's version 0 is impossible. Kafka 4.1 never writes such a member, and cannot load a
+ * partition that has one. It does load a subscription that ends before a number.
+ *
+ * Kafka: classic/ClassicGroup.java, computeSubscribedTopics
+ */
+export function hasFalseLength(subscription: Buffer): boolean {
+  const { length: end } = subscription
+  let position = TOPIC_COUNT_POSITION + LENGTH_BYTES
+  if (position > end) return false
+  const count = subscription.readInt32BE(TOPIC_COUNT_POSITION)
+  if (count < 0 || position + count > end) return true
+  for (let i = 0; i < count; i++) {
+    if (position + 2 > end) return false
+    const length = subscription.readInt16BE(position)
+    position += 2 + length
+    if (length < 0 || position > end) return true
+  }
+  const left = end - position - LENGTH_BYTES
+  return left >= 0 && subscription.readInt32BE(position) > left
+}

@@ -344,7 +344,7 @@ export class GroupTable {
 
   /** Takes a group and its offsets away, in the last step. Neither may change before that. */
   *delete(groupId: string): Steps<ErrorName> {
-    if (this.others.isTooLarge(groupId)) return TOO_LARGE
+    if (!this.others.isRemovable(groupId)) return 'POLICY_VIOLATION'
     yield* this.offsets.settleInSteps(groupId)
     const partition = this.log.partitionFor(groupId)
     const most = this.log.mostTombstones(partition)

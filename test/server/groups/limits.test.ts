@@ -553,7 +553,7 @@ it('a large subscription counts beside the one that replaces it, until its gener
   const groups = harness({ maxProtocolBytes: 35_000 })
   const saying = (byte: number) => ({
     groupInstanceId: 'i',
-    protocols: [{ name: 'range', metadata: Buffer.alloc(10_000, byte) }],
+    protocols: [{ name: 'range', metadata: Buffer.alloc(10_000).fill(byte, 10) }],
   })
   for (const groupId of ['a', 'b']) groups.stable(groupId, saying(1))
   const append = vi.spyOn(GroupLog.prototype, 'append').mockReturnValue('NOT_COORDINATOR')

@@ -5,6 +5,7 @@ import { TopicPatterns } from '../../../src/server/groups/consumer/topic-pattern
 import { GroupTable, type Group } from '../../../src/server/groups/table.ts'
 import { TURNS } from '../../../src/server/network/turns.ts'
 import { inOneGo } from '../../../src/storage/index.ts'
+import { classicPair, JOINING, TOPIC } from '../../support/server/classic-pair.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 
 it('the topics of an expression are not written for a group that is half read', async () => {
@@ -182,4 +183,38 @@ it('loaded groups are resumed in slices, and one that is asked for at once', () 
   expect(resumed.slice(500)).toEqual(['g1199'])
   while (table.loadNext());
   expect(resumed).toHaveLength(1200)
+})
+
+function pairWith(first: number[], second: number[]): GroupHarness {
+  const groups = new GroupHarness()
+  onTestFinished(() => groups.close())
+  groups.createTopic(TOPIC, randomUuid(), 4)
+  classicPair(groups, [first, second])
+  return groups
+}
+
+it('an upgrade writes no assignment that Kafka could not load', () => {
+  expect(() => pairWith([0, 1], [1, 2]).heartbeat('g', 'm', 0, JOINING)).toThrow(
+    'the same partition',
+  )
+  using write = vi.spyOn(GroupTable.prototype, 'write')
+  pairWith([0], []).heartbeat('g', 'm', 0, JOINING)
+  const lists = write.mock.lastCall?.[1].flatMap(({ type, value }) =>
+    type === 'ConsumerGroupCurrentMemberAssignment' ? (value?.assignedPartitions ?? []) : [],
+  )
+  expect(lists?.filter(({ partitions }) => partitions.length === 0)).toEqual([])
+})
+
+it.each([
+  ['00007fffffff', 'UNKNOWN_SERVER_ERROR'],
+  ['0000000000010009', 'UNKNOWN_SERVER_ERROR'],
+  ['00000000000000000009', 'UNKNOWN_SERVER_ERROR'],
+  ['00000000000100', 'NONE'],
+  ['ffff', 'NONE'],
+])('a consumer joins only with a subscription that Kafka can load: %s', (hex, error) => {
+  const groups = new GroupHarness()
+  onTestFinished(() => groups.close())
+  const protocols = [{ name: 'range', metadata: Buffer.from(hex, 'hex') }]
+  expect(groups.join('g', { protocols })?.error).toBe(error)
+  expect(groups.join('other', { protocols, protocolType: 'connect' })?.error).toBe('NONE')
 })

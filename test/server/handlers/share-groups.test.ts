@@ -1,7 +1,18 @@
 import { expect, it, onTestFinished } from 'vitest'
+import { levelOfRelease } from '../../../src/cluster/metadata/releases.ts'
+import {
+  type CoordinatorRecord,
+  writeGroupRecord,
+} from '../../../src/protocol/coordinator-record.ts'
 import { inOneGo } from '../../../src/storage/index.ts'
+import { JOINING } from '../../support/server/classic-pair.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
-import { shareGroupRecords } from '../../support/server/other-groups.ts'
+import {
+  ANY_COMMIT,
+  leaveBehind,
+  shareGroupRecords,
+  STREAMS_GROUP,
+} from '../../support/server/other-groups.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'
 import { connected, served } from '../../support/server/served.ts'
 
@@ -31,14 +42,10 @@ it('share groups are refused as by a Kafka in which they are off', async () => {
   })
 })
 
-function withShareGroup(memberCount: number): GroupHarness {
+function harness(records: readonly CoordinatorRecord[] = []): GroupHarness {
   const groups = new GroupHarness()
   onTestFinished(() => groups.close())
-  const log = groups.groupLog()
-  log.append(log.partitionFor('g'), shareGroupRecords('g', memberCount))
-  groups.restart()
-  while (inOneGo(groups.coordinator.listIds()) === 'COORDINATOR_LOAD_IN_PROGRESS');
-  expect(inOneGo(groups.coordinator.listIds())).toEqual(['g'])
+  leaveBehind(groups, records)
   return groups
 }
 
@@ -56,15 +63,9 @@ function shareTombstonesOf(groups: GroupHarness): string[] {
   return types.filter((type) => type.startsWith('Share'))
 }
 
-const JOINING = { rebalanceTimeoutMs: 1000, subscribedTopicNames: ['a'], topicPartitions: [] }
-
-it.each<[string, (groups: GroupHarness) => unknown]>([
-  ['a deletion', ({ coordinator }) => inOneGo(coordinator.delete('g'))],
-  ['a join', (groups) => groups.join('g')],
-  ['a heartbeat', (groups) => groups.heartbeat('g', 'm', 0, JOINING)],
-])('%s takes a share group away in the order that Kafka can load', (_, act) => {
-  const groups = withShareGroup(1)
-  act(groups)
+it('a share group is deleted in the order that Kafka can load', () => {
+  const groups = harness(shareGroupRecords('g', 1))
+  expect(inOneGo(groups.coordinator.delete('g'))).toBe('NONE')
   expect(shareTombstonesOf(groups)).toEqual([
     'ShareGroupCurrentMemberAssignment',
     'ShareGroupTargetAssignmentMember',
@@ -74,18 +75,31 @@ it.each<[string, (groups: GroupHarness) => unknown]>([
   ])
 })
 
-it('a share group does not expire', () => {
-  const groups = withShareGroup(1)
+it('a share group does not expire, and takes neither members nor offsets', () => {
+  const groups = harness(shareGroupRecords('g', 1))
+  groups.setMetadataLevel(levelOfRelease('4.2'))
   groups.coordinator.expireOffsets()
-  expect(shareTombstonesOf(groups)).toEqual([])
+  expect(groups.join('g')?.error).toBe('INCONSISTENT_GROUP_PROTOCOL')
+  expect(() => groups.heartbeat('g', 'm', 0, JOINING)).toThrow('g is not a consumer group')
+  expect(inOneGo(groups.coordinator.commitOffsets(ANY_COMMIT))).toBe('GROUP_ID_NOT_FOUND')
+  expect(groups.batches()).toHaveLength(1)
 })
 
-it('a share group with more than 4000 records stays', () => {
-  const groups = withShareGroup(1400)
-  expect(inOneGo(groups.coordinator.delete('g'))).toBe('UNKNOWN_SERVER_ERROR')
-  expect(groups.join('g')?.error).toBe('UNKNOWN_SERVER_ERROR')
-  expect(() => groups.heartbeat('g', 'm', 0, JOINING)).toThrow(
-    expect.objectContaining({ code: 'UNKNOWN_SERVER_ERROR' }),
+it('a share group with state, or with more than 4000 records, is not deleted', () => {
+  const value = { initializingTopics: [], initializedTopics: [], deletingTopics: [] }
+  const state = writeGroupRecord(
+    { type: 'ShareGroupStatePartitionMetadata', key: { groupId: 'g' }, value },
+    0,
   )
-  expect(shareTombstonesOf(groups)).toEqual([])
+  for (const records of [[state], shareGroupRecords('g', 1400)])
+    expect(inOneGo(harness(records).coordinator.delete('g'))).toBe('POLICY_VIOLATION')
+})
+
+it.each([
+  ['4.1', 'INCONSISTENT_GROUP_PROTOCOL'],
+  ['4.2', 'NONE'],
+])('under %s the join of a streams group gets %s', (release, error) => {
+  const groups = harness(STREAMS_GROUP)
+  groups.setMetadataLevel(levelOfRelease(release))
+  expect(groups.join('g')?.error).toBe(error)
 })

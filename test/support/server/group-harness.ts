@@ -90,6 +90,10 @@ export class GroupHarness {
     this.coordinator = this.#open(options.readOnly === true)
   }
 
+  setMetadataLevel(level: number): void {
+    this.#metadata.apply([{ kind: 'set-feature', name: 'metadata.version', level }])
+  }
+
   /** In the metadata only. */
   createTopic(name: string, topicId: string, partitionCount: number): void {
     this.#metadata.apply([

@@ -76,7 +76,7 @@ export function isTooLargeToDowngrade(
  *
  * Kafka: GroupMetadataManager.java, convertToConsumerGroup; modern/consumer/ConsumerGroup.java, fromClassicGroup
  * @returns the records of the new group
- * @throws GroupRefusal if the members' assignments hold more than partitions, or too many
+ * @throws GroupRefusal if the members' assignments hold more than partitions, or too many, or overlap
  */
 export function* upgraded(classic: ClassicGroup, image: MetadataImage): Steps<GroupRecord[]> {
   const { groupId, generation } = classic
@@ -87,6 +87,10 @@ export function* upgraded(classic: ClassicGroup, image: MetadataImage): Steps<Gr
     assignedCount += converted.assigned.size + partitionCountOf(converted.assigned)
     if (assignedCount > MAX_UPGRADED_ASSIGNED)
       throw upgradeRefusal(groupId, 'its members have too many partitions')
+    for (const [topicId, partitions] of converted.assigned) {
+      if (partitions.some((partition) => group.isHeld(topicId, partition)))
+        throw upgradeRefusal(groupId, 'two of its members have the same partition')
+    }
     yield
     const record = memberRecord(groupId, converted)
     yield

@@ -78,7 +78,9 @@ export function readAssignment(
     const end = Math.max(image.topics.get(topic)?.partitions.length ?? Infinity, STALE_PARTITIONS)
     if (partitions.some((each) => each < 0 || each >= end)) throw reader.error('no such partition')
   }
-  const assignment = assignmentIn(withTopicIds(assignedPartitions, image))
+  // Kafka 4.1 cannot always load a member with an empty list.
+  const filled = assignedPartitions.filter(({ partitions }) => partitions.length > 0)
+  const assignment = assignmentIn(withTopicIds(filled, image))
   return { assignment, hasUserData: (userData?.length ?? 0) > 0 }
 }
 

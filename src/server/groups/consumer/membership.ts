@@ -226,7 +226,7 @@ export class ConsumerMembership {
     const { table, settings, image } = this.options
     const known = table.find(groupId)
     if (known?.type === 'consumer') return { group: known }
-    if (!isJoining) {
+    if (!isJoining || !table.others.givesWay(groupId, image())) {
       const reason =
         known === undefined
           ? `Consumer group ${groupId} not found.`
@@ -234,7 +234,6 @@ export class ConsumerMembership {
       throw new GroupRefusal('GROUP_ID_NOT_FOUND', reason)
     }
     if (known === undefined) return { group: new ConsumerGroup(groupId) }
-    if (table.others.isTooLarge(groupId)) throw new GroupRefusal(TOO_LARGE, '')
     records.push(...table.others.tombstonesOf(groupId), groupTombstone(groupId))
     if (known.state === 'Empty') return { group: new ConsumerGroup(groupId) }
     const refuse = (reason: string): GroupRefusal => upgradeRefusal(groupId, reason)

@@ -22,3 +22,16 @@ export class GroupRefusal extends Error {
 export function refuseChangingGroup(): never {
   throw new GroupRefusal('COORDINATOR_LOAD_IN_PROGRESS', 'The group is changing.')
 }
+
+/** What an operation answers. @param refused makes the answer to a refused one */
+export function unlessRefused<Answer>(
+  run: () => Answer,
+  refused: (error: ErrorName) => Answer,
+): Answer {
+  try {
+    return run()
+  } catch (error) {
+    if (error instanceof GroupRefusal) return refused(error.code)
+    throw error
+  }
+}
