@@ -1,3 +1,4 @@
+import { MAX_INT32 } from '../../bytes/limits.ts'
 import type { ErrorName } from '../../error-codes.ts'
 import {
   hasPartition,
@@ -322,9 +323,9 @@ export function outcomeOf(prepared: Transaction): Outcome {
   return prepared.state === 'PrepareCommit' ? 'COMMIT' : 'ABORT'
 }
 
-/** An open transaction whose producer has let its time pass. */
+/** An open transaction whose producer has let its time pass. Kafka marks one of a two-phase commit with the largest timeout: that never ends. */
 export function isTimedOut({ state, startMs, timeoutMs }: Transaction, now: bigint): boolean {
-  return state === 'Ongoing' && startMs + BigInt(timeoutMs) < now
+  return state === 'Ongoing' && timeoutMs !== MAX_INT32 && startMs + BigInt(timeoutMs) < now
 }
 
 /** An id that nobody has used for `expirationMs` and that no transaction needs. */

@@ -2,6 +2,7 @@ import { expect, it, vi } from 'vitest'
 import { ERROR_CODES } from '../../../src/error-codes.ts'
 import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
 import { TURNS } from '../../../src/server/network/turns.ts'
+import { isTimedOut } from '../../../src/server/transactions/transitions.ts'
 import { PreparationThread } from '../../../src/storage/index.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { callJson, errorsOf } from '../../support/protocol/json-requests.ts'
@@ -101,4 +102,11 @@ it('many transactions are described among the lists', async () => {
   const answer = await callJson(client, 'DescribeTransactions', 0, { transactionalIds })
   expect(answer['transactionStates']).toHaveLength(101)
   expect(enter).toHaveBeenCalledOnce()
+})
+
+it('a transaction of a two-phase commit never times out', async () => {
+  const open = (await openTransaction()).broker.services.transactions.describe(ID)
+  if (typeof open !== 'object') expect.fail(open)
+  const ends = (timeoutMs: number): boolean => isTimedOut({ ...open, timeoutMs }, 2n ** 60n)
+  expect([2 ** 31 - 2, 2 ** 31 - 1].map(ends)).toEqual([true, false])
 })
