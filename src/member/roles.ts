@@ -305,12 +305,10 @@ export class Roles {
     const { topic, topicId, partition, state } = replica
     if (logs.offline.has(key)) logs.forgetNamesakes(replica)
     if (logs.offline.has(key)) return
-    if (key.length > MAX_FOLDER_NAME_LENGTH) {
+    const obstacle = this.#obstacleTo(key, topic)
+    if (obstacle !== undefined) {
       this.#applied.set(key, { topicId, partitionEpoch: state.partitionEpoch })
-      // The system's error would count as a failure of the disk.
-      throw new InvalidArgumentError(`no folder can have this name of ${key.length} characters`, {
-        hint: 'use a topic with a shorter name',
-      })
+      throw obstacle
     }
     const known = state.directories[state.replicas.indexOf(nodeId)]
     const managed =
@@ -324,6 +322,23 @@ export class Roles {
     this.#applied.set(key, { topicId, partitionEpoch: state.partitionEpoch })
     // Who waits for the partition may have to ask another node.
     replicas.fetches.check(key)
+  }
+
+  /** Why a replica can have no role here. */
+  #obstacleTo(key: string, topic: string): KafkatsError | undefined {
+    // The system's error would count as a failure of the disk.
+    if (key.length > MAX_FOLDER_NAME_LENGTH) {
+      return new InvalidArgumentError(`no folder can have this name of ${key.length} characters`, {
+        hint: 'use a topic with a shorter name',
+      })
+    }
+    const tiered = this.#now.image.topicConfigs.get(topic)?.get('remote.storage.enable')
+    const hasRole = this.#led.has(key) || this.#followed.has(key)
+    if (hasRole || tiered?.trim().toLowerCase() !== 'true') return undefined
+    // Followers would take its first local offset for the log's start, and Kafka would delete the remote segments below that.
+    return new InvalidArgumentError('it is not served, because its topic has tiered storage', {
+      hint: 'move its replica to a Kafka broker with kafka-reassign-partitions.sh',
+    })
   }
 
   #lead(key: string, { topic, topicId, partition, state }: Assigned, { log }: ManagedLog): void {

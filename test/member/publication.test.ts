@@ -388,3 +388,23 @@ test('syncs the root once for the logs of a deleted topic, before a namesake is 
   expect(sync).toHaveBeenCalledOnce()
   expect(sync).toHaveBeenCalledBefore(create)
 })
+
+test('takes no role in a topic with tiered storage, and says so once', async () => {
+  const onTaskFailure = vi.fn<(task: string, error: unknown) => void>()
+  const controller = await MiniController.start()
+  controller.createTopic('tiered', [NODE])
+  const value = {
+    resourceType: 2,
+    resourceName: 'tiered',
+    name: 'remote.storage.enable',
+    value: 'true',
+  }
+  controller.write({ type: 'ConfigRecord', value })
+  const { replicas } = (await started(controller, { onTaskFailure })).services
+  controller.createTopic('orders', [NODE])
+  await expect.poll(() => replicas.partition('orders', 0)).toBeTypeOf('object')
+  expect(replicas.partition('tiered', 0)).toBeTypeOf('string')
+  expect(onTaskFailure.mock.calls.map(String)).toEqual([
+    expect.stringContaining('has tiered storage'),
+  ])
+})
