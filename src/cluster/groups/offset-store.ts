@@ -133,13 +133,6 @@ class OffsetMap<Value extends object> {
   }
 }
 
-/** See {@link OffsetStore.copyOf}. */
-interface CopiedOffsets {
-  readonly topics: readonly string[]
-  readonly partitions: Int32Array
-  readonly values: readonly (CommittedOffset | undefined)[]
-}
-
 /** What a transaction has written. */
 class PendingOffsets extends OffsetMap<CommittedOffset> {
   /** Those that were replaced or removed count, too. */
@@ -412,36 +405,6 @@ export class OffsetStore {
   hasPending(group: string): boolean {
     this.#settle(group)
     return this.#transactions.groups.has(group)
-  }
-
-  /**
-   * What a group has committed, in three lists of the same length. It may be a million, so no object is made for each.
-   * @param isStable leaves the value undefined if an open transaction may change it
-   */
-  copyOf(
-    group: string,
-    isLeftOut: (topic: string, value: CommittedOffset) => boolean,
-    isStable: boolean,
-  ): CopiedOffsets {
-    const all = this.ofGroup(group)
-    const pending = isStable ? this.#transactions.groups.get(group) : undefined
-    let count = 0
-    all.forEach(({ size }) => (count += size))
-    const topics = new Array<string>(count)
-    const partitions = new Int32Array(count)
-    const values = new Array<CommittedOffset | undefined>(count)
-    let i = 0
-    all.forEach((byPartition, topic) => {
-      const unstable = pending?.get(topic)
-      byPartition.forEach((value, partition) => {
-        if (isLeftOut(topic, value)) return
-        topics[i] = topic
-        partitions[i] = partition
-        values[i++] = unstable?.get(partition) === undefined ? value : undefined
-      })
-    })
-    topics.length = values.length = i
-    return { topics, partitions: partitions.subarray(0, i), values }
   }
 
   /** All that a group has, committed or pending. */

@@ -20,6 +20,9 @@ import { inOneGo, type Steps, type VerificationGuard } from '../../storage/index
 import { mapInSteps } from '../steps.ts'
 import type { GroupBatch } from './log.ts'
 
+/** Of a request for all offsets of a group. The others are read in later steps. */
+const OFFSETS_OF_ONE_MOMENT = 25_000
+
 /** From this version on a commit to an unknown group answers GROUP_ID_NOT_FOUND. */
 const GROUP_NOT_FOUND_VERSION = 9
 /** The same of a commit in a transaction. */
@@ -289,7 +292,7 @@ export class GroupOffsets {
     return errors
   }
 
-  /** @returns an error for the whole, else the offsets that are wanted, as they are in the first step */
+  /** @returns an error for the whole, else the offsets that are wanted, as they are in the first step, but see {@link OFFSETS_OF_ONE_MOMENT} */
   *fetch({
     groupId,
     wanted,
@@ -317,15 +320,19 @@ export class GroupOffsets {
     if (wanted !== undefined)
       return wanted.map((each) => one(each.topic, each.partition, each.topicId))
     if (!isKnown) return []
-    const { topics, partitions, values } = offsets.copyOf(groupId, isHidden, requireStable)
-    return yield* mapInSteps(values.entries(), ([i, value]) =>
-      fetched(
-        topics[i] ?? '',
-        partitions[i] ?? -1,
-        value,
-        value ? 'NONE' : 'UNSTABLE_OFFSET_COMMIT',
-      ),
-    )
+    const all: FetchedOffset[] = []
+    let looks = 0
+    for (const [topic, partitions] of [...offsets.ofGroup(groupId)]) {
+      for (const partition of [...partitions.keys()]) {
+        if (++looks > OFFSETS_OF_ONE_MOMENT && looks % OFFSETS_AT_ONCE === 1) {
+          yield
+          if (this.#table.find(groupId) !== group) return 'COORDINATOR_LOAD_IN_PROGRESS'
+        }
+        const found = partitions.get(partition)
+        if (found !== undefined && !isHidden(topic, found)) all.push(one(topic, partition))
+      }
+    }
+    return all
   }
 
   /** All offsets of a group, each as it is when its turn has come. None is there twice. */

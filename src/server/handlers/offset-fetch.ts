@@ -63,7 +63,6 @@ export function offsetFetchHandler({ groups, metadata }: BrokerServices): ApiHan
     const [visible, hidden] = yield* splitInSteps(wanted ?? [], isVisible)
     yield
     if (wanted === undefined || wanted.length > MANY_ELEMENTS) yield* groups.settleOffsets(groupId)
-    // The offsets of a group are those of one moment.
     const fetched = rights.may('describe', 'group', groupId)
       ? yield* groups.fetchOffsetsInSteps(groupId, wanted && visible, requireStable, options.member)
       : 'GROUP_AUTHORIZATION_FAILED'

@@ -278,19 +278,10 @@ it.each(['delete', 'deleteOffsets'] as const)(
   },
 )
 
-it('all offsets of a group are answered in steps, as they were in the first', () => {
-  const { coordinator } = harness()
-  const producer = { producerId: 5n, producerEpoch: 0 }
-  for (const topic of ['orders', 'pay']) inOneGo(coordinator.commitOffsets(request(1500, topic)))
-  inOneGo(coordinator.commitTransactionalOffsets({ ...request(1, 'pay'), ...producer }))
-  const before = coordinator.fetchOffsets('g', undefined, true)
-  expect(before.slice(1499, 1502)).toMatchObject([
-    { topic: 'orders', partition: 1499, offset: 7n },
-    { topic: 'pay', partition: 0, offset: -1n, error: 'UNSTABLE_OFFSET_COMMIT' },
-    { topic: 'pay', partition: 1, offset: 7n },
-  ])
-  const steps = coordinator.fetchOffsetsInSteps('g', undefined, true)
-  expect(interrupted(steps, () => [...coordinator.topicsDeleted(['pay'])])).toEqual(before)
+it('25,000 offsets of a group are those of one moment', () => {
+  const { coordinator } = harness(30_000)
+  for (const topic of 'abcde') inOneGo(coordinator.commitOffsets(request(5000, topic)))
+  expect(coordinator.fetchOffsetsInSteps('g', undefined, true).next().value).toHaveLength(25_000)
 })
 
 it('an expiry that takes longer than its interval comes to the last group', () => {
@@ -334,4 +325,15 @@ it('a deletion does not collect more keys than a batch could hold', () => {
   limit.mockRestore()
   expect(groups.coordinator.offsetCount('g')).toBe(5000)
   expect(inOneGo(groups.coordinator.delete('g'))).toBe('NONE')
+})
+
+it('a fetch of more than 25,000 offsets pauses, and notices that its group has gone', () => {
+  const { coordinator } = harness(30_000)
+  for (const topic of 'abc') inOneGo(coordinator.commitOffsets(request(9000, topic)))
+  const fetch = (): Steps<unknown> => coordinator.fetchOffsetsInSteps('g', undefined, true)
+  expect(
+    interrupted(fetch(), () => inOneGo(coordinator.commitOffsets(request(1, 'c')))),
+  ).toHaveLength(27_000)
+  const resign = (): void => coordinator.leaderChanged(coordinator.partitionFor('g'))
+  expect(interrupted(fetch(), resign)).toBe('COORDINATOR_LOAD_IN_PROGRESS')
 })
