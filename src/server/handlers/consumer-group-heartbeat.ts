@@ -20,6 +20,8 @@ import type { BrokerServices } from './broker-services.ts'
 const LARGE_GROUP_BYTES = 128 * 1024
 /** A request with more has a lane for its size. */
 const FEW_NAMES = 10
+/** Joins and leaves write records. They count as so long, and so do not wait among the heartbeats of members that stay. */
+const CHANGE_BYTES = 4096
 
 /** Kafka: core/server/KafkaApis.scala, handleConsumerGroupHeartbeat */
 export function consumerGroupHeartbeatHandler({ groups }: BrokerServices): ApiHandler {
@@ -28,6 +30,7 @@ export function consumerGroupHeartbeatHandler({ groups }: BrokerServices): ApiHa
     request: CONSUMER_GROUP_HEARTBEAT_REQUEST,
     response: CONSUMER_GROUP_HEARTBEAT_RESPONSE,
     namesPartitions: true,
+    responseBytes: ({ memberEpoch }) => (memberEpoch > 0 ? 0 : CHANGE_BYTES),
     takesLong: ({ groupId, subscribedTopicNames }) =>
       (subscribedTopicNames ?? []).length <= FEW_NAMES &&
       groups.memberBytes(groupId) > LARGE_GROUP_BYTES,
