@@ -154,7 +154,8 @@ class SharedOffset extends Set<PendingOffsets> {
 
 /** A transaction of more offsets may be settled after its end. */
 const SETTLED_AT_ONCE = 200
-const MOST_COUNTED = 5000
+/** Where {@link OffsetStore.roughCountOf} stops. */
+export const MANY_OFFSETS = 5000
 
 /**
  * Offsets that groups have committed, and those that open transactions will commit or not.
@@ -200,7 +201,7 @@ export class OffsetStore {
     let count = 0
     for (const partitions of this.#committed.groups.get(group)?.values() ?? []) {
       count += partitions.size
-      if (count >= MOST_COUNTED) break
+      if (count >= MANY_OFFSETS) break
     }
     return count
   }

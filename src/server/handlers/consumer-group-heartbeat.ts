@@ -20,7 +20,7 @@ import type { BrokerServices } from './broker-services.ts'
 const LARGE_GROUP_BYTES = 128 * 1024
 /** A request with more has a lane for its size. */
 const FEW_NAMES = 10
-/** Joins and leaves write records. They count as so long, and so do not wait among the heartbeats of members that stay. */
+/** Joins and leaves write records. They count as so long, which keeps them out of the lane of small groups' heartbeats. */
 const CHANGE_BYTES = 4096
 
 /** Kafka: core/server/KafkaApis.scala, handleConsumerGroupHeartbeat */

@@ -16,7 +16,7 @@ import type { BrokerServices } from './broker-services.ts'
 
 /** Recorded conversations with Kafka name one twice. The answer is long only for a transaction of many partitions. */
 const MOST_REPETITIONS = 2
-const FEW_IDS = 100
+const FEW_IDS = 10
 
 /** Transactions by their ids. Kafka: coordinator/transaction/TransactionCoordinator.scala, handleDescribeTransactions */
 export function describeTransactionsHandler({ transactions }: BrokerServices): ApiHandler {
@@ -55,7 +55,6 @@ export function describeTransactionsHandler({ transactions }: BrokerServices): A
     api: APIS.DescribeTransactions,
     request: DESCRIBE_TRANSACTIONS_REQUEST,
     response: DESCRIBE_TRANSACTIONS_RESPONSE,
-    mayListMuch: true,
     listsAll: ({ transactionalIds: ids }) =>
       ids.length > FEW_IDS || ids.some((id) => transactions.isWide(id)),
     handle: ({ transactionalIds }, { connection, rights }) =>

@@ -1,5 +1,6 @@
 import { APIS } from '../../protocol/api-keys.ts'
 import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
+import { MANY_OFFSETS } from '../../cluster/groups/offset-store.ts'
 import { ZERO_UUID } from '../../bytes/uuid.ts'
 import {
   OFFSET_FETCH_REQUEST,
@@ -31,7 +32,6 @@ const LEADER_EPOCH_VERSION = 5
 const BATCH_VERSION = 8
 /** First version in which topics have ids instead of names. */
 const TOPIC_ID_VERSION = 10
-const MANY_OFFSETS = 5000
 const LITTLE_METADATA_CHARS = 4096
 
 interface WantedTopic {

@@ -48,7 +48,7 @@ export interface ApiSpec<Request, Response> {
   readonly responseBytes?: (request: Request, apiVersion: number) => number
   /** Whether a request may take long, however short it is. Such requests share one lane of their api. */
   readonly takesLong?: (request: Request, apiVersion: number) => boolean
-  /** Whether a request goes through all that the broker keeps of a kind. Such requests share a lane, and are answered one at a time. */
+  /** Whether a request goes through all that the broker keeps of a kind. Such requests share a lane, and are answered one at a time. Not with {@link mayListMuch}. */
   readonly listsAll?: (request: Request, apiVersion: number) => boolean
   /** Elements that a request stands for, and does not name. */
   readonly impliedElements?: (request: Request) => number
@@ -198,14 +198,14 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     connection.onRelease(connection.leavePlace)
     return work().finally(leave)
   }
-  const lists = (): Lane => TURNS.lane(`lists of ${api.name}`, { maxBegun: 1 })
   const begin = (
     body: Request,
     elements: number,
     context: RequestContext,
   ): Reply<Response> | Promise<Reply<Response>> => {
     const { connection, apiVersion, requestBytes } = context
-    if (spec.listsAll?.(body, apiVersion) === true) return handleIn(lists(), body, context)
+    if (spec.listsAll?.(body, apiVersion) === true)
+      return handleIn(TURNS.lane(`lists of ${api.name}`, { maxBegun: 1 }), body, context)
     const hasMany = elements > FEW_ELEMENTS
     // Only those that are counted may wait decoded with many elements.
     const mayMove = !hasMany || spec.waitsForOthers !== true
@@ -248,11 +248,7 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
           ? answer(settled, context, correlationId)
           : inLaterTurn(context.connection, () => answer(settled, context, correlationId)),
       )
-      const { lane } = context.connection
-      // Among the lists it has not begun yet, and would wait for itself.
-      return spec.mayListMuch === true && lane !== lists()
-        ? answered.finally(lane.stop())
-        : answered
+      return spec.mayListMuch === true ? answered.finally(context.connection.lane.stop()) : answered
     },
   }
 }

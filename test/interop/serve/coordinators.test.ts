@@ -63,7 +63,12 @@ it('coordinators refuse what those of Kafka refuse, with the same errors', async
 
 it('Kafka loads a partition from which share groups were deleted', async () => {
   const dir = temporaryFolder()
-  const options = { dir, port: 0, brokerConfig: { 'offsets.topic.num.partitions': '1' } }
+  const options = {
+    dir,
+    port: 0,
+    releaseVersion: JUDGE_VERSION,
+    brokerConfig: { 'offsets.topic.num.partitions': '1' },
+  }
   const first = await startBroker(options)
   await prepared(first.address.port).finally(() => first.close())
   const builder = new BatchBuilder({})

@@ -278,6 +278,19 @@ it.each(['delete', 'deleteOffsets'] as const)(
   },
 )
 
+it('all offsets of a group show which are pending', () => {
+  const { coordinator } = harness()
+  const producer = { producerId: 5n, producerEpoch: 0 }
+  for (const topic of ['orders', 'pay']) inOneGo(coordinator.commitOffsets(request(1500, topic)))
+  inOneGo(coordinator.commitTransactionalOffsets({ ...request(1, 'pay'), ...producer }))
+  const all = coordinator.fetchOffsets('g', undefined, true)
+  expect(all.slice(1499, 1502)).toMatchObject([
+    { topic: 'orders', partition: 1499, offset: 7n },
+    { topic: 'pay', partition: 0, offset: -1n, error: 'UNSTABLE_OFFSET_COMMIT' },
+    { topic: 'pay', partition: 1, offset: 7n },
+  ])
+})
+
 it('25,000 offsets of a group are those of one moment', () => {
   const { coordinator } = harness(30_000)
   for (const topic of 'abcde') inOneGo(coordinator.commitOffsets(request(5000, topic)))
