@@ -293,9 +293,8 @@ export const ATTACKS_BY_SETTINGS: readonly Attack[] = [
       const topics = range(2500).map((i) => `t${i}`)
       await createTopics(port, topics)
       const client = await AttackClient.connect(port)
-      // With the wide blank all characters take two bytes.
       const value = range(1500)
-        .map(() => '1111111:222222\u3000  ')
+        .map(() => '1111111:222222'.padEnd(20))
         .join()
       const configs = ['leader', 'follower'].map((role) => {
         return { name: `${role}.replication.throttled.replicas`, configOperation: 2, value }

@@ -16,7 +16,7 @@ import type { ReplicaManager } from '../server/replicas/manager.ts'
 import { partitionKey } from '../server/replicas/partition.ts'
 import { minInsyncReplicas } from '../server/replicas/min-insync-replicas.ts'
 import { inTurns, stepsInTurns } from '../server/start/turns.ts'
-import { usableTopicProperties } from '../server/topics/usable-configs.ts'
+import { isTiered, usableTopicProperties } from '../server/topics/usable-configs.ts'
 import {
   type LogDirectories,
   type ManagedLog,
@@ -332,9 +332,8 @@ export class Roles {
         hint: 'use a topic with a shorter name',
       })
     }
-    const tiered = this.#now.image.topicConfigs.get(topic)?.get('remote.storage.enable')
     const hasRole = this.#led.has(key) || this.#followed.has(key)
-    if (hasRole || tiered?.trim().toLowerCase() !== 'true') return undefined
+    if (hasRole || !isTiered(this.#now.image.topicConfigs.get(topic))) return undefined
     // Followers would take its first local offset for the log's start, and Kafka would delete the remote segments below that.
     return new InvalidArgumentError('it is not served, because its topic has tiered storage', {
       hint: 'move its replica to a Kafka broker with kafka-reassign-partitions.sh',

@@ -60,7 +60,7 @@ async function setGroups(
   length: number,
 ): Promise<void> {
   const all = [...groupConfigsAt(Infinity)].map(
-    ([name, { fallback }]) => [name, `${fallback}`.padEnd(length, '\u3000')] as const,
+    ([name, { fallback }]) => [name, `${fallback}`.padEnd(length)] as const,
   )
   for (let from = 0; from < names.length; from += 400)
     await alterEach(client, GROUP, names.slice(from, from + 400), Object.fromEntries(all))
@@ -252,7 +252,7 @@ export const ATTACKS_IN_CORNERS: readonly Attack[] = [
       await createTopics(port, ODD_NAMES)
       for (const name of ODD_NAMES) await fill(port, name, 1, 1)
       for (const i of range(3)) {
-        const value = `${i}:0`.padEnd(10_000, '\u3000')
+        const value = `${i}:0`.padEnd(30_000, '0')
         const configs = [
           { name: 'leader.replication.throttled.replicas', configOperation: 2, value },
         ]

@@ -34,8 +34,12 @@ export const RECORD_LEVELS = {
   directories: 17,
   /** 4.0-IV1: eligible leader replicas. */
   eligibleReplicas: 23,
+  /** 4.2-IV0: streams groups, which may give way to other groups. */
+  streamsGroups: 28,
   /** 4.3-IV0: registrations name cordoned directories. */
   cordonedDirectories: 30,
+  /** 4.4-IV0: level 2 of share.version. */
+  shareVersion2: 31,
 } as const
 
 /** Levels that added nothing to the metadata's records, so that a downgrade may pass them. Kafka: MetadataVersion, `didMetadataChange` */

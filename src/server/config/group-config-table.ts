@@ -7,7 +7,7 @@ import { atLeast, oneOf, parseConfigValue, type ConfigKey, type ConfigValue } fr
 function offsetReset(value: ConfigValue, name: string): string | undefined {
   const text = String(value)
   if (
-    /^(?:earliest|latest|by_duration:P(?=.)(?:\d+D)?(?:T(?=.)(?:\d+H)?(?:\d+M)?(?:\d+(?:\.\d+)?S)?)?)$/.test(
+    /^(?:earliest|latest|by_duration:P(?=.)(?:\d{1,9}D)?(?:T(?=.)(?:\d{1,9}H)?(?:\d{1,9}M)?(?:\d{1,9}(?:\.\d{1,9})?S)?)?)$/.test(
       text,
     )
   ) {

@@ -33,6 +33,7 @@ export interface ConfigKey {
 
 const INT_MAX = 0x7fffffffn
 const LONG_MAX = 0x7fffffffffffffffn
+const BLANKS = ' \t\n\v\f\r'
 const INTEGER = /^[+-]?\d+$/
 const DOUBLE = /^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i
 
@@ -45,7 +46,7 @@ export function parseConfigValue(
   key: ConfigKey,
   text: string,
 ): { readonly value: ConfigValue } | { readonly error: string } {
-  const value = valueOf(key.type, text.trim())
+  const value = valueOf(key.type, withoutBlanks(text))
   if (value === undefined) {
     const wanted =
       key.type === 'BOOLEAN'
@@ -55,6 +56,14 @@ export function parseConfigValue(
   }
   const error = key.check?.(value, name)
   return error === undefined ? { value } : { error }
+}
+
+/** Java does not trim Unicode's other blanks, and Kafka would not start with a number that has one. */
+function withoutBlanks(text: string): string {
+  let [start, end] = [0, text.length]
+  while (start < end && BLANKS.includes(text.charAt(start))) start++
+  while (start < end && BLANKS.includes(text.charAt(end - 1))) end--
+  return text.slice(start, end)
 }
 
 function valueOf(type: ConfigType, text: string): ConfigValue | undefined {
@@ -68,7 +77,7 @@ function valueOf(type: ConfigType, text: string): ConfigValue | undefined {
     case 'PASSWORD':
       return text
     case 'LIST':
-      return text === '' ? [] : text.split(',').map((word) => word.trim())
+      return text === '' ? [] : text.split(',').map(withoutBlanks)
     case 'DOUBLE':
       return DOUBLE.test(text) ? Number(text) : undefined
     case 'SHORT':
@@ -143,8 +152,8 @@ export function oneOf(...choices: readonly string[]): ConfigCheck {
 
 /** Kafka: server/config/... ThrottledReplicaListValidator */
 export function throttledReplicas(value: ConfigValue, name: string): string | undefined {
-  const words = typeof value === 'object' ? value.map((word) => word.trim()) : []
-  const isValid = words.every((word) => word === '*' || /^\d+:\d+$/.test(word))
+  const words = typeof value === 'object' ? value : []
+  const isValid = words.join() === '*' || words.every((word) => /^\d+:\d+$/.test(word))
   return isValid
     ? undefined
     : refused(

@@ -1,5 +1,5 @@
 import type { MetadataImage } from '../../cluster/metadata/image.ts'
-import { levelOfRelease, metadataLevel } from '../../cluster/metadata/releases.ts'
+import { metadataLevel, RECORD_LEVELS } from '../../cluster/metadata/releases.ts'
 import { readGroupRecord, writeGroupRecord } from '../../protocol/coordinator-record.ts'
 import type { GroupRecord } from '../../protocol/messages/group-records.ts'
 
@@ -48,7 +48,7 @@ export class OtherGroups {
   givesWay(groupId: string, { features }: MetadataImage): boolean {
     if (!this.has(groupId)) return true
     return (
-      metadataLevel(features) > levelOfRelease('4.1') &&
+      metadataLevel(features) >= RECORD_LEVELS.streamsGroups &&
       !this.isShareGroup(groupId) &&
       this.isRemovable(groupId)
     )

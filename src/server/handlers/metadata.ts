@@ -183,7 +183,8 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
     }
     if (!isValidTopicName(name))
       return refused('INVALID_TOPIC_EXCEPTION', name, ZERO_UUID, apiVersion)
-    if (!createsHere || name === METADATA_TOPIC)
+    // With the defaults of other topics, a Kafka's share groups would lose their state.
+    if (!createsHere || name === METADATA_TOPIC || name === '__share_group_state')
       return refused('UNKNOWN_TOPIC_OR_PARTITION', name, ZERO_UUID, apiVersion)
     const isInternal = name === '__consumer_offsets' || name === '__transaction_state'
     if (!isInternal && topics.collision(name) !== undefined) {

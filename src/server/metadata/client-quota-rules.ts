@@ -40,9 +40,9 @@ export function clientQuotaFault(
   return undefined
 }
 
-/** An address, or a name that a resolver may know; names are not looked up. */
+/** Names are not looked up. One that Kafka cannot resolve would keep it from applying the other quotas. */
 function isHost(text: string): boolean {
-  return isIP(text) !== 0 || /^(?!-)[A-Za-z0-9-]+(?:\.[A-Za-z0-9-]+)*$/.test(text)
+  return isIP(text) !== 0 || text === 'localhost'
 }
 
 function valueFault(isIp: boolean, key: string, value: number): string | undefined {

@@ -19,6 +19,12 @@ export interface FeatureUpdate {
 }
 
 const MIN_INSYNC_REPLICAS = 'min.insync.replicas'
+/** Of metadata.version. The first is Kafka's rule. The Kafka of an earlier level does not know the others, and would not start. */
+const NEEDED_LEVELS = new Map<string, number>([
+  [`${ELR_FEATURE}=1`, RECORD_LEVELS.eligibleReplicas],
+  ['streams.version=1', RECORD_LEVELS.streamsGroups],
+  ['share.version=2', RECORD_LEVELS.shareVersion2],
+])
 
 /**
  * Checks updates of features as a whole.
@@ -76,10 +82,10 @@ function updateFault(
   if (feature === KRAFT_VERSION_FEATURE && level !== current) {
     return fail('The voters of this node are in its settings.')
   }
-  const isElr = feature === ELR_FEATURE && level > 0
-  return isElr && (proposed.get(METADATA_VERSION_FEATURE) ?? 0) < RECORD_LEVELS.eligibleReplicas
+  const needed = NEEDED_LEVELS.get(`${feature}=${level}`) ?? 0
+  return (proposed.get(METADATA_VERSION_FEATURE) ?? 0) < needed
     ? fail(
-        `${feature} could not be set to ${level} because it depends on ${METADATA_VERSION_FEATURE} level ${RECORD_LEVELS.eligibleReplicas}`,
+        `${feature} could not be set to ${level} because it depends on ${METADATA_VERSION_FEATURE} level ${needed}`,
       )
     : undefined
 }

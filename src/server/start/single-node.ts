@@ -28,7 +28,7 @@ import { ReopeningMetadataStore, unlessStillFull } from '../metadata/reopening-m
 import { MetadataSnapshots } from '../metadata/snapshots.ts'
 import { KraftMetadataStore } from '../metadata/kraft-metadata-store.ts'
 import { MemoryMetadataStore } from '../metadata/memory-metadata-store.ts'
-import type { MetadataStore } from '../../cluster/metadata/image.ts'
+import type { MetadataImage, MetadataStore } from '../../cluster/metadata/image.ts'
 import { damagedMetadataNotes, metadataNotes, sideFileNotes } from '../metadata/notes.ts'
 import { readMetadata, readReadableMetadata } from '../../cluster/metadata/read-metadata-image.ts'
 import { levelOfRelease } from '../../cluster/metadata/releases.ts'
@@ -49,6 +49,7 @@ import { saltSecret } from '../security/salt-secret.ts'
 import { storedVerifiers } from '../security/stored-verifiers.ts'
 import { checkListener } from '../security/listener-rules.ts'
 import { TopicManager, topicProperties } from '../topics/manager.ts'
+import { isTiered } from '../topics/usable-configs.ts'
 import { TransactionCoordinator } from '../transactions/coordinator.ts'
 import { ownCoordinator, TransactionVerification } from '../transactions/verification.ts'
 import type { BrokerOptions } from '../broker-options.ts'
@@ -99,6 +100,7 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
     ? readReadableMetadata(options.dir)
     : { found: readMetadata(options.dir, disk, metadataLog), notes: [], error: undefined }
   const found = readable.found?.image
+  if (!readOnly && found !== undefined) refuseTieredTopics(found)
   let metadata: MetadataStore | undefined
   let isOpen = false
   let onLateFailure: LogManagerOptions['onLateFailure']
@@ -306,4 +308,14 @@ function freeBytesOf(dir: string): number | undefined {
 function whileOwn(root: string): () => boolean {
   const inode = folderInode(root)
   return () => folderInode(root) === inode && diskFileSystem.exists(join(root, METADATA_FOLDER))
+}
+
+/** As a Kafka without tiered storage does. The checkpoints would lose where such a log starts. */
+function refuseTieredTopics({ topicConfigs }: MetadataImage): void {
+  for (const [topic, configs] of topicConfigs) {
+    if (!isTiered(configs)) continue
+    throw new InvalidConfigError(`the topic ${topic} has tiered storage, which is not supported`, {
+      hint: 'serve the local segments with --read-only',
+    })
+  }
 }

@@ -17,6 +17,18 @@ import { topicProperties } from './manager.ts'
 type Changes = ReadonlyMap<string, string | undefined>
 
 const RETENTION = 'log.retention.ms'
+const OVERRIDES = 'max.connections.per.ip.overrides'
+const OVERRIDE = /^ *[\w.%:-]+ *: *\d{1,10} *$/
+const REPORTERS = 'metric.reporters'
+const THREAD_COUNTS = [
+  'background.threads',
+  'log.cleaner.threads',
+  'num.io.threads',
+  'num.network.threads',
+  'num.recovery.threads.per.data.dir',
+  'num.replica.fetchers',
+  'remote.log.reader.threads',
+]
 
 /** The least values that Kafka's brokers take, where the tables have none. */
 const LEAST: Readonly<Record<string, number>> = {
@@ -48,7 +60,9 @@ export function checkBroker(
         const known = BROKER_CONFIGS.get(name)
         return known && !known.isDynamic
       }),
-    ) ?? rangeFault(changes)
+    ) ??
+    rangeFault(changes) ??
+    startFault(changes, level)
   return fault === undefined ? undefined : apiError('INVALID_REQUEST', fault)
 }
 
@@ -120,4 +134,23 @@ function rangeFault(values: Changes): string | undefined {
   }
   if (Number(values.get(RETENTION)) !== 0) return undefined
   return `requirement failed: ${RETENTION} must be unlimited (-1) or, greater than or equal to 1`
+}
+
+/** Settings without effect here, with which a Kafka would not start, or would drop all others. Its defaults count as the current values. */
+function startFault(changes: Changes, level: number): string | undefined {
+  const settings = brokerSettingsAt(level)
+  for (const name of THREAD_COUNTS) {
+    const [count, current] = [Number(changes.get(name)), Number(settings.get(name)?.fallback)]
+    const failed = `Dynamic thread count update validation failed for ${name}=${count}, value should`
+    if (count < Math.floor(current / 2))
+      return `${failed} be at least half the current value ${current}`
+    if (count > current * 2)
+      return `${failed} not be greater than double the current value ${current}`
+  }
+  const overrides = changes.get(OVERRIDES)?.trim() ?? ''
+  if (overrides !== '' && !overrides.split(',').every((each) => OVERRIDE.test(each)))
+    return `${OVERRIDES} must be a list of host:count`
+  const reporters = changes.get(REPORTERS) ?? ''
+  if (reporters === '' || reporters === settings.get(REPORTERS)?.fallback) return undefined
+  return `${REPORTERS} names a class that this broker cannot load`
 }

@@ -533,7 +533,7 @@ it('a list of one word does not keep the text that the word came in', async () =
   const topics = Array.from({ length: 50 }, (_, i) => `t${i}`)
   make(broker, ...topics)
   const client = await connected(broker)
-  const value = Array.from({ length: 1500 }, () => '1111111:222222\u3000  ').join()
+  const value = Array.from({ length: 1500 }, () => '1111111:222222'.padEnd(20)).join()
   const changes = ['leader', 'follower'].map((role): Change => [
     `${role}.replication.throttled.replicas`,
     APPEND,
