@@ -18,6 +18,7 @@ import { ATTACKS_BY_TIDES } from './memory/tides.ts'
 import { ATTACKS_BY_DRIFTS } from './memory/drifts.ts'
 import { ATTACKS_BY_EDDIES } from './memory/eddies.ts'
 import { ATTACKS_IN_SHOALS } from './memory/shoals.ts'
+import { MORE_ATTACKS_IN_SHOALS } from './memory/shoals-again.ts'
 import { ATTACKS_ON_REEFS } from './memory/reefs.ts'
 import { ATTACKS_IN_STRAITS } from './memory/straits.ts'
 import { ATTACKS_IN_CHANNELS } from './memory/channels.ts'
@@ -155,4 +156,5 @@ export const ALL_ATTACKS = [
   ...ATTACKS_IN_ESTUARIES,
   ...ATTACKS_IN_INLETS,
   ...ATTACKS_IN_NARROWS,
+  ...MORE_ATTACKS_IN_SHOALS,
 ]
