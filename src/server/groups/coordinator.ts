@@ -49,6 +49,7 @@ import { sizeOfProtocols } from './member.ts'
 import { groupRecord } from './records.ts'
 import { hasFalseLength } from './subscribed-topics.ts'
 import { GroupTable, type Group } from './table.ts'
+import { isWideGroup } from './width.ts'
 
 /** A member's protocols together: more would not fit the group's record. */
 export const MAX_METADATA_BYTES = 1_048_576
@@ -453,6 +454,11 @@ export class GroupCoordinator {
   memberBytes(groupId: string): number {
     const group = this.#table.find(groupId)
     return (group?.protocolBytes ?? 0) + (group?.type === 'classic' ? group.nameChars : 0)
+  }
+
+  /** {@link isWideGroup} */
+  isWide(groupId: string, added: readonly string[] = []): boolean {
+    return isWideGroup(this.#table.find(groupId), added, this.#image())
   }
 
   /** @param member names itself and its epoch, if it is one of a consumer group */

@@ -81,7 +81,7 @@ export function consumerGroupDescribeHandler({ groups, metadata }: BrokerService
     api: APIS.ConsumerGroupDescribe,
     request: CONSUMER_GROUP_DESCRIBE_REQUEST,
     response: CONSUMER_GROUP_DESCRIBE_RESPONSE,
-    mayListMuch: true,
+    listsAll: ({ groupIds }) => groupIds.length > 1 || groupIds.some((id) => groups.isWide(id)),
     handle: ({ groupIds, includeAuthorizedOperations }, { apiVersion, connection, rights }) => {
       function* all(): Steps<ConsumerGroupDescribeResponse> {
         const described: DescribedGroup[] = []

@@ -9,17 +9,13 @@ import { clientHost } from '../groups/client-host.ts'
 import type { HeartbeatAnswer } from '../groups/consumer/membership.ts'
 import { topicPartitionsOf } from '../groups/consumer/records.ts'
 import { GroupRefusal } from '../groups/consumer/refusal.ts'
-import { serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { type ApiHandler, FEW_ELEMENTS, serveApi } from '../network/api-handler.ts'
 import { inSlices } from '../network/slices.ts'
 import type { Steps } from '../../storage/index.ts'
 import type { Rights } from '../security/authorizer.ts'
 import { eachInSteps } from '../steps.ts'
 import type { BrokerServices } from './broker-services.ts'
 
-/** About 200 topics. After each new topic a short heartbeat looks at all of them. */
-const LARGE_GROUP_BYTES = 128 * 1024
-/** A request with more has a lane for its size. */
-const FEW_NAMES = 10
 /** Joins and leaves write records. They count as so long, which keeps them out of the lane of small groups' heartbeats. */
 const CHANGE_BYTES = 4096
 
@@ -32,8 +28,8 @@ export function consumerGroupHeartbeatHandler({ groups }: BrokerServices): ApiHa
     namesPartitions: true,
     responseBytes: ({ memberEpoch }) => (memberEpoch > 0 ? 0 : CHANGE_BYTES),
     takesLong: ({ groupId, subscribedTopicNames }) =>
-      (subscribedTopicNames ?? []).length <= FEW_NAMES &&
-      groups.memberBytes(groupId) > LARGE_GROUP_BYTES,
+      (subscribedTopicNames ?? []).length <= FEW_ELEMENTS &&
+      groups.isWide(groupId, subscribedTopicNames ?? []),
     handle: (request, { apiVersion, clientId, connection, rights }) => {
       const maySee = visibilityFor(rights)
       if (!rights.may('read', 'group', request.groupId)) {

@@ -6,12 +6,12 @@ import {
   DELETE_GROUPS_RESPONSE,
   type DeleteGroupsResponse,
 } from '../../protocol/messages/delete-groups-response.ts'
-import { serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { type ApiHandler, FEW_ELEMENTS, serveApi } from '../network/api-handler.ts'
 import { inSlices } from '../network/slices.ts'
 import type { Steps } from '../../storage/index.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from './broker-services.ts'
-import { haveManyOffsets } from './offset-fetch.ts'
+import { offsetCountOf } from './offset-fetch.ts'
 
 /** Kafka: core/server/KafkaApis.scala, handleDeleteGroupsRequest */
 export function deleteGroupsHandler({ groups }: BrokerServices): ApiHandler {
@@ -19,7 +19,7 @@ export function deleteGroupsHandler({ groups }: BrokerServices): ApiHandler {
     api: APIS.DeleteGroups,
     request: DELETE_GROUPS_REQUEST,
     response: DELETE_GROUPS_RESPONSE,
-    listsAll: ({ groupsNames }) => haveManyOffsets(groups, groupsNames),
+    listsAll: ({ groupsNames }) => offsetCountOf(groups, groupsNames) > FEW_ELEMENTS,
     handle: ({ groupsNames }, { connection, rights }) =>
       inSlices(connection, deleteAll(new Set(groupsNames), rights)),
   })

@@ -16,7 +16,7 @@ import {
   NO_ERROR,
   type ApiError,
 } from '../replicas/api-error.ts'
-import { serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { type ApiHandler, FEW_ELEMENTS, serveApi } from '../network/api-handler.ts'
 import type { BrokerServices } from './broker-services.ts'
 import {
   type BrokerFacts,
@@ -40,6 +40,7 @@ const OWN_SOURCES: ReadonlySet<number> = new Set([
   CONFIG_SOURCES.group,
   CONFIG_SOURCES.clientMetrics,
 ])
+const LONG_SETTINGS_CHARS = 4096
 const INTEGER = /^[+-]?\d+$/
 
 /** Kafka: core/server/ConfigHelper.scala, handleDescribeConfigsRequest */
@@ -49,6 +50,7 @@ export function describeConfigsHandler(services: BrokerServices): ApiHandler {
     request: DESCRIBE_CONFIGS_REQUEST,
     response: DESCRIBE_CONFIGS_RESPONSE,
     namesPartitions: true,
+    takesLong: ({ resources }) => hasLongSettings(services, resources),
     handle: (request, { apiVersion, advertised, connection, rights }) => {
       const facts = factsOf(services, advertised)
       // One of an unknown type is a fault of the whole request.
@@ -231,4 +233,19 @@ function factsOf({ metadata, logs, node }: BrokerServices, advertised: Endpoint)
     ['listeners', address],
     ['advertised.listeners', address],
   ])
+}
+
+/** Whether a request for a few resources names long values, each of which is parsed. One for more has a lane for its size. */
+export function hasLongSettings(
+  { metadata }: BrokerServices,
+  resources: readonly { readonly resourceType: number; readonly resourceName: string }[],
+): boolean {
+  if (resources.length > FEW_ELEMENTS) return false
+  let chars = 0
+  for (const { resourceType, resourceName } of resources) {
+    if (resourceType !== RESOURCE_TYPES.topic) continue
+    for (const { length } of metadata.image.topicConfigs.get(resourceName)?.values() ?? [])
+      chars += length
+  }
+  return chars > LONG_SETTINGS_CHARS
 }

@@ -13,12 +13,12 @@ import {
   type DescribeLogDirsTopic,
 } from '../../protocol/messages/describe-log-dirs-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import type { ManagedLog, Steps } from '../../storage/index.ts'
+import { type ManagedLog, MAX_TOPIC_NAME_LENGTH, type Steps } from '../../storage/index.ts'
 import type { BrokerServices } from './broker-services.ts'
 import { openRest } from '../start/turns.ts'
 import { inSlices } from '../network/slices.ts'
 import { eachInSteps } from '../steps.ts'
-import { int32Key } from '../../bytes/safe-key.ts'
+import { partitionKey } from '../replicas/partition.ts'
 
 /** First version with the size of the disk. */
 const DISK_VERSION = 4
@@ -45,18 +45,21 @@ export function describeLogDirsHandler({ logs }: BrokerServices): ApiHandler {
     { topics }: DescribeLogDirsRequest,
     apiVersion: number,
   ): Steps<DescribeLogDirsResponse> {
-    const wanted = new Map<string, Set<number>>()
-    yield* eachInSteps(topics ?? [], ({ topic, partitions }) => {
-      const indexes = wanted.get(topic) ?? new Set()
-      wanted.set(topic, indexes)
-      for (const partition of partitions) indexes.add(int32Key(partition))
-    })
+    const wanted = new Set<string>()
+    for (const { topic, partitions } of topics ?? []) {
+      if (topic.length > MAX_TOPIC_NAME_LENGTH) continue
+      yield* eachInSteps(partitions, (partition) => {
+        const key = partitionKey(topic, partition)
+        if (logs.logs.has(key)) wanted.add(key)
+      })
+      yield
+    }
     const results: DescribeLogDirsResult[] = []
     for (const { path, logs: here, failure } of logs.directories) {
       results.push({
         errorCode: failure === undefined ? ERROR_CODES.NONE : ERROR_CODES.KAFKA_STORAGE_ERROR,
         logDir: path,
-        topics: yield* topicsIn(here, topics === null ? undefined : wanted),
+        topics: yield* topicsIn(here, topics === null ? [...here.keys()] : wanted),
         ...(apiVersion >= DISK_VERSION && failure === undefined && diskOf(path)),
       })
     }
@@ -66,15 +69,14 @@ export function describeLogDirsHandler({ logs }: BrokerServices): ApiHandler {
 
 function* topicsIn(
   logs: ReadonlyMap<string, ManagedLog>,
-  wanted: ReadonlyMap<string, ReadonlySet<number>> | undefined,
+  keys: Iterable<string>,
 ): Steps<DescribeLogDirsTopic[]> {
   const topics = new Map<string, DescribeLogDirsPartition[]>()
-  yield* eachInSteps([...logs.keys()], (key) => {
+  yield* eachInSteps(keys, (key) => {
     const managed = logs.get(key)
-    // It may have been deleted in a pause.
+    // It is in another directory, or was deleted in a pause.
     if (managed === undefined) return
     const { topic, partition, log } = managed
-    if (wanted !== undefined && wanted.get(topic)?.has(int32Key(partition)) !== true) return
     const partitions = topics.get(topic) ?? []
     topics.set(topic, partitions)
     partitions.push({

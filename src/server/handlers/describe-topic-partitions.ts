@@ -10,7 +10,7 @@ import {
   type DescribeTopicPartitionsResponseTopic,
 } from '../../protocol/messages/describe-topic-partitions-response.ts'
 import { isValidTopicName } from '../../storage/index.ts'
-import { serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { type ApiHandler, ELEMENT_BYTES, serveApi } from '../network/api-handler.ts'
 import { authorizedOperations, type Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from './broker-services.ts'
 import type { TopicImage } from '../../cluster/metadata/image.ts'
@@ -33,6 +33,13 @@ export function describeTopicPartitionsHandler(services: BrokerServices): ApiHan
     response: DESCRIBE_TOPIC_PARTITIONS_RESPONSE,
     namesPartitions: true,
     listsAll: ({ topics }) => topics.length === 0,
+    responseBytes: ({ topics }) => {
+      const known = services.metadata.image.topics
+      return (
+        ELEMENT_BYTES *
+        topics.reduce((sum, { name }) => sum + (known.get(name)?.partitions.length ?? 0), 0)
+      )
+    },
     handle: (request, context) => inSlices(context.connection, answer(request, context)),
   })
 

@@ -39,6 +39,7 @@ export function electLeadersHandler({ metadata }: BrokerServices): ApiHandler {
     response: ELECT_LEADERS_RESPONSE,
     namesPartitions: true,
     writes: true,
+    listsAll: ({ topicPartitions }) => topicPartitions === null,
     handle: ({ topicPartitions, electionType }, { apiVersion, connection }) => {
       const hasType = apiVersion >= ELECTION_TYPE_VERSION
       const isUnknown = hasType && (electionType < 0 || electionType > UNCLEAN)

@@ -10,6 +10,7 @@ import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { BROKER_CONFIGS } from '../config/broker-config-table.ts'
 import type { ConfigKey } from '../config/type.ts'
 import type { BrokerServices } from './broker-services.ts'
+import { hasLongSettings } from './describe-configs.ts'
 import type { AlterableResource, ConfigChanges } from '../topics/config-manager.ts'
 import { TOPIC_CONFIGS } from '../config/topic-config-table.ts'
 
@@ -27,6 +28,7 @@ export function incrementalAlterConfigsHandler(services: BrokerServices): ApiHan
     request: INCREMENTAL_ALTER_CONFIGS_REQUEST,
     response: INCREMENTAL_ALTER_CONFIGS_RESPONSE,
     writes: true,
+    takesLong: ({ resources }) => hasLongSettings(services, resources),
     handle: ({ resources, validateOnly }, { connection }) =>
       alterResources(
         services,

@@ -22,6 +22,7 @@ export function offsetDeleteHandler({ groups, metadata }: BrokerServices): ApiHa
     request: OFFSET_DELETE_REQUEST,
     response: OFFSET_DELETE_RESPONSE,
     namesPartitions: true,
+    takesLong: ({ groupId }) => groups.isWide(groupId),
     handle: (request, { connection, rights }) => inSlices(connection, answer(request, rights)),
   })
 

@@ -125,7 +125,7 @@ export function offsetFetchHandler({ groups, metadata }: BrokerServices): ApiHan
     request: OFFSET_FETCH_REQUEST,
     response: OFFSET_FETCH_RESPONSE,
     namesPartitions: true,
-    listsAll: (request) => haveManyOffsets(groups, wholeGroupsOf(request)),
+    listsAll: (request) => offsetCountOf(groups, wholeGroupsOf(request)) >= MANY_OFFSETS,
     responseBytes: (request) => offsetCountOf(groups, wholeGroupsOf(request)) * ELEMENT_BYTES,
     handle: (request, context) => inSlices(context.connection, answerUnlessLong(request, context)),
   })
@@ -222,14 +222,9 @@ function wholeGroupsOf(request: OffsetFetchRequest): string[] {
 }
 
 /** It stops counting at many. */
-function offsetCountOf(groups: BrokerServices['groups'], groupIds: readonly string[]): number {
-  return groupIds.reduce((sum, id) => (sum < MANY_OFFSETS ? sum + groups.offsetCount(id) : sum), 0)
-}
-
-/** Requests that go through them share one lane: each may keep a million objects. */
-export function haveManyOffsets(
+export function offsetCountOf(
   groups: BrokerServices['groups'],
   groupIds: readonly string[],
-): boolean {
-  return offsetCountOf(groups, groupIds) >= MANY_OFFSETS
+): number {
+  return groupIds.reduce((sum, id) => (sum < MANY_OFFSETS ? sum + groups.offsetCount(id) : sum), 0)
 }

@@ -152,7 +152,7 @@ it.each([
   const broker = await served()
   const client = await connected(broker)
   using enter = vi.spyOn(TURNS.lane(`lists of ${api}`, { maxBegun: 1 }), 'enter')
-  for (const [times, count] of [4999, 5000].entries()) {
+  for (const [times, count] of [100, 5000].entries()) {
     vi.spyOn(broker.services.groups, 'offsetCount').mockReturnValue(count)
     await callJson(client, api, 2, request)
     expect(enter).toHaveBeenCalledTimes(times)

@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished } from 'vitest'
 import { NOTHING_ASSIGNED } from '../../../src/assignors/assignment.ts'
 import { assignUniformlyInSteps } from '../../../src/assignors/uniform.ts'
 import { hashSetOrder, javaIntegerHash } from '../../../src/bytes/java-order.ts'
@@ -6,6 +6,8 @@ import { randomUuid } from '../../../src/bytes/uuid.ts'
 import { newMember } from '../../../src/server/groups/consumer/member.ts'
 import { reconcile } from '../../../src/server/groups/consumer/reconciliation.ts'
 import { inJavaOrder } from '../../../src/server/groups/consumer/records.ts'
+import { JOINING, TOPIC } from '../../support/server/classic-pair.ts'
+import { GroupHarness } from '../../support/server/group-harness.ts'
 
 const TOPICS = Array.from({ length: 10 }, () => randomUuid())
 const PARTITIONS = Array.from({ length: 10_000 }, (_, i) => i)
@@ -32,4 +34,18 @@ it('a member takes wide topics with steps for each, and their order is found onc
     expect(partitions).toBe(assigned.get(topicId))
     expect(partitions).toEqual(hashSetOrder(PARTITIONS, javaIntegerHash))
   }
+})
+
+it('a group is wide before it has got its many partitions', () => {
+  const groups = new GroupHarness()
+  onTestFinished(() => groups.close())
+  const { coordinator } = groups
+  groups.heartbeat('g', 'm', 0, JOINING)
+  expect(coordinator.isWide('g')).toBe(false)
+  groups.createTopic(TOPIC, randomUuid(), 1000)
+  expect([
+    coordinator.isWide('g'),
+    coordinator.isWide('new'),
+    coordinator.isWide('new', [TOPIC]),
+  ]).toEqual([true, false, true])
 })
