@@ -126,12 +126,16 @@ function described(
     name,
     topicId,
     isInternal: isInternalTopic(name),
-    partitions: partitions.slice(first, end).map((partition, i) => ({
-      ...services.nodes.partitionRow(name, first + i, partition),
-      // A partition without a leader has leader −1, and no error.
-      errorCode: ERROR_CODES.NONE,
-      ...services.nodes.electable(name, first + i),
-    })),
+    partitions: partitions.slice(first, end).map((partition, i) =>
+      // Spreads take several times as long.
+      Object.assign(
+        {},
+        services.nodes.partitionRow(name, first + i, partition),
+        services.nodes.electable(name, first + i),
+        // A partition without a leader has leader −1, and no error.
+        { errorCode: ERROR_CODES.NONE },
+      ),
+    ),
   }
 }
 
