@@ -21,7 +21,7 @@ import { mapInSteps } from '../steps.ts'
 import type { GroupBatch } from './log.ts'
 
 /** Of a request for all offsets of a group. The others are read in later steps. */
-const OFFSETS_OF_ONE_MOMENT = 25_000
+const OFFSETS_OF_ONE_MOMENT = 10_000
 
 /** From this version on a commit to an unknown group answers GROUP_ID_NOT_FOUND. */
 const GROUP_NOT_FOUND_VERSION = 9
@@ -322,13 +322,15 @@ export class GroupOffsets {
     if (!isKnown) return []
     const all: FetchedOffset[] = []
     let looks = 0
-    for (const [topic, partitions] of [...offsets.ofGroup(groupId)]) {
-      for (const partition of [...partitions.keys()]) {
+    const topics = offsets.ofGroup(groupId)
+    for (const topic of [...topics.keys()]) {
+      const partitions = topics.get(topic)
+      for (const partition of [...(partitions?.keys() ?? [])]) {
         if (++looks > OFFSETS_OF_ONE_MOMENT && looks % OFFSETS_AT_ONCE === 1) {
           yield
           if (this.#table.find(groupId) !== group) return 'COORDINATOR_LOAD_IN_PROGRESS'
         }
-        const found = partitions.get(partition)
+        const found = partitions?.get(partition)
         if (found !== undefined && !isHidden(topic, found)) all.push(one(topic, partition))
       }
     }

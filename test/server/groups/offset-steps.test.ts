@@ -291,10 +291,10 @@ it('all offsets of a group show which are pending', () => {
   ])
 })
 
-it('25,000 offsets of a group are those of one moment', () => {
+it('10,000 offsets of a group are those of one moment', () => {
   const { coordinator } = harness(30_000)
-  for (const topic of 'abcde') inOneGo(coordinator.commitOffsets(request(5000, topic)))
-  expect(coordinator.fetchOffsetsInSteps('g', undefined, true).next().value).toHaveLength(25_000)
+  for (const topic of 'ab') inOneGo(coordinator.commitOffsets(request(5000, topic)))
+  expect(coordinator.fetchOffsetsInSteps('g', undefined, true).next().value).toHaveLength(10_000)
 })
 
 it('an expiry that takes longer than its interval comes to the last group', () => {
@@ -340,7 +340,7 @@ it('a deletion does not collect more keys than a batch could hold', () => {
   expect(inOneGo(groups.coordinator.delete('g'))).toBe('NONE')
 })
 
-it('a fetch of more than 25,000 offsets pauses, and notices that its group has gone', () => {
+it('a fetch of more than 10,000 offsets pauses, and notices that its group has gone', () => {
   const { coordinator } = harness(30_000)
   for (const topic of 'abc') inOneGo(coordinator.commitOffsets(request(9000, topic)))
   const fetch = (): Steps<unknown> => coordinator.fetchOffsetsInSteps('g', undefined, true)
