@@ -19,7 +19,8 @@ export function deleteGroupsHandler({ groups }: BrokerServices): ApiHandler {
     api: APIS.DeleteGroups,
     request: DELETE_GROUPS_REQUEST,
     response: DELETE_GROUPS_RESPONSE,
-    listsAll: ({ groupsNames }) => offsetCountOf(groups, groupsNames) > FEW_ELEMENTS,
+    listsAll: ({ groupsNames }) =>
+      groupsNames.length > FEW_ELEMENTS || offsetCountOf(groups, groupsNames) > FEW_ELEMENTS,
     handle: ({ groupsNames }, { connection, rights }) =>
       inSlices(connection, deleteAll(new Set(groupsNames), rights)),
   })
