@@ -14,9 +14,12 @@ export function startError(error: unknown, address: HostPort, flag = '--listen')
   }
   // A lock that may be a dead one's keeps the advice to remove it.
   if (error instanceof PartitionLockedError && error.hint?.includes('remove') !== true) {
+    const mayBeDead = error.hint?.includes('--broker-is-stopped') === true
     return new PartitionLockedError(error.message, {
       file: error.file,
-      hint: 'stop the other one first, or serve the folder beside it with --read-only on another port',
+      hint: mayBeDead
+        ? 'stop that broker; if it has crashed, remove the file'
+        : 'stop the other one first, or serve the folder beside it with --read-only on another port',
       cause: error,
     })
   }

@@ -2,6 +2,7 @@ import { statSync, writeFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
+import { startError } from '../../../src/cli/start-error.ts'
 import { PartitionLockedError } from '../../../src/errors.ts'
 import {
   ensureNoBroker,
@@ -92,4 +93,17 @@ describe('a live writer', () => {
     expect(hasLiveWriter(diskFileSystem, partition, dir, NOT_HELD)).toBe(false)
     expect(hasLiveWriter(diskFileSystem, partition, dir, NO_LIST)).toBe(true)
   })
+})
+
+test('where no OS lock shows that a broker is dead, serve says how to start', () => {
+  const start = (): void => {
+    try {
+      ensureNoBroker(diskFileSystem, root({ lock: '' }), { probe: NO_LIST })
+    } catch (error) {
+      throw startError(error, { host: 'localhost', port: 9092 })
+    }
+  }
+  expect(start).toThrow(
+    expect.objectContaining({ hint: 'stop that broker; if it has crashed, remove the file' }),
+  )
 })
