@@ -59,7 +59,7 @@ export function parseConfigValue(
 }
 
 /** Java does not trim Unicode's other blanks, and Kafka would not start with a number that has one. */
-function withoutBlanks(text: string): string {
+export function withoutBlanks(text: string): string {
   let [start, end] = [0, text.length]
   while (start < end && BLANKS.includes(text.charAt(start))) start++
   while (start < end && BLANKS.includes(text.charAt(end - 1))) end--

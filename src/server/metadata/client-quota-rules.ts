@@ -30,7 +30,9 @@ export function clientQuotaFault(
     return 'Invalid quota entity combination, IP entity shouldnot be combined with User or ClientId'
   }
   const ip = entity.get(ENTITY.ip)
-  if (isIp && typeof ip === 'string' && !isHost(ip)) {
+  // A Kafka may have left the quota of a name.
+  const isRemoval = values.size > 0 && [...values.values()].every((value) => value === undefined)
+  if (!isRemoval && typeof ip === 'string' && !isHost(ip)) {
     return `${ip} is not a valid IP or resolvable host.`
   }
   for (const [key, value] of values) {

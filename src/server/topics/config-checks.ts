@@ -1,3 +1,4 @@
+import { MAX_INT32 } from '../../bytes/limits.ts'
 import type { ConfigValues } from '../../cluster/metadata/image.ts'
 import { InvalidConfigError } from '../../errors.ts'
 import { type ConfigProperties, inOneGo, parseLogConfig, type Steps } from '../../storage/index.ts'
@@ -9,7 +10,7 @@ import {
   brokerSettingsAt,
   perBrokerFault,
 } from '../config/kafka-broker-settings.ts'
-import { atLeast, parseConfigValue } from '../config/type.ts'
+import { atLeast, parseConfigValue, withoutBlanks } from '../config/type.ts'
 import { apiError, type ApiError } from '../replicas/api-error.ts'
 import { eachInSteps } from '../steps.ts'
 import { topicProperties } from './manager.ts'
@@ -18,7 +19,7 @@ type Changes = ReadonlyMap<string, string | undefined>
 
 const RETENTION = 'log.retention.ms'
 const OVERRIDES = 'max.connections.per.ip.overrides'
-const OVERRIDE = /^ *[\w.%:-]+ *: *\d{1,10} *$/
+const OVERRIDE = /^[\w.%:-]+ *: *(\d{1,10})$/
 const REPORTERS = 'metric.reporters'
 const THREAD_COUNTS = [
   'background.threads',
@@ -147,10 +148,11 @@ function startFault(changes: Changes, level: number): string | undefined {
     if (count > current * 2)
       return `${failed} not be greater than double the current value ${current}`
   }
-  const overrides = changes.get(OVERRIDES)?.trim() ?? ''
-  if (overrides !== '' && !overrides.split(',').every((each) => OVERRIDE.test(each)))
+  const overrides = (changes.get(OVERRIDES) ?? '').split(',').map(withoutBlanks)
+  while (overrides.at(-1) === '') overrides.pop()
+  if (!overrides.every((each) => Number(OVERRIDE.exec(each)?.[1]) <= MAX_INT32))
     return `${OVERRIDES} must be a list of host:count`
-  const reporters = changes.get(REPORTERS) ?? ''
+  const reporters = withoutBlanks(changes.get(REPORTERS) ?? '')
   if (reporters === '' || reporters === settings.get(REPORTERS)?.fallback) return undefined
   return `${REPORTERS} names a class that this broker cannot load`
 }

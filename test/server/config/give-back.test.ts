@@ -13,10 +13,11 @@ it.each([
   ['leader.replication.throttled.replicas', '*,0:1', '*', TOPIC],
   ['retention.ms', '100000\u00a0', '100000 ', TOPIC],
   ['cleanup.policy', 'compact,\u00a0delete', 'compact, delete', TOPIC],
-  ['metric.reporters', 'no.Such', '', BROKER],
+  ['metric.reporters', 'no.Such', ' ', BROKER],
   ['num.io.threads', '17', '16', BROKER],
   ['num.io.threads', '3', '4', BROKER],
   ['max.connections.per.ip.overrides', 'x', 'x:1, ::1:2', BROKER],
+  ['max.connections.per.ip.overrides', 'x:9999999999', 'x:1,\ty:2,', BROKER],
   ['share.auto.offset.reset', `by_duration:PT${'9'.repeat(20)}H`, 'by_duration:PT9H', GROUP],
 ])('%s=%s is refused, unlike "%s"', async (name, bad, good, resourceType) => {
   const client = await connected(await served({ topics: { orders: {} } }))
@@ -47,6 +48,11 @@ it('the quota of an address needs no resolver', () => {
   expect(clientQuotaFault(new Map([['ip', 'no.such.invalid']]), new Map())).toContain(
     'not a valid IP',
   )
+})
+
+it('the quota of a name can be removed', () => {
+  const removal = new Map([['connection_creation_rate', undefined]])
+  expect(clientQuotaFault(new Map([['ip', 'some.host']]), removal)).toBeUndefined()
 })
 
 it('__share_group_state is not created with the defaults of other topics', async () => {
