@@ -323,16 +323,13 @@ export class GroupOffsets {
     const all: FetchedOffset[] = []
     let looks = 0
     const topics = offsets.ofGroup(groupId)
-    for (const topic of [...topics.keys()]) {
-      const partitions = topics.get(topic)
-      for (const partition of [...(partitions?.keys() ?? [])]) {
-        if (++looks > OFFSETS_OF_ONE_MOMENT && looks % OFFSETS_AT_ONCE === 1) {
-          yield
-          if (this.#table.find(groupId) !== group) return 'COORDINATOR_LOAD_IN_PROGRESS'
-        }
-        const found = partitions?.get(partition)
-        if (found !== undefined && !isHidden(topic, found)) all.push(one(topic, partition))
+    for (const [topic, partition] of lastingKeysOf(topics)) {
+      if (++looks > OFFSETS_OF_ONE_MOMENT && looks % OFFSETS_AT_ONCE === 1) {
+        yield
+        if (this.#table.find(groupId) !== group) return 'COORDINATOR_LOAD_IN_PROGRESS'
       }
+      const found = topics.get(topic)?.get(partition)
+      if (found !== undefined && !isHidden(topic, found)) all.push(one(topic, partition))
     }
     return all
   }
@@ -343,12 +340,10 @@ export class GroupOffsets {
     if (this.#table.find(groupId) === undefined) return
     const isHidden = this.#deleted.hiddenFrom(groupId)
     const topics = this.#table.offsets.ofGroup(groupId)
-    for (const topic of [...topics.keys()]) {
-      for (const partition of [...(topics.get(topic)?.keys() ?? [])]) {
-        const committed = topics.get(topic)?.get(partition)
-        if (committed === undefined || isHidden(topic, committed)) continue
-        yield fetched(topic, partition, committed)
-      }
+    for (const [topic, partition] of lastingKeysOf(topics)) {
+      const committed = topics.get(topic)?.get(partition)
+      if (committed === undefined || isHidden(topic, committed)) continue
+      yield fetched(topic, partition, committed)
     }
   }
 
@@ -492,5 +487,16 @@ function fetched(
     offset: committed?.offset ?? -1n,
     leaderEpoch: committed?.leaderEpoch ?? -1,
     metadata: committed?.metadata ?? '',
+  }
+}
+
+/** Topics and partitions, none twice, although offsets are removed and committed again meanwhile. */
+function* lastingKeysOf(
+  topics: ReadonlyMap<string, ReadonlyMap<number, unknown>>,
+): Generator<[string, number], void, void> {
+  for (const topic of [...topics.keys()]) {
+    for (const partition of [...(topics.get(topic)?.keys() ?? [])]) {
+      yield [topic, partition]
+    }
   }
 }

@@ -127,7 +127,7 @@ function described(
     topicId,
     isInternal: isInternalTopic(name),
     partitions: partitions.slice(first, end).map((partition, i) =>
-      // Spreads take several times as long.
+      // Cheaper than spreads: a page is made in one step.
       Object.assign(
         {},
         services.nodes.partitionRow(name, first + i, partition),
