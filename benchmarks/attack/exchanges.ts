@@ -1,4 +1,6 @@
 // The requests of attacks, each with its response.
+import { ADD_OFFSETS_TO_TXN_REQUEST } from '../../src/protocol/messages/add-offsets-to-txn-request.ts'
+import { ADD_OFFSETS_TO_TXN_RESPONSE } from '../../src/protocol/messages/add-offsets-to-txn-response.ts'
 import { ADD_PARTITIONS_TO_TXN_REQUEST } from '../../src/protocol/messages/add-partitions-to-txn-request.ts'
 import { ADD_PARTITIONS_TO_TXN_RESPONSE } from '../../src/protocol/messages/add-partitions-to-txn-response.ts'
 import { ALTER_CLIENT_QUOTAS_REQUEST } from '../../src/protocol/messages/alter-client-quotas-request.ts'
@@ -25,6 +27,8 @@ import { DESCRIBE_CONFIGS_REQUEST } from '../../src/protocol/messages/describe-c
 import { DESCRIBE_CONFIGS_RESPONSE } from '../../src/protocol/messages/describe-configs-response.ts'
 import { DESCRIBE_GROUPS_REQUEST } from '../../src/protocol/messages/describe-groups-request.ts'
 import { DESCRIBE_GROUPS_RESPONSE } from '../../src/protocol/messages/describe-groups-response.ts'
+import { DESCRIBE_LOG_DIRS_REQUEST } from '../../src/protocol/messages/describe-log-dirs-request.ts'
+import { DESCRIBE_LOG_DIRS_RESPONSE } from '../../src/protocol/messages/describe-log-dirs-response.ts'
 import { DESCRIBE_USER_SCRAM_CREDENTIALS_REQUEST } from '../../src/protocol/messages/describe-user-scram-credentials-request.ts'
 import { DESCRIBE_USER_SCRAM_CREDENTIALS_RESPONSE } from '../../src/protocol/messages/describe-user-scram-credentials-response.ts'
 import { END_TXN_REQUEST } from '../../src/protocol/messages/end-txn-request.ts'
@@ -140,4 +144,12 @@ export const TXN_OFFSET_COMMIT = {
 export const WRITE_TXN_MARKERS = {
   request: WRITE_TXN_MARKERS_REQUEST,
   response: WRITE_TXN_MARKERS_RESPONSE,
+}
+export const ADD_OFFSETS = {
+  request: ADD_OFFSETS_TO_TXN_REQUEST,
+  response: ADD_OFFSETS_TO_TXN_RESPONSE,
+}
+export const DESCRIBE_LOG_DIRS = {
+  request: DESCRIBE_LOG_DIRS_REQUEST,
+  response: DESCRIBE_LOG_DIRS_RESPONSE,
 }

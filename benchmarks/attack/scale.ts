@@ -1,8 +1,6 @@
 import { strict as assert } from 'node:assert'
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ADD_OFFSETS_TO_TXN_REQUEST } from '../../src/protocol/messages/add-offsets-to-txn-request.ts'
-import { ADD_OFFSETS_TO_TXN_RESPONSE } from '../../src/protocol/messages/add-offsets-to-txn-response.ts'
 import { DESCRIBE_TOPIC_PARTITIONS_REQUEST } from '../../src/protocol/messages/describe-topic-partitions-request.ts'
 import { LIST_CONFIG_RESOURCES_REQUEST } from '../../src/protocol/messages/list-config-resources-request.ts'
 import type { MiniController } from '../../test/support/kafka/mini-controller.ts'
@@ -11,6 +9,7 @@ import { type AttackClient, frameOf } from './client.ts'
 import { ALL_TRANSACTIONS, connectToCoordinators, NEW_PRODUCER, OUTSIDER } from './coordinators.ts'
 import { alterOffsetsTopic, commit, remove, topicsOf } from './deletions.ts'
 import {
+  ADD_OFFSETS,
   END_TXN,
   INIT_PRODUCER_ID,
   LIST_TRANSACTIONS,
@@ -22,7 +21,6 @@ import { soon } from './member/replicas.ts'
 
 const OFFSETS = '__consumer_offsets'
 const LONG_ID = '€'.repeat(1024)
-const ADD_OFFSETS = { request: ADD_OFFSETS_TO_TXN_REQUEST, response: ADD_OFFSETS_TO_TXN_RESPONSE }
 /** Short and without `{` or `\p`, but each range has 125,000 characters whose cases are looked up. */
 const FOLDED = `(?i)[${'B-\u{1e942}'.repeat(60)}]`
 /** It counts as plain, and takes milliseconds to compile. */

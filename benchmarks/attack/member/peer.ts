@@ -72,3 +72,18 @@ export function addPeer(controller: MiniController, apis: readonly Served[], fir
     controller.addBroker(3, (server.address() as AddressInfo).port)
   })
 }
+
+/** The attacked broker is the only coordinator, and a peer has the topics. @param features their levels, by name */
+export function coordinateOnly(
+  controller: MiniController,
+  features: Readonly<Record<string, number>>,
+  topics: readonly string[],
+  partitions: number,
+): void {
+  for (const [name, featureLevel] of Object.entries(features))
+    controller.write({ type: 'FeatureLevelRecord', value: { name, featureLevel } })
+  addPeer(controller, [])
+  for (const name of ['__consumer_offsets', '__transaction_state'])
+    controller.createTopic(name, [2])
+  for (const name of topics) controller.createTopic(name, [3], undefined, partitions)
+}

@@ -6,8 +6,6 @@ import { once } from 'node:events'
 import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { DESCRIBE_LOG_DIRS_REQUEST } from '../../../src/protocol/messages/describe-log-dirs-request.ts'
-import { DESCRIBE_LOG_DIRS_RESPONSE } from '../../../src/protocol/messages/describe-log-dirs-response.ts'
 import { MiniController } from '../../../test/support/kafka/mini-controller.ts'
 import {
   type Attack,
@@ -21,7 +19,7 @@ import {
 } from '../attacks.ts'
 import { AttackClient } from '../client.ts'
 import { commit } from '../deletions.ts'
-import { FETCH } from '../exchanges.ts'
+import { DESCRIBE_LOG_DIRS, FETCH } from '../exchanges.ts'
 import { addPeer, servedFetches } from '../member/peer.ts'
 import { set, soon } from '../member/replicas.ts'
 import { msOf } from '../node/rolls.ts'
@@ -30,10 +28,6 @@ import { append, endOf } from './overflows.ts'
 import { processOf } from './seams.ts'
 import { batchOf, oneOf } from './tides.ts'
 
-const DESCRIBE_LOG_DIRS = {
-  request: DESCRIBE_LOG_DIRS_REQUEST,
-  response: DESCRIBE_LOG_DIRS_RESPONSE,
-}
 const HEAP_METER = `data:text/javascript,process.on('SIGUSR2',()=>{gc();console.log(process.memoryUsage().heapUsed)})`
 
 interface Member {

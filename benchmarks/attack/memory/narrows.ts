@@ -5,8 +5,6 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ZERO_UUID } from '../../../src/bytes/uuid.ts'
 import { writeGroupRecord } from '../../../src/protocol/coordinator-record.ts'
-import { ADD_OFFSETS_TO_TXN_REQUEST } from '../../../src/protocol/messages/add-offsets-to-txn-request.ts'
-import { ADD_OFFSETS_TO_TXN_RESPONSE } from '../../../src/protocol/messages/add-offsets-to-txn-response.ts'
 import { DESCRIBE_TRANSACTIONS_REQUEST } from '../../../src/protocol/messages/describe-transactions-request.ts'
 import type { JoinGroupRequest } from '../../../src/protocol/messages/join-group-request.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
@@ -15,6 +13,7 @@ import { type Attack, connectAll, range } from '../attacks.ts'
 import { type AttackClient, frameOf } from '../client.ts'
 import { connectToCoordinators, NEW_PRODUCER, offsetsOf, OUTSIDER } from '../coordinators.ts'
 import {
+  ADD_OFFSETS,
   ADD_PARTITIONS_TO_TXN,
   DELETE_GROUPS,
   INIT_PRODUCER_ID,
@@ -25,9 +24,8 @@ import {
   TXN_OFFSET_COMMIT,
 } from '../exchanges.ts'
 import { heartbeat, staticJoin, subscribedTo } from '../groups.ts'
-import { addPeer } from '../member/peer.ts'
+import { coordinateOnly } from '../member/peer.ts'
 
-const ADD_OFFSETS = { request: ADD_OFFSETS_TO_TXN_REQUEST, response: ADD_OFFSETS_TO_TXN_RESPONSE }
 const PARTITIONS = 10_000
 const CROWD_MS = 3000
 const PATIENCE_MS = 35_000
@@ -57,20 +55,13 @@ function alone(name: string, work: Work): Attack {
 function among(topics: number, partitions: number, name: string, work: Work): Attack {
   return {
     ...alone(name, work),
-    cluster: (controller) => {
-      controller.write({
-        type: 'FeatureLevelRecord',
-        value: { name: 'group.version', featureLevel: 1 },
-      })
-      controller.write({
-        type: 'FeatureLevelRecord',
-        value: { name: 'transaction.version', featureLevel: 2 },
-      })
-      addPeer(controller, [])
-      for (const each of ['__consumer_offsets', '__transaction_state'])
-        controller.createTopic(each, [2])
-      for (const each of namesOf(topics)) controller.createTopic(each, [3], undefined, partitions)
-    },
+    cluster: (controller) =>
+      coordinateOnly(
+        controller,
+        { 'group.version': 1, 'transaction.version': 2 },
+        namesOf(topics),
+        partitions,
+      ),
   }
 }
 

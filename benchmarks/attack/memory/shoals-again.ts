@@ -3,8 +3,6 @@ import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { CONSUMER_GROUP_DESCRIBE_REQUEST } from '../../../src/protocol/messages/consumer-group-describe-request.ts'
 import { CONSUMER_GROUP_DESCRIBE_RESPONSE } from '../../../src/protocol/messages/consumer-group-describe-response.ts'
-import { DESCRIBE_LOG_DIRS_REQUEST } from '../../../src/protocol/messages/describe-log-dirs-request.ts'
-import { DESCRIBE_LOG_DIRS_RESPONSE } from '../../../src/protocol/messages/describe-log-dirs-response.ts'
 import { DESCRIBE_TOPIC_PARTITIONS_REQUEST } from '../../../src/protocol/messages/describe-topic-partitions-request.ts'
 import { DESCRIBE_TOPIC_PARTITIONS_RESPONSE } from '../../../src/protocol/messages/describe-topic-partitions-response.ts'
 import { ELECT_LEADERS_REQUEST } from '../../../src/protocol/messages/elect-leaders-request.ts'
@@ -16,21 +14,18 @@ import {
   CREATE_TOPICS,
   DELETE_GROUPS,
   DESCRIBE_CONFIGS,
+  DESCRIBE_LOG_DIRS,
   INCREMENTAL_ALTER_CONFIGS,
   JOIN_GROUP,
   OFFSET_COMMIT,
   OFFSET_DELETE,
 } from '../exchanges.ts'
 import { heartbeat, staticJoin, subscribedTo } from '../groups.ts'
-import { addPeer } from '../member/peer.ts'
+import { coordinateOnly } from '../member/peer.ts'
 
 const CONSUMER_GROUP_DESCRIBE = {
   request: CONSUMER_GROUP_DESCRIBE_REQUEST,
   response: CONSUMER_GROUP_DESCRIBE_RESPONSE,
-}
-const DESCRIBE_LOG_DIRS = {
-  request: DESCRIBE_LOG_DIRS_REQUEST,
-  response: DESCRIBE_LOG_DIRS_RESPONSE,
 }
 const DESCRIBE_TOPIC_PARTITIONS = {
   request: DESCRIBE_TOPIC_PARTITIONS_REQUEST,
@@ -57,16 +52,8 @@ function attack(name: string, work: Work): Attack {
 function among(topics: number, partitions: number, name: string, work: Work): Attack {
   return {
     ...attack(name, work),
-    cluster: (controller) => {
-      controller.write({
-        type: 'FeatureLevelRecord',
-        value: { name: 'group.version', featureLevel: 1 },
-      })
-      addPeer(controller, [])
-      for (const each of ['__consumer_offsets', '__transaction_state'])
-        controller.createTopic(each, [2])
-      for (const each of namesOf(topics)) controller.createTopic(each, [3], undefined, partitions)
-    },
+    cluster: (controller) =>
+      coordinateOnly(controller, { 'group.version': 1 }, namesOf(topics), partitions),
   }
 }
 

@@ -2,20 +2,17 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ADD_OFFSETS_TO_TXN_REQUEST } from '../../../src/protocol/messages/add-offsets-to-txn-request.ts'
-import { ADD_OFFSETS_TO_TXN_RESPONSE } from '../../../src/protocol/messages/add-offsets-to-txn-response.ts'
 import type { ProduceRequest } from '../../../src/protocol/messages/produce-request.ts'
 import { BatchBuilder, type BatchBuilderOptions } from '../../../src/records/batch-builder.ts'
 import { type Attack, batch, createTopics, produceTo, range } from '../attacks.ts'
 import { AttackClient } from '../client.ts'
 import { connectToCoordinators } from '../coordinators.ts'
 import { begin } from '../endings.ts'
-import { END_TXN, INCREMENTAL_ALTER_CONFIGS, PRODUCE } from '../exchanges.ts'
+import { ADD_OFFSETS, END_TXN, INCREMENTAL_ALTER_CONFIGS, PRODUCE } from '../exchanges.ts'
 import { EIGHT_DAYS_MS, msOf, open, recordOf, withOldRecords } from './rolls.ts'
 import { beginSegments, connectAll, requestOf, sendAll } from './waiting.ts'
 import { alter } from '../settings.ts'
 
-const ADD_OFFSETS = { request: ADD_OFFSETS_TO_TXN_REQUEST, response: ADD_OFFSETS_TO_TXN_RESPONSE }
 const PATIENCE_MS = 1000
 const OFFSETS = '__consumer_offsets'
 
