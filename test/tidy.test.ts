@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, statSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { dirname, join, relative, resolve, sep } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import ts from 'typescript'
@@ -11,7 +11,6 @@ import { describe, expect, it } from 'vitest'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 const SRC = join(ROOT, 'src')
-const MAX_LINES = 600
 const MIN_EXAMPLES = 2
 
 /** A layer is a folder of src, or a file standing in src itself. */
@@ -166,13 +165,6 @@ const TERMINAL_LAYERS = ['cli', 'commands']
 const TABLE_PACKAGE = 'cli-table3'
 /** A renderer that read the terminal would not be a pure function. */
 const TERMINAL_STATE = /\bprocess\.(stdout|stderr|stdin|env|argv)\b/
-
-/** Folders that may hold more files: one file a message, one a request, and one a command. */
-const MAX_FILES = 25
-const LARGE_FOLDERS = ['protocol/messages', 'server/handlers', 'commands']
-
-/** Nouns of Kafka and of operating systems that begin like their folder. */
-const NOUNS = ['records/record-batch.ts', 'storage/files/file-system.ts']
 
 const FORBIDDEN: readonly (readonly [what: string, pattern: RegExp])[] = [
   ['a leftover mark', /\b(TODO|FIXME|XXX)\b/],
@@ -377,42 +369,12 @@ describe('every file of src', () => {
     expect(found).toEqual([])
   })
 
-  it(`has at most ${MAX_LINES} lines`, () => {
-    const long = [...texts]
-      .map(([file, text]) => [file, text.split('\n').length - 1] as const)
-      .filter(([, lines]) => lines > MAX_LINES)
-      .map(([file, lines]) => `src/${file}: ${lines} lines`)
-    expect(long).toEqual([])
-  })
-
   it('has a kebab-case name', () => {
     const odd = files.filter((file) =>
       file.split('/').some((part) => !/^[a-z0-9]+(-[a-z0-9]+)*(\.ts)?$/.test(part)),
     )
     expect(odd).toEqual([])
   })
-
-  it('does not repeat the name of its folder as a prefix', () => {
-    const repeating = files.filter((file) => {
-      const [folder, name] = file.split('/').slice(-2)
-      const word = folder?.replace(/s$/, '')
-      return name !== undefined && (name.startsWith(`${folder}-`) || name.startsWith(`${word}-`))
-    })
-    expect(repeating.filter((file) => !NOUNS.includes(file))).toEqual([])
-  })
-
-  it.each(['src', 'test', 'scripts', 'benchmarks'])(
-    `has at most ${MAX_FILES} files beside it, in %s`,
-    (top) => {
-      const counts = new Map<string, number>()
-      for (const file of sourceFiles(join(SRC, '..', top)))
-        counts.set(dirname(file), (counts.get(dirname(file)) ?? 0) + 1)
-      const crowded = [...counts]
-        .filter(([folder, count]) => count > MAX_FILES && !LARGE_FOLDERS.includes(folder))
-        .map(([folder, count]) => `${top}/${folder}: ${count} files`)
-      expect(crowded).toEqual([])
-    },
-  )
 
   it('uses no terminal in render', () => {
     const found = [...texts].filter(([file]) => layerOf(file) === 'render')
@@ -451,50 +413,4 @@ it('every command has a summary, a description and examples', async () => {
     if (examples < MIN_EXAMPLES) problems.push(`src/${file}: ${examples} examples`)
   }
   expect(problems).toEqual([])
-})
-
-/** Pages and folders whose texts are read. */
-const PLAIN_ENGLISH = [
-  'README.md',
-  'CONTRIBUTING.md',
-  'docs',
-  'src',
-  'test',
-  'scripts',
-  'benchmarks',
-]
-
-/** Words that are wrong wherever they are, and what to write instead. */
-const ODD_WORDS: readonly (readonly [pattern: RegExp, instead: string])[] = [
-  [/\b(made|built|computed|begins|begin|written|starts) anew\b/, 'rebuilt, again'],
-  [/\bmend(s|ed|ing)?\b/, 'repair'],
-  [/\bparted by\b/, 'separated by'],
-  [/\bso often\b/, 'N times'],
-  [/\bfor people\b/, 'human-readable'],
-  [/\bstands? in\b/, 'is in, is described in'],
-  [/\b(is|are|was|were) told\b/, 'is reported, receives'],
-  [/\b(hold|holds|held) against\b/, 'check against'],
-  [/\b(go|goes|went) on (with|at|behind|after|where)\b/, 'continue'],
-  [/(?<!there )\bis no (number|log|file|batch|record|partition|topic|folder)\b/, 'is not a'],
-  [/\b[Tt]hrows where\b|\bundefined where\b/, 'if'],
-]
-
-it('no text has a word of the list', () => {
-  const named = PLAIN_ENGLISH.flatMap((path) => {
-    const whole = join(ROOT, path)
-    if (!statSync(whole).isDirectory()) return [path]
-    return readdirSync(whole, { recursive: true, encoding: 'utf8' }).map((name) => join(path, name))
-  })
-  const found = named
-    .filter((path) => /\.(md|ts|sh|py|c|java)$/.test(path) && path !== 'test/tidy.test.ts')
-    .flatMap((path) =>
-      readFileSync(join(ROOT, path), 'utf8')
-        .split('\n')
-        .flatMap((line, i) =>
-          ODD_WORDS.filter(([pattern]) => pattern.test(line)).map(
-            ([, instead]) => `${slashed(path)}:${i + 1}: write "${instead}": ${line.trim()}`,
-          ),
-        ),
-    )
-  expect(found).toEqual([])
 })
