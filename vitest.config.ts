@@ -5,7 +5,7 @@ export default defineConfig({
   resolve: {
     alias: [
       {
-        find: /^(?:\.\.\/){2,}worker-entry\.ts$/,
+        find: /^(?:\.\.\/)+platform\/worker-entry\.ts$/,
         replacement: fileURLToPath(new URL('test/support/worker-entry.ts', import.meta.url)),
       },
     ],

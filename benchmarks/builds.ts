@@ -9,7 +9,7 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
-import { parseSize } from '../src/cli/parse.ts'
+import { parseSize } from '../src/cli/flags/parse.ts'
 import { makePartition } from './peers/data.ts'
 import { median, threeDigits } from './peers/statistics.ts'
 

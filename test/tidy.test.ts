@@ -13,145 +13,51 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url))
 const SRC = join(ROOT, 'src')
 const MIN_EXAMPLES = 2
 
-/** A layer is a folder of src, or a file standing in src itself. */
+/** The layers that know nothing of the log. Every layer above them may import them. */
+const BASE = ['errors.ts', 'error-codes.ts', 'platform', 'concurrency', 'collections', 'text']
+/** The engine, with what it stands on. */
+const ENGINE = [...BASE, 'bytes', 'records', 'storage']
+/** The engine, and the formats of what Kafka keeps in its internal topics. */
+const FORMATS = [...ENGINE, 'protocol', 'internal-topics']
+
+/** A layer is a folder of src, or a file in src itself. */
 const LAYERS: Readonly<Record<string, readonly string[]>> = {
   'error-codes.ts': [],
   'errors.ts': ['error-codes.ts'],
-  'system-errors.ts': [],
-  'worker-entry.ts': [],
-  'linux.ts': [],
-  'shell-quoted.ts': [],
-  'edit-distance.ts': [],
-  bytes: ['errors.ts', 'system-errors.ts'],
-  records: ['bytes', 'errors.ts', 'system-errors.ts'],
+  platform: [],
+  collections: [],
+  concurrency: ['collections'],
+  bytes: ['errors.ts', 'platform'],
+  text: ['errors.ts', 'platform', 'bytes'],
+  records: [...BASE, 'bytes'],
   // Who gets which partition: for the broker, and to look at.
-  assignors: ['bytes'],
-  storage: [
-    'records',
-    'bytes',
-    'errors.ts',
-    'system-errors.ts',
-    'shell-quoted.ts',
-    'worker-entry.ts',
-    'linux.ts',
-  ],
+  assignors: ['collections', 'bytes'],
+  storage: [...BASE, 'bytes', 'records'],
+  protocol: [...BASE, 'bytes', 'records'],
   // What a cluster keeps in its internal topics, as both the broker and the commands read it.
-  cluster: [
-    'protocol',
-    'storage',
-    'records',
-    'bytes',
-    'errors.ts',
-    'system-errors.ts',
-    'shell-quoted.ts',
-  ],
-  operations: [
-    'assignors',
-    'cluster',
-    'protocol',
-    'storage',
-    'records',
-    'bytes',
-    'errors.ts',
-    'system-errors.ts',
-    'shell-quoted.ts',
-    'worker-entry.ts',
-    'linux.ts',
-  ],
+  'internal-topics': [...ENGINE, 'protocol'],
+  operations: [...FORMATS, 'assignors'],
   // Pure functions from the result of an operation to text.
-  render: [
-    'operations',
-    'assignors',
-    'cluster',
-    'protocol',
-    'storage',
-    'records',
-    'bytes',
-    'errors.ts',
-    'system-errors.ts',
-    'shell-quoted.ts',
-  ],
-  cli: [
-    'render',
-    'operations',
-    'member',
-    'server',
-    'errors.ts',
-    'system-errors.ts',
-    'shell-quoted.ts',
-    'edit-distance.ts',
-    'linux.ts',
-  ],
+  render: [...FORMATS, 'assignors', 'operations'],
+  server: [...FORMATS, 'assignors'],
+  // Reads and writes a cluster as operations read and write a directory, and returns what operations take.
+  client: [...FORMATS, 'operations'],
+  // A cluster's partitions in a log directory: reads with the client, keeps with the broker's metadata.
+  mirror: [...FORMATS, 'client', 'server'],
+  // A broker of a cluster: the server's parts, led by controllers that it reaches with the client.
+  'cluster-broker': [...FORMATS, 'client', 'server'],
+  cli: [...BASE, 'render', 'operations', 'cluster-broker', 'server'],
   commands: [
+    ...FORMATS,
     'cli',
     'render',
     'client',
     'mirror',
-    'member',
+    'cluster-broker',
     'operations',
     'server',
-    'cluster',
-    'protocol',
-    'storage',
-    'records',
-    'bytes',
-    'errors.ts',
-    'system-errors.ts',
-    'shell-quoted.ts',
   ],
-  protocol: ['bytes', 'records', 'errors.ts', 'system-errors.ts', 'error-codes.ts'],
-  server: [
-    'cluster',
-    'protocol',
-    'assignors',
-    'storage',
-    'records',
-    'bytes',
-    'errors.ts',
-    'system-errors.ts',
-    'shell-quoted.ts',
-    'edit-distance.ts',
-    'error-codes.ts',
-    'worker-entry.ts',
-  ],
-  // Reads and writes a cluster as operations read and write a folder, and returns what operations take.
-  client: [
-    'cluster',
-    'protocol',
-    'operations',
-    'storage',
-    'records',
-    'bytes',
-    'errors.ts',
-    'system-errors.ts',
-    'error-codes.ts',
-  ],
-  // A cluster's partitions in a data root of one's own: reads with the client, keeps with the broker's metadata.
-  mirror: [
-    'client',
-    'server',
-    'cluster',
-    'protocol',
-    'storage',
-    'records',
-    'bytes',
-    'errors.ts',
-    'error-codes.ts',
-  ],
-  // A broker of a cluster: the server's parts, led by controllers that it reaches with the client.
-  member: [
-    'client',
-    'server',
-    'cluster',
-    'protocol',
-    'storage',
-    'records',
-    'bytes',
-    'errors.ts',
-    'system-errors.ts',
-    'error-codes.ts',
-  ],
-  'index.ts': ['assignors', 'storage', 'records', 'bytes', 'errors.ts', 'system-errors.ts'],
+  'index.ts': [...ENGINE, 'assignors'],
 }
 
 /** Layers that other layers take only through a door, and which file that is. */

@@ -8,7 +8,7 @@ import {
   OPERATIONS,
   PATTERNS,
   RESOURCES,
-} from '../../src/cluster/metadata/access-control-list.ts'
+} from '../../src/internal-topics/metadata/access-control-list.ts'
 import { DESCRIBE_ACLS_REQUEST } from '../../src/protocol/messages/describe-acls-request.ts'
 import { DESCRIBE_TRANSACTIONS_REQUEST } from '../../src/protocol/messages/describe-transactions-request.ts'
 import { SASL_AUTHENTICATE_REQUEST } from '../../src/protocol/messages/sasl-authenticate-request.ts'

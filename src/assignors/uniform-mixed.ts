@@ -1,4 +1,4 @@
-import { mergeSort } from '../bytes/merge-sort.ts'
+import { mergeSort } from '../collections/merge-sort.ts'
 import { parseUuid } from '../bytes/uuid.ts'
 import { assign, NOTHING_ASSIGNED, type AssignorSteps, type SubscribedGroup } from './assignment.ts'
 import { LoadBalancer } from './load-balancer.ts'

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { constants } from 'node:os'
 import { InvalidArgumentError } from '../errors.ts'
-import { messageOf } from '../system-errors.ts'
+import { messageOf } from '../platform/system-errors.ts'
 import { STOP_SIGNALS } from './signals.ts'
 
 /** What shells answer for a command that is not there, and for one that cannot be started. */

@@ -18,7 +18,12 @@ import { isDamage } from '../operations/read/damage.ts'
 import { paint } from '../render/color.ts'
 import { hintFor } from '../operations/locate/hint-for.ts'
 import { wrap, wrapHint } from '../render/wrap.ts'
-import { errorCodeOf, isSystemError, messageOf, systemErrorReason } from '../system-errors.ts'
+import {
+  errorCodeOf,
+  isSystemError,
+  messageOf,
+  systemErrorReason,
+} from '../platform/system-errors.ts'
 
 /** How a command ends. Scripts depend on these, so they are a contract. */
 export const EXIT = { ok: 0, failed: 1, usage: 2, corrupt: 3, different: 4 } as const

@@ -1,4 +1,4 @@
-import { editDistance } from '../edit-distance.ts'
+import { editDistance } from '../text/edit-distance.ts'
 
 /** The command that a mistyped command line most likely means, and its words after the name of that command. */
 export interface NearestCommand {

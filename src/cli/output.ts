@@ -1,6 +1,6 @@
 import type { Writable } from 'node:stream'
 import { StorageIoError } from '../errors.ts'
-import { systemErrorReason } from '../system-errors.ts'
+import { systemErrorReason } from '../platform/system-errors.ts'
 import { EXIT, isClosedPipe } from './errors.ts'
 
 const BATCH_BYTES = 64 * 1024

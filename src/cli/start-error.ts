@@ -1,6 +1,11 @@
 import { InvalidArgumentError, PartitionLockedError, StorageIoError } from '../errors.ts'
-import { errorCodeOf, isSystemError, messageOf, systemErrorReason } from '../system-errors.ts'
-import { formatHostPort, type HostPort } from './host-port.ts'
+import {
+  errorCodeOf,
+  isSystemError,
+  messageOf,
+  systemErrorReason,
+} from '../platform/system-errors.ts'
+import { formatHostPort, type HostPort } from './flags/host-port.ts'
 
 const LISTEN_CALLS = ['listen', 'bind', 'getaddrinfo']
 

@@ -1,5 +1,5 @@
 import type { Steps } from '../storage/index.ts'
-import { isOfCluster } from './following/following.ts'
+import { isOfCluster } from './replica-fetcher/following.ts'
 
 /** How items become a request. */
 export interface OutboxRules<Item, Answer> {

@@ -1,6 +1,6 @@
 import { BrokerUnreachableError, KafkatsError } from '../errors.ts'
 import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
-import { systemErrorReason } from '../system-errors.ts'
+import { systemErrorReason } from '../platform/system-errors.ts'
 import { refusal } from './refusal.ts'
 
 /** The chain of causes of a library error, the error itself first. */

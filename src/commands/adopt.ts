@@ -1,10 +1,10 @@
 import { Args, Flags } from '@oclif/core'
 import { adoptEach } from '../cli/adopt.ts'
-import { BaseCommand } from '../cli/base-command.ts'
+import { BaseCommand } from '../cli/base/base-command.ts'
 import { errorToJson } from '../cli/errors.ts'
 import { configFlag } from '../cli/flags/common.ts'
-import { parseConfig } from '../cli/parse.ts'
-import type { PartitionError } from '../cli/partitions-command.ts'
+import { parseConfig } from '../cli/flags/parse.ts'
+import type { PartitionError } from '../cli/base/partitions-command.ts'
 import { withConsent } from '../cli/question.ts'
 import { partitionsIn, requireDataRoot } from '../operations/locate/data-root.ts'
 import { resolvePath } from '../operations/locate/resolve-path.ts'
@@ -12,7 +12,7 @@ import { adoptionText } from '../render/adoption.ts'
 import { plural } from '../render/format.ts'
 import type { AdoptedPartition, Adoption } from '../server/index.ts'
 import { diskFileSystem, STRAY_FOLDER_SUFFIX } from '../storage/index.ts'
-import { shellQuoted } from '../shell-quoted.ts'
+import { shellQuoted } from '../text/shell-quoted.ts'
 
 /** An adoption as it is printed: among the partitions are those that could not be adopted. */
 interface PrintedAdoption extends Omit<Adoption, 'partitions'> {

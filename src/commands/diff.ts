@@ -1,7 +1,7 @@
 import { Args } from '@oclif/core'
-import { BaseCommand, EXIT } from '../cli/base-command.ts'
+import { BaseCommand, EXIT } from '../cli/base/base-command.ts'
 import { errorToJson } from '../cli/errors.ts'
-import type { PartitionError } from '../cli/partitions-command.ts'
+import type { PartitionError } from '../cli/base/partitions-command.ts'
 import { runWalk, startProgress } from '../cli/progress.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import {

@@ -1,5 +1,5 @@
 import { Args, Flags } from '@oclif/core'
-import { BaseCommand, EXIT } from '../cli/base-command.ts'
+import { BaseCommand, EXIT } from '../cli/base/base-command.ts'
 import { Output } from '../cli/output.ts'
 import { breathe } from '../cli/progress.ts'
 import { dumpFile } from '../operations/dump/file.ts'

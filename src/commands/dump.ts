@@ -1,6 +1,6 @@
 import { dirname, resolve } from 'node:path'
 import { Args, Flags } from '@oclif/core'
-import { BaseCommand } from '../cli/base-command.ts'
+import { BaseCommand } from '../cli/base/base-command.ts'
 import { encodingFlags, encodingsOf, kafkaVersionFlag, sizeFlag } from '../cli/flags/common.ts'
 import { decoderFlag } from '../cli/flags/decoder.ts'
 import { Output } from '../cli/output.ts'

@@ -1,4 +1,4 @@
-import { PartitionsCommand, type PartitionError } from '../cli/partitions-command.ts'
+import { PartitionsCommand, type PartitionError } from '../cli/base/partitions-command.ts'
 import { inspectLog, partitionsOf } from '../operations/locate/partition-log.ts'
 import { epochsOf, type EpochRange } from '../operations/summary/epoch-ends.ts'
 import { epochsText } from '../render/summary/epochs.ts'

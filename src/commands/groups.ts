@@ -1,5 +1,5 @@
 import { Args, Flags } from '@oclif/core'
-import { RootCommand } from '../cli/root-command.ts'
+import { RootCommand } from '../cli/base/root-command.ts'
 import { nowFlag, nowOf } from '../cli/flags/common.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import { groupsOf, type GroupSummary } from '../operations/summary/groups.ts'

@@ -1,5 +1,5 @@
 import { Args } from '@oclif/core'
-import { BaseCommand } from '../cli/base-command.ts'
+import { BaseCommand } from '../cli/base/base-command.ts'
 import { KafkatsHelp } from '../cli/help.ts'
 
 export default class Help extends BaseCommand {

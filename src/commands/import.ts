@@ -1,5 +1,5 @@
 import { Args, Flags } from '@oclif/core'
-import { AppendCommand, type AppendResult } from '../cli/append-command.ts'
+import { AppendCommand, type AppendResult } from '../cli/base/append-command.ts'
 import {
   appendTargetOf,
   batchFlags,

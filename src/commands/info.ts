@@ -1,5 +1,5 @@
 import { Args } from '@oclif/core'
-import { BaseCommand, EXIT } from '../cli/base-command.ts'
+import { BaseCommand, EXIT } from '../cli/base/base-command.ts'
 import { checkedInfoOf, type CheckedInfo } from '../operations/summary/info.ts'
 import { infoText } from '../render/summary/info.ts'
 

@@ -1,5 +1,5 @@
 import { Args, Flags } from '@oclif/core'
-import { BaseCommand } from '../cli/base-command.ts'
+import { BaseCommand } from '../cli/base/base-command.ts'
 import { connectionFlags, connectionOf } from '../cli/flags/cluster.ts'
 import { sizeFlag } from '../cli/flags/common.ts'
 import { withProgress, withSignal } from '../cli/progress.ts'

@@ -1,6 +1,10 @@
 import { Flags } from '@oclif/core'
-import { namesList, PartitionsCommand, type PartitionError } from '../cli/partitions-command.ts'
-import { parseTime } from '../cli/parse.ts'
+import {
+  namesList,
+  PartitionsCommand,
+  type PartitionError,
+} from '../cli/base/partitions-command.ts'
+import { parseTime } from '../cli/flags/parse.ts'
 import { inspectLog, partitionsOf } from '../operations/locate/partition-log.ts'
 import {
   hasUnreadStart,

@@ -1,5 +1,5 @@
 import { Args, Flags } from '@oclif/core'
-import { BaseCommand } from '../cli/base-command.ts'
+import { BaseCommand } from '../cli/base/base-command.ts'
 import { ENCODINGS } from '../cli/flags/common.ts'
 import { decodeText } from '../operations/append/json.ts'
 import { crc32PartitionForKey } from '../operations/append/partitioner.ts'

@@ -1,4 +1,8 @@
-import { namesList, PartitionsCommand, type PartitionError } from '../cli/partitions-command.ts'
+import {
+  namesList,
+  PartitionsCommand,
+  type PartitionError,
+} from '../cli/base/partitions-command.ts'
 import { inspectLog, partitionsOf } from '../operations/locate/partition-log.ts'
 import { producersOf, type ProducerRow } from '../operations/summary/producers.ts'
 import { producersOverview } from '../render/summary/root.ts'

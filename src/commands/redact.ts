@@ -1,6 +1,6 @@
 import { Args, Flags } from '@oclif/core'
 import { randomBytes } from 'node:crypto'
-import { BaseCommand } from '../cli/base-command.ts'
+import { BaseCommand } from '../cli/base/base-command.ts'
 import { copyFolders } from '../operations/copy/partition.ts'
 import { redactPartition, type RedactedPartition } from '../operations/copy/redact.ts'
 import { Redaction } from '../operations/copy/redaction.ts'

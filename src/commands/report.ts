@@ -1,5 +1,5 @@
 import { Args, Flags } from '@oclif/core'
-import { BaseCommand, EXIT } from '../cli/base-command.ts'
+import { BaseCommand, EXIT } from '../cli/base/base-command.ts'
 import { nowFlag, nowOf } from '../cli/flags/common.ts'
 import { breathe, startProgress } from '../cli/progress.ts'
 import { collectReport } from '../operations/report/collect.ts'

@@ -1,6 +1,6 @@
 import { Args } from '@oclif/core'
 import { repairFlags } from '../cli/flags/repair.ts'
-import { RepairCommand } from '../cli/repair-command.ts'
+import { RepairCommand } from '../cli/base/repair-command.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import { newestBackup, restoreBackup } from '../operations/repair/restore.ts'
 import type { RepairResult } from '../operations/repair/result.ts'

@@ -1,4 +1,4 @@
-import { PartitionRepairCommand } from '../cli/repair-command.ts'
+import { PartitionRepairCommand } from '../cli/base/repair-command.ts'
 import { cutFlags } from '../cli/flags/repair.ts'
 import {
   retainPartition,

@@ -1,6 +1,6 @@
 import { basename, resolve } from 'node:path'
 import { runWalk, startProgress } from '../cli/progress.ts'
-import { SegmentsCommand } from '../cli/segments-command.ts'
+import { SegmentsCommand } from '../cli/base/segments-command.ts'
 import { KafkatsError } from '../errors.ts'
 import { findSegments } from '../operations/locate/segment-files.ts'
 import { segmentStats, type SegmentStats } from '../operations/summary/segment-stats.ts'

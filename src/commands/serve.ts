@@ -1,7 +1,7 @@
 import { Args } from '@oclif/core'
 import { realpathSync, rmSync, statSync } from 'node:fs'
 import { isAbsolute } from 'node:path'
-import { BaseCommand, EXIT } from '../cli/base-command.ts'
+import { BaseCommand, EXIT } from '../cli/base/base-command.ts'
 import { splitAtDashes } from '../cli/child-command.ts'
 import { reasonOf } from '../cli/errors.ts'
 import { DEFAULT_LISTEN, FREE_PORT, serveFlags } from '../cli/flags/serve.ts'

@@ -1,5 +1,5 @@
 import { Args, Flags } from '@oclif/core'
-import { RootCommand } from '../cli/root-command.ts'
+import { RootCommand } from '../cli/base/root-command.ts'
 import { runWalk, startProgress } from '../cli/progress.ts'
 import { topicsOf, type TopicSummary } from '../operations/summary/topics.ts'
 import { topicsText } from '../render/summary/topics.ts'

@@ -1,5 +1,9 @@
 import { Flags } from '@oclif/core'
-import { namesList, PartitionsCommand, type PartitionError } from '../cli/partitions-command.ts'
+import {
+  namesList,
+  PartitionsCommand,
+  type PartitionError,
+} from '../cli/base/partitions-command.ts'
 import { runWalk, startProgress } from '../cli/progress.ts'
 import { partitionsOf } from '../operations/locate/partition-log.ts'
 import type { PartitionPath } from '../operations/locate/resolve-path.ts'

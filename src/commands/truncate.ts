@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core'
 import { offsetFlag } from '../cli/flags/common.ts'
-import { PartitionRepairCommand } from '../cli/repair-command.ts'
+import { PartitionRepairCommand } from '../cli/base/repair-command.ts'
 import { cutFlags } from '../cli/flags/repair.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import type { RepairResult } from '../operations/repair/result.ts'

@@ -2,15 +2,19 @@ import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { randomUuid } from '../bytes/uuid.ts'
 import type { ClusterTopic, TopicSetting } from '../client/catalog.ts'
-import type { ConfigValues, MetadataChange, MetadataImage } from '../cluster/metadata/image.ts'
-import { readMetadataImage } from '../cluster/metadata/read-metadata-image.ts'
+import type {
+  ConfigValues,
+  MetadataChange,
+  MetadataImage,
+} from '../internal-topics/metadata/image.ts'
+import { readMetadataImage } from '../internal-topics/metadata/read-metadata-image.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import { BrokerConfig } from '../server/config/broker-config.ts'
 import { TOPIC_CONFIGS } from '../server/config/topic-config-table.ts'
 import { KraftMetadataStore } from '../server/metadata/kraft-metadata-store.ts'
 import { planMetadata } from '../server/metadata/plan.ts'
 import { reconcileFolders, type StrayFolder } from '../server/topics/folders.ts'
-import { topicProperties } from '../server/topics/manager.ts'
+import { topicProperties } from '../server/topics/topic-manager.ts'
 import {
   type ConfigProperties,
   diskFileSystem,

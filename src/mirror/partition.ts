@@ -1,5 +1,5 @@
 import { basename } from 'node:path'
-import { PartitionCopy } from '../client/following/partition-copy.ts'
+import { PartitionCopy } from '../client/replica-fetcher/partition-copy.ts'
 import { copyAside } from '../server/adopt/copy-partition.ts'
 import type { Log } from '../storage/index.ts'
 

@@ -1,5 +1,5 @@
 import { createRequire } from 'node:module'
-import { loadPackage, resolvePackage } from '../bytes/lazy-packages.ts'
+import { loadPackage, resolvePackage } from '../platform/lazy-packages.ts'
 import { UnsupportedCompressionError } from '../errors.ts'
 
 const require = createRequire(import.meta.url)

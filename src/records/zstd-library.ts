@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import * as zlib from 'node:zlib'
 import type { KafkatsError } from '../errors.ts'
-import { errorCodeOf } from '../system-errors.ts'
+import { errorCodeOf } from '../platform/system-errors.ts'
 import { loadOwnCodecModule, resolveCodecLibrary } from './codec-library.ts'
 
 /** The two calls that {@link writeZstd} and {@link readZstd} need, synchronous. */

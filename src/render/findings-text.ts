@@ -1,6 +1,6 @@
 import { formatBytes, formatCount, formatDuration, plural } from './format.ts'
 import { paint, type Style } from './color.ts'
-import { isAtLeast } from '../operations/verify/finding.ts'
+import { isAtLeast } from '../operations/finding.ts'
 import { wrap, wrapHint } from './wrap.ts'
 
 /** A finding as far as it is printed. */

@@ -1,4 +1,4 @@
-import { TextBuffer } from '../bytes/text-buffer.ts'
+import { TextBuffer } from '../text/text-buffer.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import type { LogRecord } from '../records/record.ts'
 import { ndjsonFormat } from './dump/ndjson.ts'

@@ -1,5 +1,5 @@
-import { TextBuffer } from '../bytes/text-buffer.ts'
-import { LARGE_BYTES } from '../bytes/text-pieces.ts'
+import { TextBuffer } from '../text/text-buffer.ts'
+import { LARGE_BYTES } from '../text/text-pieces.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import type { LogRecord, RecordHeader } from '../records/record.ts'
 

@@ -1,14 +1,14 @@
 import { isAscii, isUtf8 } from 'node:buffer'
-import { decodeInternalRecord, type DecodedRecord } from '../cluster/internal-records.ts'
-import { plainTextBytes } from '../bytes/plain-text.ts'
-import { TextBuffer } from '../bytes/text-buffer.ts'
+import { decodeInternalRecord, type DecodedRecord } from '../internal-topics/internal-records.ts'
+import { plainTextBytes } from '../text/plain-text.ts'
+import { TextBuffer } from '../text/text-buffer.ts'
 import {
   encodedPieces,
   fixedPieces,
   LARGE_BYTES,
   pieceEscaper,
   textPieces,
-} from '../bytes/text-pieces.ts'
+} from '../text/text-pieces.ts'
 import type { LogRecord } from '../records/record.ts'
 import type { Encoding, Encodings, RecordContext } from '../operations/read/record-json.ts'
 

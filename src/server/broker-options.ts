@@ -4,7 +4,7 @@ import type { Clock } from './clock.ts'
 import type { Connection } from './network/connection.ts'
 import type { FirstTopic } from './first-topics.ts'
 import type { Endpoint } from './network/listener.ts'
-import type { PartitionObserver } from './replicas/manager.ts'
+import type { PartitionObserver } from './replicas/replica-manager.ts'
 import type { SaslOptions } from './security/authentication.ts'
 
 /** What a listener shows to clients that connect with TLS. */

@@ -1,5 +1,5 @@
 import { ERROR_CODES } from '../error-codes.ts'
-import type { MetadataImage, PartitionImage } from '../cluster/metadata/image.ts'
+import type { MetadataImage, PartitionImage } from '../internal-topics/metadata/image.ts'
 import type { MetadataResponsePartition } from '../protocol/messages/metadata-response.ts'
 import type { Endpoint } from './network/listener.ts'
 

@@ -1,5 +1,5 @@
 import { compareText } from '../assignors/client.ts'
-import { mergeSort } from '../bytes/merge-sort.ts'
+import { mergeSort } from '../collections/merge-sort.ts'
 import { inOneGo, type Steps } from '../storage/index.ts'
 
 /** Of items that take microseconds each. */

@@ -139,7 +139,7 @@ export {
   type ManagedLog,
   type OfflineLog,
   type TopicPartition,
-} from './root/manager.ts'
+} from './root/log-manager.ts'
 export { followerTruncation } from './log/replica-reconciliation.ts'
 export { openAsLeft } from './root/state-before.ts'
 export { readRootCheckpoint } from './root/checkpoint-files.ts'
@@ -236,5 +236,5 @@ export { ensureLossAccepted, lostRecords, type LostRecords } from './writer/lost
 export { keepCuts } from './writer/opening-backup.ts'
 export { PartitionWriter, type PartitionWriterOptions } from './writer/partition-writer.ts'
 export { RootSession } from './writer/root-session.ts'
-export { afterPromises } from './aside/after-promises.ts'
-export { Line } from './aside/line.ts'
+export { afterPromises } from './flush/after-promises.ts'
+export { Line } from './flush/line.ts'

@@ -10,7 +10,7 @@ import {
   hashSetOrder,
   javaStringHash,
   TimelineMap,
-} from '../../src/bytes/java-order.ts'
+} from '../../src/collections/java-order.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 
 /**

@@ -1,6 +1,6 @@
 import { Args, Flags, settings } from '@oclif/core'
 import { describe, expect, test } from 'vitest'
-import { BaseCommand, EXIT } from '../../src/cli/base-command.ts'
+import { BaseCommand, EXIT } from '../../src/cli/base/base-command.ts'
 import { sizeFlag } from '../../src/cli/flags/common.ts'
 import { CorruptBatchError, OutOfOrderSequenceError } from '../../src/errors.ts'
 import { replaceProperty, runCommand } from '../support/run-command.ts'

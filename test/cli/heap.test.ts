@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { expect, it, vi } from 'vitest'
 import { returnFreePages } from '../../src/cli/serve/free-pages.ts'
-import { linuxCalls } from '../../src/linux.ts'
+import { linuxCalls } from '../../src/platform/linux.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
 
 const MODULE = fileURLToPath(new URL('../../src/cli/serve/heap.ts', import.meta.url))

@@ -15,7 +15,7 @@ import { temporaryFolder } from '../support/folders/temporary.ts'
 import { folderState } from '../support/folders/state.ts'
 import { followHints, followPrintedHints } from '../support/folders/hints.ts'
 import { runCommand } from '../support/run-command.ts'
-import { shellQuoted } from '../../src/shell-quoted.ts'
+import { shellQuoted } from '../../src/text/shell-quoted.ts'
 
 /** Every folder below one that holds partitions. */
 function foldersIn(dir: string): readonly string[] {

@@ -7,7 +7,7 @@ import { makeNeighbour } from '../support/folders/neighbours.ts'
 import { runs, SEED } from '../support/part.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 
-/** `scripts/neighbour-campaign.ts` does the same with many more. */
+/** `scripts/campaigns/neighbour-campaign.ts` does the same with many more. */
 it('folders like those that people reported get true answers, and stay as they are', async () => {
   const sources = reportedRoots(join(temporaryFolder(), 'cases'))
   expect(sources.length).toBeGreaterThan(20)

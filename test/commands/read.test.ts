@@ -19,7 +19,7 @@ import { Log } from '../../src/storage/log/log.ts'
 import { copyFixture, DAMAGES, FIXTURES, partitionFixture } from '../support/fixtures.ts'
 import { runBin, runCommand, type CommandRun, shellWords } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
-import { shellQuoted } from '../../src/shell-quoted.ts'
+import { shellQuoted } from '../../src/text/shell-quoted.ts'
 
 const { folder: KEYED } = partitionFixture('broker-4.1.0/keyed-0')
 const { folder: PAYMENTS } = partitionFixture('broker-4.1.0/payments-0')

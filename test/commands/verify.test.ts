@@ -5,7 +5,7 @@ import Verify from '../../src/commands/verify.ts'
 import { copyFixture, FIXTURES } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
 import { verified } from '../support/verified.ts'
-import { shellQuoted } from '../../src/shell-quoted.ts'
+import { shellQuoted } from '../../src/text/shell-quoted.ts'
 
 const FLIPPED = join(FIXTURES, 'damaged/flip-mid-segment/before/ledger-0')
 const TORN = join(FIXTURES, 'damaged/torn-tail/before/ledger-0')

@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from '
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { describe, expect, it, test } from 'vitest'
-import { BaseCommand } from '../../src/cli/base-command.ts'
+import { BaseCommand } from '../../src/cli/base/base-command.ts'
 import { blocksOf, exampleFolder, ROOT, shownCommands } from '../support/shown-commands.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 

@@ -1,7 +1,7 @@
-import { recordVersion } from '../../src/cluster/metadata/record-version.ts'
-import { metadataLevel } from '../../src/cluster/metadata/releases.ts'
-import { snapshotRecords } from '../../src/cluster/metadata/snapshot-records.ts'
-import type { MetadataState } from '../../src/cluster/metadata/state.ts'
+import { recordVersion } from '../../src/internal-topics/metadata/record-version.ts'
+import { metadataLevel } from '../../src/internal-topics/metadata/releases.ts'
+import { snapshotRecords } from '../../src/internal-topics/metadata/snapshot-records.ts'
+import type { MetadataState } from '../../src/internal-topics/metadata/state.ts'
 import { messageToJson } from '../../src/protocol/message-json.ts'
 import { METADATA_RECORDS } from '../../src/protocol/messages/metadata-records.ts'
 

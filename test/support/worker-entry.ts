@@ -3,7 +3,7 @@ import { pathToFileURL } from 'node:url'
 import { WORKERS } from '../../scripts/bundled-workers.ts'
 
 /**
- * In place of src/worker-entry.ts: a thread runs the bundled file. To load the sources takes a thread a second.
+ * In place of src/platform/worker-entry.ts: a thread runs the bundled file. To load the sources takes a thread a second.
  *
  * @param built `new URL('./NAME.js', import.meta.url)` in a module of src
  */

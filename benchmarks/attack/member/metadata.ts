@@ -4,7 +4,7 @@ import {
   OPERATIONS,
   PATTERNS,
   RESOURCES,
-} from '../../../src/cluster/metadata/access-control-list.ts'
+} from '../../../src/internal-topics/metadata/access-control-list.ts'
 import type { AccessControlEntryRecord } from '../../../src/protocol/messages/access-control-entry-record.ts'
 import type { MiniController } from '../../../test/support/kafka/mini-controller.ts'
 import { range } from '../attacks.ts'

@@ -2,7 +2,11 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { DENY, PATTERNS, RESOURCES } from '../../../src/cluster/metadata/access-control-list.ts'
+import {
+  DENY,
+  PATTERNS,
+  RESOURCES,
+} from '../../../src/internal-topics/metadata/access-control-list.ts'
 import { DESCRIBE_ACLS_REQUEST } from '../../../src/protocol/messages/describe-acls-request.ts'
 import { DESCRIBE_TOPIC_PARTITIONS_REQUEST } from '../../../src/protocol/messages/describe-topic-partitions-request.ts'
 import { SASL_HANDSHAKE_REQUEST } from '../../../src/protocol/messages/sasl-handshake-request.ts'

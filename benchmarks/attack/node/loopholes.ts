@@ -1,6 +1,6 @@
 // Ways around the limits of groups.
 import assert from 'node:assert/strict'
-import { javaStringHash } from '../../../src/bytes/java-order.ts'
+import { javaStringHash } from '../../../src/collections/java-order.ts'
 import { ProtocolWriter } from '../../../src/protocol/writer.ts'
 import { type Attack, createTopics, range } from '../attacks.ts'
 import type { AttackClient } from '../client.ts'

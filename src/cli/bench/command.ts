@@ -5,7 +5,7 @@ import {
   type BenchResult,
 } from '../../operations/bench/run.ts'
 import { renderBenches } from '../../render/bench/table.ts'
-import { BaseCommand } from '../base-command.ts'
+import { BaseCommand } from '../base/base-command.ts'
 import { benchFlags, benchSizesOf, benchWatch, roundsFlag, type BenchFlags } from './flags.ts'
 
 /** A benchmark: the command names its modes, the base measures and shows them. One mode has one result, several have a list. */

@@ -16,7 +16,7 @@ import {
   sizeFlag,
   timeFlag,
 } from './common.ts'
-import { parseConfig, parseOffset } from '../parse.ts'
+import { parseConfig, parseOffset } from './parse.ts'
 
 /** Kafka's names for the codecs. */
 const COMPRESSION_TYPES = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const

@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core'
-import { parseConfig, parseOffset, parseSize, parseTime } from '../parse.ts'
+import { parseConfig, parseOffset, parseSize, parseTime } from './parse.ts'
 
 /** How bytes are written as text. */
 export const ENCODINGS = ['utf8', 'base64', 'hex'] as const

@@ -2,7 +2,7 @@ import { Args, Flags } from '@oclif/core'
 import { decodeText } from '../../operations/append/json.ts'
 import { parseCondition, parsePattern } from '../../operations/read/condition.ts'
 import { RecordFilter } from '../../operations/read/filter.ts'
-import { parseOffset } from '../parse.ts'
+import { parseOffset } from './parse.ts'
 import type { Encoding } from './common.ts'
 
 /** Whose records; the command is not `strict`, so that there can be several. */

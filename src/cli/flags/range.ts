@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core'
 import { offsetFlag, sizeFlag, timeFlag } from './common.ts'
-import { parseOffset } from '../parse.ts'
+import { parseOffset } from './parse.ts'
 
 /** Which records of a partition; spread them into `flags`. */
 export const rangeFlags = {

@@ -2,8 +2,8 @@ import { Flags } from '@oclif/core'
 import { memberFlags } from './cluster.ts'
 import { configFlag } from './common.ts'
 import { LOG_FORMATS } from '../log-lines.ts'
-import { parseFirstTopic } from '../parse.ts'
-import { parseHostPort, type HostPort } from '../host-port.ts'
+import { parseFirstTopic } from './parse.ts'
+import { parseHostPort, type HostPort } from './host-port.ts'
 
 export const DEFAULT_LISTEN = '127.0.0.1:9092'
 /** For a broker that a command is started with. */

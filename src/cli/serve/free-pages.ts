@@ -1,4 +1,4 @@
-import { linuxCalls } from '../../linux.ts'
+import { linuxCalls } from '../../platform/linux.ts'
 
 const LOOK_MS = 2000
 /** It takes one call, which would stall a larger process: 19,500 holes in 550 MB took 81 ms. */

@@ -4,8 +4,8 @@ import { InvalidArgumentError } from '../../errors.ts'
 import type { BrokerSettings } from '../../server/index.ts'
 import { controllerCredentialsOf, credentialsOf } from '../flags/cluster.ts'
 import { NOT_OF_MEMBERS, type serveFlags } from '../flags/serve.ts'
-import { parseHostPort } from '../host-port.ts'
-import { parseConfig } from '../parse.ts'
+import { parseHostPort } from '../flags/host-port.ts'
+import { parseConfig } from '../flags/parse.ts'
 
 export type ServeFlags = Interfaces.InferredFlags<typeof serveFlags>
 

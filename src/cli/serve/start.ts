@@ -1,9 +1,9 @@
-import type { MemberOptions } from '../../member/member.ts'
+import type { MemberOptions } from '../../cluster-broker/member.ts'
 import type { Broker, BrokerOptions, BrokerSettings } from '../../server/index.ts'
 import { reasonOf } from '../errors.ts'
-import { formatHostPort, parseHostPort } from '../host-port.ts'
+import { formatHostPort, parseHostPort } from '../flags/host-port.ts'
 import type { LogLines } from '../log-lines.ts'
-import { parseConfig, parseFirstTopic } from '../parse.ts'
+import { parseConfig, parseFirstTopic } from '../flags/parse.ts'
 import { startError } from '../start-error.ts'
 import type { ServeFlags } from './settings.ts'
 
@@ -51,7 +51,7 @@ export async function startServed(
           onFatal()
         },
       }
-      return await (await import('../../member/member.ts')).startMember(member)
+      return await (await import('../../cluster-broker/member.ts')).startMember(member)
     }
     const topics = (flags.topic ?? []).map(parseFirstTopic)
     const { Broker } = await import('../../server/index.ts')

@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core'
-import { BaseCommand } from '../../cli/base-command.ts'
+import { BaseCommand } from '../../cli/base/base-command.ts'
 import { comparisonNotes, renderComparison } from '../../render/bench/comparison.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import { compareBenches, type BenchComparison } from '../../operations/bench/compare.ts'

@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core'
-import { BaseCommand } from '../../cli/base-command.ts'
+import { BaseCommand } from '../../cli/base/base-command.ts'
 import { benchFlags, benchSizesOf, benchWatch, roundsFlag, withAll } from '../../cli/bench/flags.ts'
 import { renderStreamBenches } from '../../render/bench/stream-table.ts'
 import { oneOrAll } from '../../operations/bench/run.ts'

@@ -1,4 +1,4 @@
-import { BaseCommand } from '../../cli/base-command.ts'
+import { BaseCommand } from '../../cli/base/base-command.ts'
 import { bashCompletion } from '../../cli/completion/bash.ts'
 
 export default class CompletionBash extends BaseCommand {

@@ -1,4 +1,4 @@
-import { BaseCommand } from '../../cli/base-command.ts'
+import { BaseCommand } from '../../cli/base/base-command.ts'
 import { fishCompletion } from '../../cli/completion/fish.ts'
 
 export default class CompletionFish extends BaseCommand {

@@ -1,4 +1,4 @@
-import { BaseCommand } from '../../cli/base-command.ts'
+import { BaseCommand } from '../../cli/base/base-command.ts'
 import { zshCompletion } from '../../cli/completion/oclif.ts'
 
 export default class CompletionZsh extends BaseCommand {

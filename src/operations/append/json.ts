@@ -1,6 +1,6 @@
 import { parse as parseLossless, stringify as stringifyLossless } from 'lossless-json'
 import { InvalidArgumentError } from '../../errors.ts'
-import { messageOf } from '../../system-errors.ts'
+import { messageOf } from '../../platform/system-errors.ts'
 import type { RecordHeader } from '../../records/record.ts'
 import type { Encoding, Encodings } from '../read/record-json.ts'
 import { asRecord, type TableColumns } from './columns.ts'

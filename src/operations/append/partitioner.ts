@@ -4,7 +4,7 @@ import { crc32 } from '../../bytes/checksum.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import { partitionForKey } from '../../records/murmur2.ts'
 import type { RecordInput } from '../../records/record.ts'
-import { messageOf } from '../../system-errors.ts'
+import { messageOf } from '../../platform/system-errors.ts'
 
 /**
  * Which partition a record goes to, as the producers of others decide.

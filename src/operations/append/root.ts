@@ -1,5 +1,5 @@
 import { basename, dirname, join, resolve } from 'node:path'
-import { byTopicAndNumber } from '../../cluster/internal-topics.ts'
+import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import type { RecordInput } from '../../records/record.ts'
 import {
@@ -20,7 +20,7 @@ import {
   type RecordFeed,
   type RecordSink,
 } from './sink.ts'
-import { METADATA_FOLDER } from '../../cluster/metadata/log.ts'
+import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 
 /** Where the records of an append to a data root go. */
 export type RootDestination =

@@ -1,5 +1,5 @@
 import { basename, dirname } from 'node:path'
-import { METADATA_TOPIC } from '../../cluster/metadata/log.ts'
+import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { dataRootOf, diskFileSystem, parsePartitionFolder } from '../../storage/index.ts'
 import { metadataOf } from '../locate/cluster-metadata.ts'
 

@@ -1,6 +1,6 @@
 import { isAscii, isUtf8 } from 'node:buffer'
-import { compactJson } from '../../bytes/compact-json.ts'
-import { LARGE_BYTES } from '../../bytes/text-pieces.ts'
+import { compactJson } from '../../text/compact-json.ts'
+import { LARGE_BYTES } from '../../text/text-pieces.ts'
 import { parseJsonExact } from '../read/condition.ts'
 
 /**

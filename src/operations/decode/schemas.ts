@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../errors.ts'
-import { messageOf } from '../../system-errors.ts'
+import { messageOf } from '../../platform/system-errors.ts'
 
 /** A schema as text, with those that it refers to. */
 export interface Schema {

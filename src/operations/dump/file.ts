@@ -1,5 +1,5 @@
 import { basename, dirname, resolve } from 'node:path'
-import { METADATA_TOPIC } from '../../cluster/metadata/log.ts'
+import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { CorruptBatchError, CorruptIndexError, KafkatsError, StorageIoError } from '../../errors.ts'
 import { type FileSystem, parseFileName, parsePartitionFolder } from '../../storage/index.ts'
 import { dumpEntries, indexUse } from './entries.ts'

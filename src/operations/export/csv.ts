@@ -1,6 +1,6 @@
 import type * as csv from 'csv-stringify/sync'
 import { isUtf8 } from 'node:buffer'
-import { encodedPieces, fixedPieces, LARGE_BYTES, pieceEscaper } from '../../bytes/text-pieces.ts'
+import { encodedPieces, fixedPieces, LARGE_BYTES, pieceEscaper } from '../../text/text-pieces.ts'
 import type { LogRecord } from '../../records/record.ts'
 import { CHUNK_BYTES, columnsOf, producerFieldsOf, type ExportWriter } from './row.ts'
 import {

@@ -1,4 +1,4 @@
-import { TextBuffer } from '../../bytes/text-buffer.ts'
+import { TextBuffer } from '../../text/text-buffer.ts'
 import { CHUNK_BYTES, type ExportWriter } from './row.ts'
 import { headOf, writeRecordJson, type Encodings } from '../read/record-json.ts'
 

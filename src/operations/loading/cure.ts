@@ -14,7 +14,7 @@ import {
   type TopicIdSource,
 } from '../repair/side-files.ts'
 import { topicIdsInLogs } from './metadata-log.ts'
-import { shellQuoted } from '../../shell-quoted.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
 
 /**
  * What to do about a partition that a broker does not load.

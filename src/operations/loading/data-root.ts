@@ -1,9 +1,9 @@
 import { basename, dirname, join } from 'node:path'
 import { KafkatsError } from '../../errors.ts'
 import { formatUuid, isReservedUuid, parseUuid } from '../../bytes/uuid.ts'
-import { QUORUM_STATE_NAME, readQuorumState } from '../../cluster/metadata/quorum-state.ts'
-import { rightFolderName } from '../../cluster/folder-name.ts'
-import { METADATA_FOLDER } from '../../cluster/metadata/log.ts'
+import { QUORUM_STATE_NAME, readQuorumState } from '../../internal-topics/metadata/quorum-state.ts'
+import { rightFolderName } from '../../internal-topics/folder-name.ts'
+import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import {
   checkpointedName,
   corruptionOf,
@@ -22,8 +22,8 @@ import { checkBootstrap, checkMetadataFiles } from './metadata-files.ts'
 import { checkMetadataLog, loadMetadata, topicsOf } from './metadata-log.ts'
 import type { PlacedRoot } from './placement.ts'
 import { tryLoading } from './trial.ts'
-import { type FindingReporter, reportDenied } from '../verify/finding.ts'
-import { shellQuoted } from '../../shell-quoted.ts'
+import { type FindingReporter, reportDenied } from '../finding.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
 
 /** What keeps a broker from starting on a data root, apart from its partitions. */
 

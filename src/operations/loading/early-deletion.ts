@@ -9,7 +9,7 @@ import {
   parsePartitionFolder,
   timeIndexFileName,
 } from '../../storage/index.ts'
-import { METADATA_FOLDER } from '../../cluster/metadata/log.ts'
+import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { type TopicSettings, topicSettings } from '../locate/topic-settings.ts'
 import { newestRecord, timestampText } from '../scan/segment-age.ts'
 import { fingerprint } from './fingerprint.ts'

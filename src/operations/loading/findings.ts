@@ -1,6 +1,6 @@
 import { basename, dirname, join } from 'node:path'
 import { type FileSystem, foreignName, logFileName } from '../../storage/index.ts'
-import { METADATA_FOLDER, snapshotHint } from '../../cluster/metadata/log.ts'
+import { METADATA_FOLDER, snapshotHint } from '../../internal-topics/metadata/log.ts'
 import { cureOf, rebuildOf } from './cure.ts'
 import { namedIds } from './data-root.ts'
 import { heldBySnapshot } from './metadata-files.ts'
@@ -14,10 +14,10 @@ import {
   isAtLeast,
   RECOVER,
   remedyOf,
-} from '../verify/finding.ts'
+} from '../finding.ts'
 import { falseNames } from '../scan/false-names.ts'
 import { FROM_REPLICA_HINT } from '../scan/log-walk.ts'
-import { shellQuoted } from '../../shell-quoted.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
 
 const UNKNOWN: LoadState = {
   cleanShutdown: false,

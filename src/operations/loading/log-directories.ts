@@ -1,13 +1,13 @@
 import { join, resolve } from 'node:path'
-import { METADATA_FOLDER } from '../../cluster/metadata/log.ts'
+import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import {
   type FileSystem,
   META_PROPERTIES_NAME,
   type MetaProperties,
   parsePartitionFolder,
 } from '../../storage/index.ts'
-import { shellQuoted } from '../../shell-quoted.ts'
-import type { FindingReporter } from '../verify/finding.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
+import type { FindingReporter } from '../finding.ts'
 import { type Identity, idsHint, namedIds } from './data-root.ts'
 
 /** Data roots that are named together can be the log directories of one node, which have the ids of the node in common. */

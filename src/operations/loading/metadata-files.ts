@@ -1,15 +1,15 @@
 import { basename, dirname, join } from 'node:path'
 import { KafkatsError } from '../../errors.ts'
-import { walkMetadataFile } from '../../cluster/metadata/file.ts'
-import { METADATA_FOLDER, METADATA_TOPIC_ID } from '../../cluster/metadata/log.ts'
-import { isSnapshotFooter, isSnapshotHeader } from '../../cluster/metadata/kraft-control.ts'
-import { METADATA_VERSION_FEATURE } from '../../cluster/metadata/releases.ts'
-import { MetadataReplay } from '../../cluster/metadata/replay.ts'
+import { walkMetadataFile } from '../../internal-topics/metadata/file.ts'
+import { METADATA_FOLDER, METADATA_TOPIC_ID } from '../../internal-topics/metadata/log.ts'
+import { isSnapshotFooter, isSnapshotHeader } from '../../internal-topics/metadata/kraft-control.ts'
+import { METADATA_VERSION_FEATURE } from '../../internal-topics/metadata/releases.ts'
+import { MetadataReplay } from '../../internal-topics/metadata/replay.ts'
 import {
   parseSnapshotName,
   type SnapshotFile,
   snapshotsIn,
-} from '../../cluster/metadata/snapshot-files.ts'
+} from '../../internal-topics/metadata/snapshot-files.ts'
 import {
   BatchScanner,
   type FileSystem,
@@ -20,7 +20,7 @@ import {
   segmentBases,
   topicIdIn,
 } from '../../storage/index.ts'
-import { type FindingReporter, FROM_CONTROLLER_HINT, reportMacOsFiles } from '../verify/finding.ts'
+import { type FindingReporter, FROM_CONTROLLER_HINT, reportMacOsFiles } from '../finding.ts'
 
 /**
  * Checks what a broker reads in the folder of the metadata log before it opens the log: the names of all snapshots, and the

@@ -1,13 +1,17 @@
 import { join } from 'node:path'
 import { MAX_INT64 } from '../../bytes/limits.ts'
 import { CorruptSnapshotError, KafkatsError } from '../../errors.ts'
-import type { KnownTopics } from '../../cluster/folder-name.ts'
-import { isHeldBySnapshot, walkMetadataFile } from '../../cluster/metadata/file.ts'
-import { METADATA_FOLDER, METADATA_TOPIC, METADATA_TOPIC_ID } from '../../cluster/metadata/log.ts'
-import { QUORUM_STATE_NAME, readQuorumState } from '../../cluster/metadata/quorum-state.ts'
-import { METADATA_VERSION_FEATURE } from '../../cluster/metadata/releases.ts'
-import { MetadataReplay } from '../../cluster/metadata/replay.ts'
-import type { MetadataState, TopicState } from '../../cluster/metadata/state.ts'
+import type { KnownTopics } from '../../internal-topics/folder-name.ts'
+import { isHeldBySnapshot, walkMetadataFile } from '../../internal-topics/metadata/file.ts'
+import {
+  METADATA_FOLDER,
+  METADATA_TOPIC,
+  METADATA_TOPIC_ID,
+} from '../../internal-topics/metadata/log.ts'
+import { QUORUM_STATE_NAME, readQuorumState } from '../../internal-topics/metadata/quorum-state.ts'
+import { METADATA_VERSION_FEATURE } from '../../internal-topics/metadata/releases.ts'
+import { MetadataReplay } from '../../internal-topics/metadata/replay.ts'
+import type { MetadataState, TopicState } from '../../internal-topics/metadata/state.ts'
 import type { Batch } from '../../records/batch.ts'
 import {
   damageOf,
@@ -19,9 +23,9 @@ import {
   segmentBases,
 } from '../../storage/index.ts'
 import type { TopicIdSource } from '../repair/side-files.ts'
-import { type FindingReporter, offsetsAre } from '../verify/finding.ts'
+import { type FindingReporter, offsetsAre } from '../finding.ts'
 import { newestSnapshot, problemWith, readRecords } from './metadata-files.ts'
-import { shellQuoted } from '../../shell-quoted.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
 
 /** What a broker knows when it has loaded the metadata log of a data root. */
 export interface LoadedMetadata {

@@ -1,13 +1,13 @@
 import { basename, dirname, join } from 'node:path'
-import { rightFolderName } from '../../cluster/folder-name.ts'
+import { rightFolderName } from '../../internal-topics/folder-name.ts'
 import {
   type MetaProperties,
   PARTITION_METADATA_NAME,
   parsePartitionFolder,
 } from '../../storage/index.ts'
-import type { FindingReporter } from '../verify/finding.ts'
+import type { FindingReporter } from '../finding.ts'
 import { type LoadedMetadata, topicsOf } from './metadata-log.ts'
-import { shellQuoted } from '../../shell-quoted.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
 
 /** A data root, as far as its metadata decides which partitions it has. */
 export interface PlacedRoot {

@@ -1,5 +1,5 @@
 import { basename, resolve } from 'node:path'
-import { METADATA_FOLDER, METADATA_TOPIC_ID } from '../../cluster/metadata/log.ts'
+import { METADATA_FOLDER, METADATA_TOPIC_ID } from '../../internal-topics/metadata/log.ts'
 import {
   CorruptBatchError,
   CorruptCheckpointError,

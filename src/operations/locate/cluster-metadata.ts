@@ -3,7 +3,7 @@ import {
   metadataFileNotes,
   type ReadableMetadata,
   readReadableMetadata,
-} from '../../cluster/metadata/read-metadata-image.ts'
+} from '../../internal-topics/metadata/read-metadata-image.ts'
 import { diskFileSystem, type FileSystem, isLivePartitionFolder } from '../../storage/index.ts'
 import { damageNotes } from './damage-notes.ts'
 import { resolvePath, type DataRootPath, type PartitionPath } from './resolve-path.ts'

@@ -8,7 +8,7 @@ import {
 } from '../../storage/index.ts'
 import { mayFindTopicId, noTopicIdHint } from '../repair/side-files.ts'
 import { resolvePath } from './resolve-path.ts'
-import { shellQuoted } from '../../shell-quoted.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
 
 /**
  * Files beside the logs that paths refer to and that cannot be read, one sentence each. A command that only looks does

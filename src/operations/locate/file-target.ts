@@ -1,6 +1,6 @@
 import { basename, join } from 'node:path'
 import { NotAPartitionError } from '../../errors.ts'
-import { QUORUM_STATE_NAME } from '../../cluster/metadata/quorum-state.ts'
+import { QUORUM_STATE_NAME } from '../../internal-topics/metadata/quorum-state.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
   CLEANER_OFFSET_CHECKPOINT_NAME,

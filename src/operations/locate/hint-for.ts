@@ -1,5 +1,5 @@
 import { basename, dirname } from 'node:path'
-import { shellQuoted } from '../../shell-quoted.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
 import { parsePartitionFolder } from '../../storage/index.ts'
 
 /** Commands of a hint that name no folder; of a cluster it is not known. */

@@ -1,6 +1,6 @@
 import { realpathSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
-import { byTopicAndNumber } from '../../cluster/internal-topics.ts'
+import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
 import { NotAPartitionError, StorageIoError } from '../../errors.ts'
 import {
   dataRootOf,

@@ -2,7 +2,7 @@ import type { KafkatsError } from '../../errors.ts'
 import { isDamage } from './damage.ts'
 import type { SelectedBatch, SourcePass } from './record-pass.ts'
 import type { RecordSource } from './record-source.ts'
-import { shellQuoted } from '../../shell-quoted.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
 
 export interface ConsumeOptions {
   /** Continue after damage, at the next valid batch. */

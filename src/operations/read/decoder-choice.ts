@@ -1,4 +1,4 @@
-import { decoderOfTopic, INTERNAL_DECODERS } from '../../cluster/internal-topics.ts'
+import { decoderOfTopic, INTERNAL_DECODERS } from '../../internal-topics/internal-topics.ts'
 import type { Encodings } from './record-json.ts'
 
 /** `auto` goes by the topic's name, `none` leaves records as bytes. */

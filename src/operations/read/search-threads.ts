@@ -1,9 +1,9 @@
 import { availableParallelism } from 'node:os'
 import { Worker } from 'node:worker_threads'
 import { diskFileSystem } from '../../storage/index.ts'
-import { workerEntry } from '../../worker-entry.ts'
-import { ChunkWorker, outcomeOf } from '../verify/chunk-walk.ts'
-import { CHUNK_BYTES, ChunkBoard, type ChunkedLog, planChunks } from '../verify/chunks.ts'
+import { workerEntry } from '../../platform/worker-entry.ts'
+import { ChunkWorker, outcomeOf } from '../parallel/chunk-walk.ts'
+import { CHUNK_BYTES, ChunkBoard, type ChunkedLog, planChunks } from '../parallel/chunks.ts'
 import {
   QUIET_RANGE_BYTES,
   type QuietRange,

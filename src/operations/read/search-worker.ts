@@ -1,7 +1,7 @@
 import { parentPort } from 'node:worker_threads'
 import { diskFileSystem } from '../../storage/index.ts'
-import { ChunkWorker } from '../verify/chunk-walk.ts'
-import { ChunkBoard, type ChunkPlan } from '../verify/chunks.ts'
+import { ChunkWorker } from '../parallel/chunk-walk.ts'
+import { ChunkBoard, type ChunkPlan } from '../parallel/chunks.ts'
 import { type SearchCriteria, searchTask } from './search-chunk.ts'
 
 /** What a thread gets for each partition. */

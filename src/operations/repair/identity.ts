@@ -14,8 +14,8 @@ import { hasPartitions, idsHint, metaProblem, namedIds } from '../loading/data-r
 import { commonId, idsBeside } from '../loading/log-directories.ts'
 import { shownPath, type RepairTarget } from './result.ts'
 import type { RebuiltSideFiles } from './side-files.ts'
-import { METADATA_FOLDER } from '../../cluster/metadata/log.ts'
-import { shellQuoted } from '../../shell-quoted.ts'
+import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
 
 /** The ids of a node and its cluster that the user has named. */
 interface GivenIds {

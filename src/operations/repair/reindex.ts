@@ -2,7 +2,7 @@ import { cureOf, directCureOf, missingTopicIdHint, salvageHint } from '../loadin
 import { isOfZooKeeper } from '../loading/data-root.ts'
 import { isRefusal } from '../loading/refusal.ts'
 import { tryLoading } from '../loading/trial.ts'
-import { WITHOUT_LOG_START } from '../verify/finding.ts'
+import { WITHOUT_LOG_START } from '../finding.ts'
 import { basename, dirname, join } from 'node:path'
 import {
   CorruptCheckpointError,
@@ -48,7 +48,7 @@ import {
   type TopicIds,
 } from './side-files.ts'
 import { RepairThreads } from './threads.ts'
-import { shellQuoted } from '../../shell-quoted.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
 
 /** Options of {@link reindexPartition}. */
 export interface ReindexOptions extends RepairOptions, IdentitySources, TopicIds {

@@ -18,7 +18,7 @@ import {
   PARTITION_METADATA_NAME,
   SwapView,
 } from '../../storage/index.ts'
-import { QUORUM_STATE_NAME } from '../../cluster/metadata/quorum-state.ts'
+import { QUORUM_STATE_NAME } from '../../internal-topics/metadata/quorum-state.ts'
 import { soundSnapshots } from '../loading/metadata-files.ts'
 import { withRightNames } from '../scan/false-names.ts'
 import { LogWalk } from '../scan/log-walk.ts'

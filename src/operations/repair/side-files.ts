@@ -1,6 +1,6 @@
 import { basename, dirname, join } from 'node:path'
 import { parseUuid, ZERO_UUID } from '../../bytes/uuid.ts'
-import { METADATA_TOPIC, METADATA_TOPIC_ID } from '../../cluster/metadata/log.ts'
+import { METADATA_TOPIC, METADATA_TOPIC_ID } from '../../internal-topics/metadata/log.ts'
 import { CorruptCheckpointError, InvalidArgumentError } from '../../errors.ts'
 import {
   corruptionOf,
@@ -24,7 +24,7 @@ import {
   writePartitionMetadata,
 } from '../../storage/index.ts'
 import { shownPath, type RepairFinding, type RepairTarget } from './result.ts'
-import { shellQuoted } from '../../shell-quoted.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
 
 /** Topic ids from elsewhere, such as the metadata log of the data root. */
 export type TopicIdSource = (root: string | undefined, topic: string) => string | undefined

@@ -13,8 +13,8 @@ import {
   SWAP_SUFFIX,
 } from '../../storage/index.ts'
 import type { VerifyUnit } from '../verify/ahead.ts'
-import { ChunkWorker, LogChunks } from '../verify/chunk-walk.ts'
-import { CHUNK_BYTES, ChunkBoard, planChunks, THREADS_FROM_BYTES } from '../verify/chunks.ts'
+import { ChunkWorker, LogChunks } from '../parallel/chunk-walk.ts'
+import { CHUNK_BYTES, ChunkBoard, planChunks, THREADS_FROM_BYTES } from '../parallel/chunks.ts'
 import { verifyWorkerEntry } from '../verify/worker-entry.ts'
 
 /** After this long the walk no longer waits for a thread to finish a chunk. */

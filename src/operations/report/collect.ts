@@ -2,7 +2,7 @@ import { availableParallelism } from 'node:os'
 import { KafkatsError, NotAPartitionError } from '../../errors.ts'
 import { diskFileSystem } from '../../storage/index.ts'
 import { needLog, resolvePath, type PartitionPath } from '../locate/resolve-path.ts'
-import { isKafkasOwn } from '../../cluster/internal-topics.ts'
+import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
 import { logBytesIn } from '../summary/log-bytes.ts'
 import { groupsOf, type GroupsOfRoot } from '../summary/groups.ts'
 import { infoOf, type PathInfo } from '../summary/info.ts'
@@ -14,14 +14,14 @@ import {
   type RateSums,
 } from '../summary/stats-rate.ts'
 import { topicsOf, type TopicSummary } from '../summary/topics.ts'
-import { THREADS_FROM_BYTES } from '../verify/chunks.ts'
+import { THREADS_FROM_BYTES } from '../parallel/chunks.ts'
 import { bytesToVerify } from '../verify/plan.ts'
 import { verify, type VerifyTotals } from '../verify/run.ts'
 import { verifyInThreads } from '../verify/threads.ts'
 import { FindingList, type FoundList } from './findings.ts'
 import { partitionPicture, type PartitionPicture } from './partition.ts'
 import { lastSamples } from './samples.ts'
-import { shellQuoted } from '../../shell-quoted.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
 
 /** Of a data root this many partitions are drawn: first those with something wrong, then the largest. */
 const MOST_PICTURES = 30

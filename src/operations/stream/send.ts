@@ -9,7 +9,7 @@ import {
   transfer,
   type TransferMethod,
 } from '../../storage/index.ts'
-import { systemErrorReason } from '../../system-errors.ts'
+import { systemErrorReason } from '../../platform/system-errors.ts'
 import type { StreamPlan, StreamRange } from './plan.ts'
 
 /** What was sent, and how fast. */

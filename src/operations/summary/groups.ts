@@ -1,8 +1,11 @@
-import { GroupReplay, type ReplayedGroup } from '../../cluster/groups/replay.ts'
-import type { CommittedOffset } from '../../cluster/groups/offset-store.ts'
-import { ShareStateReplay, type SharePartitionState } from '../../cluster/groups/share-state.ts'
-import { byTopicAndNumber } from '../../cluster/internal-topics.ts'
-import type { MetadataImage } from '../../cluster/metadata/image.ts'
+import { GroupReplay, type ReplayedGroup } from '../../internal-topics/groups/replay.ts'
+import type { CommittedOffset } from '../../internal-topics/groups/offset-store.ts'
+import {
+  ShareStateReplay,
+  type SharePartitionState,
+} from '../../internal-topics/groups/share-state.ts'
+import { byTopicAndNumber } from '../../internal-topics/internal-topics.ts'
+import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import type { KafkatsError } from '../../errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { diskFileSystem } from '../../storage/index.ts'

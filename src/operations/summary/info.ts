@@ -1,6 +1,6 @@
 import { basename, dirname, join } from 'node:path'
 import { type KafkatsError, NotAPartitionError } from '../../errors.ts'
-import { levelName, METADATA_VERSION_FEATURE } from '../../cluster/metadata/releases.ts'
+import { levelName, METADATA_VERSION_FEATURE } from '../../internal-topics/metadata/releases.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
   diskFileSystem,
@@ -25,14 +25,14 @@ import {
 import { topicSettings } from '../locate/topic-settings.ts'
 import { segmentFiles } from '../locate/segment-files.ts'
 import { FindingList, type SeverityCounts } from '../report/findings.ts'
-import type { Finding } from '../verify/finding.ts'
+import type { Finding } from '../finding.ts'
 import { bytesToVerify } from '../verify/plan.ts'
 import { verify } from '../verify/run.ts'
 import { zooKeeperReleases } from '../verify/writer-era.ts'
 import { attempt } from './attempt.ts'
 import { logBytesIn } from './log-bytes.ts'
 import { segmentStats } from './segment-stats.ts'
-import { shellQuoted } from '../../shell-quoted.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
 
 /** Values of facts, by what they measure. */
 export type Fact =

@@ -1,10 +1,10 @@
 import { join } from 'node:path'
-import { byTopic, isKafkasOwn } from '../../cluster/internal-topics.ts'
-import { readMetadataLog } from '../../cluster/metadata/log.ts'
-import type { NewerRecords } from '../../cluster/metadata/newer-records.ts'
-import type { LogEnd } from '../../cluster/metadata/observed-log.ts'
-import type { PartitionState } from '../../cluster/metadata/partition-state.ts'
-import type { MetadataState } from '../../cluster/metadata/state.ts'
+import { byTopic, isKafkasOwn } from '../../internal-topics/internal-topics.ts'
+import { readMetadataLog } from '../../internal-topics/metadata/log.ts'
+import type { NewerRecords } from '../../internal-topics/metadata/newer-records.ts'
+import type { LogEnd } from '../../internal-topics/metadata/observed-log.ts'
+import type { PartitionState } from '../../internal-topics/metadata/partition-state.ts'
+import type { MetadataState } from '../../internal-topics/metadata/state.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import {
   damageOf,

@@ -1,6 +1,6 @@
 import { Worker } from 'node:worker_threads'
-import { workerEntry } from '../../worker-entry.ts'
-import { letOthersFail } from '../failing-threads.ts'
+import { workerEntry } from '../../platform/worker-entry.ts'
+import { letOthersFail } from '../parallel/failing-threads.ts'
 import type { StatsState } from './stats.ts'
 
 /** What a thread reports of its log. */

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
-import { isKafkasOwn } from '../../cluster/internal-topics.ts'
-import type { MetadataImage } from '../../cluster/metadata/image.ts'
+import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
+import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import { KafkatsError } from '../../errors.ts'
 import {
   diskFileSystem,

@@ -1,4 +1,4 @@
-import { TRANSACTION_STATES } from '../../cluster/transaction-states.ts'
+import { TRANSACTION_STATES } from '../../internal-topics/transaction-states.ts'
 import { readTransactionRecord } from '../../protocol/coordinator-record.ts'
 import type { TransactionLogValue } from '../../protocol/messages/transaction-log-value.ts'
 import { KafkatsError } from '../../errors.ts'

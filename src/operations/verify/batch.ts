@@ -19,7 +19,7 @@ import {
   RECORDS_COUNT_POSITION,
   RECORD_BATCH_OVERHEAD,
 } from '../../records/layout.ts'
-import type { FindingCode, FindingReporter } from './finding.ts'
+import type { FindingCode, FindingReporter } from '../finding.ts'
 
 /** What is wrong inside one batch whose checksum is right: the header's fields among themselves, and the records. */
 

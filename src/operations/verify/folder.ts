@@ -1,6 +1,6 @@
 import { basename, join, resolve } from 'node:path'
 import { CorruptBatchError } from '../../errors.ts'
-import { shellQuoted } from '../../shell-quoted.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
 import {
   BatchScanner,
   type FileSuffix,
@@ -16,7 +16,7 @@ import {
   timeIndexFileName,
   txnIndexFileName,
 } from '../../storage/index.ts'
-import type { FindingReporter } from './finding.ts'
+import type { FindingReporter } from '../finding.ts'
 
 /** Not part of a log: a KRaft quorum's own file, and what kafkats puts into a partition folder. */
 const KNOWN_NAMES = new Set(['quorum-state', '.lock'])

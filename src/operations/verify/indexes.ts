@@ -11,7 +11,7 @@ import {
   snapshotFileName,
   TIME_INDEX_ENTRY_BYTES,
 } from '../../storage/index.ts'
-import { type Finding, type FindingCode, FindingReporter, isAtLeast } from './finding.ts'
+import { type Finding, type FindingCode, FindingReporter, isAtLeast } from '../finding.ts'
 import { ProducerReplay } from './replay.ts'
 import { verifySegment } from './segment.ts'
 import { verifySnapshot } from './snapshot.ts'

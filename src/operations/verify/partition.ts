@@ -8,7 +8,7 @@ import {
   readPartitionMetadata,
 } from '../../storage/index.ts'
 import type { LoadState } from '../loading/trial.ts'
-import { type FindingReporter, type Instead, reportDenied, reportUnreadable } from './finding.ts'
+import { type FindingReporter, type Instead, reportDenied, reportUnreadable } from '../finding.ts'
 import { EpochCheck } from './epochs.ts'
 import { listPartition, snapshotPath, type PartitionFiles } from './folder.ts'
 import type { BatchesAhead, SoundBatch } from './log.ts'

@@ -5,9 +5,9 @@ import {
   offsetOfFileName,
   osErrorCode,
 } from '../../storage/index.ts'
-import { FindingReporter } from './finding.ts'
+import { FindingReporter } from '../finding.ts'
 import type { PartitionUnit } from './ahead.ts'
-import { CHUNK_BYTES, planChunks, type ChunkPlan } from './chunks.ts'
+import { CHUNK_BYTES, planChunks, type ChunkPlan } from '../parallel/chunks.ts'
 import { listPartition, type PartitionFiles } from './folder.ts'
 import type { PartitionInRoot } from './partition.ts'
 import { resolvePath } from '../locate/resolve-path.ts'

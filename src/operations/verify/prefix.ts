@@ -13,7 +13,7 @@ import {
 } from '../../records/layout.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
 import { BatchScanner, findNextBatch, type OpenFile, searchBudget } from '../../storage/index.ts'
-import { FindingReporter } from './finding.ts'
+import { FindingReporter } from '../finding.ts'
 import { verifyRecords } from './batch.ts'
 
 const YIELD_EVERY_BYTES = 8 * 1024 * 1024

@@ -6,7 +6,7 @@ import {
 } from '../../records/control-record.ts'
 import { PRODUCER_ID_POSITION } from '../../records/layout.ts'
 import type { ProducerSnapshotEntry } from '../../storage/index.ts'
-import type { FindingCode, FindingReporter } from './finding.ts'
+import type { FindingCode, FindingReporter } from '../finding.ts'
 import type { SoundBatch } from './log.ts'
 
 /** More producers than this are not followed. */

@@ -26,7 +26,7 @@ import {
   offsetsAre,
   RECOVER,
   reportDenied,
-} from './finding.ts'
+} from '../finding.ts'
 import type { PartitionInRoot, PartitionReport } from './partition.ts'
 import { BEFORE_0_11, zooKeeperReleases } from './writer-era.ts'
 import { hadRecordsAfterEnd } from '../loading/closed-end.ts'
@@ -40,8 +40,8 @@ import {
   readableMetadata,
 } from '../loading/metadata-log.ts'
 import { checkStray, type PlacedRoot, strayHint } from '../loading/placement.ts'
-import { METADATA_FOLDER } from '../../cluster/metadata/log.ts'
-import { shellQuoted } from '../../shell-quoted.ts'
+import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
 
 const CLEAN_SHUTDOWN_NAME = '.kafka_cleanshutdown'
 /** The folders of a data root that a broker does not take for partitions; it removes the marker first. Kafka: LogManager.loadLogs */

@@ -19,7 +19,7 @@ import {
   reportUnreadable,
   type UnprovenFinding,
   withTrueHint,
-} from './finding.ts'
+} from '../finding.ts'
 import type { VerifyAhead } from './ahead.ts'
 import { checkLog } from './log.ts'
 import { verifyPartition, type PartitionReport } from './partition.ts'
@@ -30,7 +30,7 @@ import { checkClusterFiles, checkTwins, sharedIdHint } from '../loading/data-roo
 import { compareRoots } from '../loading/log-directories.ts'
 import { readableMetadata } from '../loading/metadata-log.ts'
 import { checkPlacement } from '../loading/placement.ts'
-import { METADATA_FOLDER } from '../../cluster/metadata/log.ts'
+import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 
 /** What was checked, without partitions that are being deleted. */
 export interface VerifyTotals {

@@ -6,7 +6,7 @@ import {
 } from '../../storage/index.ts'
 import type { HeaderCheck } from '../scan/header-check.ts'
 import { likelyUnit, timestampText } from '../scan/segment-age.ts'
-import { type FindingReporter, offsetsAre, reportUnreadable } from './finding.ts'
+import { type FindingReporter, offsetsAre, reportUnreadable } from '../finding.ts'
 import type { SegmentFiles } from './folder.ts'
 import { IndexEntries } from './entry-reader.ts'
 import {

@@ -1,7 +1,7 @@
 import { Worker } from 'node:worker_threads'
 import { diskFileSystem } from '../../storage/index.ts'
-import { messageOf } from '../../system-errors.ts'
-import { letOthersFail } from '../failing-threads.ts'
+import { messageOf } from '../../platform/system-errors.ts'
+import { letOthersFail } from '../parallel/failing-threads.ts'
 import type {
   PartitionOutcome,
   PartitionUnit,
@@ -9,8 +9,8 @@ import type {
   VerifyAnswer,
   VerifyUnit,
 } from './ahead.ts'
-import { ChunkWorker, LogChunks } from './chunk-walk.ts'
-import { ChunkBoard } from './chunks.ts'
+import { ChunkWorker, LogChunks } from '../parallel/chunk-walk.ts'
+import { ChunkBoard } from '../parallel/chunks.ts'
 import type { BatchesAhead } from './log.ts'
 import { planUnits, type VerifyPlan } from './plan.ts'
 import { verifyWorkerEntry } from './worker-entry.ts'

@@ -1,4 +1,4 @@
-import { workerEntry } from '../../worker-entry.ts'
+import { workerEntry } from '../../platform/worker-entry.ts'
 
 /** The file that threads of `verify` and `recover` run. */
 export function verifyWorkerEntry(): URL {

@@ -1,13 +1,13 @@
 import { isUtf8 } from 'node:buffer'
 import { crc32 } from '../../bytes/checksum.ts'
-import { acquireTextBuffer, releaseTextBuffer, type TextBuffer } from '../../bytes/text-buffer.ts'
-import { LARGE_BYTES, textPieces } from '../../bytes/text-pieces.ts'
+import { acquireTextBuffer, releaseTextBuffer, type TextBuffer } from '../../text/text-buffer.ts'
+import { LARGE_BYTES, textPieces } from '../../text/text-pieces.ts'
 import {
   decodeInternalRecord,
   type DecodedMessage,
   type DecodedRecord,
-} from '../../cluster/internal-records.ts'
-import type { InternalDecoder } from '../../cluster/internal-topics.ts'
+} from '../../internal-topics/internal-records.ts'
+import type { InternalDecoder } from '../../internal-topics/internal-topics.ts'
 import type { Place } from '../../errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
@@ -17,7 +17,7 @@ import { decrementSequence } from '../../records/record-batch.ts'
 import type { LogRecord } from '../../records/record.ts'
 import type { RemoteLogRecord } from '../../protocol/messages/remote-log-records.ts'
 import type { DumpRules, ProducerSnapshotEntry } from '../../storage/index.ts'
-import { TRANSACTION_STATES } from '../../cluster/transaction-states.ts'
+import { TRANSACTION_STATES } from '../../internal-topics/transaction-states.ts'
 import { readControlContent } from '../../operations/dump/control-record.ts'
 import type { DumpEntry } from '../../operations/dump/entries.ts'
 import type { DumpFormat, DumpFormatOptions } from '../../operations/dump/format.ts'

@@ -1,6 +1,6 @@
 import { isAscii, isUtf8 } from 'node:buffer'
-import { decodeInternalRecord } from '../../cluster/internal-records.ts'
-import { encodedPieces, LARGE_BYTES, pieceEscaper, textPieces } from '../../bytes/text-pieces.ts'
+import { decodeInternalRecord } from '../../internal-topics/internal-records.ts'
+import { encodedPieces, LARGE_BYTES, pieceEscaper, textPieces } from '../../text/text-pieces.ts'
 import type { Batch } from '../../records/batch.ts'
 import type { LogRecord } from '../../records/record.ts'
 import { readControlContent } from '../../operations/dump/control-record.ts'

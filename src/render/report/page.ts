@@ -1,6 +1,6 @@
 import type { Report } from '../../operations/report/collect.ts'
 import type { PartitionPicture } from '../../operations/report/partition.ts'
-import type { Finding } from '../../operations/verify/finding.ts'
+import type { Finding } from '../../operations/finding.ts'
 import { verdictOf } from '../findings-text.ts'
 import { formatBytes, formatCount, formatTime, plural } from '../format.ts'
 import { factRows } from '../summary/info.ts'
@@ -9,7 +9,7 @@ import { Html, markup } from './html.ts'
 import { offsetsChart } from './offsets-chart.ts'
 import { STYLE } from './style.ts'
 import { groupsSection, table, topicsSection } from './tables.ts'
-import { shellQuoted } from '../../shell-quoted.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
 
 /** Nothing may be loaded or run, whatever a name in the folder says. */
 const POLICY = "default-src 'none'; style-src 'unsafe-inline'"

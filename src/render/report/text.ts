@@ -1,4 +1,4 @@
-import type { Severity } from '../../operations/verify/finding.ts'
+import type { Severity } from '../../operations/finding.ts'
 import { verdictOf } from '../findings-text.ts'
 import { formatBytes } from '../format.ts'
 

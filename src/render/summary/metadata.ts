@@ -1,4 +1,4 @@
-import { levelName, METADATA_VERSION_FEATURE } from '../../cluster/metadata/releases.ts'
+import { levelName, METADATA_VERSION_FEATURE } from '../../internal-topics/metadata/releases.ts'
 import type {
   ListenerSummary,
   MetadataSummary,

@@ -2,10 +2,14 @@ import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { randomUuid } from '../../bytes/uuid.ts'
 import { InvalidArgumentError } from '../../errors.ts'
-import { rightFolderName } from '../../cluster/folder-name.ts'
-import type { ConfigValues, MetadataChange, MetadataImage } from '../../cluster/metadata/image.ts'
-import { readMetadataImage } from '../../cluster/metadata/read-metadata-image.ts'
-import { levelOfRelease } from '../../cluster/metadata/releases.ts'
+import { rightFolderName } from '../../internal-topics/folder-name.ts'
+import type {
+  ConfigValues,
+  MetadataChange,
+  MetadataImage,
+} from '../../internal-topics/metadata/image.ts'
+import { readMetadataImage } from '../../internal-topics/metadata/read-metadata-image.ts'
+import { levelOfRelease } from '../../internal-topics/metadata/releases.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
   CLEANER_OFFSET_CHECKPOINT_NAME,
@@ -27,7 +31,7 @@ import { planMetadata } from '../metadata/plan.ts'
 import { copyPartition } from './copy-partition.ts'
 import { CHECKPOINTS, type Source, sourcesOf } from './source.ts'
 import { type OnRefused, tryLogs } from './trial.ts'
-import { shellQuoted } from '../../shell-quoted.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
 
 export interface AdoptOptions {
   /** Settings of all adopted topics, before what is known of them. */

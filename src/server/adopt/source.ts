@@ -1,10 +1,10 @@
 import { basename, dirname, join, resolve } from 'node:path'
-import { METADATA_TOPIC } from '../../cluster/metadata/log.ts'
+import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { randomUuid } from '../../bytes/uuid.ts'
 import { InvalidArgumentError } from '../../errors.ts'
-import type { MetadataImage } from '../../cluster/metadata/image.ts'
-import { readDamagedMetadata } from '../../cluster/metadata/damaged-log.ts'
-import { readReadableMetadata } from '../../cluster/metadata/read-metadata-image.ts'
+import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
+import { readDamagedMetadata } from '../../internal-topics/metadata/damaged-log.ts'
+import { readReadableMetadata } from '../../internal-topics/metadata/read-metadata-image.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
   CLEANER_OFFSET_CHECKPOINT_NAME,

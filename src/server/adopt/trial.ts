@@ -17,7 +17,7 @@ import {
 import { KafkatsError } from '../../errors.ts'
 import { isPartOfLog } from './copy-partition.ts'
 import type { Source } from './source.ts'
-import { shellQuoted } from '../../shell-quoted.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
 
 export type OnRefused = (partition: Pick<Source, 'name' | 'dir'>, error: KafkatsError) => void
 

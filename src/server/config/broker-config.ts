@@ -1,4 +1,4 @@
-import { editDistance } from '../../edit-distance.ts'
+import { editDistance } from '../../text/edit-distance.ts'
 import { InvalidConfigError } from '../../errors.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 

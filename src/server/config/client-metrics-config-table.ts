@@ -1,4 +1,4 @@
-import type { ConfigValues } from '../../cluster/metadata/image.ts'
+import type { ConfigValues } from '../../internal-topics/metadata/image.ts'
 import { apiError, type ApiError } from '../replicas/api-error.ts'
 import { parseConfigValue, type ConfigKey } from './type.ts'
 

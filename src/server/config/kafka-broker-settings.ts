@@ -1,4 +1,4 @@
-import { isSince } from '../../cluster/metadata/releases.ts'
+import { isSince } from '../../internal-topics/metadata/releases.ts'
 import { atLevels } from './levels.ts'
 import type { ConfigType } from './type.ts'
 

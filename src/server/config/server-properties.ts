@@ -1,4 +1,4 @@
-import { NEWEST_LEVEL } from '../../cluster/metadata/releases.ts'
+import { NEWEST_LEVEL } from '../../internal-topics/metadata/releases.ts'
 import { CorruptCheckpointError, InvalidConfigError } from '../../errors.ts'
 import { type ConfigProperties, parseProperties } from '../../storage/index.ts'
 import type { Endpoint } from '../network/listener.ts'

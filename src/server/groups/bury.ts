@@ -1,4 +1,4 @@
-import type { OffsetKey } from '../../cluster/groups/offset-store.ts'
+import type { OffsetKey } from '../../internal-topics/groups/offset-store.ts'
 import { appendInBatches } from '../replicas/coordinator-append.ts'
 import { offsetTombstone } from './records.ts'
 import type { GroupTable } from './table.ts'

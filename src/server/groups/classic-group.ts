@@ -1,12 +1,12 @@
 import { strict as assert } from 'node:assert'
-import { ChurnedMap } from '../../bytes/churned-map.ts'
+import { ChurnedMap } from '../../collections/churned-map.ts'
 import type { ErrorName } from '../../error-codes.ts'
 import type { GroupAssignments, JoinedMember } from './answers.ts'
 import { refusedJoin, refusedSync } from './answers.ts'
 import { RestartableTimer, type Clock } from '../clock.ts'
 import { GroupMember, sizeOfProtocols, type GroupProtocol } from './member.ts'
 import { topicsIn } from './subscribed-topics.ts'
-import { hashMapOrder, javaStringHash } from '../../bytes/java-order.ts'
+import { hashMapOrder, javaStringHash } from '../../collections/java-order.ts'
 import { coordinatorHash } from './coordinator-partition.ts'
 
 /**

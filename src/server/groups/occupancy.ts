@@ -1,4 +1,4 @@
-import { ChurnedMap } from '../../bytes/churned-map.ts'
+import { ChurnedMap } from '../../collections/churned-map.ts'
 import type { ClassicGroup } from './classic-group.ts'
 import type { ConsumerGroup } from './consumer/group.ts'
 

@@ -14,7 +14,7 @@ import type {
   CommittedOffset,
   OffsetKey,
   OffsetTransaction,
-} from '../../cluster/groups/offset-store.ts'
+} from '../../internal-topics/groups/offset-store.ts'
 import { ZERO_UUID } from '../../bytes/uuid.ts'
 import { inOneGo, type Steps, type VerificationGuard } from '../../storage/index.ts'
 import { mapInSteps } from '../steps.ts'

@@ -1,5 +1,5 @@
-import type { MetadataImage } from '../../cluster/metadata/image.ts'
-import { metadataLevel, RECORD_LEVELS } from '../../cluster/metadata/releases.ts'
+import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
+import { metadataLevel, RECORD_LEVELS } from '../../internal-topics/metadata/releases.ts'
 import { readGroupRecord, writeGroupRecord } from '../../protocol/coordinator-record.ts'
 import type { GroupRecord } from '../../protocol/messages/group-records.ts'
 

@@ -10,8 +10,8 @@ import { ClassicGroup } from './classic-group.ts'
 import { NO_ASSIGNMENT, type GroupAssignments } from './answers.ts'
 import type { Clock } from '../clock.ts'
 import { GroupMember } from './member.ts'
-import type { CommittedOffset, OffsetKey } from '../../cluster/groups/offset-store.ts'
-import { NEWEST_LEVEL, RECORD_LEVELS } from '../../cluster/metadata/releases.ts'
+import type { CommittedOffset, OffsetKey } from '../../internal-topics/groups/offset-store.ts'
+import { NEWEST_LEVEL, RECORD_LEVELS } from '../../internal-topics/metadata/releases.ts'
 
 /**
  * Records of groups as Kafka 4.1 writes them: offsets in version 4, or 1 if the client chose when they expire; groups

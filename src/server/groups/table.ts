@@ -1,4 +1,4 @@
-import { ChurnedMap } from '../../bytes/churned-map.ts'
+import { ChurnedMap } from '../../collections/churned-map.ts'
 import { writeGroupRecord, type CoordinatorRecord } from '../../protocol/coordinator-record.ts'
 import type { GroupRecord } from '../../protocol/messages/group-records.ts'
 import type { ErrorName } from '../../error-codes.ts'
@@ -17,7 +17,7 @@ import {
   loadGroup,
   offsetTombstone,
 } from './records.ts'
-import { OffsetStore, type OffsetTransaction } from '../../cluster/groups/offset-store.ts'
+import { OffsetStore, type OffsetTransaction } from '../../internal-topics/groups/offset-store.ts'
 import { inOneGo, isOfMachine, type Steps } from '../../storage/index.ts'
 import { isLongName, MAX_NAME_LENGTH } from '../long-names.ts'
 import { PARTITIONS_A_SLICE, RECORDS_A_SLICE, weightOf } from './load-slices.ts'

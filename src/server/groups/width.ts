@@ -1,4 +1,4 @@
-import type { MetadataImage } from '../../cluster/metadata/image.ts'
+import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import type { Group } from './table.ts'
 
 /** About 200 topics, or a thousand partitions. */

@@ -9,7 +9,7 @@ import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { mapPartitionsInSlices } from '../network/slices.ts'
 import { partitionKey } from '../replicas/partition.ts'
 import type { BrokerServices } from './broker-services.ts'
-import { int32Key } from '../../bytes/safe-key.ts'
+import { int32Key } from '../../collections/safe-key.ts'
 
 /** Longest name of a folder, with the suffix that a partition has while it moves. */
 const MAX_FOLDER_NAME = 255

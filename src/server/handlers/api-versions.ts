@@ -9,8 +9,8 @@ import {
   type ApiVersionsResponse,
 } from '../../protocol/messages/api-versions-response.ts'
 import { serveApi, type ApiHandler, FEW_ELEMENTS } from '../network/api-handler.ts'
-import type { MetadataImage, MetadataStore } from '../../cluster/metadata/image.ts'
-import { SUPPORTED_FEATURES } from '../../cluster/metadata/releases.ts'
+import type { MetadataImage, MetadataStore } from '../../internal-topics/metadata/image.ts'
+import { SUPPORTED_FEATURES } from '../../internal-topics/metadata/releases.ts'
 
 const SOFTWARE_NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/
 /** First version of the request that names the client's software, and of the response that lists features. */

@@ -1,4 +1,4 @@
-import { hashMapOrder } from '../../bytes/java-order.ts'
+import { hashMapOrder } from '../../collections/java-order.ts'
 import { ERROR_CODES } from '../../error-codes.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import {
@@ -36,7 +36,7 @@ import {
   type MetadataChange,
   type MetadataStore,
   type QuotaEntity,
-} from '../../cluster/metadata/image.ts'
+} from '../../internal-topics/metadata/image.ts'
 import { CLOSE_CONNECTION, serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { Steps } from '../../storage/index.ts'
 import { inSlices } from '../network/slices.ts'

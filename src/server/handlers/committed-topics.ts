@@ -1,5 +1,5 @@
 import { ZERO_UUID } from '../../bytes/uuid.ts'
-import type { MetadataImage, TopicImage } from '../../cluster/metadata/image.ts'
+import type { MetadataImage, TopicImage } from '../../internal-topics/metadata/image.ts'
 import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
 import type { OffsetToCommit } from '../groups/offsets.ts'
 import type { Rights } from '../security/authorizer.ts'

@@ -9,7 +9,7 @@ import {
   type CreatableTopicResult,
   type CreateTopicsResponse,
 } from '../../protocol/messages/create-topics-response.ts'
-import { METADATA_TOPIC } from '../../cluster/metadata/log.ts'
+import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import type { Steps } from '../../storage/index.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import {
@@ -22,9 +22,9 @@ import {
 import type { BrokerServices } from './broker-services.ts'
 import { inSlices } from '../network/slices.ts'
 import { assignmentFault } from '../topics/replica-assignment.ts'
-import { newTopic } from '../topics/manager.ts'
+import { newTopic } from '../topics/topic-manager.ts'
 import { topicNameFault } from '../topics/names.ts'
-import { int32Key } from '../../bytes/safe-key.ts'
+import { int32Key } from '../../collections/safe-key.ts'
 
 /** Partitions of all topics of one request. */
 export const MAX_PARTITIONS = 10_000

@@ -19,7 +19,7 @@ import {
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { inSlices } from '../network/slices.ts'
 import type { BrokerServices } from './broker-services.ts'
-import type { TopicImage } from '../../cluster/metadata/image.ts'
+import type { TopicImage } from '../../internal-topics/metadata/image.ts'
 import { resultOf, type Steps } from '../../storage/index.ts'
 
 /** First version that may name topics by their ids. */

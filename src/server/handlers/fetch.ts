@@ -28,13 +28,13 @@ import {
 import type { FetchContext, FetchOutcome, FetchTarget } from '../replicas/fetch-session.ts'
 import { Rotation } from '../replicas/rotation.ts'
 import { FileRecords } from '../network/file-records.ts'
-import { failedRead, type ReadResult } from '../replicas/manager.ts'
+import { failedRead, type ReadResult } from '../replicas/replica-manager.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { inOwnTurn, inSlices, MANY_ELEMENTS, mapInSlices } from '../network/slices.ts'
 import { type Lane, TURNS, type Work } from '../network/turns.ts'
 import { keptName } from '../long-names.ts'
 import { endpointsOf } from '../nodes.ts'
-import { int32Key } from '../../bytes/safe-key.ts'
+import { int32Key } from '../../collections/safe-key.ts'
 
 /** First version that names topics by their ids. */
 const TOPIC_ID_VERSION = 13

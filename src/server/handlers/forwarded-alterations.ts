@@ -1,5 +1,5 @@
-import type { MetadataImage } from '../../cluster/metadata/image.ts'
-import { metadataLevel } from '../../cluster/metadata/releases.ts'
+import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
+import { metadataLevel } from '../../internal-topics/metadata/releases.ts'
 import { type Api, APIS } from '../../protocol/api-keys.ts'
 import { FRAME_SIZE_BYTES, readResponseInSteps, writeRequestInSteps } from '../../protocol/frame.ts'
 import type { Message } from '../../protocol/message.ts'

@@ -26,8 +26,8 @@ import { inSlices } from '../network/slices.ts'
 import type { BrokerServices } from './broker-services.ts'
 import { loadProducers } from '../replicas/long-walks.ts'
 import type { Partition } from '../replicas/partition.ts'
-import { checkLeaderEpoch } from '../replicas/manager.ts'
-import { int32Key } from '../../bytes/safe-key.ts'
+import { checkLeaderEpoch } from '../replicas/replica-manager.ts'
+import { int32Key } from '../../collections/safe-key.ts'
 
 /** First version that allows each special target. */
 const SPECIAL_TARGETS: ReadonlyMap<bigint, number> = new Map([

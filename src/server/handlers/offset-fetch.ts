@@ -1,6 +1,6 @@
 import { APIS } from '../../protocol/api-keys.ts'
 import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
-import { MANY_OFFSETS } from '../../cluster/groups/offset-store.ts'
+import { MANY_OFFSETS } from '../../internal-topics/groups/offset-store.ts'
 import { ZERO_UUID } from '../../bytes/uuid.ts'
 import {
   OFFSET_FETCH_REQUEST,

@@ -11,7 +11,7 @@ import {
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { mapPartitionsInSlices } from '../network/slices.ts'
 import type { BrokerServices } from './broker-services.ts'
-import { checkLeaderEpoch, endOffsetForEpoch } from '../replicas/manager.ts'
+import { checkLeaderEpoch, endOffsetForEpoch } from '../replicas/replica-manager.ts'
 
 /** Kafka: core/server/ReplicaManager.scala, lastOffsetForLeaderEpoch */
 export function offsetForLeaderEpochHandler({ replicas }: BrokerServices): ApiHandler {

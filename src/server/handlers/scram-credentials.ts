@@ -1,7 +1,7 @@
 import { lastingCopy } from '../../bytes/lasting-copy.ts'
-import { hashMapOrder, javaStringHash } from '../../bytes/java-order.ts'
+import { hashMapOrder, javaStringHash } from '../../collections/java-order.ts'
 import { ERROR_CODES } from '../../error-codes.ts'
-import { textKey } from '../../bytes/safe-key.ts'
+import { textKey } from '../../collections/safe-key.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import {
   ALTER_USER_SCRAM_CREDENTIALS_REQUEST,
@@ -21,8 +21,12 @@ import {
   type DescribeUserScramCredentialsResponse,
   DESCRIBE_USER_SCRAM_CREDENTIALS_RESPONSE,
 } from '../../protocol/messages/describe-user-scram-credentials-response.ts'
-import type { MetadataChange, MetadataImage, MetadataStore } from '../../cluster/metadata/image.ts'
-import { METADATA_VERSION_FEATURE, RECORD_LEVELS } from '../../cluster/metadata/releases.ts'
+import type {
+  MetadataChange,
+  MetadataImage,
+  MetadataStore,
+} from '../../internal-topics/metadata/image.ts'
+import { METADATA_VERSION_FEATURE, RECORD_LEVELS } from '../../internal-topics/metadata/releases.ts'
 import { MAX_NAME_LENGTH } from '../long-names.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { inSlices } from '../network/slices.ts'

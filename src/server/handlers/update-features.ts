@@ -11,7 +11,7 @@ import { featureChanges } from '../metadata/feature-update.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { apiError, type ApiError, attemptedInSteps, isRefusal } from '../replicas/api-error.ts'
 import { inSlices } from '../network/slices.ts'
-import type { MetadataChange } from '../../cluster/metadata/image.ts'
+import type { MetadataChange } from '../../internal-topics/metadata/image.ts'
 import type { Steps } from '../../storage/index.ts'
 import type { BrokerServices } from './broker-services.ts'
 

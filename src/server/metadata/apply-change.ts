@@ -7,7 +7,7 @@ import {
   type QuotaEntity,
   quotaKey,
   type TopicImage,
-} from '../../cluster/metadata/image.ts'
+} from '../../internal-topics/metadata/image.ts'
 import type { Steps } from '../../storage/index.ts'
 import { eachInSteps } from '../steps.ts'
 

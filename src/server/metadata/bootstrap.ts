@@ -2,15 +2,15 @@ import { join } from 'node:path'
 import { CorruptSnapshotError } from '../../errors.ts'
 import { readAnyMetadataRecord } from '../../protocol/metadata-record.ts'
 import { type FileSystem, replaceFile } from '../../storage/index.ts'
-import { snapshotBytes } from '../../cluster/metadata/kraft-control.ts'
-import { walkMetadataFile } from '../../cluster/metadata/file.ts'
-import { NewerRecords } from '../../cluster/metadata/newer-records.ts'
+import { snapshotBytes } from '../../internal-topics/metadata/kraft-control.ts'
+import { walkMetadataFile } from '../../internal-topics/metadata/file.ts'
+import { NewerRecords } from '../../internal-topics/metadata/newer-records.ts'
 import {
   ELR_FEATURE,
   featuresAt,
   METADATA_VERSION_FEATURE,
-} from '../../cluster/metadata/releases.ts'
-import { encodeMetadataRecord } from '../../cluster/metadata/record-version.ts'
+} from '../../internal-topics/metadata/releases.ts'
+import { encodeMetadataRecord } from '../../internal-topics/metadata/record-version.ts'
 
 export const BOOTSTRAP_NAME = 'bootstrap.checkpoint'
 

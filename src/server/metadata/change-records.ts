@@ -1,10 +1,17 @@
 import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts'
 import type { PartitionChangeRecord } from '../../protocol/messages/partition-change-record.ts'
 import { InvalidArgumentError } from '../../errors.ts'
-import type { ConfigValues, MetadataChange, MetadataImage } from '../../cluster/metadata/image.ts'
-import { encodeMetadataRecord, hasDirectories } from '../../cluster/metadata/record-version.ts'
-import type { PartitionState } from '../../cluster/metadata/partition-state.ts'
-import { RESOURCE_TYPES, type MetadataState } from '../../cluster/metadata/state.ts'
+import type {
+  ConfigValues,
+  MetadataChange,
+  MetadataImage,
+} from '../../internal-topics/metadata/image.ts'
+import {
+  encodeMetadataRecord,
+  hasDirectories,
+} from '../../internal-topics/metadata/record-version.ts'
+import type { PartitionState } from '../../internal-topics/metadata/partition-state.ts'
+import { RESOURCE_TYPES, type MetadataState } from '../../internal-topics/metadata/state.ts'
 
 /** The node that records are about: the only one, which holds every replica. */
 export interface OwnNode {

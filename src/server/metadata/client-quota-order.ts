@@ -1,5 +1,5 @@
-import { hashMapOrder, javaStringHash, sizedHashMapOrder } from '../../bytes/java-order.ts'
-import type { ClientQuota, QuotaEntity } from '../../cluster/metadata/image.ts'
+import { hashMapOrder, javaStringHash, sizedHashMapOrder } from '../../collections/java-order.ts'
+import type { ClientQuota, QuotaEntity } from '../../internal-topics/metadata/image.ts'
 import type { Steps } from '../../storage/index.ts'
 import { mapInSteps } from '../steps.ts'
 

@@ -1,5 +1,5 @@
 import { isIP } from 'node:net'
-import type { ClientQuota, QuotaEntity } from '../../cluster/metadata/image.ts'
+import type { ClientQuota, QuotaEntity } from '../../internal-topics/metadata/image.ts'
 
 /** Types of quota entities. Kafka: common/quota/ClientQuotaEntity.java */
 const ENTITY = { user: 'user', clientId: 'client-id', ip: 'ip' } as const

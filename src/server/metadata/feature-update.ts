@@ -1,4 +1,4 @@
-import type { MetadataChange, MetadataImage } from '../../cluster/metadata/image.ts'
+import type { MetadataChange, MetadataImage } from '../../internal-topics/metadata/image.ts'
 import {
   changesRecords,
   ELR_FEATURE,
@@ -6,7 +6,7 @@ import {
   METADATA_VERSION_FEATURE,
   RECORD_LEVELS,
   SUPPORTED_FEATURES,
-} from '../../cluster/metadata/releases.ts'
+} from '../../internal-topics/metadata/releases.ts'
 
 /** Kafka: clients/admin/FeatureUpdate.UpgradeType */
 export const UPGRADE_TYPES = { upgrade: 1, safeDowngrade: 2, unsafeDowngrade: 3 } as const

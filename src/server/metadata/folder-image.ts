@@ -19,8 +19,8 @@ import {
 } from '../../storage/index.ts'
 import { Copies, emptyImage, withTopic } from './apply-change.ts'
 import { partitionCountOf } from './coordinator-topics.ts'
-import type { ConfigValues, MetadataImage } from '../../cluster/metadata/image.ts'
-import { METADATA_TOPIC } from '../../cluster/metadata/log.ts'
+import type { ConfigValues, MetadataImage } from '../../internal-topics/metadata/image.ts'
+import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 
 /** Kafka: server-common/ProducerIdsBlock.PRODUCER_ID_BLOCK_SIZE */
 const PRODUCER_ID_BLOCK = 1000n

@@ -28,9 +28,9 @@ import {
   type OwnNode,
 } from './change-records.ts'
 import type { FolderTopics } from './folder-image.ts'
-import { leaderChangeBatch, metadataBatch } from '../../cluster/metadata/kraft-control.ts'
-import { MAX_METADATA_BATCH_BYTES } from '../../cluster/metadata/file.ts'
-import type { MetadataChange, MetadataImage } from '../../cluster/metadata/image.ts'
+import { leaderChangeBatch, metadataBatch } from '../../internal-topics/metadata/kraft-control.ts'
+import { MAX_METADATA_BATCH_BYTES } from '../../internal-topics/metadata/file.ts'
+import type { MetadataChange, MetadataImage } from '../../internal-topics/metadata/image.ts'
 import {
   imageOfLog,
   METADATA_FOLDER,
@@ -39,18 +39,21 @@ import {
   readMetadataLogInSteps,
   replayAppended,
   type MetadataLog,
-} from '../../cluster/metadata/log.ts'
-import { MetadataState, RESOURCE_TYPES } from '../../cluster/metadata/state.ts'
+} from '../../internal-topics/metadata/log.ts'
+import { MetadataState, RESOURCE_TYPES } from '../../internal-topics/metadata/state.ts'
 import { BOOTSTRAP_TRANSACTION, RECORDS_A_STEP, writeOf } from './write.ts'
 import type { FallibleStore } from './reopening-metadata-store.ts'
 import { planMetadata, type MetadataPlanOptions } from './plan.ts'
-import { QUORUM_STATE_NAME, writeQuorumState } from '../../cluster/metadata/quorum-state.ts'
+import { QUORUM_STATE_NAME, writeQuorumState } from '../../internal-topics/metadata/quorum-state.ts'
 import {
   KRAFT_VERSION_FEATURE,
   METADATA_VERSION_FEATURE,
   SUPPORTED_FEATURES,
-} from '../../cluster/metadata/releases.ts'
-import { encodeMetadataRecord, hasDirectories } from '../../cluster/metadata/record-version.ts'
+} from '../../internal-topics/metadata/releases.ts'
+import {
+  encodeMetadataRecord,
+  hasDirectories,
+} from '../../internal-topics/metadata/record-version.ts'
 
 export interface KraftMetadataStoreOptions extends MetadataPlanOptions {
   /** Milliseconds since 1970. */

@@ -4,7 +4,7 @@ import {
   type MetadataChange,
   type MetadataImage,
   quotaKey,
-} from '../../cluster/metadata/image.ts'
+} from '../../internal-topics/metadata/image.ts'
 import { PolicyViolationError } from '../../errors.ts'
 import { isServed } from '../config/broker-config.ts'
 import { MAX_NAME_LENGTH } from '../long-names.ts'

@@ -1,5 +1,9 @@
 import { applyChange, Copies } from './apply-change.ts'
-import type { MetadataChange, MetadataImage, MetadataStore } from '../../cluster/metadata/image.ts'
+import type {
+  MetadataChange,
+  MetadataImage,
+  MetadataStore,
+} from '../../internal-topics/metadata/image.ts'
 import type { Steps } from '../../storage/index.ts'
 
 /** Metadata that lives as long as the process: for a read-only mount. */

@@ -8,7 +8,10 @@ import {
   META_PROPERTIES_NAME,
   readMetaProperties,
 } from '../../storage/index.ts'
-import type { FoundMetadata, ReadableMetadata } from '../../cluster/metadata/read-metadata-image.ts'
+import type {
+  FoundMetadata,
+  ReadableMetadata,
+} from '../../internal-topics/metadata/read-metadata-image.ts'
 
 /** What a mount has to do without in the metadata, one sentence each. */
 export function damagedMetadataNotes({ notes, error }: ReadableMetadata): readonly string[] {

@@ -13,12 +13,12 @@ import {
 } from '../../storage/index.ts'
 import { bootstrapAt, bootstrapOf, readBootstrap, type Bootstrap } from './bootstrap.ts'
 import { ensureAdoptable } from './folder-image.ts'
-import { readMetadataLog, type MetadataLog } from '../../cluster/metadata/log.ts'
+import { readMetadataLog, type MetadataLog } from '../../internal-topics/metadata/log.ts'
 import {
   ensureWritableLevel,
   METADATA_VERSION_FEATURE,
   NEWEST_LEVEL,
-} from '../../cluster/metadata/releases.ts'
+} from '../../internal-topics/metadata/releases.ts'
 
 /** Kafka 3.0 to 3.2 named no level in the log. Kafka: MetadataVersion.java, 3.0-IV1 */
 const UNNAMED_LEVEL = 1

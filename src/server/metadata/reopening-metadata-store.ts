@@ -1,5 +1,9 @@
 import { StorageIoError } from '../../errors.ts'
-import type { MetadataChange, MetadataImage, MetadataStore } from '../../cluster/metadata/image.ts'
+import type {
+  MetadataChange,
+  MetadataImage,
+  MetadataStore,
+} from '../../internal-topics/metadata/image.ts'
 import {
   type DisplacedSegments,
   inOneGo,

@@ -1,11 +1,15 @@
 import { strict as assert } from 'node:assert'
 import { join } from 'node:path'
-import { snapshotBatches } from '../../cluster/metadata/kraft-control.ts'
-import { METADATA_FOLDER, type MetadataLog, readMetadataLog } from '../../cluster/metadata/log.ts'
-import { encodeMetadataRecord } from '../../cluster/metadata/record-version.ts'
-import { metadataLevel } from '../../cluster/metadata/releases.ts'
-import { snapshotsIn } from '../../cluster/metadata/snapshot-files.ts'
-import { snapshotRecords } from '../../cluster/metadata/snapshot-records.ts'
+import { snapshotBatches } from '../../internal-topics/metadata/kraft-control.ts'
+import {
+  METADATA_FOLDER,
+  type MetadataLog,
+  readMetadataLog,
+} from '../../internal-topics/metadata/log.ts'
+import { encodeMetadataRecord } from '../../internal-topics/metadata/record-version.ts'
+import { metadataLevel } from '../../internal-topics/metadata/releases.ts'
+import { snapshotsIn } from '../../internal-topics/metadata/snapshot-files.ts'
+import { snapshotRecords } from '../../internal-topics/metadata/snapshot-records.ts'
 import {
   type FileSystem,
   KRAFT_SNAPSHOT_SUFFIX,

@@ -1,8 +1,8 @@
-import { MAX_METADATA_BATCH_BYTES } from '../../cluster/metadata/file.ts'
+import { MAX_METADATA_BATCH_BYTES } from '../../internal-topics/metadata/file.ts'
 import {
   encodeMetadataRecord,
   hasMetadataTransactions,
-} from '../../cluster/metadata/record-version.ts'
+} from '../../internal-topics/metadata/record-version.ts'
 import { BatchBuilder } from '../../records/batch-builder.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 

@@ -1,4 +1,4 @@
-import { int32Key } from '../../bytes/safe-key.ts'
+import { int32Key } from '../../collections/safe-key.ts'
 import type { Steps } from '../../storage/index.ts'
 import { mapInSteps } from '../steps.ts'
 

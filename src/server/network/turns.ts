@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers'
-import { Queue } from '../../bytes/queues.ts'
+import { Queue } from '../../collections/queues.ts'
 import { afterPromises } from '../../storage/index.ts'
 
 /** How long work goes on before sockets and timers get a turn of the event loop. */

@@ -1,4 +1,4 @@
-import { type ClientQuota, quotaKey } from '../../cluster/metadata/image.ts'
+import { type ClientQuota, quotaKey } from '../../internal-topics/metadata/image.ts'
 
 /** A client as quotas see it. */
 export interface QuotaClient {

@@ -1,6 +1,6 @@
 import { KafkatsError } from '../../errors.ts'
 import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
-import { messageOf } from '../../system-errors.ts'
+import { messageOf } from '../../platform/system-errors.ts'
 import type { Steps } from '../../storage/index.ts'
 
 /** Error code and message of one part of a response. */

@@ -1,7 +1,7 @@
 import type { ErrorName } from '../../error-codes.ts'
 import { TURNS } from '../network/turns.ts'
 import { whenAllHaveOutcomes } from './delayed-outcomes.ts'
-import type { ReplicaManager } from './manager.ts'
+import type { ReplicaManager } from './replica-manager.ts'
 import type { Partition } from './partition.ts'
 
 /** Each append tries them again. Producers must not wait behind them. */

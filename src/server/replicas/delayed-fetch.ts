@@ -6,7 +6,7 @@ import type { FetchTarget } from './fetch-session.ts'
 import type { FollowerPosition } from './followers.ts'
 import type { Partition } from './partition.ts'
 import type { DelayedOperation } from './purgatory.ts'
-import { failedRead, type ReadResult, type ReplicaManager } from './manager.ts'
+import { failedRead, type ReadResult, type ReplicaManager } from './replica-manager.ts'
 
 /** For partitions that have changed while a fetch was read. */
 const REREAD_MS = 10

@@ -3,7 +3,7 @@ import type { ErrorName } from '../../error-codes.ts'
 import type { Steps } from '../../storage/index.ts'
 import { inSlices, MANY_ELEMENTS } from '../network/slices.ts'
 import { type Lane, TURNS } from '../network/turns.ts'
-import type { ReplicaManager } from './manager.ts'
+import type { ReplicaManager } from './replica-manager.ts'
 import { partitionKey, type Partition } from './partition.ts'
 import type { DelayedOperation } from './purgatory.ts'
 

@@ -1,6 +1,6 @@
 import type { ErrorName } from '../../error-codes.ts'
 import { whenAllHaveOutcomes } from './delayed-outcomes.ts'
-import type { ReplicaManager } from './manager.ts'
+import type { ReplicaManager } from './replica-manager.ts'
 import type { Partition } from './partition.ts'
 
 /** What was appended to a partition, up to `endOffset` (excluded). */

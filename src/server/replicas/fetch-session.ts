@@ -1,5 +1,5 @@
 import { randomInt } from 'node:crypto'
-import { ChurnedMap } from '../../bytes/churned-map.ts'
+import { ChurnedMap } from '../../collections/churned-map.ts'
 import { isWide } from '../long-names.ts'
 import { MAX_TOPIC_NAME_LENGTH } from '../../storage/index.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'

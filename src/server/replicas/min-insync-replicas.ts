@@ -1,4 +1,4 @@
-import type { MetadataImage } from '../../cluster/metadata/image.ts'
+import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 
 /** By a topic's settings. A number may be padded to 32 KB, and is asked for with each partition. */

@@ -1,4 +1,4 @@
-import type { MetadataChange, MetadataStore } from '../../cluster/metadata/image.ts'
+import type { MetadataChange, MetadataStore } from '../../internal-topics/metadata/image.ts'
 import type { ManagedLog, Steps } from '../../storage/index.ts'
 import { Lock } from '../lock.ts'
 

@@ -1,4 +1,4 @@
-import { FairQueue } from '../../bytes/queues.ts'
+import { FairQueue } from '../../collections/queues.ts'
 import type { Work } from '../network/turns.ts'
 
 /** Work that takes one place in a lane. Its owners have that place in turns, so the crowd of one does not stand before the others. */

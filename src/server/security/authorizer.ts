@@ -7,7 +7,7 @@ import {
   OPERATIONS,
   type Requester,
   type Resource,
-} from '../../cluster/metadata/access-control-list.ts'
+} from '../../internal-topics/metadata/access-control-list.ts'
 import type { Steps } from '../../storage/index.ts'
 import { undisturbed } from '../steps.ts'
 

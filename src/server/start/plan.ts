@@ -30,12 +30,16 @@ import { createFirstTopics, type FirstTopic } from '../first-topics.ts'
 import { adoptFolders, type FolderTopics } from '../metadata/folder-image.ts'
 import { ReopeningMetadataStore } from '../metadata/reopening-metadata-store.ts'
 import { KraftMetadataStore } from '../metadata/kraft-metadata-store.ts'
-import { METADATA_FOLDER, type MetadataLog, readMetadataLog } from '../../cluster/metadata/log.ts'
+import {
+  METADATA_FOLDER,
+  type MetadataLog,
+  readMetadataLog,
+} from '../../internal-topics/metadata/log.ts'
 import { type MetadataPlan, planMetadata } from '../metadata/plan.ts'
-import { ReplicaManager } from '../replicas/manager.ts'
+import { ReplicaManager } from '../replicas/replica-manager.ts'
 import type { StrayFolder } from '../topics/folders.ts'
-import { TopicManager } from '../topics/manager.ts'
-import { shellQuoted } from '../../shell-quoted.ts'
+import { TopicManager } from '../topics/topic-manager.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
 
 /** What a start takes away from one log. */
 export interface LogLoss extends LostRecords {

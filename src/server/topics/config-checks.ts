@@ -1,5 +1,5 @@
 import { MAX_INT32 } from '../../bytes/limits.ts'
-import type { ConfigValues } from '../../cluster/metadata/image.ts'
+import type { ConfigValues } from '../../internal-topics/metadata/image.ts'
 import { InvalidConfigError } from '../../errors.ts'
 import { type ConfigProperties, inOneGo, parseLogConfig, type Steps } from '../../storage/index.ts'
 import { BROKER_CONFIGS } from '../config/broker-config-table.ts'
@@ -13,7 +13,7 @@ import {
 import { atLeast, parseConfigValue, withoutBlanks } from '../config/type.ts'
 import { apiError, type ApiError } from '../replicas/api-error.ts'
 import { eachInSteps } from '../steps.ts'
-import { topicProperties } from './manager.ts'
+import { topicProperties } from './topic-manager.ts'
 
 type Changes = ReadonlyMap<string, string | undefined>
 

@@ -14,11 +14,11 @@ import type {
   ConfiguredResource,
   ConfigValues,
   MetadataStore,
-} from '../../cluster/metadata/image.ts'
+} from '../../internal-topics/metadata/image.ts'
 import { checkTopicConfigs } from '../config/topic-config-table.ts'
-import { ELR_FEATURE, metadataLevel } from '../../cluster/metadata/releases.ts'
+import { ELR_FEATURE, metadataLevel } from '../../internal-topics/metadata/releases.ts'
 import { checkBroker } from './config-checks.ts'
-import { topicProperties } from './manager.ts'
+import { topicProperties } from './topic-manager.ts'
 import { topicNameFault } from './names.ts'
 
 export type AlterableResource = ConfiguredResource

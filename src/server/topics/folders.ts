@@ -1,5 +1,5 @@
-import type { TopicImage } from '../../cluster/metadata/image.ts'
-import { METADATA_TOPIC } from '../../cluster/metadata/log.ts'
+import type { TopicImage } from '../../internal-topics/metadata/image.ts'
+import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { StorageIoError } from '../../errors.ts'
 import type { BrokerLogs, TopicPartition } from '../../storage/index.ts'
 

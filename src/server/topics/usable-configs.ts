@@ -1,12 +1,12 @@
-import type { ConfigValues, MetadataImage } from '../../cluster/metadata/image.ts'
-import { metadataLevel } from '../../cluster/metadata/releases.ts'
+import type { ConfigValues, MetadataImage } from '../../internal-topics/metadata/image.ts'
+import { metadataLevel } from '../../internal-topics/metadata/releases.ts'
 import { InvalidConfigError } from '../../errors.ts'
 import { type ConfigProperties, inOneGo, type Steps } from '../../storage/index.ts'
 import { BROKER_CONFIGS } from '../config/broker-config-table.ts'
 import { type BrokerConfig, isServed } from '../config/broker-config.ts'
 import { eachInSteps } from '../steps.ts'
 import { kafkaBrokerFault, logFault, meantValue } from './config-checks.ts'
-import { topicProperties } from './manager.ts'
+import { topicProperties } from './topic-manager.ts'
 
 type Report = (error: InvalidConfigError) => void
 

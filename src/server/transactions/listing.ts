@@ -4,7 +4,7 @@ import type { TopicPatterns } from '../groups/consumer/topic-patterns.ts'
 import { resultOf, type Steps } from '../../storage/index.ts'
 import { eachInSteps } from '../steps.ts'
 import type { Transaction } from './transaction.ts'
-import { int64Key } from '../../bytes/safe-key.ts'
+import { int64Key } from '../../collections/safe-key.ts'
 
 /** They are copied to another thread and back. */
 const IDS_AT_ONCE = 2000

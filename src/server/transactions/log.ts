@@ -3,13 +3,13 @@ import type { CoordinatorRecord } from '../../protocol/coordinator-record.ts'
 import { BatchBuilder } from '../../records/batch-builder.ts'
 import type { Clock } from '../clock.ts'
 import { coordinatorPartition } from '../groups/coordinator-partition.ts'
-import type { MetadataImage } from '../../cluster/metadata/image.ts'
+import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import {
   appendInBatches,
   coordinatorAppendError,
   coordinatorError,
 } from '../replicas/coordinator-append.ts'
-import type { PartitionAppends } from '../replicas/manager.ts'
+import type { PartitionAppends } from '../replicas/replica-manager.ts'
 import { weightOf } from '../groups/load-slices.ts'
 import { SlicedReader, type Replay } from '../groups/sliced-reader.ts'
 import { readTransaction, transactionTombstone, type ReadTransaction } from './records.ts'

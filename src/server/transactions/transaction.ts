@@ -1,4 +1,4 @@
-import { TRANSACTION_STATES } from '../../cluster/transaction-states.ts'
+import { TRANSACTION_STATES } from '../../internal-topics/transaction-states.ts'
 
 /** A state that a transactional id can be in here, and in records. */
 export type TransactionState = Exclude<

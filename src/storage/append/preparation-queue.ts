@@ -1,9 +1,9 @@
 import { setImmediate } from 'node:timers'
 import { Worker } from 'node:worker_threads'
-import { FairQueue } from '../../bytes/queues.ts'
+import { FairQueue } from '../../collections/queues.ts'
 import { CompressionFailedError, KafkatsError } from '../../errors.ts'
 import { ThreadFailedError } from '../segments/unpacking.ts'
-import { workerEntry } from '../../worker-entry.ts'
+import { workerEntry } from '../../platform/worker-entry.ts'
 import type { PreparationAnswer, PreparationOrder, SentAppend } from './preparation-worker.ts'
 
 /** For whom a thread works. */

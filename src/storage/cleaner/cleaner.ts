@@ -4,7 +4,7 @@ import type { Batch } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import type { LogRecord } from '../../records/record.ts'
-import type { Backlog } from '../aside/backlog.ts'
+import type { Backlog } from '../flush/backlog.ts'
 import {
   filterBatch,
   RECORDS_A_STEP,

@@ -3,7 +3,7 @@ import { release } from 'node:os'
 import { dirname } from 'node:path'
 import { getSystemErrorName, promisify } from 'node:util'
 import { StorageIoError } from '../../errors.ts'
-import { linuxCalls } from '../../linux.ts'
+import { linuxCalls } from '../../platform/linux.ts'
 import {
   readWhole,
   type EntryKind,

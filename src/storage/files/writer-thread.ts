@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers'
 import { Worker } from 'node:worker_threads'
-import { workerEntry } from '../../worker-entry.ts'
+import { workerEntry } from '../../platform/worker-entry.ts'
 import { writeInPieces } from './write-in-pieces.ts'
 import type { HeldDescriptor, WriteJob, WriteOutcome, Writer } from './writer.ts'
 import * as ring from './writer-ring.ts'

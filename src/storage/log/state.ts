@@ -1,6 +1,6 @@
 import { InvalidArgumentError, LogClosedError, StorageIoError } from '../../errors.ts'
-import { Backlog } from '../aside/backlog.ts'
-import { Line } from '../aside/line.ts'
+import { Backlog } from '../flush/backlog.ts'
+import { Line } from '../flush/line.ts'
 import type { OffsetMetadata } from '../segments/fetch.ts'
 import type { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import { LocalLog } from '../segments/local-log.ts'

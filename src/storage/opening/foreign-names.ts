@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { NotAPartitionError } from '../../errors.ts'
-import { shellQuoted } from '../../shell-quoted.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import {
   CLEANED_SUFFIX,

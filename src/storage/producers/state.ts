@@ -1,4 +1,4 @@
-import { int64Key } from '../../bytes/safe-key.ts'
+import { int64Key } from '../../collections/safe-key.ts'
 import {
   CorruptSnapshotError,
   ProducerFencedError,

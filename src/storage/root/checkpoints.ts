@@ -8,7 +8,7 @@ import {
   REPLICATION_OFFSET_CHECKPOINT_NAME,
   writeOffsetCheckpoint,
 } from '../checkpoints/offset-checkpoint.ts'
-import type { RootCheckpoint } from '../aside/backlog.ts'
+import type { RootCheckpoint } from '../flush/backlog.ts'
 import type { DescriptorPool } from '../files/descriptor-pool.ts'
 import { inOneGo, type Steps } from '../segments/in-one-go.ts'
 import { resultOf } from '../segments/unpacking.ts'

@@ -1,6 +1,6 @@
 import { sep } from 'node:path'
 import { InvalidArgumentError, KafkatsError, StorageIoError } from '../../errors.ts'
-import { messageOf } from '../../system-errors.ts'
+import { messageOf } from '../../platform/system-errors.ts'
 import type { ConfigProperties } from '../config/log-config.ts'
 import { descriptorShares } from '../files/open-file-limit.ts'
 import { partitionFolderName } from '../files/names.ts'
@@ -17,7 +17,7 @@ import type {
   OfflineLog,
   TopicPartition,
 } from './managed-log.ts'
-import { LogManager } from './manager.ts'
+import { LogManager } from './log-manager.ts'
 
 /** What a broker does with its logs, whether they are in one data root or in several. */
 export type BrokerLogs = Pick<

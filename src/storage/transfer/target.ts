@@ -1,7 +1,7 @@
 import { Socket } from 'node:net'
 import type { Writable } from 'node:stream'
 import { ConnectionLostError, TransferCancelledError, type KafkatsError } from '../../errors.ts'
-import { errorCodeOf } from '../../system-errors.ts'
+import { errorCodeOf } from '../../platform/system-errors.ts'
 
 /** A Writable while a transfer goes to it: whether it was cancelled or lost, and what is called then. */
 export class TransferTarget {

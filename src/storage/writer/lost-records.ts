@@ -7,7 +7,7 @@ import { isZero } from '../files/zeros.ts'
 import type { LoadFinding } from '../opening/loader.ts'
 import { BatchScanner } from '../segments/batch-scanner.ts'
 import { findNextBatch, searchBudget } from '../segments/batch-search.ts'
-import { shellQuoted } from '../../shell-quoted.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
 
 /** What a log loses when it is recovered. */
 export interface LostRecords {

@@ -9,7 +9,7 @@ import type { LogOptions } from '../opening/options.ts'
 import { Log } from '../log/log.ts'
 import { ensureLossAccepted, lostRecords } from './lost-records.ts'
 import { OverlayFileSystem, type FileChange } from '../files/overlay-file-system.ts'
-import { shellQuoted } from '../../shell-quoted.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
 
 /** What opening a log has cut. */
 export interface OpeningCut {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { Args } from '@oclif/core'
-import { BaseCommand } from '../../../src/cli/base-command.ts'
+import { BaseCommand } from '../../../src/cli/base/base-command.ts'
 import {
   configFlag,
   encodingFlags,
@@ -9,7 +9,7 @@ import {
   offsetFlag,
   sizeFlag,
 } from '../../../src/cli/flags/common.ts'
-import { parseConfig } from '../../../src/cli/parse.ts'
+import { parseConfig } from '../../../src/cli/flags/parse.ts'
 import { runCommand } from '../../support/run-command.ts'
 
 /** Prints the values of its flags. */

@@ -1,7 +1,11 @@
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { parseHostPort } from '../../../src/cli/host-port.ts'
-import { type ClusterImage, ObservedMetadata, partitionsOf } from '../../../src/member/metadata.ts'
+import { parseHostPort } from '../../../src/cli/flags/host-port.ts'
+import {
+  type ClusterImage,
+  ObservedMetadata,
+  partitionsOf,
+} from '../../../src/cluster-broker/metadata.ts'
 import { type ClusterNode, KafkaCluster } from '../../support/kafka/cluster.ts'
 import { Broker, type Program } from './broker.ts'
 import { Network } from '../../support/kafka/network.ts'

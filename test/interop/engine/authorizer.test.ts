@@ -6,7 +6,7 @@ import {
   OPERATIONS,
   type Resource,
   RESOURCES,
-} from '../../../src/cluster/metadata/access-control-list.ts'
+} from '../../../src/internal-topics/metadata/access-control-list.ts'
 import { Authorizer } from '../../../src/server/security/authorizer.ts'
 import { inOneGo } from '../../../src/storage/index.ts'
 import { KafkaOracle } from '../../support/kafka/oracle.ts'

@@ -1,12 +1,12 @@
 import fc from 'fast-check'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { encodeMetadataRecord } from '../../../src/cluster/metadata/record-version.ts'
+import { encodeMetadataRecord } from '../../../src/internal-topics/metadata/record-version.ts'
 import {
   ELR_FEATURE,
   levelOfRelease,
   METADATA_VERSION_FEATURE,
-} from '../../../src/cluster/metadata/releases.ts'
-import { MetadataState } from '../../../src/cluster/metadata/state.ts'
+} from '../../../src/internal-topics/metadata/releases.ts'
+import { MetadataState } from '../../../src/internal-topics/metadata/state.ts'
 import { writeMetadataRecord } from '../../../src/protocol/metadata-record.ts'
 import type { MetadataRecord } from '../../../src/protocol/messages/metadata-records.ts'
 import { metadataLines, orderedMetadata } from '../../support/metadata-lines.ts'

@@ -10,7 +10,7 @@ import { RecordFilter, type FilterOptions } from '../../../src/operations/read/f
 import { sourcesOf, type SourceSelection } from '../../../src/operations/read/record-source.ts'
 import type { SearchCriteria } from '../../../src/operations/read/search-chunk.ts'
 import { SearchThreads } from '../../../src/operations/read/search-threads.ts'
-import { ChunkBoard, planChunks } from '../../../src/operations/verify/chunks.ts'
+import { ChunkBoard, planChunks } from '../../../src/operations/parallel/chunks.ts'
 import { DAMAGES, FIXTURES, PARTITIONS } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 

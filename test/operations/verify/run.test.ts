@@ -13,11 +13,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { crc32c } from '../../../src/bytes/checksum.ts'
 import { NotAPartitionError } from '../../../src/errors.ts'
-import {
-  FINDING_KINDS,
-  type Finding,
-  type FindingCode,
-} from '../../../src/operations/verify/finding.ts'
+import { FINDING_KINDS, type Finding, type FindingCode } from '../../../src/operations/finding.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { compress } from '../../../src/records/compression.ts'
 import { Log } from '../../../src/storage/index.ts'

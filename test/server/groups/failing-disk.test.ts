@@ -6,7 +6,7 @@ import type { GroupCoordinator } from '../../../src/server/groups/coordinator.ts
 import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
 import type { CommitRequest } from '../../../src/server/groups/offsets.ts'
 import type { BrokerServices } from '../../../src/server/handlers/broker-services.ts'
-import type { ReplicaManager } from '../../../src/server/replicas/manager.ts'
+import type { ReplicaManager } from '../../../src/server/replicas/replica-manager.ts'
 import { inOneGo, type Log } from '../../../src/storage/index.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 import { served } from '../../support/server/served.ts'

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { TimelineMap } from '../../../src/bytes/java-order.ts'
+import { TimelineMap } from '../../../src/collections/java-order.ts'
 import { randomUuid } from '../../../src/bytes/uuid.ts'
 import { PatternResolver } from '../../../src/server/groups/consumer/pattern-resolver.ts'
 import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'

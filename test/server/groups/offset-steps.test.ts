@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { randomUuid, ZERO_UUID } from '../../../src/bytes/uuid.ts'
-import { OffsetStore } from '../../../src/cluster/groups/offset-store.ts'
+import { OffsetStore } from '../../../src/internal-topics/groups/offset-store.ts'
 import { ERROR_CODES } from '../../../src/error-codes.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { GroupLog } from '../../../src/server/groups/log.ts'

@@ -2,14 +2,14 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { readGroupRecord } from '../../../src/protocol/coordinator-record.ts'
 import { ZERO_UUID } from '../../../src/protocol/reader.ts'
-import { levelOfRelease } from '../../../src/cluster/metadata/releases.ts'
+import { levelOfRelease } from '../../../src/internal-topics/metadata/releases.ts'
 import { committedOffset, offsetRecord } from '../../../src/server/groups/records.ts'
 import {
   OffsetStore,
   type CommittedOffset,
   type OffsetKey,
   type OffsetTransaction,
-} from '../../../src/cluster/groups/offset-store.ts'
+} from '../../../src/internal-topics/groups/offset-store.ts'
 
 const offsetOf = fc.record({
   offset: fc.bigInt({ min: 0n, max: 2n ** 63n - 1n }),

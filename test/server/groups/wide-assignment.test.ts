@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { NOTHING_ASSIGNED } from '../../../src/assignors/assignment.ts'
 import { assignUniformlyInSteps } from '../../../src/assignors/uniform.ts'
-import { hashSetOrder, javaIntegerHash } from '../../../src/bytes/java-order.ts'
+import { hashSetOrder, javaIntegerHash } from '../../../src/collections/java-order.ts'
 import { randomUuid } from '../../../src/bytes/uuid.ts'
 import { newMember } from '../../../src/server/groups/consumer/member.ts'
 import { reconcile } from '../../../src/server/groups/consumer/reconciliation.ts'

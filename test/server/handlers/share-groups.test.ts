@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest'
-import { levelOfRelease } from '../../../src/cluster/metadata/releases.ts'
+import { levelOfRelease } from '../../../src/internal-topics/metadata/releases.ts'
 import {
   type CoordinatorRecord,
   writeGroupRecord,

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import type { MetadataChange } from '../../../src/cluster/metadata/image.ts'
+import type { MetadataChange } from '../../../src/internal-topics/metadata/image.ts'
 import { applyChange, Copies, emptyImage } from '../../../src/server/metadata/apply-change.ts'
 
 const quotaOf = (clientId: string): MetadataChange => ({

@@ -13,11 +13,14 @@ import { KafkatsError } from '../../../src/errors.ts'
 import { batchesIn } from '../../../src/records/batches.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { Broker } from '../../../src/server/broker.ts'
-import { metadataBatch, snapshotBytes } from '../../../src/cluster/metadata/kraft-control.ts'
-import { readMetadataLog } from '../../../src/cluster/metadata/log.ts'
+import {
+  metadataBatch,
+  snapshotBytes,
+} from '../../../src/internal-topics/metadata/kraft-control.ts'
+import { readMetadataLog } from '../../../src/internal-topics/metadata/log.ts'
 import { KraftMetadataStore } from '../../../src/server/metadata/kraft-metadata-store.ts'
-import { encodeMetadataRecord } from '../../../src/cluster/metadata/record-version.ts'
-import { readMetadataImage } from '../../../src/cluster/metadata/read-metadata-image.ts'
+import { encodeMetadataRecord } from '../../../src/internal-topics/metadata/record-version.ts'
+import { readMetadataImage } from '../../../src/internal-topics/metadata/read-metadata-image.ts'
 import { randomUuid } from '../../../src/bytes/uuid.ts'
 import { diskFileSystem, Log, OverlayFileSystem } from '../../../src/storage/index.ts'
 import { FIXTURES } from '../../support/fixtures.ts'

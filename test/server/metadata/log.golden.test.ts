@@ -14,10 +14,13 @@ import {
   leaderChangeBatch,
   metadataBatch,
   snapshotBytes,
-} from '../../../src/cluster/metadata/kraft-control.ts'
-import { encodeMetadataRecord } from '../../../src/cluster/metadata/record-version.ts'
-import { readQuorumState, writeQuorumState } from '../../../src/cluster/metadata/quorum-state.ts'
-import { readMetadataImage } from '../../../src/cluster/metadata/read-metadata-image.ts'
+} from '../../../src/internal-topics/metadata/kraft-control.ts'
+import { encodeMetadataRecord } from '../../../src/internal-topics/metadata/record-version.ts'
+import {
+  readQuorumState,
+  writeQuorumState,
+} from '../../../src/internal-topics/metadata/quorum-state.ts'
+import { readMetadataImage } from '../../../src/internal-topics/metadata/read-metadata-image.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 

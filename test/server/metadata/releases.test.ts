@@ -4,7 +4,11 @@ import { describe, expect, it } from 'vitest'
 import { batchesIn } from '../../../src/records/batches.ts'
 import { bootstrapAt, readBootstrap } from '../../../src/server/metadata/bootstrap.ts'
 import { planMetadata } from '../../../src/server/metadata/plan.ts'
-import { featuresAt, levelOfRelease, NEWEST_LEVEL } from '../../../src/cluster/metadata/releases.ts'
+import {
+  featuresAt,
+  levelOfRelease,
+  NEWEST_LEVEL,
+} from '../../../src/internal-topics/metadata/releases.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { API_VERSIONS_REQUEST } from '../../../src/protocol/messages/api-versions-request.ts'
 import { API_VERSIONS_RESPONSE } from '../../../src/protocol/messages/api-versions-response.ts'
-import { type ClientQuota, quotaKey } from '../../../src/cluster/metadata/image.ts'
+import { type ClientQuota, quotaKey } from '../../../src/internal-topics/metadata/image.ts'
 import type { Broker } from '../../../src/server/index.ts'
 import { ClientQuotaManager } from '../../../src/server/quotas/client-quotas.ts'
 import { ManualClock } from '../../support/manual-clock.ts'

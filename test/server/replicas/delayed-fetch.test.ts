@@ -8,7 +8,7 @@ import {
   readFetch,
   type FetchPart,
 } from '../../../src/server/replicas/delayed-fetch.ts'
-import type { ReadResult, ReplicaManager } from '../../../src/server/replicas/manager.ts'
+import type { ReadResult, ReplicaManager } from '../../../src/server/replicas/replica-manager.ts'
 import type { Partition } from '../../../src/server/replicas/partition.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'
 import { connected, served } from '../../support/server/served.ts'

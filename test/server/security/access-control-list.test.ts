@@ -5,7 +5,7 @@ import {
   AccessControlList,
   OPERATIONS,
   PATTERNS,
-} from '../../../src/cluster/metadata/access-control-list.ts'
+} from '../../../src/internal-topics/metadata/access-control-list.ts'
 import {
   ALL_RIGHTS,
   authorizedOperations,

@@ -11,7 +11,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { readMetadataLog } from '../../../src/cluster/metadata/log.ts'
+import { readMetadataLog } from '../../../src/internal-topics/metadata/log.ts'
 import { BrokerConfig } from '../../../src/server/config/broker-config.ts'
 import { ensureRoomFor } from '../../../src/server/start/keep.ts'
 import { FolderChangedError, openPlanned } from '../../../src/server/start/open.ts'

@@ -4,7 +4,7 @@ import { InvalidRecordError, KafkatsError, StorageIoError } from '../../../src/e
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { inOneGo, type Log } from '../../../src/storage/index.ts'
 import { Compaction } from '../../../src/storage/root/compaction.ts'
-import { LogManager } from '../../../src/storage/root/manager.ts'
+import { LogManager } from '../../../src/storage/root/log-manager.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 

@@ -47,7 +47,7 @@ function changedNames(
 
 /**
  * Lets some commands look at a data root, and recovers one of its partitions. Returns what may not be: see
- * `scripts/neighbour-campaign.ts`.
+ * `scripts/campaigns/neighbour-campaign.ts`.
  */
 export async function faultsOver(root: string, random: () => number): Promise<string[]> {
   const faults: string[] = []

@@ -1,7 +1,10 @@
 import { randomUuid, ZERO_UUID } from '../../../src/bytes/uuid.ts'
-import { Bell } from '../../../src/client/following/bell.ts'
-import { metadataBatch, snapshotBatches } from '../../../src/cluster/metadata/kraft-control.ts'
-import { encodeMetadataRecord } from '../../../src/cluster/metadata/record-version.ts'
+import { Bell } from '../../../src/client/replica-fetcher/bell.ts'
+import {
+  metadataBatch,
+  snapshotBatches,
+} from '../../../src/internal-topics/metadata/kraft-control.ts'
+import { encodeMetadataRecord } from '../../../src/internal-topics/metadata/record-version.ts'
 import { ERROR_CODES } from '../../../src/error-codes.ts'
 import { readRequestStart, writeResponse } from '../../../src/protocol/frame.ts'
 import { ALTER_PARTITION_REQUEST } from '../../../src/protocol/messages/alter-partition-request.ts'

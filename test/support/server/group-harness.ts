@@ -1,4 +1,4 @@
-import type { MetadataImage } from '../../../src/cluster/metadata/image.ts'
+import type { MetadataImage } from '../../../src/internal-topics/metadata/image.ts'
 import { GroupLog } from '../../../src/server/groups/log.ts'
 import { BrokerConfig } from '../../../src/server/config/broker-config.ts'
 import type { JoinAnswer, SyncAnswer } from '../../../src/server/groups/answers.ts'
@@ -11,9 +11,9 @@ import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
 import type { JoinRequest } from '../../../src/server/groups/membership.ts'
 import { emptyImage } from '../../../src/server/metadata/apply-change.ts'
 import { MemoryMetadataStore } from '../../../src/server/metadata/memory-metadata-store.ts'
-import type { MetadataStore } from '../../../src/cluster/metadata/image.ts'
-import { ReplicaManager } from '../../../src/server/replicas/manager.ts'
-import { TopicManager } from '../../../src/server/topics/manager.ts'
+import type { MetadataStore } from '../../../src/internal-topics/metadata/image.ts'
+import { ReplicaManager } from '../../../src/server/replicas/replica-manager.ts'
+import { TopicManager } from '../../../src/server/topics/topic-manager.ts'
 import { randomUuid } from '../../../src/bytes/uuid.ts'
 import {
   inOneGo,

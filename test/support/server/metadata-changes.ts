@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import type { MetadataChange, MetadataImage } from '../../../src/cluster/metadata/image.ts'
+import type { MetadataChange, MetadataImage } from '../../../src/internal-topics/metadata/image.ts'
 import { randomUuid } from '../../../src/bytes/uuid.ts'
 
 /** A change drawn without looking at the image; {@link changeFor} makes one of it that fits. */

@@ -1,7 +1,7 @@
 import type { Assignment } from '../../../assignors/assignment.ts'
 import { NOTHING_ASSIGNED } from '../../../assignors/assignment.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
-import type { MetadataImage } from '../../../cluster/metadata/image.ts'
+import type { MetadataImage } from '../../../internal-topics/metadata/image.ts'
 import type { Steps } from '../../../storage/index.ts'
 import type { Admitted } from './admission.ts'
 import type { ConsumerGroup } from './group.ts'

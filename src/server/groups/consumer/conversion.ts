@@ -4,9 +4,9 @@ import {
   type Assignment,
 } from '../../../assignors/assignment.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
-import { messageOf } from '../../../system-errors.ts'
+import { messageOf } from '../../../platform/system-errors.ts'
 import type { Clock } from '../../clock.ts'
-import type { MetadataImage } from '../../../cluster/metadata/image.ts'
+import type { MetadataImage } from '../../../internal-topics/metadata/image.ts'
 import type { Steps } from '../../../storage/index.ts'
 import { mapInSteps } from '../../steps.ts'
 import { CONSUMER_PROTOCOL_TYPE, ClassicGroup } from '../classic-group.ts'

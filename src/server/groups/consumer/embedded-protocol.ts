@@ -7,7 +7,7 @@ import {
 } from '../../../protocol/messages/consumer-protocol-subscription.ts'
 import { ProtocolReader } from '../../../protocol/reader.ts'
 import { ProtocolWriter } from '../../../protocol/writer.ts'
-import type { MetadataImage } from '../../../cluster/metadata/image.ts'
+import type { MetadataImage } from '../../../internal-topics/metadata/image.ts'
 import {
   isLongName,
   isLongSubscription,

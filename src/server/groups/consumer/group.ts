@@ -1,10 +1,10 @@
-import { ChurnedMap } from '../../../bytes/churned-map.ts'
+import { ChurnedMap } from '../../../collections/churned-map.ts'
 import {
   NOTHING_ASSIGNED,
   partitionCountOf,
   type Assignment,
 } from '../../../assignors/assignment.ts'
-import { hashSetOrder, javaStringHash, TimelineMap } from '../../../bytes/java-order.ts'
+import { hashSetOrder, javaStringHash, TimelineMap } from '../../../collections/java-order.ts'
 import { lastingCopy } from '../../../bytes/lasting-copy.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
 import { sizeOfProtocols } from '../member.ts'

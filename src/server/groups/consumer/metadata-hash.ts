@@ -1,6 +1,6 @@
-import { loadPackage } from '../../../bytes/lazy-packages.ts'
+import { loadPackage } from '../../../platform/lazy-packages.ts'
 import { parseUuid, UUID_BYTES } from '../../../bytes/uuid.ts'
-import type { TopicImage } from '../../../cluster/metadata/image.ts'
+import type { TopicImage } from '../../../internal-topics/metadata/image.ts'
 import type { Steps } from '../../../storage/index.ts'
 import { eachInSteps, sortInSteps } from '../../steps.ts'
 

@@ -1,6 +1,6 @@
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
 import type { Clock } from '../../clock.ts'
-import type { MetadataImage } from '../../../cluster/metadata/image.ts'
+import type { MetadataImage } from '../../../internal-topics/metadata/image.ts'
 import type { Steps } from '../../../storage/index.ts'
 import { inSlices } from '../../network/slices.ts'
 import { TURNS } from '../../network/turns.ts'

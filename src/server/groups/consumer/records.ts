@@ -4,7 +4,7 @@ import {
   hashSetOrder,
   javaIntegerHash,
   javaUuidHash,
-} from '../../../bytes/java-order.ts'
+} from '../../../collections/java-order.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
 import type { Steps } from '../../../storage/index.ts'
 import type { ConsumerMember } from './member.ts'

@@ -1,4 +1,4 @@
-import { secretHash } from '../../../bytes/safe-key.ts'
+import { secretHash } from '../../../collections/safe-key.ts'
 import { isSameSet } from './member.ts'
 
 type Names = readonly string[]

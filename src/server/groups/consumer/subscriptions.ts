@@ -1,4 +1,4 @@
-import type { MetadataImage, TopicImage } from '../../../cluster/metadata/image.ts'
+import type { MetadataImage, TopicImage } from '../../../internal-topics/metadata/image.ts'
 import { inOneGo, type Steps } from '../../../storage/index.ts'
 import { eachInSteps } from '../../steps.ts'
 import type { ConsumerGroup } from './group.ts'

@@ -1,5 +1,5 @@
 import { Worker } from 'node:worker_threads'
-import { workerEntry } from '../../../worker-entry.ts'
+import { workerEntry } from '../../../platform/worker-entry.ts'
 import { inSlices } from '../../network/slices.ts'
 import { TURNS } from '../../network/turns.ts'
 import { PatternQueue } from './pattern-queue.ts'

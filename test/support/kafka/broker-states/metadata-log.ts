@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { walkMetadataFile } from '../../../../src/cluster/metadata/file.ts'
+import { walkMetadataFile } from '../../../../src/internal-topics/metadata/file.ts'
 import { readMetadataRecord } from '../../../../src/protocol/metadata-record.ts'
 import type { Batch } from '../../../../src/records/batch.ts'
 import { diskFileSystem } from '../../../../src/storage/index.ts'

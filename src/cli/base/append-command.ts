@@ -1,0 +1,59 @@
+import { join, resolve } from 'node:path'
+import { LossNotAcceptedError } from '../../errors.ts'
+import { appendToFolder, type FolderAppendOptions } from '../../operations/append/folder.ts'
+import type { PartitionerFactory } from '../../operations/append/partitioner.ts'
+import { appendToRoot } from '../../operations/append/root.ts'
+import type { AppendedTotals, AppendOutcome, RecordFeed } from '../../operations/append/sink.ts'
+import { unknownPartitionsNote } from '../../operations/append/unknown-partitions.ts'
+import { appendText } from '../../render/append-text.ts'
+import { BaseCommand, EXIT, exitStatusFor } from './base-command.ts'
+import type { Destination } from '../flags/append.ts'
+import { errorToJson, type ErrorJson } from '../errors.ts'
+
+/** Totals, and the error that ended the append early if there was one. */
+export type AppendResult =
+  AppendedTotals | { readonly error: ErrorJson; readonly result: AppendedTotals }
+
+/** A command that appends records. What was accepted before a refusal stays, so it reports both. */
+export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
+  /** Appends to a partition folder, or to several of a data root. */
+  protected async appendTo(
+    target: Exclude<Destination, { readonly kind: 'cluster' }>,
+    flags: { readonly partitions?: number | undefined },
+    partitioner: PartitionerFactory,
+    options: Omit<FolderAppendOptions, 'onNote'>,
+    feed: RecordFeed,
+  ): Promise<AppendOutcome<AppendedTotals>> {
+    const all = { ...options, onNote: (text: string) => this.note(text) }
+    if (target.kind === 'folder') {
+      const outcome = await appendToFolder(target.dir, all, feed)
+      return this.#noteUnknown(outcome, outcome.totals.records > 0 ? [target.dir] : [])
+    }
+    const { root, topic } = target
+    const { partitions } = flags
+    const destination = topic === undefined ? 'as-exported' : { topic, partitions, partitioner }
+    const outcome = await appendToRoot(root, destination, all, feed)
+    return this.#noteUnknown(
+      outcome,
+      outcome.totals.map(({ partition }) => join(root, partition)),
+    )
+  }
+
+  #noteUnknown<O>(outcome: O, dirs: readonly string[]): O {
+    const note = unknownPartitionsNote(dirs.map((dir) => resolve(dir)))
+    if (note !== undefined) this.note(note)
+    return outcome
+  }
+
+  /** Prints the totals, then the error. A refused append ends with status 1, not with that of damaged data. */
+  protected report({ totals, failure }: AppendOutcome<AppendedTotals>): AppendResult {
+    this.print(`${appendText(totals)}\n`)
+    if (failure === undefined) return totals
+    const status = exitStatusFor(failure)
+    const isInput = status === EXIT.corrupt && !(failure instanceof LossNotAcceptedError)
+    const ending = isInput ? EXIT.failed : status
+    if (this.jsonEnabled()) this.setExitStatus(ending)
+    else this.reportError(failure, ending)
+    return { error: errorToJson(failure), result: totals }
+  }
+}

@@ -1,0 +1,155 @@
+import { Command, Errors, Flags, settings, type Interfaces } from '@oclif/core'
+import {
+  errorToJson,
+  EXIT,
+  exitStatusFor,
+  type ExitStatus,
+  isClosedPipe,
+  renderError,
+} from '../errors.ts'
+import { damageNotes } from '../../operations/locate/damage-notes.ts'
+import { stringify } from '../../render/json.ts'
+import { wrap } from '../../render/wrap.ts'
+import { addressHint } from '../address-hint.ts'
+import { nearestFlag } from '../nearest-command.ts'
+import { guardStandardStreams, wantsColor } from '../output.ts'
+
+export { EXIT, exitStatusFor, type ExitStatus } from '../errors.ts'
+
+/**
+ * What all commands share: the exit status, errors as text and as JSON, and JSON with exact int64 values.
+ * `T` is what `run()` returns, and what `--json` prints if the command has `static enableJsonFlag = true`.
+ */
+export abstract class BaseCommand<T = void> extends Command {
+  static override baseFlags = {
+    'no-color': Flags.boolean({ summary: 'Do not use colour.', helpGroup: 'GLOBAL' }),
+  }
+
+  abstract override run(): Promise<T>
+
+  #worst: ExitStatus = EXIT.ok
+
+  /** The process ends with the worst status that was set. This does not end the command. */
+  protected setExitStatus(status: ExitStatus): void {
+    this.#worst = Math.max(this.#worst, status) as ExitStatus
+    process.exitCode = this.#worst
+  }
+
+  /** The exit status for an error. Override it in a command in which an error means something else. */
+  protected exitStatusOf(error: unknown): ExitStatus {
+    return exitStatusFor(error)
+  }
+
+  /** Shows an error on stderr and sets the exit status, for a command that has more to do or has printed already. */
+  protected reportError(error: unknown, status = this.exitStatusOf(error)): void {
+    this.setExitStatus(status)
+    process.stderr.write(this.#render(error))
+  }
+
+  /** Whether to colour stdout. */
+  protected get color(): boolean {
+    return wantsColor(process.stdout, process.env, ['', ...this.argv])
+  }
+
+  /** Columns to lay out for: as set, or those of the terminal but at least 80, or 80 if stdout is not a terminal. */
+  protected get width(): number {
+    if (settings.columns !== undefined) return settings.columns
+    return process.stdout.isTTY ? Math.max(80, process.stdout.columns) : 80
+  }
+
+  /** Prints text on stdout, and nothing with `--json`. Adds a newline if it is missing. */
+  protected print(text: string): void {
+    if (this.jsonEnabled()) return
+    process.stdout.write(text.endsWith('\n') ? text : `${text}\n`)
+  }
+
+  /** A note on stderr: something that the user should know and that is not an error. */
+  protected note(text: string): void {
+    process.stderr.write(`${wrap(`Note: ${text}`, settings.columns ?? 80)}\n`)
+  }
+
+  /** Notes which files beside the logs are damaged, for a command that does without them. */
+  protected noteDamage(paths: readonly string[]): void {
+    for (const text of damageNotes(paths)) this.note(text)
+  }
+
+  protected override parse<
+    F extends Interfaces.OutputFlags<Interfaces.FlagInput>,
+    B extends Interfaces.OutputFlags<Interfaces.FlagInput>,
+    A extends Interfaces.OutputArgs<Interfaces.ArgInput>,
+  >(
+    options: Interfaces.Input<F, B, A> = {},
+    argv = this.argv,
+  ): Promise<Interfaces.ParserOutput<F, B, A>> {
+    // oclif spreads the class and so loses what it inherits from a base of several commands.
+    const { flags, baseFlags, args, strict, enableJsonFlag } = options
+    return super.parse(
+      {
+        ...options,
+        ...(flags !== undefined && { flags }),
+        ...(baseFlags !== undefined && { baseFlags }),
+        ...(args !== undefined && { args }),
+        ...(strict !== undefined && { strict }),
+        ...(enableJsonFlag !== undefined && { enableJsonFlag }),
+      },
+      argv,
+    )
+  }
+
+  protected override init(): Promise<unknown> {
+    guardStandardStreams()
+    return super.init() as Promise<unknown>
+  }
+
+  protected override catch(error: Error): Promise<void> {
+    if (error instanceof Errors.ExitError) return Promise.reject(error)
+    if (!this.parsed && exitStatusFor(error) === EXIT.usage) this.#addUsageHint(error)
+    const hint = addressHint(error, { ...this.ctor.flags })
+    if (hint !== undefined) Object.assign(error, { hint })
+    // The error is answered here, and oclif would warn that arguments which are wrong were not parsed.
+    this.parsed = true
+    if (isClosedPipe(error)) {
+      process.exitCode = EXIT.ok
+    } else if (this.jsonEnabled()) {
+      this.setExitStatus(this.exitStatusOf(error))
+      this.logJson({ error: errorToJson(error) })
+      if (debugging()) process.stderr.write(this.#render(error))
+    } else {
+      this.reportError(error)
+    }
+    return Promise.resolve()
+  }
+
+  protected override logJson(json: unknown): void {
+    process.stdout.write(`${stringify(json, 2)}\n`)
+  }
+
+  #addUsageHint(error: Error & { hint?: string }): void {
+    const id = this.id?.replaceAll(':', this.config.topicSeparator) ?? ''
+    const help = `"${this.config.bin} ${id} --help"`
+    error.hint ??= this.#unknownFlagHint(error, help) ?? `see ${help}`
+  }
+
+  /** Undefined for another error, and for a flag that is like none. */
+  #unknownFlagHint(error: Error & { flags?: unknown }, help: string): string | undefined {
+    const [typed] = Array.isArray(error.flags) ? (error.flags as string[]) : []
+    if (typed === undefined) return undefined
+    const { flags, baseFlags, strict } = this.ctor
+    const nearest = nearestFlag(typed, Object.keys({ ...baseFlags, ...flags }))
+    if (nearest !== undefined) return `did you mean --${nearest}? ${help} lists the flags`
+    if (typed !== '--topic' || strict) return undefined
+    return `name the folders of its partitions, such as data/orders-*`
+  }
+
+  #render(error: unknown): string {
+    return renderError(error, {
+      color: wantsColor(process.stderr, process.env, ['', ...this.argv]),
+      width: settings.columns ?? 80,
+      debug: debugging(),
+    })
+  }
+}
+
+function debugging(): boolean {
+  return (process.env['DEBUG'] ?? '') !== ''
+}

@@ -1,0 +1,94 @@
+import { Args } from '@oclif/core'
+import { resolvePath } from '../../operations/locate/resolve-path.ts'
+import type { TopicChoice } from '../../operations/read/record-source.ts'
+import { BaseCommand } from './base-command.ts'
+import { errorToJson, type ErrorJson } from '../errors.ts'
+
+/** The result of one partition, or why it has none. */
+export type PartitionOutcome<R> =
+  | { readonly partition: string; readonly result: R }
+  | { readonly partition: string; readonly error: ErrorJson }
+
+/** In a list of results: a partition that could not be read. */
+export interface PartitionError {
+  readonly partition: string
+  readonly error: ErrorJson
+}
+
+/** What a command over partitions takes. */
+export const partitionArgs = {
+  dir: Args.string({
+    description: 'A partition folder or a data root; more may follow.',
+    required: true,
+    ignoreStdin: true,
+  }),
+}
+
+/**
+ * Whether a list of partitions is named: several paths, a data root or a topic of a cluster, however many partitions it has.
+ *
+ * @param only the topic and the partition that are chosen among them
+ */
+export function namesList(paths: readonly string[], only: TopicChoice = {}): boolean {
+  const [path, ...others] = paths
+  if (others.length > 0) return true
+  if (only.partition !== undefined) return false
+  return path === undefined || resolvePath(path).kind === 'data-root'
+}
+
+/**
+ * A read-only command over partitions. `--json` prints the result itself for one partition folder, and a list of results
+ * with their names for a data root or several paths: the shape depends on what is named, not on what is found.
+ */
+export abstract class PartitionsCommand<R, Named> extends BaseCommand<
+  R | readonly (Named | PartitionError)[]
+> {
+  static override enableJsonFlag = true
+  static override strict = false
+  static override args = partitionArgs
+
+  /** Asks each partition in turn. In a list, a failing partition does not stop the others. */
+  protected async outcomes<P extends { readonly name: string }>(
+    paths: readonly string[],
+    list: (paths: readonly string[]) => readonly P[],
+    ask: (partition: P) => R | Promise<R>,
+  ): Promise<readonly PartitionOutcome<R>[]> {
+    const outcomes: PartitionOutcome<R>[] = []
+    this.noteDamage(paths)
+    for (const partition of list(paths)) {
+      const { name } = partition
+      try {
+        outcomes.push({ partition: name, result: await ask(partition) })
+      } catch (error) {
+        if (!namesList(paths)) throw error
+        if (!this.jsonEnabled()) this.reportError(error)
+        this.setExitStatus(this.exitStatusOf(error))
+        outcomes.push({ partition: name, error: errorToJson(error) })
+      }
+    }
+    return outcomes
+  }
+
+  /** What `run()` returns. */
+  protected resultOf(
+    paths: readonly string[],
+    outcomes: readonly PartitionOutcome<R>[],
+    named: (partition: string, result: R) => Named,
+  ): R | readonly (Named | PartitionError)[] {
+    const [only] = outcomes
+    if (!namesList(paths) && only !== undefined && 'result' in only) return only.result
+    return outcomes.map((outcome) =>
+      'error' in outcome ? outcome : named(outcome.partition, outcome.result),
+    )
+  }
+
+  /** Prints a text for each partition; in a list, under its name. */
+  protected printEach(outcomes: readonly PartitionOutcome<R>[], text: (result: R) => string): void {
+    const parts = outcomes.flatMap((outcome) => {
+      if ('error' in outcome) return []
+      const body = text(outcome.result)
+      return [outcomes.length > 1 ? `==> ${outcome.partition} <==\n${body}` : body]
+    })
+    if (parts.length > 0) this.print(parts.join('\n'))
+  }
+}

@@ -1,0 +1,189 @@
+import { Args } from '@oclif/core'
+import { availableParallelism } from 'node:os'
+import { dirname, resolve } from 'node:path'
+import { KafkatsError } from '../../errors.ts'
+import { topicSettings } from '../../operations/locate/topic-settings.ts'
+import {
+  hasWork,
+  type RepairResult,
+  type RepairTarget,
+  takesRecords,
+} from '../../operations/repair/result.ts'
+import {
+  carryingDryRun,
+  onDisk,
+  RepairRefusedError,
+  type RepairOptions,
+} from '../../operations/repair/run.ts'
+import {
+  refuseRunningBrokers,
+  repairTarget,
+  repairTargets,
+} from '../../operations/repair/target.ts'
+import { repairSummary, repairText, type TextLength } from '../../render/repair/result.ts'
+import { settingsText } from '../../render/repair/settings.ts'
+import { plural } from '../../render/format.ts'
+import { wrap } from '../../render/wrap.ts'
+import { BaseCommand, EXIT, exitStatusFor, type ExitStatus } from './base-command.ts'
+import { errorToJson } from '../errors.ts'
+import { nowOf } from '../flags/common.ts'
+import { parseConfig } from '../flags/parse.ts'
+import { partitionArgs, type PartitionError } from './partitions-command.ts'
+import type { RepairFlags } from '../flags/repair.ts'
+import { agrees, isLossAccepted, withConsent } from '../question.ts'
+
+/** A command that repairs, cuts or removes. */
+export abstract class RepairCommand<R> extends BaseCommand<R> {
+  static override enableJsonFlag = true
+
+  protected optionsOf(flags: RepairFlags): RepairOptions {
+    return onDisk({
+      config: parseConfig(flags.config ?? []),
+      now: nowOf(flags.now),
+      kafkaVersion: flags['kafka-version'],
+      dryRun: flags['dry-run'],
+      backup: !flags['no-backup'],
+      backupDir: flags['backup-dir'],
+      brokerIsStopped: flags['broker-is-stopped'],
+      acceptLoss: isLossAccepted(flags),
+      followLinks: flags['follow-links'],
+      threads: availableParallelism(),
+    })
+  }
+
+  protected override exitStatusOf(error: unknown): ExitStatus {
+    return error instanceof RepairRefusedError ? EXIT.corrupt : exitStatusFor(error)
+  }
+}
+
+/** A plan and the question about it fit in a small terminal. */
+const QUESTION: TextLength = { mostLines: 6 }
+
+/** What a command does with one partition. */
+interface PartitionRepair<R> {
+  /** The settings that decide, of those that are known. */
+  readonly settings?: (known: RepairOptions['config']) => RepairOptions['config']
+  readonly repair: (target: RepairTarget, options: RepairOptions) => R
+  readonly text?: (result: R, length?: TextLength) => string
+}
+
+/**
+ * `truncate`, `compact` and `retain`: exactly one partition folder. Its topic's settings come from the metadata log of the data
+ * root, and `--config` goes before them.
+ */
+export abstract class PartitionRepairCommand<R extends RepairResult> extends RepairCommand<R> {
+  static override args = {
+    dir: Args.string({ description: 'A partition folder.', required: true, ignoreStdin: true }),
+  }
+
+  /**
+   * Does the work on one partition and prints the result. In a terminal it first shows what will go, and asks; after a no the
+   * result is that of a dry run.
+   */
+  protected async repairOne(
+    path: string,
+    flags: RepairFlags,
+    { settings, repair, text = repairText }: PartitionRepair<R>,
+  ): Promise<R> {
+    const target = repairTarget(path)
+    const given = this.optionsOf(flags)
+    const config = { ...topicSettings(given.fs)(target.dir), ...given.config }
+    if (settings !== undefined) this.#printSettings(settings(config), config)
+    const options = { ...given, config }
+    if (!options.dryRun && options.acceptLoss !== true) {
+      const plan = repair(target, { ...options, dryRun: true })
+      const isAgreed =
+        !takesRecords(plan) ||
+        (await agrees(`${text(plan, { ...QUESTION, width: this.width })}Do it?`))
+      if (!isAgreed && (plan.recordsRemoved ?? 0) === 0) {
+        this.note('nothing was changed')
+        this.setExitStatus(EXIT.failed)
+        return plan
+      }
+      options.acceptLoss = isAgreed
+    }
+    const result = repair(target, options)
+    this.print(text(result, { width: this.width }))
+    return result
+  }
+
+  /** Prints the settings that decide, before anything is done; those that are not `known` are marked. */
+  #printSettings(settings: RepairOptions['config'], known: RepairOptions['config']): void {
+    this.print(wrap(settingsText(settings, known), this.width))
+  }
+}
+
+/**
+ * `recover` and `reindex`: any number of partitions. `--json` prints the result itself for one partition folder, and a
+ * list of results for a data root or several paths.
+ */
+export abstract class PartitionsRepairCommand<
+  R extends { readonly partition: string },
+> extends RepairCommand<R | readonly (R | PartitionError)[]> {
+  static override strict = false
+  static override args = partitionArgs
+
+  /** Repairs each partition. A dry run that finds work ends with status 3. */
+  protected async repairEach<O extends RepairOptions>(
+    paths: readonly string[],
+    options: O,
+    repair: (target: RepairTarget, options: O) => R & RepairResult,
+  ): Promise<R | readonly (R | PartitionError)[]> {
+    const settingsOf = topicSettings(options.fs)
+    const done: RepairResult[] = []
+    const targets = paths.flatMap((path) => repairTargets(path))
+    if (targets.length > 1) refuseRunningBrokers(targets, options)
+    const carrying = isList(paths, targets) ? carryingDryRun(options) : options
+    const results = await this.each(paths, targets, async (target) => {
+      const config = { ...settingsOf(target.dir), ...options.config }
+      const result = await withConsent(options.acceptLoss, 'Remove them?', (acceptLoss) =>
+        repair(target, { ...carrying, config, acceptLoss }),
+      )
+      this.print(repairText(result, { width: this.width }))
+      if (options.dryRun && hasWork(result)) this.setExitStatus(EXIT.corrupt)
+      done.push(result)
+      return result
+    })
+    if (isList(paths, targets)) {
+      this.print(`\n${wrap(repairSummary(done, targets.length - done.length), this.width)}\n`)
+    }
+    return results
+  }
+
+  /**
+   * Does some work on each partition. In a list, a failing one does not stop the others, and what is wrong with a file of their data root is
+   * printed once.
+   */
+  protected async each<T>(
+    paths: readonly string[],
+    targets: readonly RepairTarget[],
+    work: (target: RepairTarget) => T | Promise<T>,
+  ): Promise<T | readonly (T | PartitionError)[]> {
+    const [only] = targets
+    if (only !== undefined && !isList(paths, targets)) return work(only)
+    const results: (T | PartitionError)[] = []
+    const inRoot = new Map<string, number>()
+    for (const target of targets) {
+      try {
+        results.push(await work(target))
+      } catch (error) {
+        const file = (error instanceof KafkatsError && error.file) || ''
+        const before = inRoot.get(file) ?? 0
+        if (dirname(file) === dirname(target.dir)) inRoot.set(file, before + 1)
+        if (!this.jsonEnabled() && before === 0) this.reportError(error)
+        this.setExitStatus(this.exitStatusOf(error))
+        results.push({ partition: target.shown, error: errorToJson(error) })
+      }
+    }
+    for (const [file, count] of inRoot) {
+      if (count > 1 && !this.jsonEnabled())
+        this.note(`${file} is in the way of ${plural(count - 1, 'other partition')}, too`)
+    }
+    return results
+  }
+}
+
+/** Whether a list of partitions was named: several paths, or a data root, however many partitions it holds. */
+function isList(paths: readonly string[], targets: readonly RepairTarget[]): boolean {
+  return paths.length > 1 || targets[0]?.dir !== resolve(paths[0] ?? '')
+}

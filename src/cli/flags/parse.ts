@@ -1,0 +1,169 @@
+import { InvalidArgumentError } from '../../errors.ts'
+
+const INT64_MAX = 2n ** 63n - 1n
+const INT64_MIN = -(2n ** 63n)
+
+const UNITS: Readonly<Record<string, number>> = {
+  '': 1,
+  b: 1,
+  k: 2 ** 10,
+  kib: 2 ** 10,
+  m: 2 ** 20,
+  mib: 2 ** 20,
+  g: 2 ** 30,
+  gib: 2 ** 30,
+  t: 2 ** 40,
+  tib: 2 ** 40,
+  kb: 1e3,
+  mb: 1e6,
+  gb: 1e9,
+  tb: 1e12,
+}
+
+/** Bytes from `1048576`, `64KiB`, `1.5 GiB`, `10MB` (thousands), `64K` (as KiB). */
+export function parseSize(text: string): number {
+  const [, digits, unit] = /^(\d+(?:\.\d+)?) ?([a-z]*)$/i.exec(text.trim()) ?? []
+  const factor = UNITS[unit?.toLowerCase() ?? ' ']
+  const bytes = Number(digits) * (factor ?? Number.NaN)
+  if (!Number.isSafeInteger(bytes)) {
+    throw new InvalidArgumentError(`"${text}" is not a size: give bytes, or such as 64KiB or 1GiB`)
+  }
+  return bytes
+}
+
+const ISO_TIME =
+  /^(\d{4})-(\d{2})-(\d{2})(?:[T ](\d{2}):(\d{2})(?::(\d{2})(?:[.,](\d{1,9}))?)?(Z|[+-]\d{2}(?::?\d{2})?)?)?$/i
+
+const RELATIVE_TIME = /^(?:-(\d+)(ms|s|m|h|d|w)|(\d+) ?(ms|s|m|h|d|w) ago)$/
+
+const MS_OF_UNIT: Readonly<Record<string, bigint>> = {
+  ms: 1n,
+  s: 1000n,
+  m: 60_000n,
+  h: 3_600_000n,
+  d: 86_400_000n,
+  w: 604_800_000n,
+}
+
+/** Units that other programs count in, and the number of digits that a time of 2001 to 2033 has then. */
+const OTHER_UNITS = [
+  { digits: 10, unit: 'seconds', toMs: (value: bigint) => value * 1000n },
+  { digits: 16, unit: 'microseconds', toMs: (value: bigint) => value / 1000n },
+] as const
+
+/**
+ * Milliseconds since 1970 from themselves, from ISO 8601 (in UTC without a zone, as times are printed), or from a time
+ * before now: `-90s`, `-1h`, `2d ago`. Ten digits are refused, because they are seconds in most programs and 1970 here, and so are
+ * eight that name a day.
+ */
+export function parseTime(text: string, now: () => bigint = () => BigInt(Date.now())): bigint {
+  const trimmed = text.trim()
+  if (/^-?\d+$/.test(trimmed)) {
+    const ms = BigInt(trimmed)
+    refuseOtherUnit(trimmed, ms)
+    if (ms >= INT64_MIN && ms <= INT64_MAX) return ms
+  }
+  const relative = RELATIVE_TIME.exec(trimmed)
+  if (relative !== null) {
+    const [, count = relative[3] ?? '', unit = relative[4] ?? ''] = relative
+    const ms = now() - BigInt(count) * (MS_OF_UNIT[unit] ?? 0n)
+    if (ms >= INT64_MIN) return ms
+  }
+  const match = ISO_TIME.exec(trimmed)
+  const ms = match === null ? Number.NaN : isoToMs(match)
+  if (Number.isNaN(ms)) {
+    throw new InvalidArgumentError(
+      `"${text}" is not a time: give milliseconds since 1970, ISO 8601 such as 2026-01-31T12:00:00Z, or a time before now such as -1h or "2d ago"`,
+    )
+  }
+  return BigInt(ms)
+}
+
+/** Throws InvalidArgumentError for a number that means another time than it says. */
+function refuseOtherUnit(text: string, value: bigint): void {
+  const [, year, month, day] = /^((?:19|20)\d\d)(0[1-9]|1[0-2])([0-2]\d|3[01])$/.exec(text) ?? []
+  if (year !== undefined) {
+    throw new InvalidArgumentError(`"${text}" looks like a date, but numbers are milliseconds`, {
+      hint: `the day is ${year}-${month}-${day}`,
+    })
+  }
+  const found = OTHER_UNITS.find(({ digits }) => /^\d+$/.test(text) && text.length === digits)
+  if (found === undefined) return
+  const ms = found.toMs(value)
+  throw new InvalidArgumentError(
+    `"${text}" looks like ${found.unit} since 1970, but times are milliseconds`,
+    { hint: `${ms} is ${new Date(Number(ms)).toISOString()}` },
+  )
+}
+
+function isoToMs(match: RegExpExecArray): number {
+  const [, year, month, day, hour = '0', minute = '0', second = '0', fraction = '', zone = 'Z'] =
+    match
+  const ms = Number(fraction.padEnd(3, '0').slice(0, 3))
+  const time = Date.UTC(
+    Number(year),
+    Number(month) - 1,
+    Number(day),
+    Number(hour),
+    Number(minute),
+    Number(second),
+    ms,
+  )
+  // Date.UTC carries over what is out of range: the 30th of February would become the 2nd of March.
+  const date = new Date(time)
+  const same =
+    date.getUTCFullYear() === Number(year) &&
+    date.getUTCMonth() + 1 === Number(month) &&
+    date.getUTCDate() === Number(day) &&
+    date.getUTCHours() === Number(hour) &&
+    date.getUTCMinutes() === Number(minute) &&
+    date.getUTCSeconds() === Number(second)
+  if (!same) return Number.NaN
+  if (zone.toUpperCase() === 'Z') return time
+  const sign = zone.startsWith('-') ? -1 : 1
+  const [hours = '', minutes = ''] = [zone.slice(1, 3), zone.slice(3).replace(':', '')]
+  if (Number(hours) > 23 || Number(minutes) > 59) return Number.NaN
+  return time - sign * (Number(hours) * 60 + Number(minutes)) * 60_000
+}
+
+/** An offset of the log, 0 to 2^63-1. */
+export function parseOffset(text: string): bigint {
+  const trimmed = text.trim()
+  const offset = /^\d+$/.test(trimmed) ? BigInt(trimmed) : -1n
+  if (offset < 0n || offset > INT64_MAX) {
+    throw new InvalidArgumentError(
+      `"${text}" is not an offset: give a number from 0 to ${INT64_MAX.toString()}`,
+    )
+  }
+  return offset
+}
+
+/** Settings from `name=value` texts. If a name is repeated, the last one counts; names and values are not checked here. */
+export function parseConfig(texts: readonly string[]): Record<string, string> {
+  return Object.fromEntries(
+    texts.map((text) => {
+      const at = text.indexOf('=')
+      const name = text.slice(0, Math.max(at, 0)).trim()
+      if (name === '') {
+        throw new InvalidArgumentError(
+          `"${text}" is not a setting: give name=value, such as segment.bytes=1048576`,
+        )
+      }
+      return [name, text.slice(at + 1).trim()]
+    }),
+  )
+}
+
+const FIRST_TOPIC = /^([^:]+)(?::(\d{1,6}))?$/
+
+/** From `orders:3`, or `orders` for as many partitions as the broker gives a topic. Throws InvalidArgumentError. */
+export function parseFirstTopic(text: string): {
+  readonly name: string
+  readonly partitions: number | undefined
+} {
+  const [, name, partitions] = FIRST_TOPIC.exec(text) ?? []
+  if (name === undefined || Number(partitions) === 0) {
+    throw new InvalidArgumentError(`"${text}" is not a topic: give NAME or NAME:PARTITIONS`)
+  }
+  return { name, partitions: partitions === undefined ? undefined : Number(partitions) }
+}

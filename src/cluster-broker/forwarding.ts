@@ -1,0 +1,203 @@
+import { isIP } from 'node:net'
+import { type Api, APIS } from '../protocol/api-keys.ts'
+import { requestHeaderVersion } from '../protocol/frame.ts'
+import type { EnvelopeRequest } from '../protocol/messages/envelope-request.ts'
+import { writeRequestHeader } from '../protocol/messages/request-header.ts'
+import { ProtocolWriter } from '../protocol/writer.ts'
+import { refusal } from '../client/refusal.ts'
+import type { MetadataImage } from '../internal-topics/metadata/image.ts'
+import { ERROR_CODES, errorName } from '../error-codes.ts'
+import { KafkatsError } from '../errors.ts'
+import {
+  type Forward,
+  forwardedAlterationHandlers,
+} from '../server/handlers/forwarded-alterations.ts'
+import type { ApiHandler } from '../server/network/api-handler.ts'
+import type { Answer } from '../server/network/connection.ts'
+import type { RequestContext } from '../server/network/request-context.ts'
+import type { Lane } from '../server/network/turns.ts'
+import { Lock } from '../server/lock.ts'
+import { type ControllerLink, isNotController } from './controller-link.ts'
+import { ENVELOPE } from './exchanges.ts'
+
+/** What controllers decide alone. */
+const FORWARDED: readonly Api[] = [
+  APIS.CreateTopics,
+  APIS.DeleteTopics,
+  APIS.CreatePartitions,
+  APIS.CreateAcls,
+  APIS.DeleteAcls,
+  APIS.ElectLeaders,
+  APIS.AlterPartitionReassignments,
+  APIS.ListPartitionReassignments,
+  APIS.AlterClientQuotas,
+  APIS.AlterUserScramCredentials,
+  APIS.UpdateFeatures,
+  APIS.UnregisterBroker,
+  APIS.DescribeQuorum,
+]
+const FORWARDING_MS = 60_000
+/** A request is copied several times on its way. */
+const MAX_FORWARDED_BYTES = 8 * 1024 * 1024
+/** Of all that wait for the controllers: they take the memory for requests, which producers need, too. */
+const MAX_WAITING_BYTES = 4 * MAX_FORWARDED_BYTES
+/** Requests of one lane that queue at the link. Each will bring an answer, even if the budget of responses has stopped that lane. */
+const AT_THE_LINK = 4
+const PRINCIPAL_TYPE = 'User'
+
+/**
+ * Handlers that pass requests on to the controller that leads, and its answers back.
+ *
+ * Kafka: core/server/ForwardingManager.scala, common/requests/EnvelopeRequest.java
+ */
+export function forwardingHandlers(link: ControllerLink, image: () => MetadataImage): ApiHandler[] {
+  // What the controllers do not know would come back unanswered.
+  const lastVersion = (api: Api): number =>
+    Math.min(api.advertised[1], link.lastVersionOf(api.key) ?? api.advertised[1])
+  let waitingBytes = 0
+  const forward: Forward = (context, frame) => askControllers(link, context, frame)
+  const handlers = [
+    ...FORWARDED.map((api) => unreadHandler(api, withinBudget(link))),
+    ...forwardedAlterationHandlers(image, forward),
+  ]
+  return handlers.map((handler) => ({
+    ...handler,
+    versions: [handler.api.advertised[0], lastVersion(handler.api)],
+    handle: async (reader, context, ...rest): Promise<Answer> => {
+      const { api, requestBytes } = context
+      if (requestBytes > MAX_FORWARDED_BYTES) {
+        throw new KafkatsError(
+          'KAFKATS_INVALID_REQUEST',
+          `${api.name} has ${requestBytes} bytes; at most ${MAX_FORWARDED_BYTES} are passed on to the controllers`,
+          { hint: 'send several smaller requests' },
+        )
+      }
+      if (waitingBytes + requestBytes > MAX_WAITING_BYTES) {
+        throw new KafkatsError(
+          'KAFKATS_INVALID_REQUEST',
+          `no room for ${api.name}: requests of ${waitingBytes} bytes wait for the controllers`,
+        )
+      }
+      waitingBytes += requestBytes
+      try {
+        return await handler.handle(reader, context, ...rest)
+      } finally {
+        waitingBytes -= requestBytes
+      }
+    },
+  }))
+}
+
+/** Passes requests on, and their answers back, byte for byte. */
+function unreadHandler(api: Api, forward: Forward): ApiHandler {
+  return {
+    api,
+    writes: false,
+    maxElements: 0,
+    namesPartitions: false,
+    keepsNoBytes: true,
+    versions: api.advertised,
+    read: () => undefined,
+    handle: async (reader, context, correlationId): Promise<Answer> => {
+      const frame = frameOf(context, correlationId, reader.bytes(reader.remaining))
+      const answer = await forward(context, frame)
+      if (answer === undefined) return 'close'
+      const size = Buffer.alloc(4)
+      size.writeInt32BE(answer.length)
+      return { parts: [size, answer] }
+    },
+  }
+}
+
+/** For requests whose answers may be much longer. A decoded one must not wait so: it may itself have stopped its lane. */
+function withinBudget(link: ControllerLink): Forward {
+  const places = new Map<Lane, Lock>()
+  return async (context, frame) => {
+    const { connection, requestBytes } = context
+    const { lane, signal } = connection
+    const until = performance.now() + FORWARDING_MS
+    const lock = places.get(lane) ?? new Lock(AT_THE_LINK)
+    places.set(lane, lock)
+    connection.releaseFrame(requestBytes)
+    await lock.take(false, signal)
+    try {
+      if (lane.isStopped) await new Promise<void>((goOn) => lane.enter(goOn, signal))
+      return await askControllers(link, context, frame, until - performance.now())
+    } finally {
+      lock.release()
+    }
+  }
+}
+
+async function askControllers(
+  link: ControllerLink,
+  context: RequestContext,
+  frame: Buffer,
+  giveUpMs = FORWARDING_MS,
+): ReturnType<Forward> {
+  const { connection, requestBytes } = context
+  // It may have ended while its request was checked.
+  if (connection.isClosed) return undefined
+  // From here on a client that leaves gives its connection and its memory back.
+  connection.releaseFrame(requestBytes)
+  const { errorCode, responseData } = await link.ask(ENVELOPE, envelopeOf(context, frame), {
+    isElsewhere: isNotController,
+    isOfClient: true,
+    giveUpMs,
+    signal: connection.signal,
+  })
+  // The client asks for the versions anew, as after UNSUPPORTED_VERSION from Kafka.
+  if (errorCode === ERROR_CODES.UNSUPPORTED_VERSION) return undefined
+  if (errorCode !== ERROR_CODES.NONE || !Buffer.isBuffer(responseData)) {
+    throw refusal(errorName(errorCode), 'the controllers take no requests from this broker')
+  }
+  return responseData
+}
+
+/** A request for the controllers, in the name of a client. @param requestData without its size */
+export function envelopeOf(
+  { session, connection }: RequestContext,
+  requestData: Buffer,
+): EnvelopeRequest {
+  return {
+    requestData,
+    requestPrincipal: principalOf(session.principal),
+    clientHostAddress: addressBytes(connection.socket.remoteAddress ?? ''),
+  }
+}
+
+/** The request as the client sent it, without its size. */
+function frameOf(
+  { api, apiVersion, clientId }: RequestContext,
+  correlationId: number,
+  body: Buffer,
+): Buffer {
+  const writer = new ProtocolWriter()
+  const header = { requestApiKey: api.key, requestApiVersion: apiVersion, correlationId, clientId }
+  writeRequestHeader(writer, header, requestHeaderVersion(api, apiVersion))
+  return Buffer.concat([writer.view(), body])
+}
+
+/** Kafka: common/message/DefaultPrincipalData.json, version 0, with the version before it */
+function principalOf(name: string): Buffer {
+  const writer = new ProtocolWriter().int16(0)
+  for (const text of [PRINCIPAL_TYPE, name]) {
+    const bytes = Buffer.from(text)
+    writer.unsignedVarint(bytes.length + 1).bytes(bytes)
+  }
+  // Not authenticated by a token, and no tags.
+  return writer.int8(0).int8(0).view()
+}
+
+/** 4 or 16 bytes. */
+function addressBytes(address: string): Buffer {
+  const v4 = address.replace(/^::ffff:/i, '')
+  if (isIP(v4) === 4) return Buffer.from(v4.split('.').map(Number))
+  const [head = '', tail] = address.replace(/%.*$/, '').split('::')
+  const groups = (text: string): string[] => text.split(':').filter((group) => group !== '')
+  const first = groups(head)
+  const last = groups(tail ?? '')
+  const zeros = Array.from({ length: 8 - first.length - last.length }, () => '0')
+  const all = [...first, ...zeros, ...last].map((group) => group.padStart(4, '0'))
+  return Buffer.from(all.join(''), 'hex')
+}

@@ -1,0 +1,172 @@
+import { join, resolve } from 'node:path'
+import { randomUuid } from '../bytes/uuid.ts'
+import { METADATA_TOPIC, METADATA_FOLDER } from '../internal-topics/metadata/log.ts'
+import { QUORUM_STATE_NAME, readQuorumState } from '../internal-topics/metadata/quorum-state.ts'
+import { ERROR_CODES } from '../error-codes.ts'
+import { InvalidArgumentError } from '../errors.ts'
+import type {
+  DescribeQuorumResponse,
+  PartitionData,
+} from '../protocol/messages/describe-quorum-response.ts'
+import {
+  CLEAN_SHUTDOWN_NAME,
+  diskFileSystem as disk,
+  META_PROPERTIES_NAME,
+  readMetaProperties,
+  readRootCheckpoint,
+  RECOVERY_POINT_CHECKPOINT_NAME,
+} from '../storage/index.ts'
+import type { ControllerLink } from './controller-link.ts'
+import { DESCRIBE_QUORUM } from './exchanges.ts'
+import type { ClusterImage } from './metadata.ts'
+import { UNKNOWN_DIRECTORIES } from './nodes.ts'
+import { REGISTRATION_MS } from './registration.ts'
+
+/** Which broker a data root belongs to. */
+export interface MemberIdentity {
+  readonly clusterId: string
+  readonly nodeId: number
+  readonly directoryId: string
+  /** `meta.properties` is missing, or lacks the id of the folder. */
+  readonly isNew: boolean
+}
+
+/**
+ * Reads whose data root it is, and changes nothing.
+ * @throws InvalidArgumentError if it belongs to another cluster or node, or to a cluster of its own
+ */
+function identityOf(root: string, clusterId: string, nodeId: number): MemberIdentity {
+  const path = join(root, META_PROPERTIES_NAME)
+  if (!disk.exists(path)) return { clusterId, nodeId, directoryId: randomUuid(), isNew: true }
+  const own = readMetaProperties(disk, path)
+  const fault =
+    own.clusterId !== clusterId
+      ? `cluster ${own.clusterId ?? '(none)'}, the controllers are those of ${clusterId}`
+      : own.nodeId !== nodeId
+        ? `node ${own.nodeId ?? '(none)'}, not to node ${nodeId}`
+        : undefined
+  if (fault !== undefined) {
+    throw new InvalidArgumentError(`${root} belongs to ${fault}`, {
+      file: path,
+      hint: 'choose the folder and the --node-id that belong together, or a new folder',
+    })
+  }
+  const quorum = join(root, METADATA_FOLDER, QUORUM_STATE_NAME)
+  if (disk.exists(quorum) && readQuorumState(disk, quorum).voters.includes(nodeId)) {
+    throw new InvalidArgumentError(`${root} belongs to a node that was its own controller`, {
+      file: quorum,
+      hint: 'choose a new folder; "kafkats copy" brings records to the cluster',
+    })
+  }
+  const { directoryId = randomUuid() } = own
+  return { clusterId, nodeId, directoryId, isNew: own.directoryId === undefined }
+}
+
+/**
+ * The same for all data roots of a broker.
+ * @throws InvalidArgumentError also if one is named twice, or a copy of another
+ */
+export function identitiesOf(
+  roots: readonly string[],
+  clusterId: string,
+  nodeId: number,
+): readonly (MemberIdentity & { readonly path: string })[] {
+  const all = roots.map((path) => ({ path, ...identityOf(path, clusterId, nodeId) }))
+  for (const [i, { path, directoryId }] of all.entries()) {
+    if (all.slice(0, i).some((each) => resolve(each.path) === resolve(path))) {
+      throw new InvalidArgumentError(`the log directory ${path} is named twice`, { file: path })
+    }
+    const other = all.slice(0, i).find((each) => each.directoryId === directoryId)
+    if (other === undefined) continue
+    throw new InvalidArgumentError(`${path} has the same directory.id as ${other.path}`, {
+      file: path,
+      hint: 'a copy of a log directory cannot be used beside it',
+    })
+  }
+  return all
+}
+
+/**
+ * A disk that is not mounted looks like a new one, and its partitions would begin again, empty. Kafka refuses every directory that is
+ * not formatted.
+ * @throws InvalidArgumentError if some roots are not formatted, others are, and the metadata knows a further one
+ */
+export function refuseMissingDisk(
+  roots: ReturnType<typeof identitiesOf>,
+  { brokers, partitions }: ClusterImage,
+): void {
+  const isFormatted = ({ path }: (typeof roots)[number]): boolean =>
+    disk.exists(join(path, META_PROPERTIES_NAME))
+  const [blank, formatted] = [roots.find((root) => !isFormatted(root)), roots.find(isFormatted)]
+  if (blank === undefined || formatted === undefined) return
+  const known = new Set([
+    undefined,
+    ...UNKNOWN_DIRECTORIES,
+    ...roots.map((root) => root.directoryId),
+  ])
+  const { nodeId, path } = blank
+  // The registration lacks those that have failed.
+  const ofReplicas = [...partitions.values()].flatMap((states) =>
+    states.map(({ directories, replicas }) => directories[replicas.indexOf(nodeId)]),
+  )
+  const missing = [...(brokers.get(nodeId)?.logDirs ?? []), ...ofReplicas].find(
+    (id) => !known.has(id),
+  )
+  if (missing === undefined) return
+  throw new InvalidArgumentError(
+    `${path} has no ${META_PROPERTIES_NAME}, and log directory ${missing} is missing`,
+    {
+      file: path,
+      hint: `mount its disk; to begin with an empty one, copy ${join(formatted.path, META_PROPERTIES_NAME)} there without the line of directory.id`,
+    },
+  )
+}
+
+/** The epoch in which the broker stopped cleanly; −1 after a crash, if its data roots do not agree, or if a log is gone. */
+export function stoppedEpoch(roots: readonly string[]): bigint {
+  const [epoch = -1n, ...others] = new Set(roots.map(stoppedEpochIn))
+  // Or the controllers could elect its empty replica, and the others would cut theirs.
+  const hasAll = (root: string): boolean =>
+    [...readRootCheckpoint(disk, root, RECOVERY_POINT_CHECKPOINT_NAME).keys()].every((name) =>
+      [root, ...roots].some((each) => disk.exists(join(each, name))),
+    )
+  return others.length === 0 && epoch !== -1n && roots.every(hasAll) ? epoch : -1n
+}
+
+function stoppedEpochIn(root: string): bigint {
+  const path = join(root, CLEAN_SHUTDOWN_NAME)
+  if (!disk.exists(path)) return -1n
+  const epoch = /"brokerEpoch":(-?\d{1,19})\b/.exec(disk.readFile(path, 4096).toString())?.[1]
+  return BigInt(epoch ?? -1)
+}
+
+const METADATA_PARTITION = { topicName: METADATA_TOPIC, partitions: [{ partitionIndex: 0 }] }
+
+/**
+ * Brokers and controllers share one range of ids. Kafka's controllers do not check that.
+ *
+ * @param registered controllers that the metadata knows, also former ones: for users who may not ask who the voters are
+ * @throws InvalidArgumentError if the id is that of a controller
+ */
+export async function refuseControllersId(
+  nodeId: number,
+  registered: readonly number[],
+  link: Pick<ControllerLink, 'ask'>,
+): Promise<void> {
+  const partitionOf = ({ topics }: DescribeQuorumResponse): PartitionData | undefined =>
+    topics[0]?.partitions[0]
+  const answer = await link.ask(
+    DESCRIBE_QUORUM,
+    { topics: [METADATA_PARTITION] },
+    {
+      isElsewhere: (each) => partitionOf(each)?.errorCode === ERROR_CODES.NOT_LEADER_OR_FOLLOWER,
+      giveUpMs: REGISTRATION_MS,
+    },
+  )
+  const voters = (partitionOf(answer)?.currentVoters ?? []).map(({ replicaId }) => replicaId)
+  const controllers = [...(voters.length > 0 ? voters : registered)].sort((a, b) => a - b)
+  if (!controllers.includes(nodeId)) return
+  throw new InvalidArgumentError(`node id ${nodeId} is that of a controller`, {
+    hint: `choose a --node-id that no other node has; the controllers are ${controllers.join(', ')}`,
+  })
+}

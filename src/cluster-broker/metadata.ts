@@ -1,0 +1,226 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Credentials } from '../client/credentials.ts'
+import { MetadataObserver } from '../client/metadata-observer.ts'
+import type { Address } from '../client/node-connection.ts'
+import type { AccessControlList } from '../internal-topics/metadata/access-control-list.ts'
+import type { MetadataImage, MetadataStore, TopicImage } from '../internal-topics/metadata/image.ts'
+import { MapVersions } from '../internal-topics/metadata/map-versions.ts'
+import type { PartitionState } from '../internal-topics/metadata/partition-state.ts'
+import type { MetadataState } from '../internal-topics/metadata/state.ts'
+import { InvalidArgumentError } from '../errors.ts'
+import { coordinatorPartition } from '../server/groups/coordinator-partition.ts'
+import { stepsInTurns } from '../server/start/turns.ts'
+import { mapInSteps } from '../server/steps.ts'
+import { UsableBrokerConfigs } from '../server/topics/usable-configs.ts'
+import { inOneGo, type Steps } from '../storage/index.ts'
+import type { RegisterBrokerRecord } from '../protocol/messages/register-broker-record.ts'
+
+/** Everything that the controllers have decided up to one moment. Never changed: each publication is a new one. */
+export interface ClusterImage {
+  /** Its `brokerConfigs` are only those that this broker takes. */
+  readonly image: MetadataImage
+  readonly brokers: ReadonlyMap<number, RegisterBrokerRecord>
+  /** By topic id and partition. */
+  readonly partitions: ReadonlyMap<string, readonly PartitionState[]>
+  /** The one part that goes on changing: there may be too many entries to copy. */
+  readonly accessControl: AccessControlList
+}
+
+/** The partitions of a topic; none if there is no such topic. */
+export function partitionsOf(
+  { image, partitions }: ClusterImage,
+  topic: string,
+): readonly PartitionState[] {
+  return partitions.get(image.topics.get(topic)?.topicId ?? '') ?? []
+}
+
+/** The broker that coordinates a group or a transactional id, by the topic of the coordinators' records; -1 for none. */
+export function coordinatorOf(now: ClusterImage, topic: string, key: string): number {
+  const states = partitionsOf(now, topic)
+  return states[coordinatorPartition(key, Math.max(1, states.length))]?.leader ?? -1
+}
+
+/** After an answer of the controllers that asking again hardly changes. */
+const RETRY_MS = 5000
+/** A start continues after this time: the controllers may have fenced the broker again. */
+const UNFENCING_MS = 5000
+
+/**
+ * The metadata of a cluster as its controllers write it. A change is published before the next one is read.
+ *
+ * Kafka: image/loader/MetadataLoader.java
+ */
+export class ObservedMetadata implements MetadataStore {
+  readonly #observer: MetadataObserver
+  readonly #nodeId: number
+  readonly #onFailure: (error: unknown) => void
+  readonly #usable: UsableBrokerConfigs
+  /** The partitions of a topic are listed once for each of its images. */
+  readonly #listed = new WeakMap<TopicImage, readonly PartitionState[]>()
+  readonly #partitions = new MapVersions<readonly PartitionState[]>()
+  #published: ClusterImage
+  #state: MetadataState
+  #changes: number
+  #lastOffset: bigint
+  #onPublish: (now: ClusterImage) => Steps<void> | undefined = () => undefined
+  #prepare: ((next: ClusterImage) => Steps<void>) | undefined
+  #following: Promise<void> | undefined
+  #isClosed = false
+  /** Of this node's registration. */
+  brokerEpoch = -1n
+
+  private constructor(
+    observer: MetadataObserver,
+    nodeId: number,
+    onFailure: (error: unknown) => void,
+  ) {
+    this.#observer = observer
+    this.#nodeId = nodeId
+    this.#onFailure = onFailure
+    this.#usable = new UsableBrokerConfigs(onFailure)
+    this.#state = observer.log.state
+    this.#changes = this.#state.changes
+    this.#lastOffset = observer.log.committed.offset - 1n
+    this.#published = inOneGo(this.#imageNow())
+  }
+
+  /** Reads everything that is committed. @throws as {@link MetadataObserver.open} */
+  static async open(
+    options: Credentials & {
+      readonly controllers: readonly Address[]
+      readonly nodeId: number
+      readonly onFailure: (error: unknown) => void
+    },
+  ): Promise<ObservedMetadata> {
+    const observer = await MetadataObserver.open({
+      ...options,
+      replay: (steps) => stepsInTurns(steps, () => false),
+    })
+    return new ObservedMetadata(observer, options.nodeId, options.onFailure)
+  }
+
+  /** Begins to follow the controllers, as the broker whose id `refuseControllersId` has checked. */
+  follow(): void {
+    this.#observer.observeAs(this.#nodeId)
+    this.#following ??= this.#follow()
+  }
+
+  /**
+   * Publishes what there is now, and each change from now on.
+   * @param onPublish what follows from a change; its steps are done before the next change is read
+   * @param prepare done before anybody sees a change; `onPublish` follows without a pause
+   */
+  publishTo(
+    onPublish: (now: ClusterImage) => Steps<void> | undefined,
+    prepare?: (next: ClusterImage) => Steps<void>,
+  ): void {
+    this.#prepare = prepare
+    this.#onPublish = onPublish
+    // The observer may be in the middle of a change.
+    const steps = onPublish(this.#published)
+    if (steps !== undefined) inOneGo(steps)
+  }
+
+  /** The answer to a heartbeat may overtake the record. Until that comes, Metadata would not list this broker. */
+  async untilUnfenced(): Promise<void> {
+    const endMs = performance.now() + UNFENCING_MS
+    while (this.now.brokers.get(this.#nodeId)?.fenced !== false && performance.now() < endMs) {
+      await sleep(5)
+    }
+  }
+
+  get now(): ClusterImage {
+    return this.#published
+  }
+
+  get image(): MetadataImage {
+    return this.#published.image
+  }
+
+  get clusterId(): string {
+    return this.#observer.clusterId
+  }
+
+  get lastOffset(): bigint {
+    return this.#lastOffset
+  }
+
+  /** Of the controllers that have registered; those before Kafka 3.7 do not. */
+  get controllerIds(): readonly number[] {
+    return [...this.#state.controllers.keys()]
+  }
+
+  get leaderEpoch(): number {
+    return this.#observer.leaderEpoch
+  }
+
+  /** The controller that leads; undefined during an election. */
+  get controller(): Address | undefined {
+    return this.#observer.leaderAddress
+  }
+
+  /** @throws InvalidArgumentError always: only controllers change the metadata of a cluster */
+  apply(): never {
+    throw new InvalidArgumentError('only the controllers change the metadata of a cluster')
+  }
+
+  change(): never {
+    return this.apply()
+  }
+
+  close(): void {
+    this.#isClosed = true
+    void this.#observer.close()
+  }
+
+  async #follow(): Promise<void> {
+    while (!this.#isClosed) {
+      try {
+        await this.#observer.advance()
+        const { state, committed } = this.#observer.log
+        const { changes } = state
+        const lastOffset = committed.offset - 1n
+        if (state === this.#state && changes === this.#changes) this.#lastOffset = lastOffset
+        // An answer that comes while the broker stops is nobody's any more.
+        else await stepsInTurns(this.#publish(lastOffset), () => this.#isClosed)
+        this.#state = state
+        this.#changes = changes
+      } catch (error) {
+        if (this.#isClosed) break
+        this.#onFailure(error)
+        await sleep(RETRY_MS)
+      }
+    }
+    // A connection may have opened meanwhile.
+    await this.#observer.close()
+  }
+
+  *#publish(lastOffset: bigint): Steps<void> {
+    const next = yield* this.#imageNow()
+    if (this.#prepare !== undefined) yield* this.#prepare(next)
+    this.#published = next
+    this.#lastOffset = lastOffset
+    const steps = this.#onPublish(this.#published)
+    if (steps !== undefined) yield* steps
+  }
+
+  *#imageNow(): Steps<ClusterImage> {
+    const { state } = this.#observer.log
+    const stored = yield* state.imageInSteps(this.#observer.clusterId, this.#nodeId)
+    const image = { ...stored, brokerConfigs: yield* this.#usable.of(stored) }
+    const partitions = this.#partitions.next(image.topicsRevision, image.topicsById.size)
+    for (const [topicId, topic] of image.topicsById) {
+      let listed = this.#listed.get(topic)
+      if (listed === undefined) {
+        const states = state.topics.get(topicId)?.partitions
+        const stateOf = (id: number): PartitionState => states?.get(id) as PartitionState
+        listed = yield* mapInSteps(topic.partitions.keys(), stateOf)
+        this.#listed.set(topic, listed)
+      }
+      partitions.set(topicId, listed)
+      yield
+    }
+    const { accessControl } = state
+    return { image, brokers: new Map(state.brokers), partitions, accessControl }
+  }
+}

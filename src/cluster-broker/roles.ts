@@ -1,0 +1,452 @@
+import { isDeepStrictEqual } from 'node:util'
+import { MAX_INT32 } from '../bytes/limits.ts'
+import {
+  type CopyOptions,
+  divergingEpochOf,
+  type LeaderRange,
+  PartitionCopy,
+} from '../client/replica-fetcher/partition-copy.ts'
+import type { PartitionState } from '../internal-topics/metadata/partition-state.ts'
+import { refusal } from '../client/refusal.ts'
+import { messageOf } from '../platform/system-errors.ts'
+import { CorruptBatchError, InvalidArgumentError, KafkatsError, StorageIoError } from '../errors.ts'
+import type { PartitionData } from '../protocol/messages/fetch-response.ts'
+import type { BrokerConfig } from '../server/config/broker-config.ts'
+import type { ReplicaManager } from '../server/replicas/replica-manager.ts'
+import { partitionKey } from '../server/replicas/partition.ts'
+import { minInsyncReplicas } from '../server/replicas/min-insync-replicas.ts'
+import { inTurns, stepsInTurns } from '../server/start/turns.ts'
+import { isTiered, usableTopicProperties } from '../server/topics/usable-configs.ts'
+import {
+  type LogDirectories,
+  type ManagedLog,
+  MAX_FOLDER_NAME_LENGTH,
+  type Steps,
+  type TopicPartition,
+} from '../storage/index.ts'
+import type { DirectoryAssignment } from './directory-assignments.ts'
+import type { Fetchers } from './fetchers.ts'
+import type { IsrChanges } from './isr-changes.ts'
+import { type IsrChange, LedPartition } from './led-partition.ts'
+import type { ClusterImage } from './metadata.ts'
+
+/** At partitions or topics for which there is nothing to do. */
+const LOOKS_A_STEP = 200
+/** Logs that are created before the next change of the metadata is read. Each takes milliseconds. */
+const CREATED_AT_ONCE = 50
+
+export interface RolesOptions {
+  readonly nodeId: number
+  readonly brokerEpoch: bigint
+  readonly config: BrokerConfig
+  readonly logs: LogDirectories
+  readonly replicas: ReplicaManager
+  readonly fetchers: Fetchers
+  readonly isrChanges: IsrChanges
+  readonly onFailure: (task: string, error: unknown) => void
+  /** The disk that has a partition, or else the error's file, fails: this node must not lead what is on it any more. */
+  readonly onDiskFailure: (error: unknown, partition?: TopicPartition) => void
+  /** A replica is in another log directory than the metadata has. */
+  readonly onPlaced: (assignment: DirectoryAssignment) => void
+  /** Called when a partition that this node leads, or led, gets a leader or a leader epoch. */
+  readonly onLeaderChange: (topic: string, partition: number) => void
+}
+
+/** A replica of this node, as the metadata has it. */
+interface Assigned {
+  readonly topic: string
+  readonly topicId: string
+  readonly partition: number
+  readonly state: PartitionState
+}
+
+/** A follower's log also takes the leader's high watermark, up to which it serves consumers. */
+class Replica extends PartitionCopy {
+  readonly #onFatal: (error: unknown) => void
+  readonly #onHighWatermark: () => void
+
+  constructor(
+    options: CopyOptions & {
+      readonly onFatal: (error: unknown) => void
+      readonly onHighWatermark: () => void
+    },
+  ) {
+    const prepareCut = (offset: bigint, isWanted: () => boolean): Promise<void> | undefined => {
+      const steps = this.#eachOnDisk(options.log.approachTruncation(offset, isWanted))
+      const first = steps.next()
+      if (first.done === true) return undefined
+      return Promise.resolve(first.value).then(() => stepsInTurns(steps, () => false))
+    }
+    super({ ...options, prepareCut, endsAtSync: true })
+    this.#onFatal = options.onFatal
+    this.#onHighWatermark = options.onHighWatermark
+  }
+
+  override take(data: PartitionData): number {
+    return this.#onDisk(() => {
+      const bytes = super.take(data)
+      const { log } = this
+      // What is left after a cut may still be another leader's.
+      if (divergingEpochOf(data) !== undefined) return bytes
+      // After an election it may be lower for a while.
+      if (data.highWatermark !== log.highWatermark) log.updateHighWatermark(data.highWatermark)
+      return bytes
+    })
+  }
+
+  override outOfRange(range: LeaderRange): void {
+    this.#onDisk(() => super.outOfRange(range))
+  }
+
+  *#eachOnDisk(steps: Steps<void>): Steps<void> {
+    for (;;) {
+      const step = this.#onDisk(() => steps.next())
+      if (step.done === true) return
+      yield step.value
+    }
+  }
+
+  /** What the leader sends may be wrong, and is asked for again; anything else makes the disk of no use. */
+  #onDisk<T>(work: () => T): T {
+    const before = this.log.highWatermark
+    try {
+      const result = work()
+      if (this.log.highWatermark !== before) this.#onHighWatermark()
+      return result
+    } catch (error) {
+      if (error instanceof CorruptBatchError) throw error
+      const { kafkaError: name = 'UNKNOWN_SERVER_ERROR' } =
+        error instanceof KafkatsError ? error : { kafkaError: 'KAFKA_STORAGE_ERROR' as const }
+      if (name === 'KAFKA_STORAGE_ERROR') this.#onFatal(error)
+      throw refusal(name, messageOf(error), { cause: error })
+    }
+  }
+}
+
+/**
+ * What this node is to each partition: its leader, a follower, or nothing. Each publication of the metadata is compared with the one
+ * before, and logs are created, led, followed and deleted accordingly.
+ *
+ * Kafka: image/TopicsDelta.java (localChanges), core/server/ReplicaManager.scala (applyDelta)
+ */
+export class Roles {
+  readonly #options: RolesOptions
+  readonly #led = new Map<string, LedPartition>()
+  readonly #followed = new Map<string, Replica>()
+  /** The partition epochs that were applied. */
+  readonly #applied = new Map<
+    string,
+    { readonly topicId: string; readonly partitionEpoch: number }
+  >()
+  #now: ClusterImage
+  /** Replicas that were reported. */
+  #failing: ReadonlyMap<string, unknown> = new Map()
+  #looks = 0
+  /** Creates the logs that the last publication has left. */
+  #creation: Steps<void> | undefined
+  /** Ends when the folders of deleted logs have their new names on the disk. */
+  #removal: Promise<void> | undefined
+  #lagTimer: NodeJS.Timeout | undefined
+  /** How often replicas have joined in-sync replicas, and left them. */
+  readonly isrChanges: Record<IsrChange, number> = { expand: 0, shrink: 0 }
+  /** The controllers move what is led here; replicas that are out of sync by then need not be followed. */
+  isLeaving = false
+
+  constructor(now: ClusterImage, options: RolesOptions) {
+    this.#options = options
+    this.#now = now
+    const maxLagMs = options.config.number('replica.lag.time.max.ms')
+    this.#lagTimer = setInterval(
+      () => {
+        stepsInTurns(this.#checkLags(maxLagMs), () => this.#lagTimer === undefined).catch(
+          (error: unknown) => options.onFailure('in-sync replicas', error),
+        )
+      },
+      Math.min(maxLagMs / 2, MAX_INT32),
+    )
+    this.#lagTimer.unref()
+  }
+
+  *#checkLags(maxLagMs: number): Steps<void> {
+    for (const led of this.#led.values()) {
+      led.checkLag()
+      yield
+    }
+    yield* this.#reportFailing(maxLagMs)
+  }
+
+  /** Says once of each replica that it has not got on for so long. */
+  *#reportFailing(forMs: number): Steps<void> {
+    const [before, failing] = [this.#failing, this.#options.fetchers.failing(forMs)]
+    this.#failing = failing
+    for (const [name, problem] of failing) {
+      yield
+      if (!before.has(name)) this.#options.onFailure(name, problem)
+    }
+  }
+
+  /** The partitions that this node leads, by `topic-partition`. */
+  get led(): ReadonlyMap<string, LedPartition> {
+    return this.#led
+  }
+
+  /** Copies of partitions that others lead. */
+  get followed(): Iterable<PartitionCopy> {
+    return this.#followed.values()
+  }
+
+  /**
+   * Takes over what the controllers decided, a partition at a time. The first time, logs that the metadata does not give this node
+   * are set aside. Later, many new logs are created after the last step, so that no election waits for them.
+   */
+  *apply(now: ClusterImage, isFirst: boolean): Steps<void> {
+    this.#now = now
+    this.#looks = 0
+    this.#creation = undefined
+    const assigned = yield* this.#assigned()
+    const { logs, offline } = this.#options.logs
+    let hasRemoved = false
+    // A topic may have been created again under the same name.
+    for (const [key, managed] of [...logs]) {
+      if (this.#isStepOver()) yield
+      if (assigned.get(key)?.topicId === managed.topicId) continue
+      // Its directory may have failed since the first step.
+      if (offline.has(key) && logs.get(key) !== managed) continue
+      this.#attempt(key, managed, () => this.#remove(key, managed, isFirst))
+      hasRemoved = true
+      yield
+    }
+    if (hasRemoved && !isFirst)
+      this.#removal = this.#options.logs.syncRoot().catch(this.#options.onDiskFailure)
+    const missing = new Map<string, Assigned[]>()
+    for (const [key, replica] of assigned) {
+      if (this.#isStepOver()) yield
+      const before = this.#applied.get(key)
+      const isApplied =
+        before?.topicId === replica.topicId &&
+        before.partitionEpoch === replica.state.partitionEpoch
+      if (isApplied && !this.isLeaving) continue
+      if (isFirst || logs.has(key) || offline.has(key)) {
+        this.#attempt(key, replica, () => this.#take(key, replica))
+        yield
+      } else if (missing.has(replica.topic)) missing.get(replica.topic)?.push(replica)
+      else missing.set(replica.topic, [replica])
+    }
+    // A small topic does not wait for a large one.
+    const wanted = [...missing.values()].sort((a, b) => a.length - b.length).flat()
+    yield* this.#create(wanted.splice(0, CREATED_AT_ONCE))
+    if (wanted.length > 0) this.#createLater(wanted)
+  }
+
+  /** Ends at the next publication, which decides anew what is missing. */
+  #createLater(wanted: readonly Assigned[]): void {
+    const steps = (this.#creation = this.#create(wanted))
+    stepsInTurns(steps, () => this.#creation !== steps || this.#lagTimer === undefined).catch(
+      (error: unknown) => this.#options.onFailure('new replicas', error),
+    )
+  }
+
+  *#create(wanted: readonly Assigned[]): Steps<void> {
+    if (wanted.length > 0 && this.#removal !== undefined) yield this.#removal
+    for (const [i, replica] of wanted.entries()) {
+      // Producers may wait for the replicas that there are by now.
+      if (i % CREATED_AT_ONCE === 0) this.#options.fetchers.refresh()
+      const key = partitionKey(replica.topic, replica.partition)
+      const prepared = this.#options.logs.prepareCreation(replica)
+      // The creation meets the same failure, and reports it.
+      if (prepared !== undefined) yield prepared.catch(() => undefined)
+      this.#attempt(key, replica, () => this.#take(key, replica))
+      yield
+    }
+    this.#options.fetchers.refresh()
+  }
+
+  #isStepOver(): boolean {
+    return ++this.#looks % LOOKS_A_STEP === 0
+  }
+
+  *#assigned(): Steps<ReadonlyMap<string, Assigned>> {
+    const found = new Map<string, Assigned>()
+    const { image, partitions } = this.#now
+    for (const { name: topic, topicId } of image.topics.values()) {
+      for (const [partition, state] of (partitions.get(topicId) ?? []).entries()) {
+        if (this.#isStepOver()) yield
+        if (!state.replicas.includes(this.#options.nodeId)) continue
+        found.set(partitionKey(topic, partition), { topic, topicId, partition, state })
+      }
+    }
+    return found
+  }
+
+  /** One partition that fails must not keep the others from their roles. */
+  #attempt(key: string, partition: TopicPartition, work: () => void): void {
+    try {
+      work()
+    } catch (error) {
+      if (!(error instanceof KafkatsError)) throw error
+      this.#options.onFailure(key, error)
+      if (error instanceof StorageIoError) this.#options.onDiskFailure(error, partition)
+    }
+  }
+
+  #remove(key: string, managed: ManagedLog, isStray: boolean): void {
+    const { logs, replicas } = this.#options
+    const { topic, partition } = managed
+    this.#resign(key, managed)
+    this.#unfollow(key)
+    this.#applied.delete(key)
+    if (isStray) logs.setStray(managed)
+    else logs.delete([{ topic, partition }], { sync: false })
+    replicas.removed(topic, partition)
+  }
+
+  #take(key: string, replica: Assigned): void {
+    const { logs, nodeId, replicas } = this.#options
+    const { topic, topicId, partition, state } = replica
+    if (logs.offline.has(key)) logs.forgetNamesakes(replica)
+    if (logs.offline.has(key)) return
+    const obstacle = this.#obstacleTo(key, topic)
+    if (obstacle !== undefined) {
+      this.#applied.set(key, { topicId, partitionEpoch: state.partitionEpoch })
+      throw obstacle
+    }
+    const known = state.directories[state.replicas.indexOf(nodeId)]
+    const managed =
+      logs.logs.get(key) ?? logs.create({ topic, partition }, topicId, { directoryId: known })
+    const directoryId = logs.directoryOf(managed)
+    if (directoryId !== undefined && directoryId !== known) {
+      this.#options.onPlaced({ topicId, partition, directoryId })
+    }
+    if (state.leader === nodeId) this.#lead(key, replica, managed)
+    else this.#follow(key, replica, managed)
+    this.#applied.set(key, { topicId, partitionEpoch: state.partitionEpoch })
+    // Who waits for the partition may have to ask another node.
+    replicas.fetches.check(key)
+  }
+
+  /** Why a replica can have no role here. */
+  #obstacleTo(key: string, topic: string): KafkatsError | undefined {
+    // The system's error would count as a failure of the disk.
+    if (key.length > MAX_FOLDER_NAME_LENGTH) {
+      return new InvalidArgumentError(`no folder can have this name of ${key.length} characters`, {
+        hint: 'use a topic with a shorter name',
+      })
+    }
+    const hasRole = this.#led.has(key) || this.#followed.has(key)
+    if (hasRole || !isTiered(this.#now.image.topicConfigs.get(topic))) return undefined
+    // Followers would take its first local offset for the log's start, and Kafka would delete the remote segments below that.
+    return new InvalidArgumentError('it is not served, because its topic has tiered storage', {
+      hint: 'move its replica to a Kafka broker with kafka-reassign-partitions.sh',
+    })
+  }
+
+  #lead(key: string, { topic, topicId, partition, state }: Assigned, { log }: ManagedLog): void {
+    this.#unfollow(key)
+    const known = this.#led.get(key)
+    if (known?.log === log && known.leaderEpoch === state.leaderEpoch) {
+      known.update(state)
+      return
+    }
+    known?.resign()
+    const { nodeId, config, replicas, isrChanges } = this.#options
+    const led: LedPartition = new LedPartition({
+      nodeId,
+      log,
+      state,
+      now: () => performance.now(),
+      maxLagMs: config.number('replica.lag.time.max.ms'),
+      minInsyncReplicas: () => minInsyncReplicas(config, this.#now.image, topic),
+      epochOf: (id) => this.#epochOf(id),
+      rackOf: config.get('replica.selector.class') === '' ? undefined : (id) => this.#rackOf(id),
+      onProgress: () => replicas.fetches.check(key),
+      onAccepted: (change) => this.isrChanges[change]++,
+      onProposal: () => isrChanges.submit({ topicId, partition, led }),
+    })
+    this.#led.set(key, led)
+    this.#options.onLeaderChange(topic, partition)
+  }
+
+  #resign(key: string, { topic, partition }: TopicPartition): void {
+    this.#led.get(key)?.resign()
+    if (this.#led.delete(key)) this.#options.onLeaderChange(topic, partition)
+  }
+
+  #epochOf(id: number): bigint | undefined {
+    const { nodeId, brokerEpoch } = this.#options
+    if (id === nodeId) return brokerEpoch
+    const broker = this.#now.brokers.get(id)
+    if (broker === undefined || broker.fenced || broker.inControlledShutdown) return undefined
+    return broker.brokerEpoch
+  }
+
+  #rackOf(id: number): string | null {
+    const broker = this.#now.brokers.get(id)
+    return broker?.fenced === false ? broker.rack : null
+  }
+
+  #follow(key: string, { topic, topicId, partition, state }: Assigned, { log }: ManagedLog): void {
+    const { nodeId } = this.#options
+    this.#resign(key, { topic, partition })
+    // While this node leaves, those who still count on it are followed.
+    if (state.leader < 0 || (this.isLeaving && !state.isr.includes(nodeId))) {
+      this.#unfollow(key)
+      return
+    }
+    const known = this.#followed.get(key)
+    if (known?.log === log && known.leaderEpoch === state.leaderEpoch) return
+    // A new leader is asked at once, whatever became of the last question.
+    this.#unfollow(key)
+    const { onDiskFailure, replicas } = this.#options
+    const onFatal = (error: unknown): void => onDiskFailure(error, { topic, partition })
+    const onHighWatermark = (): void => replicas.fetches.check(key)
+    const replica = new Replica({ topic, partition, topicId, log, onFatal, onHighWatermark })
+    replica.leader = state.leader
+    replica.leaderEpoch = state.leaderEpoch
+    this.#followed.set(key, replica)
+    this.#options.fetchers.add(replica)
+  }
+
+  #unfollow(key: string): void {
+    if (!this.#followed.delete(key)) return
+    this.#options.fetchers.remove(key)
+  }
+
+  /** Topics follow their settings and the broker's, if these have changed: a step for each. */
+  *configure(before: ClusterImage | undefined, now: ClusterImage): Generator<void, void, void> {
+    // Leaders take `min.insync.replicas` from it.
+    const { image } = (this.#now = now)
+    const { logs, config, onFailure } = this.#options
+    const isForAll = !isDeepStrictEqual(before?.image.brokerConfigs, image.brokerConfigs)
+    for (const topic of image.topics.keys()) {
+      if (this.#isStepOver()) yield
+      const own = image.topicConfigs.get(topic)
+      const isChanged = own !== before?.image.topicConfigs.get(topic)
+      if (!isForAll && !isChanged) continue
+      const report = isChanged ? (error: unknown): void => onFailure(topic, error) : undefined
+      logs.updateConfig(topic, usableTopicProperties(config, own, topic, report))
+      yield
+    }
+  }
+
+  /** The logs of a directory that has failed are neither led nor followed any more: some at once, thousands a few turns later. */
+  dropOffline(): void {
+    const { logs, replicas, onFailure } = this.#options
+    const dropSome = (): boolean => {
+      const taken = logs.takeOffline()
+      for (const offline of taken) {
+        const key = partitionKey(offline.topic, offline.partition)
+        this.#resign(key, offline)
+        this.#unfollow(key)
+        replicas.fetches.check(key)
+      }
+      return taken.length > 0
+    }
+    if (dropSome()) inTurns(dropSome).catch((error: unknown) => onFailure('log directories', error))
+  }
+
+  async stop(): Promise<void> {
+    clearInterval(this.#lagTimer)
+    this.#lagTimer = undefined
+    await this.#options.fetchers.stop()
+  }
+}

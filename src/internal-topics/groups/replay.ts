@@ -1,0 +1,335 @@
+import { readGroupRecord, type CoordinatorRecord } from '../../protocol/coordinator-record.ts'
+import type { Message } from '../../protocol/message.ts'
+import { CONSUMER_PROTOCOL_ASSIGNMENT } from '../../protocol/messages/consumer-protocol-assignment.ts'
+import type { GroupMetadataValue } from '../../protocol/messages/group-metadata-value.ts'
+import type { GroupRecord } from '../../protocol/messages/group-records.ts'
+import type { TaskIds } from '../../protocol/messages/streams-group-current-member-assignment-value.ts'
+import { ProtocolReader, ZERO_UUID } from '../../protocol/reader.ts'
+import type { Batch } from '../../records/batch.ts'
+import { readEndTransactionMarker } from '../../records/control-record.ts'
+import { KafkatsError } from '../../errors.ts'
+import { naturalOrder } from '../../text/natural-order.ts'
+import { OffsetStore } from './offset-store.ts'
+
+export type GroupType = 'Classic' | 'Consumer' | 'Share' | 'Streams'
+
+/** Partitions of a topic; its id stands for the name where the record has no name. */
+export interface AssignedPartitions {
+  readonly topic: string | undefined
+  readonly topicId: string | undefined
+  readonly partitions: readonly number[]
+}
+
+export interface ReplayedMember {
+  readonly memberId: string
+  readonly groupInstanceId: string | null
+  readonly clientId: string
+  readonly clientHost: string
+  readonly assigned: readonly AssignedPartitions[]
+}
+
+/** A group as the records of `__consumer_offsets` leave it. */
+export interface ReplayedGroup {
+  readonly groupId: string
+  readonly type: GroupType
+  /** Kafka's name for the state that a coordinator gives the group when it loads it. */
+  readonly state: string
+  /** `consumer`, `connect`, …; null if nobody ever joined. */
+  readonly protocolType: string | null
+  /** Of a classic group the chosen protocol, of others what their members ask for; null for none. */
+  readonly assignor: string | null
+  /** When a classic group changed its state last, −1 if unknown. */
+  readonly stateTimestamp: bigint
+  readonly members: readonly ReplayedMember[]
+}
+
+/** A group whose members are kept in records of their own: consumer, share and streams groups. */
+interface ModernGroup {
+  readonly type: Exclude<GroupType, 'Classic'>
+  epoch: number
+  assignmentEpoch: number
+  readonly members: Map<string, ModernMember>
+  /** Of a streams group: what the tasks of a part of its program read, by the name of the part. */
+  sources: ReadonlyMap<string, readonly string[]>
+}
+
+interface ModernMember {
+  groupInstanceId: string | null
+  clientId: string
+  clientHost: string
+  assignor: string | null
+  epoch: number
+  isStable: boolean
+  assigned: readonly AssignedPartitions[]
+  /** Of a streams group: the parts of the program that it runs, and for which partitions. */
+  tasks: readonly Task[]
+}
+
+type Task = Pick<TaskIds, 'subtopologyId' | 'partitions'>
+
+const STABLE_MEMBER = 0
+
+/**
+ * Replays the partitions of `__consumer_offsets` into groups and their committed offsets.
+ *
+ * Kafka: coordinator/group/GroupMetadataManager.java and OffsetMetadataManager.java, `replay`
+ */
+export class GroupReplay {
+  readonly offsets = new OffsetStore()
+  readonly #classic = new Map<string, GroupMetadataValue>()
+  readonly #modern = new Map<string, ModernGroup>()
+  /** Groups that a record of offsets names. */
+  readonly #named = new Set<string>()
+  /** Records that cannot be read, which are passed over as a coordinator does. */
+  unreadable = 0
+
+  /** @param coordinatorPartition of `__consumer_offsets`, where a marker ends a transaction */
+  add(coordinatorPartition: number, batch: Batch): void {
+    const { producerId } = batch
+    for (const record of batch.records()) {
+      if (batch.isControl) {
+        const marker = readEndTransactionMarker(record, batch.place)
+        if (marker === undefined) continue
+        this.offsets.endTransaction({ producerId, coordinatorPartition }, marker.type)
+        continue
+      }
+      const { key, value } = record
+      if (key === null) continue
+      const found = this.#read({ key: Buffer.from(key), value: value && Buffer.from(value) })
+      if (found === undefined) continue
+      const transaction = batch.isTransactional ? { producerId, coordinatorPartition } : undefined
+      this.#replay(found, record.offset, transaction)
+    }
+  }
+
+  /** In the order of their names. */
+  groups(): readonly ReplayedGroup[] {
+    const ids = new Set([...this.#classic.keys(), ...this.#modern.keys()])
+    // A group that only committed offsets has no record of its own.
+    for (const id of this.#named) if (this.offsets.ofGroup(id).size > 0) ids.add(id)
+    return [...ids].sort(naturalOrder).map((groupId) => {
+      const modern = this.#modern.get(groupId)
+      return modern === undefined
+        ? classicGroup(groupId, this.#classic.get(groupId))
+        : modernGroup(groupId, modern)
+    })
+  }
+
+  #read(record: CoordinatorRecord): GroupRecord | undefined {
+    try {
+      return readGroupRecord(record)
+    } catch (error) {
+      if (!(error instanceof KafkatsError)) throw error
+      this.unreadable++
+      return undefined
+    }
+  }
+
+  #replay(
+    record: GroupRecord,
+    recordOffset: bigint,
+    transaction: { readonly producerId: bigint; readonly coordinatorPartition: number } | undefined,
+  ): void {
+    switch (record.type) {
+      case 'LegacyOffsetCommit':
+      case 'OffsetCommit': {
+        const { key, value } = record
+        this.#named.add(key.group)
+        if (value === null) {
+          this.offsets.remove(key)
+          return
+        }
+        const defaults = { leaderEpoch: -1, expireTimestamp: -1n, topicId: ZERO_UUID }
+        const committed = { ...defaults, ...value, recordOffset }
+        if (transaction === undefined) this.offsets.commit(key, committed)
+        else this.offsets.commitInTransaction(transaction, key, committed)
+        return
+      }
+      case 'GroupMetadata': {
+        const { group } = record.key
+        if (record.value === null) this.#classic.delete(group)
+        else {
+          this.#classic.set(group, record.value)
+          this.#modern.delete(group)
+        }
+        return
+      }
+      case 'ConsumerGroupMetadata':
+      case 'ShareGroupMetadata':
+      case 'StreamsGroupMetadata': {
+        const { groupId } = record.key
+        if (record.value === null) this.#modern.delete(groupId)
+        else this.#modernOf(groupId, typeOf(record.type)).epoch = record.value.epoch
+        return
+      }
+      case 'ConsumerGroupTargetAssignmentMetadata':
+      case 'ShareGroupTargetAssignmentMetadata':
+      case 'StreamsGroupTargetAssignmentMetadata':
+        if (record.value === null) return
+        this.#modernOf(record.key.groupId, typeOf(record.type)).assignmentEpoch =
+          record.value.assignmentEpoch
+        return
+      case 'ConsumerGroupMemberMetadata':
+      case 'ShareGroupMemberMetadata':
+      case 'StreamsGroupMemberMetadata': {
+        const { groupId, memberId } = record.key
+        if (record.value === null) {
+          this.#modern.get(groupId)?.members.delete(memberId)
+          return
+        }
+        const { clientId, clientHost } = record.value
+        const member = this.#memberOf(groupId, memberId, typeOf(record.type))
+        const groupInstanceId = 'instanceId' in record.value ? record.value.instanceId : null
+        const assignor = 'serverAssignor' in record.value ? record.value.serverAssignor : null
+        Object.assign(member, { clientId, clientHost, groupInstanceId, assignor })
+        return
+      }
+      case 'ConsumerGroupCurrentMemberAssignment':
+      case 'ShareGroupCurrentMemberAssignment':
+      case 'StreamsGroupCurrentMemberAssignment': {
+        const { groupId, memberId } = record.key
+        if (record.value === null) return
+        const { memberEpoch: epoch, state } = record.value
+        const assigned =
+          'assignedPartitions' in record.value
+            ? record.value.assignedPartitions.map(({ topicId, partitions }) => ({
+                topic: undefined,
+                topicId,
+                partitions,
+              }))
+            : []
+        const tasks = 'activeTasks' in record.value ? record.value.activeTasks : []
+        const member = this.#memberOf(groupId, memberId, typeOf(record.type))
+        Object.assign(member, { epoch, assigned, tasks, isStable: state === STABLE_MEMBER })
+        return
+      }
+      case 'StreamsGroupTopology': {
+        const parts = record.value?.subtopologies ?? []
+        this.#modernOf(record.key.groupId, 'Streams').sources = new Map(
+          parts.map(({ subtopologyId, sourceTopics, repartitionSourceTopics }) => [
+            subtopologyId,
+            [...sourceTopics, ...repartitionSourceTopics.map(({ name }) => name)],
+          ]),
+        )
+        return
+      }
+      default:
+        return
+    }
+  }
+
+  #modernOf(groupId: string, type: ModernGroup['type']): ModernGroup {
+    const found = this.#modern.get(groupId)
+    if (found?.type === type) return found
+    const made = {
+      ...{ type, epoch: 0, assignmentEpoch: 0 },
+      members: new Map<string, ModernMember>(),
+      sources: new Map<string, readonly string[]>(),
+    }
+    this.#modern.set(groupId, made)
+    this.#classic.delete(groupId)
+    return made
+  }
+
+  #memberOf(groupId: string, memberId: string, type: ModernGroup['type']): ModernMember {
+    const { members } = this.#modernOf(groupId, type)
+    const found = members.get(memberId)
+    if (found !== undefined) return found
+    const made = {
+      groupInstanceId: null,
+      clientId: '',
+      clientHost: '',
+      assignor: null,
+      epoch: 0,
+      isStable: true,
+      assigned: [],
+      tasks: [],
+    }
+    members.set(memberId, made)
+    return made
+  }
+}
+
+function typeOf(record: GroupRecord['type']): ModernGroup['type'] {
+  if (record.startsWith('Share')) return 'Share'
+  return record.startsWith('Streams') ? 'Streams' : 'Consumer'
+}
+
+function classicGroup(groupId: string, value: GroupMetadataValue | undefined): ReplayedGroup {
+  const members = value?.members ?? []
+  const protocolType = value === undefined || value.protocolType === '' ? null : value.protocolType
+  return {
+    groupId,
+    type: 'Classic',
+    state: members.length === 0 ? 'Empty' : 'Stable',
+    protocolType,
+    assignor: value?.protocol ?? null,
+    stateTimestamp: value?.currentStateTimestamp ?? -1n,
+    members: members.map(({ memberId, groupInstanceId, clientId, clientHost, assignment }) => ({
+      memberId,
+      groupInstanceId,
+      clientId,
+      clientHost,
+      assigned: protocolType === 'consumer' ? consumerAssignment(assignment) : [],
+    })),
+  }
+}
+
+function modernGroup(groupId: string, group: ModernGroup): ReplayedGroup {
+  const members = [...group.members].sort(([a], [b]) => (a < b ? -1 : 1))
+  const assignor = members.find(([, member]) => member.assignor !== null)?.[1].assignor ?? null
+  return {
+    groupId,
+    type: group.type,
+    state: modernState(group),
+    protocolType: group.type.toLowerCase(),
+    assignor,
+    stateTimestamp: -1n,
+    members: members.map(([memberId, member]) => {
+      const { groupInstanceId, clientId, clientHost } = member
+      const assigned = [...member.assigned, ...readByTasks(member.tasks, group.sources)]
+      return { memberId, groupInstanceId, clientId, clientHost, assigned }
+    }),
+  }
+}
+
+/** The partitions of a task are those of each topic that its part of the program reads. */
+function readByTasks(
+  tasks: readonly Task[],
+  sources: ModernGroup['sources'],
+): AssignedPartitions[] {
+  return tasks.flatMap(({ subtopologyId, partitions }) =>
+    (sources.get(subtopologyId) ?? []).map((topic) => ({ topic, topicId: undefined, partitions })),
+  )
+}
+
+/** Kafka: coordinator/group/modern/consumer/ConsumerGroup.java, `maybeUpdateGroupState` */
+function modernState({ type, epoch, assignmentEpoch, members }: ModernGroup): string {
+  if (members.size === 0) return 'Empty'
+  if (type === 'Share') return 'Stable'
+  if (epoch > assignmentEpoch) return 'Assigning'
+  const isSettled = [...members.values()].every(
+    (member) => member.isStable && member.epoch === assignmentEpoch,
+  )
+  return isSettled ? 'Stable' : 'Reconciling'
+}
+
+function consumerAssignment(bytes: Buffer): readonly AssignedPartitions[] {
+  const found = embeddedMessage(CONSUMER_PROTOCOL_ASSIGNMENT, bytes)?.value.assignedPartitions ?? []
+  return found.map(({ topic, partitions }) => ({ topic, topicId: undefined, partitions }))
+}
+
+/** A message behind its version, as consumers send them to each other; undefined for other bytes. */
+export function embeddedMessage<T>(
+  message: Message<T>,
+  bytes: Buffer,
+): { readonly version: number; readonly value: T } | undefined {
+  try {
+    const reader = new ProtocolReader(bytes)
+    const version = reader.int16()
+    return { version, value: message.read(reader, version) }
+  } catch (error) {
+    if (!(error instanceof KafkatsError)) throw error
+    return undefined
+  }
+}

@@ -1,0 +1,265 @@
+import { join } from 'node:path'
+import { CorruptBatchError, CorruptSnapshotError } from '../../errors.ts'
+import {
+  damageOf,
+  type FileSystem,
+  inOneGo,
+  logFileName,
+  osErrorCode,
+  segmentBases,
+  type Steps,
+} from '../../storage/index.ts'
+import type { MetadataImage } from './image.ts'
+import type { Batch } from '../../records/batch.ts'
+import { isHeldBySnapshot, type MetadataFileEnd, walkMetadataFileInSteps } from './file.ts'
+import { isSnapshotFooter, type SnapshotStart } from './kraft-control.ts'
+import type { NewerRecords } from './newer-records.ts'
+import { MetadataReplay, unusableRecord } from './replay.ts'
+import type { MetadataState } from './state.ts'
+import { QUORUM_STATE_NAME, readQuorumState, type QuorumState } from './quorum-state.ts'
+import { snapshotsIn } from './snapshot-files.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
+
+/** The folder of the metadata log in a data root. */
+export const METADATA_FOLDER = '__cluster_metadata-0'
+export const METADATA_TOPIC = '__cluster_metadata'
+
+/** Every cluster's `__cluster_metadata` has this id. Kafka: common/Uuid.METADATA_TOPIC_ID */
+export const METADATA_TOPIC_ID = 'AAAAAAAAAAAAAAAAAAAAAQ'
+
+/** The first batch of a log has 91 bytes and is made durable before the second is written. */
+const MOST_OF_A_TORN_START = 1024
+const HINT =
+  'restore the folder from a backup, or make a new data root of its partitions with "kafkats adopt"; "kafkats serve --read-only" serves it as it is'
+
+/**
+ * What to do about damage before the newest snapshot of the metadata.
+ *
+ * @param dir the folder of the log
+ * @param offset at which the snapshot ends
+ */
+export function snapshotHint(dir: string, offset: bigint): string {
+  return `the snapshot at offset ${offset} holds what is damaged: "kafkats recover ${shellQuoted(dir)} --salvage FOLDER" copies it and all valid records; put that copy in the place of the folder`
+}
+
+/** The contents of a metadata log, read without changing anything. */
+export interface MetadataLog {
+  readonly dir: string
+  /** Complete transactions only. */
+  readonly state: MetadataState
+  /** The offset after the last valid record, torn batches left out; 0 if nothing was ever written. */
+  readonly endOffset: bigint
+  /** The epoch of the last batch, 0 if there is none. */
+  readonly lastEpoch: number
+  /** A transaction of metadata records has begun, and the log ends before its end. */
+  readonly hasOpenTransaction: boolean
+  /** Ids, from the log or `quorum-state`; empty if neither has them. */
+  readonly voters: readonly number[]
+  readonly quorumState: QuorumState | undefined
+  /** The snapshot that the state began with. */
+  readonly snapshotOffset: bigint | undefined
+  /** What a snapshot of the state would begin with. */
+  readonly snapshotStart: SnapshotStart
+  /** Records of the snapshot at offset 0, with which Kafka 4.4 formats a folder; a first controller writes them. */
+  readonly bootstrapValues: readonly Buffer[]
+  /** Records that a newer Kafka wrote; the state leaves out what is unknown in them. */
+  readonly newerRecords: NewerRecords
+}
+
+interface ReadOptions {
+  /** Do without a `quorum-state` that cannot be read: only a writer needs its epoch. */
+  readonly withoutQuorumState?: boolean
+  /** The base offset of a segment: it and later ones are left out. */
+  readonly before?: bigint
+}
+
+/**
+ * Reads the newest snapshot and the log after it; undefined if there is no metadata log. Changes nothing. A torn end
+ * is left out.
+ * @throws KafkatsError with file, position and what to do for anything that is damaged
+ */
+export function readMetadataLog(
+  fs: FileSystem,
+  root: string,
+  options: ReadOptions = {},
+): MetadataLog | undefined {
+  return inOneGo(readMetadataLogInSteps(fs, root, options))
+}
+
+/** {@link readMetadataLog} in short steps. */
+export function* readMetadataLogInSteps(
+  fs: FileSystem,
+  root: string,
+  options: ReadOptions = {},
+): Steps<MetadataLog | undefined> {
+  const dir = join(root, METADATA_FOLDER)
+  if (fs.stat(dir)?.isDirectory !== true) return undefined
+  const { before } = options
+  const segments = segmentBases(fs, dir).filter((base) => before === undefined || base < before)
+  const snapshot = snapshotsIn(fs, dir).at(-1)
+  const quorumPath = join(dir, QUORUM_STATE_NAME)
+  const isLeftOut =
+    options.withoutQuorumState === true && damageOf(fs, quorumPath, readQuorumState) !== undefined
+  const quorumState =
+    fs.exists(quorumPath) && !isLeftOut ? readQuorumState(fs, quorumPath) : undefined
+  const [first] = segments
+  if (first === undefined && snapshot === undefined) {
+    if (quorumState === undefined || quorumState.leaderEpoch === 0) return undefined
+    throw new CorruptBatchError(
+      `the metadata log has no segment and no snapshot, though it had reached epoch ${quorumState.leaderEpoch}`,
+      { file: dir, hint: HINT },
+    )
+  }
+  if (first !== undefined && first > 0n && (snapshot === undefined || snapshot.offset < first)) {
+    throw new CorruptSnapshotError(
+      `the metadata log begins at offset ${first}, and no snapshot holds what came before`,
+      { file: dir, offset: first, hint: HINT },
+    )
+  }
+  const replay = new MetadataReplay({ hint: HINT })
+  let snapshotOffset: bigint | undefined
+  const bootstrapValues: Buffer[] = []
+  if (snapshot !== undefined) {
+    const isBootstrap = snapshot.offset === 0n
+    yield* readSnapshot(fs, snapshot.file, replay, isBootstrap ? bootstrapValues : undefined)
+    replay.lastEpoch = snapshot.epoch
+    snapshotOffset = snapshot.offset
+  }
+  const endOffset = yield* readSegments(fs, dir, segments, snapshotOffset ?? 0n, replay)
+  if (endOffset === 0n) ensureNew(fs, dir, quorumState)
+  const { lastTimestamp, votersValue } = replay
+  const { kraftVersion } = replay.state
+  const hasVoters = kraftVersion > 0 && votersValue !== undefined
+  return {
+    dir,
+    state: replay.state,
+    endOffset,
+    lastEpoch: replay.lastEpoch,
+    hasOpenTransaction: replay.hasOpenTransaction,
+    voters: replay.voters.length > 0 ? replay.voters : (quorumState?.voters ?? []),
+    quorumState,
+    snapshotOffset,
+    snapshotStart: { lastTimestamp, quorum: hasVoters ? { kraftVersion, votersValue } : undefined },
+    bootstrapValues,
+    newerRecords: replay.newerRecords,
+  }
+}
+
+/**
+ * Brings the state of a log that was read to where the log ends now. A transaction that was open must have been aborted since.
+ * @throws KafkatsError as {@link readMetadataLog}
+ */
+export function* replayAppended(
+  fs: FileSystem,
+  { dir, state, endOffset }: MetadataLog,
+): Steps<void> {
+  yield* readSegments(
+    fs,
+    dir,
+    segmentBases(fs, dir),
+    endOffset,
+    new MetadataReplay({ hint: HINT, state }),
+  )
+}
+
+/** The image of a log's contents. Throws CorruptBatchError if a topic lacks one of its partitions. */
+export function imageOfLog(log: MetadataLog, clusterId: string, nodeId: number): MetadataImage {
+  try {
+    return log.state.image(clusterId, nodeId)
+  } catch (error) {
+    throw new CorruptBatchError(`the metadata log: ${String(error)}`, {
+      file: log.dir,
+      hint: HINT,
+      cause: error,
+    })
+  }
+}
+
+/** A log without a valid batch is a new one's, or lost: then this throws. */
+function ensureNew(fs: FileSystem, dir: string, quorumState: QuorumState | undefined): void {
+  const file = join(dir, logFileName(0n))
+  const epoch = quorumState?.leaderEpoch ?? 0
+  const size = fs.stat(file)?.size ?? 0
+  if (epoch <= 1 && size <= MOST_OF_A_TORN_START) return
+  throw new CorruptBatchError(
+    `no batch of the metadata log is intact: it has ${size} bytes and had reached epoch ${epoch}`,
+    { file, position: 0, offset: 0n, hint: HINT },
+  )
+}
+
+/**
+ * Snapshots get their name when they are complete: one that is not valid, or has no footer, is damaged.
+ * @param values collects the metadata records instead of replaying them
+ */
+function* readSnapshot(
+  fs: FileSystem,
+  path: string,
+  replay: MetadataReplay,
+  values?: Buffer[],
+): Steps<void> {
+  let hasFooter = false
+  const end = yield* walkMetadataFileInSteps(fs, path, 0n, function* (batch) {
+    hasFooter = isSnapshotFooter(batch)
+    if (batch.isControl || values === undefined) return yield* replay.addInSteps(batch)
+    for (const { value } of batch.records()) if (value !== null) values.push(Buffer.from(value))
+  })
+  const fault = end.fault ?? (hasFooter ? undefined : new Error('it has no footer'))
+  if (fault !== undefined) {
+    throw new CorruptSnapshotError(`the metadata snapshot is damaged: ${fault.message}`, {
+      file: path,
+      position: end.position,
+      hint: HINT,
+      cause: fault,
+    })
+  }
+}
+
+/** @returns the offset after the last valid record */
+function* readSegments(
+  fs: FileSystem,
+  dir: string,
+  segments: readonly bigint[],
+  from: bigint,
+  replay: MetadataReplay,
+): Steps<bigint> {
+  let endOffset = from
+  let expected = segments[0]
+  for (const [i, base] of segments.entries()) {
+    const path = join(dir, logFileName(base))
+    // What came before the snapshot is not needed.
+    if (base !== expected && (expected === undefined || base < expected || base > from)) {
+      throw new CorruptBatchError(
+        `a segment of the metadata log begins at offset ${base}, the one before ends at ${expected}`,
+        { file: path, position: 0, offset: base, hint: HINT },
+      )
+    }
+    const visit = function* (batch: Batch): Steps<void> {
+      if (batch.lastOffset < from) return yield
+      if (batch.baseOffset < from) {
+        const fault = new Error(`the snapshot at offset ${from} ends within a batch`)
+        throw unusableRecord(batch, from, fault, HINT)
+      }
+      yield* replay.addInSteps(batch)
+    }
+    let end: MetadataFileEnd
+    try {
+      end = yield* walkMetadataFileInSteps(fs, path, base, visit, { gapsBelow: from })
+    } catch (error) {
+      // A broker at work removes old segments.
+      if (osErrorCode(error) === 'ENOENT' && (segments[i + 1] ?? from + 1n) <= from) continue
+      throw error
+    }
+    if (end.fault !== undefined && (end.isDamaged || i < segments.length - 1)) {
+      throw new CorruptBatchError(`the metadata log is damaged: ${end.fault.message}`, {
+        file: path,
+        position: end.position,
+        offset: end.endOffset,
+        hint: isHeldBySnapshot(end, from) ? snapshotHint(dir, from) : HINT,
+        cause: end.fault,
+      })
+    }
+    expected = end.endOffset
+    if (end.endOffset > endOffset) endOffset = end.endOffset
+  }
+  return endOffset
+}

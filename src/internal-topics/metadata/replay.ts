@@ -1,0 +1,129 @@
+import { HASHED_CHARS } from '../../collections/safe-key.ts'
+import { CorruptBatchError, KafkatsError } from '../../errors.ts'
+import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts'
+import { readAnyMetadataRecord } from '../../protocol/metadata-record.ts'
+import type { Batch } from '../../records/batch.ts'
+import { inOneGo, type Steps } from '../../storage/index.ts'
+import { messageOf } from '../../platform/system-errors.ts'
+import { readKraftControl } from './kraft-control.ts'
+import { NewerRecords } from './newer-records.ts'
+import { MetadataState } from './state.ts'
+
+const RECORDS_A_STEP = 200
+
+/** Feeds the batches of a metadata log or a snapshot into a {@link MetadataState}, transactions as a whole. */
+export class MetadataReplay {
+  readonly state: MetadataState
+  /** Of the last batch, 0 before the first. */
+  lastEpoch = 0
+  /** Of the last batch, in milliseconds since 1970. */
+  lastTimestamp = 0n
+  /** Of the last KRAFT_VOTERS record. */
+  votersValue: Buffer | undefined
+  /** Ids; empty if no record has named them. */
+  voters: readonly number[] = []
+  /** Records that a newer Kafka wrote; the state leaves out what is unknown in them. */
+  readonly newerRecords = new NewerRecords()
+  readonly #hint: string | undefined
+  readonly #skipsUnusable: boolean
+  #open: MetadataRecord[] | undefined
+
+  /**
+   * @param options.hint what to do about a record that cannot be replayed
+   * @param options.skipsUnusable leave such records out
+   * @param options.state of the batches before the first that is added
+   */
+  constructor(
+    options: {
+      readonly hint?: string
+      readonly skipsUnusable?: boolean
+      readonly state?: MetadataState
+    } = {},
+  ) {
+    this.state = options.state ?? new MetadataState()
+    this.#hint = options.hint
+    this.#skipsUnusable = options.skipsUnusable === true
+  }
+
+  /** A transaction of metadata records has begun and not ended. */
+  get hasOpenTransaction(): boolean {
+    return this.#open !== undefined
+  }
+
+  /** @throws KafkatsError with the place of a record that cannot be decoded, or contradicts those before it */
+  add(batch: Batch): void {
+    inOneGo(this.addInSteps(batch))
+  }
+
+  /** {@link add} with a step for some records, and for each batch. Between them the state may have a part of a transaction. */
+  *addInSteps(batch: Batch): Steps<void> {
+    const { place } = batch
+    this.lastEpoch = batch.partitionLeaderEpoch
+    this.lastTimestamp = batch.maxTimestamp
+    let count = 0
+    for (const record of batch.records()) {
+      if (count++ % RECORDS_A_STEP === 0 || (record.value?.length ?? 0) > HASHED_CHARS) yield
+      try {
+        if (batch.isControl) {
+          const control = readKraftControl(record, place)
+          this.state.kraftVersion = control.kraftVersion ?? this.state.kraftVersion
+          this.voters = control.voters ?? this.voters
+          this.votersValue = control.votersValue ?? this.votersValue
+        } else {
+          if (record.value === null) throw new Error('a metadata record has no value')
+          // Records of a transaction are kept until it ends, the batch is not.
+          const value = this.#open === undefined ? record.value : Buffer.from(record.value)
+          const { record: known, newer } = readAnyMetadataRecord(value)
+          if (newer !== undefined) this.newerRecords.add(newer)
+          if (known?.type === 'EndTransactionRecord') yield* this.endTransaction()
+          else if (known !== undefined) this.#replay(known)
+        }
+      } catch (error) {
+        if (!this.#skipsUnusable) throw unusableRecord(batch, record.offset, error, this.#hint)
+      }
+    }
+  }
+
+  /** Applies the records of a transaction that has begun. */
+  *endTransaction(): Steps<void> {
+    const records = this.#open ?? []
+    this.#open = undefined
+    for (const [i, record] of records.entries()) {
+      if (i % RECORDS_A_STEP === 0) yield
+      try {
+        this.state.replay(record)
+      } catch (error) {
+        if (!this.#skipsUnusable) throw error
+      }
+    }
+  }
+
+  #replay(record: MetadataRecord): void {
+    switch (record.type) {
+      case 'BeginTransactionRecord':
+        this.#open = []
+        return
+      case 'AbortTransactionRecord':
+        this.#open = undefined
+        return
+      default:
+        if (this.#open === undefined) this.state.replay(record)
+        else this.#open.push(record)
+    }
+  }
+}
+
+/** Why a metadata record cannot be used, with its place. */
+export function unusableRecord(
+  batch: Batch,
+  offset: bigint,
+  error: unknown,
+  hint?: string,
+): KafkatsError {
+  const { file, position } = batch.place
+  const message = `metadata record at offset ${offset}: ${messageOf(error)}`
+  const place = { file, position, offset, cause: error, ...(hint !== undefined && { hint }) }
+  return error instanceof KafkatsError
+    ? new KafkatsError(error.code, message, place)
+    : new CorruptBatchError(message, place)
+}

@@ -1,0 +1,377 @@
+import { HASHED_CHARS } from '../../collections/safe-key.ts'
+import { lastingCopy } from '../../bytes/lasting-copy.ts'
+import { AccessControlList } from './access-control-list.ts'
+import type { BrokerRegistrationChangeRecord } from '../../protocol/messages/broker-registration-change-record.ts'
+import type { ClientQuotaRecord } from '../../protocol/messages/client-quota-record.ts'
+import type { DelegationTokenRecord } from '../../protocol/messages/delegation-token-record.ts'
+import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts'
+import type { PartitionChangeRecord } from '../../protocol/messages/partition-change-record.ts'
+import type { PartitionRecord } from '../../protocol/messages/partition-record.ts'
+import type { RegisterBrokerRecord } from '../../protocol/messages/register-broker-record.ts'
+import type { RegisterControllerRecord } from '../../protocol/messages/register-controller-record.ts'
+import { inOneGo, isValidTopicName, type Steps } from '../../storage/index.ts'
+import {
+  type ClientQuota,
+  type ConfigValues,
+  type MetadataImage,
+  type PartitionImage,
+  quotaKey,
+  type ScramCredential,
+  type TopicImage,
+} from './image.ts'
+import { MapVersions } from './map-versions.ts'
+import { KRAFT_VERSION_FEATURE } from './releases.ts'
+import { mergePartition, partitionOf, type PartitionState, withoutElr } from './partition-state.ts'
+
+const PARTITIONS_A_STEP = 200
+const ENTRIES_A_STEP = 1000
+
+export interface TopicState {
+  readonly name: string
+  readonly topicId: string
+  readonly partitions: Map<number, PartitionState>
+}
+
+/** Of resources in ConfigRecords. Kafka: common/config/ConfigResource.java */
+export const RESOURCE_TYPES = { topic: 2, broker: 4, 'client-metrics': 16, group: 32 } as const
+
+/** A crash may leave the folders and committed offsets of topics whose deletion was under way. */
+export const REMEMBERED_REMOVALS = 10_000
+
+/** Everything that the metadata records up to some offset say. Kafka: image/MetadataDelta.java */
+export class MetadataState {
+  readonly topics = new Map<string, TopicState>()
+  readonly #topicIds = new Map<string, string>()
+  /** The names of the last {@link REMEMBERED_REMOVALS} topics that were deleted, by id. */
+  readonly removedTopics = new Map<string, string>()
+  readonly topicConfigs = new Map<string, Map<string, string>>()
+  /** By resource name; '' is the cluster's default. */
+  readonly brokerConfigs = new Map<string, Map<string, string>>()
+  readonly clientMetricsConfigs = new Map<string, Map<string, string>>()
+  readonly groupConfigs = new Map<string, Map<string, string>>()
+  /** By {@link quotaKey} of their entities. */
+  readonly clientQuotas = new Map<string, ClientQuota>()
+  /** By user and mechanism. */
+  readonly scramCredentials = new Map<string, Map<number, ScramCredential>>()
+  readonly features = new Map<string, number>()
+  /** 1: the log names the voters. A control record says so, and clients see it as a feature. */
+  kraftVersion = 0
+  /** Registrations by broker, with what changed since. */
+  readonly brokers = new Map<number, RegisterBrokerRecord>()
+  readonly controllers = new Map<number, RegisterControllerRecord>()
+  readonly accessControl = new AccessControlList()
+  /** By id. */
+  readonly delegationTokens = new Map<string, DelegationTokenRecord>()
+  /** Of topics whose partitions have not changed since: a cluster may have 300,000, and a change mostly concerns a few. */
+  readonly #images = new WeakMap<TopicState, TopicImage>()
+  /** Settings that no image has yet, and that may so be changed in place. */
+  #unpublished = new WeakSet<ConfigValues>()
+  readonly #byName = new MapVersions<TopicImage>()
+  readonly #byId = new MapVersions<TopicImage>()
+  #topicsRevision = {}
+  #creationRevision = {}
+  nextProducerId = 0n
+  /** How many records have said something; idle controllers write others that say nothing. */
+  changes = 0
+
+  /** Throws an Error that names what a record contradicts; the caller adds the record's place. */
+  replay(record: MetadataRecord): void {
+    if (record.type !== 'NoOpRecord') this.changes++
+    switch (record.type) {
+      case 'TopicRecord': {
+        const { name, topicId } = record.value
+        // It becomes the name of a folder.
+        if (!isValidTopicName(name))
+          throw new Error(`${JSON.stringify(name)} is not a valid topic name`)
+        if (this.topics.has(topicId)) throw new Error(`there is a topic ${topicId} already`)
+        this.topics.set(topicId, { name, topicId, partitions: new Map() })
+        this.#topicIds.set(name, topicId)
+        this.#topicsRevision = this.#creationRevision = {}
+        return
+      }
+      case 'PartitionRecord':
+        return this.#addPartition(record.value)
+      case 'PartitionChangeRecord':
+        return this.#changePartition(record.value)
+      case 'RemoveTopicRecord': {
+        const { name, topicId } = this.#topic(record.value.topicId)
+        this.topics.delete(topicId)
+        this.#topicsRevision = {}
+        if (this.#topicIds.get(name) === topicId) this.#topicIds.delete(name)
+        this.topicConfigs.delete(name)
+        const [oldest = ''] = this.removedTopics.set(topicId, name).keys()
+        if (this.removedTopics.size > REMEMBERED_REMOVALS) this.removedTopics.delete(oldest)
+        return
+      }
+      case 'ConfigRecord': {
+        const { resourceType, resourceName, name, value } = record.value
+        const configs = this.#configsOf(resourceType)
+        if (configs !== undefined) this.#setConfig(configs, resourceName, name, value)
+        return
+      }
+      case 'FeatureLevelRecord': {
+        const { name, featureLevel } = record.value
+        if (featureLevel === 0) this.features.delete(name)
+        else this.features.set(name, featureLevel)
+        return
+      }
+      case 'ClientQuotaRecord':
+        return this.#setQuota(record.value)
+      case 'UserScramCredentialRecord': {
+        const { name, mechanism, salt, storedKey, serverKey, iterations } = record.value
+        const own = this.scramCredentials.get(name) ?? new Map<number, ScramCredential>()
+        this.scramCredentials.set(name, own)
+        // Copies: the record is a view of a buffer that is read into again.
+        own.set(mechanism, {
+          salt: lastingCopy(salt),
+          storedKey: lastingCopy(storedKey),
+          serverKey: lastingCopy(serverKey),
+          iterations,
+        })
+        return
+      }
+      case 'RemoveUserScramCredentialRecord': {
+        const own = this.scramCredentials.get(record.value.name)
+        own?.delete(record.value.mechanism)
+        if (own?.size === 0) this.scramCredentials.delete(record.value.name)
+        return
+      }
+      case 'ProducerIdsRecord':
+        this.nextProducerId = record.value.nextProducerId
+        return
+      case 'RegisterBrokerRecord':
+        this.brokers.set(record.value.brokerId, record.value)
+        return
+      case 'UnregisterBrokerRecord':
+        this.brokers.delete(record.value.brokerId)
+        return
+      case 'BrokerRegistrationChangeRecord':
+        return this.#changeBroker(record.value)
+      case 'FenceBrokerRecord':
+      case 'UnfenceBrokerRecord': {
+        const { id, epoch } = record.value
+        const fenced = record.type === 'FenceBrokerRecord'
+        this.brokers.set(id, { ...this.#broker(id, epoch), fenced })
+        return
+      }
+      case 'RegisterControllerRecord':
+        this.controllers.set(record.value.controllerId, record.value)
+        return
+      case 'UnregisterControllerRecord':
+        this.controllers.delete(record.value.controllerId)
+        return
+      case 'ClearElrRecord':
+        return this.#clearElr(record.value.topicName)
+      case 'AccessControlEntryRecord':
+        this.accessControl.add(record.value)
+        return
+      case 'RemoveAccessControlEntryRecord':
+        this.accessControl.delete(record.value.id)
+        return
+      case 'DelegationTokenRecord':
+        this.delegationTokens.set(record.value.tokenId, record.value)
+        return
+      case 'RemoveDelegationTokenRecord':
+        this.delegationTokens.delete(record.value.tokenId)
+        return
+      case 'BeginTransactionRecord':
+      case 'EndTransactionRecord':
+      case 'AbortTransactionRecord':
+      case 'NoOpRecord':
+      case 'ZkMigrationStateRecord':
+        return
+    }
+  }
+
+  #broker(id: number, epoch: bigint): RegisterBrokerRecord {
+    const broker = this.brokers.get(id)
+    if (broker?.brokerEpoch === epoch) return broker
+    const reason = broker === undefined ? 'is not registered' : `has epoch ${broker.brokerEpoch}`
+    throw new Error(`broker ${id} changes in epoch ${epoch}, but ${reason}`)
+  }
+
+  #changeBroker(record: BrokerRegistrationChangeRecord): void {
+    const { brokerId, brokerEpoch, fenced, inControlledShutdown, logDirs, cordonedLogDirs } = record
+    const broker = this.#broker(brokerId, brokerEpoch)
+    this.brokers.set(brokerId, {
+      ...broker,
+      fenced: fenced === 0 ? broker.fenced : fenced > 0,
+      inControlledShutdown: broker.inControlledShutdown || inControlledShutdown > 0,
+      logDirs: logDirs.length > 0 ? logDirs : broker.logDirs,
+      cordonedLogDirs: cordonedLogDirs ?? broker.cordonedLogDirs,
+    })
+  }
+
+  /** @param topicName '' for all */
+  #clearElr(topicName: string): void {
+    const named = this.topics.get(this.#topicIds.get(topicName) ?? '')
+    if (named === undefined && topicName !== '') throw new Error(`there is no topic ${topicName}`)
+    for (const topic of named === undefined ? this.topics.values() : [named]) {
+      const partitions = this.#changing(topic)
+      for (const [id, partition] of partitions) partitions.set(id, withoutElr(partition))
+    }
+  }
+
+  #configsOf(resourceType: number): Map<string, Map<string, string>> | undefined {
+    switch (resourceType) {
+      case RESOURCE_TYPES.topic:
+        return this.topicConfigs
+      case RESOURCE_TYPES.broker:
+        return this.brokerConfigs
+      case RESOURCE_TYPES['client-metrics']:
+        return this.clientMetricsConfigs
+      case RESOURCE_TYPES.group:
+        return this.groupConfigs
+      default:
+        return undefined
+    }
+  }
+
+  #setConfig(
+    configs: Map<string, Map<string, string>>,
+    resource: string,
+    name: string,
+    value: string | null,
+  ): void {
+    let own = configs.get(resource)
+    // Those of brokers may be very many, so each image makes its own copy in steps.
+    if (own === undefined || (configs !== this.brokerConfigs && !this.#unpublished.has(own))) {
+      own = new Map(own)
+      this.#unpublished.add(own)
+    }
+    if (value === null) own.delete(name)
+    else own.set(name, value)
+    if (own.size === 0) configs.delete(resource)
+    else configs.set(resource, own)
+  }
+
+  #setQuota({ entity, key: name, value, remove }: ClientQuotaRecord): void {
+    const names = new Map(entity.map(({ entityType, entityName }) => [entityType, entityName]))
+    const key = quotaKey(names)
+    const values = new Map(this.clientQuotas.get(key)?.values)
+    if (remove) values.delete(name)
+    else values.set(name, value)
+    if (values.size === 0) this.clientQuotas.delete(key)
+    else this.clientQuotas.set(key, { entity: names, values })
+  }
+
+  #topic(topicId: string): TopicState {
+    const topic = this.topics.get(topicId)
+    if (topic === undefined) throw new Error(`there is no topic ${topicId}`)
+    return topic
+  }
+
+  #changing(topic: TopicState): TopicState['partitions'] {
+    this.#images.delete(topic)
+    return topic.partitions
+  }
+
+  #addPartition(record: PartitionRecord): void {
+    const partitions = this.#changing(this.#topic(record.topicId))
+    partitions.set(record.partitionId, partitionOf(record))
+    this.#topicsRevision = {}
+  }
+
+  #changePartition(record: PartitionChangeRecord): void {
+    const topic = this.#topic(record.topicId)
+    const { name } = topic
+    const partitions = this.#changing(topic)
+    const before = partitions.get(record.partitionId)
+    if (before === undefined) throw new Error(`there is no partition ${name}-${record.partitionId}`)
+    partitions.set(record.partitionId, mergePartition(before, record))
+  }
+
+  /** Brokers that hold a replica of anything. */
+  replicaBrokers(): Set<number> {
+    const found = new Set<number>()
+    for (const { partitions } of this.topics.values()) {
+      for (const { replicas } of partitions.values()) for (const id of replicas) found.add(id)
+    }
+    return found
+  }
+
+  /** A topic whose partitions have not changed has the same image as before. Throws an Error if a topic lacks one of them. */
+  image(clusterId: string, nodeId: number): MetadataImage {
+    return inOneGo(this.imageInSteps(clusterId, nodeId))
+  }
+
+  /** {@link image}. No record may be replayed between its steps. */
+  *imageInSteps(clusterId: string, nodeId: number): Steps<MetadataImage> {
+    const topics = this.#byName.next(this.#topicsRevision, this.topics.size)
+    const topicsById = this.#byId.next(this.#topicsRevision, this.topics.size)
+    for (const state of this.topics.values()) {
+      const { name, topicId, partitions } = state
+      let topic = this.#images.get(state)
+      if (topic === undefined) {
+        topic = { name, topicId, partitions: yield* partitionImages(name, partitions) }
+        this.#images.set(state, topic)
+      }
+      topics.set(name, topic)
+      // Both maps grow with the same topic.
+      if (topics.size > ENTRIES_A_STEP) yield
+      topicsById.set(topicId, topic)
+      yield
+    }
+    this.#unpublished = new WeakSet()
+    const clusterConfigs = yield* merged(this.brokerConfigs.get(''))
+    const nodeConfigs = yield* merged(this.brokerConfigs.get(String(nodeId)))
+    return {
+      clusterId,
+      nodeId,
+      topics,
+      topicsById,
+      topicsRevision: this.#topicsRevision,
+      creationRevision: this.#creationRevision,
+      topicConfigs: yield* merged(this.topicConfigs),
+      brokerConfigs: yield* merged(clusterConfigs, nodeConfigs),
+      clusterConfigs,
+      nodeConfigs,
+      clientMetricsConfigs: yield* merged(this.clientMetricsConfigs),
+      groupConfigs: yield* merged(this.groupConfigs),
+      clientQuotas: yield* merged(this.clientQuotas),
+      scramCredentials: yield* merged(this.scramCredentials),
+      otherBrokers: new Map(
+        Array.from(
+          this.brokers.values(),
+          ({ brokerId, brokerEpoch }) => [brokerId, brokerEpoch] as const,
+        ).filter(([id]) => id !== nodeId),
+      ),
+      features: new Map([
+        ...this.features,
+        ...(this.kraftVersion > 0 ? [[KRAFT_VERSION_FEATURE, this.kraftVersion] as const] : []),
+      ]),
+      nextProducerId: this.nextProducerId,
+    }
+  }
+}
+
+/** A copy in which later maps win. A cluster's may have any size. */
+function* merged<Value>(
+  ...maps: readonly (ReadonlyMap<string, Value> | undefined)[]
+): Steps<Map<string, Value>> {
+  const all = new Map<string, Value>()
+  let count = 0
+  for (const map of maps) {
+    for (const [key, value] of map ?? []) {
+      all.set(key, value)
+      if (++count % ENTRIES_A_STEP === 0 || key.length > HASHED_CHARS) yield
+    }
+  }
+  return all
+}
+
+function* partitionImages(
+  topic: string,
+  partitions: ReadonlyMap<number, PartitionState>,
+): Steps<PartitionImage[]> {
+  const images = new Array<PartitionImage>(partitions.size)
+  for (let id = 0; id < partitions.size; id++) {
+    const partition = partitions.get(id)
+    if (partition === undefined) {
+      throw new Error(`${topic} has ${partitions.size} partitions, but no partition ${id}`)
+    }
+    images[id] = { leaderEpoch: partition.leaderEpoch, partitionEpoch: partition.partitionEpoch }
+    if ((id + 1) % PARTITIONS_A_STEP === 0) yield
+  }
+  return images
+}

@@ -1,0 +1,386 @@
+import { StorageIoError } from '../errors.ts'
+import { errorCodeOf } from '../platform/system-errors.ts'
+import { hintFor } from './locate/hint-for.ts'
+import {
+  isPermissionDenied,
+  LOG_START_OFFSET_CHECKPOINT_NAME,
+  removeMacOsFilesHint,
+} from '../storage/index.ts'
+import { FROM_REPLICA_HINT } from './scan/log-walk.ts'
+
+/**
+ * What `verify` finds. A code is an id of the list of invariants (L log file, I indexes, X transaction indexes,
+ * S snapshots, E leader epochs, N names and segments, K checkpoints and folders) with a readable name; it is stable.
+ *
+ *   fatal    a broker does not start on this, or takes the log directory offline
+ *   error    bytes or records are lost, or contradict each other
+ *   warning  what recovery would rebuild or cut
+ *   info     legal, and worth knowing
+ */
+export type Severity = 'fatal' | 'error' | 'warning' | 'info'
+
+/** What to do about a finding. */
+export interface Cure {
+  readonly hint: string
+  /** The hint is to do this with the partition. On some it does not work, or removes valid records: {@link Instead}. */
+  readonly by?: Remedy
+}
+
+/** To repair a partition with one of two commands, or to copy what is lost from a replica. */
+export type Remedy = 'recover' | 'reindex' | 'replica'
+
+/** Hints for one partition, in place of those of its findings that name a remedy. */
+export type Instead = Readonly<Partial<Record<Remedy, string>>>
+
+interface Kind {
+  readonly severity: Severity
+  readonly cure?: Cure | undefined
+}
+
+const kind =
+  (severity: Severity) =>
+  (cure?: Cure | string): Kind => ({ severity, cure: asCure(cure) })
+const fatal = kind('fatal')
+const error = kind('error')
+const warning = kind('warning')
+const info = kind('info')
+
+function asCure(cure: Cure | string | undefined): Cure | undefined {
+  return typeof cure === 'string' ? { hint: cure } : cure
+}
+
+export const RECOVER: Cure = { hint: '"kafkats recover" repairs it', by: 'recover' }
+export const REINDEX: Cure = {
+  hint: '"kafkats reindex" rebuilds it from the log',
+  by: 'reindex',
+}
+const CUT: Cure = {
+  hint: '"kafkats recover" cuts it, as a broker does after a crash',
+  by: 'recover',
+}
+const NEXT_START: Cure = {
+  hint: 'the next start of the broker, or "kafkats recover", removes it',
+  by: 'recover',
+}
+/** What to do about a log start beyond the log end. */
+export const WITHOUT_LOG_START = `remove the line of the partition from ${LOG_START_OFFSET_CHECKPOINT_NAME}, and lower the count in its second line`
+const FROM_REPLICA: Cure = { hint: FROM_REPLICA_HINT, by: 'replica' }
+const PERMISSION_HINT =
+  'give it the owner and the permissions that its neighbours have, or run this as a user who may read it'
+/** What to do about a damaged snapshot of the metadata. */
+export const FROM_CONTROLLER_HINT =
+  'copy the newest .checkpoint file from another controller; without one, "kafkats adopt" makes a new data root of the partitions'
+
+/** Every code with its severity and what to do; docs/verify.md explains each. */
+export const FINDING_KINDS = {
+  'L1-torn-tail': warning(CUT),
+  'L1-incomplete-batch': error(FROM_REPLICA),
+  'L1-zero-tail': warning(CUT),
+  'L1-lost-range': error(FROM_REPLICA),
+  'L1-batch-length': error(FROM_REPLICA),
+  'L2-unknown-magic': error(FROM_REPLICA),
+  'L3-batch-too-small': error(FROM_REPLICA),
+  'L4-crc-mismatch': error(FROM_REPLICA),
+  'L5-offset-below-base': error(FROM_REPLICA),
+  'L6-offset-too-far': warning(RECOVER),
+  'L7-offsets-not-rising': error(FROM_REPLICA),
+  'L8-record-count': error(FROM_REPLICA),
+  'L9-record-offset': error(FROM_REPLICA),
+  'L10-malformed-record': error(FROM_REPLICA),
+  'L11-decompression': error(FROM_REPLICA),
+  'L11-not-decoded': info(),
+  'L12-timestamp': warning(),
+  'L13-attributes': warning(),
+  'L13-unknown-codec': error(FROM_REPLICA),
+  'L14-epoch-decreased': warning(
+    '"kafkats recover --salvage FOLDER" writes a copy with the right epoch',
+  ),
+  'L14-no-epoch': info(),
+  'L15-producer-fields': error(),
+  'L16-sequence-gap': warning(),
+  'L16-producer-epoch': error(),
+  'L17-not-transactional': error(
+    'a broker cannot load this log; "kafkats recover --salvage FOLDER" keeps what can be read',
+  ),
+  'L18-control-batch': error(FROM_REPLICA),
+  'L19-coordinator-epoch': info(),
+  'L20-empty-batch': warning(),
+  'L21-inner-message': error(FROM_REPLICA),
+  'L22-file-too-large': error('a broker cannot load a segment of 2 GiB or more'),
+  'L23-far-timestamp': info(),
+  'I1-index-missing': warning(REINDEX),
+  'I1-orphan-index': warning(NEXT_START),
+  'I1-log-missing': error('bring back the .log from a replica or a backup'),
+  'I2-partial-entry': warning(REINDEX),
+  'I3-zero-tail': warning(REINDEX),
+  'I3-preallocated': info(),
+  'I4-offset-order': warning(REINDEX),
+  'I5-position': warning(REINDEX),
+  'I6-index-offset-mismatch': warning(REINDEX),
+  'I6-older-writer': info(),
+  'I8-time-order': warning(REINDEX),
+  'I9-time-entry-mismatch': warning(REINDEX),
+  'I9-older-writer': info(),
+  'I10-largest-timestamp': warning(REINDEX),
+  'X1-version': warning(REINDEX),
+  'X2-outside-segment': warning(REINDEX),
+  'X3-order': warning(REINDEX),
+  'X4-no-such-abort': warning(REINDEX),
+  'X4-older-writer': info(),
+  'X4-first-offset': warning(REINDEX),
+  'X4-producer': warning(REINDEX),
+  'X5-missing-entry': warning(REINDEX),
+  'X6-last-stable-offset': warning(REINDEX),
+  'S1-snapshot-crc': warning(REINDEX),
+  'S1-snapshot-format': warning(REINDEX),
+  'S2-beyond-log-end': warning(NEXT_START),
+  'S2-stray-snapshot': info(NEXT_START),
+  'S3-state-mismatch': warning(REINDEX),
+  'S3-missing-producer': warning(REINDEX),
+  'S3-older-writer': info(),
+  'S3-not-replayed': info(REINDEX),
+  'S3-not-checked': info(),
+  'S4-entry': warning(REINDEX),
+  'S5-snapshot-missing': warning(REINDEX),
+  'S5-older-snapshot-missing': info(),
+  'E1-format': warning(),
+  'E1-not-rising': warning(RECOVER),
+  'E2-start-beyond-end': warning(RECOVER),
+  'E2-start-at-end': info(),
+  'E3-epoch-start': warning('remove the file: "kafkats recover" then writes it from the batches'),
+  'E3-checkpoint-missing': warning(RECOVER),
+  'E3-starts-later': info(),
+  'E4-batch-epoch': warning(RECOVER),
+  'E5-older-format': info(),
+  'N1-segments-overlap': error(FROM_REPLICA),
+  'N2-offset-gap': info(),
+  'N4-leftover': info(NEXT_START),
+  'N4-unfinished-swap': warning(RECOVER),
+  'N5-file-name': warning(),
+  'N5-unknown-file': info(),
+  'N5-not-followed': warning('verify what it leads to by its own path'),
+  'N5-unreadable': error(),
+  'N6-foreign-name': fatal('move it out of the folder'),
+  'N7-segment-name': error(),
+  'N8-segment-missing': error(FROM_REPLICA),
+  'N9-folder-too-deep': error(),
+  'N10-macos-files': fatal(),
+  'P1-not-loaded': fatal(),
+  'P2-recovery-removes': error(FROM_REPLICA),
+  'P3-hidden-records': error({
+    hint: '"kafkats recover" brings them back, if no broker has written since',
+    by: 'recover',
+  }),
+  'P4-lost-end': error(FROM_REPLICA),
+  'P5-early-deletion': error({
+    hint: '"kafkats reindex" rebuilds the index; do it before a broker starts',
+    by: 'reindex',
+  }),
+  'P6-cut-in-batch': warning('if no other replica has them, they are lost'),
+  'K1-recovery-point': warning('a broker lowers it to the log end'),
+  'K2-log-start': error(
+    `a broker would delete the whole log: before it starts, ${WITHOUT_LOG_START}`,
+  ),
+  'K3-log-start': info(),
+  'K4-high-watermark': info('a broker clamps it'),
+  'K5-cleaner-offset': info('a broker starts at the log start instead'),
+  'K6-format': fatal('"kafkats reindex" rebuilds it'),
+  'K6-not-read': warning('"kafkats reindex" rebuilds it'),
+  'K6-number': warning('a broker ignores the whole file, and reads all logs again'),
+  'K6-unknown-partition': info(),
+  'K8-metadata-missing': warning(),
+  'K8-metadata-format': warning(),
+  'K8-metadata-edited': info(),
+  'K8-topic-ids-differ': warning(),
+  'K9-not-clean': warning(),
+  'K10-meta-properties': fatal(),
+  'K11-stray-folder': fatal('move it out of the data root, or name a folder in it in log.dirs'),
+  'K12-modified-in-future': info(),
+  'K13-set-aside': info(),
+  'K14-older-writer': info(),
+  'K15-duplicate-partition': fatal(
+    'compare the two with "kafkats diff", and move the one that is behind out of the data root',
+  ),
+  'K16-quorum-state': fatal(
+    'restore it from a backup; of a cluster with a single node it can be removed',
+  ),
+  'K17-bootstrap': fatal('remove the file: only the first start of a new cluster needs it'),
+  'K18-metadata-start': fatal(FROM_CONTROLLER_HINT),
+  'K19-shared-topic-id': error(),
+  'K20-metadata-snapshot': fatal(),
+  'K21-snapshot-cut': error(FROM_CONTROLLER_HINT),
+  'K22-metadata-records': fatal(),
+  'K23-metadata-gap': error(),
+  'K24-not-in-metadata': error(),
+  'K25-partition-not-there': info(),
+  'K26-partition-lost': error('bring the folder back from a backup before a broker starts'),
+  'K27-foreign-metadata': error(),
+  'K28-expired': info(
+    'to keep them, start the broker with log.initial.task.delay.ms=86400000, and raise retention.ms of the topics within that day',
+  ),
+} as const satisfies Readonly<Record<string, Kind>>
+
+export type FindingCode = keyof typeof FINDING_KINDS
+
+/** How every finding of a kind is remedied; undefined if that differs, or is none of the three. */
+export function remedyOf(code: FindingCode): Remedy | undefined {
+  const { cure }: Kind = FINDING_KINDS[code]
+  return cure?.by
+}
+
+/** Such as `offsets 5 to 9 are lost`, or `offset 5 is lost`. @param last included */
+export function offsetsAre(first: bigint, last: bigint, what: string): string {
+  return first === last ? `offset ${first} is ${what}` : `offsets ${first} to ${last} are ${what}`
+}
+
+/** One thing that was found, as `verify --json` prints it. */
+export interface Finding {
+  readonly code: FindingCode
+  readonly severity: Severity
+  /** The path as it was reached from the path given. */
+  readonly file: string
+  /** Byte position in `file`. */
+  readonly position?: number
+  /** Offset in the log. */
+  readonly offset?: bigint
+  readonly message: string
+  /** What to do. */
+  readonly hint?: string
+  /** How many more findings of this kind the file has, if this one is about them all. */
+  readonly repeated?: number
+}
+
+/** A finding of a partition, of which it is not known yet whether its hint works there. */
+export interface UnprovenFinding {
+  readonly finding: Finding
+  readonly remedy: Remedy | undefined
+}
+
+/** The finding with a hint that works on its partition. */
+export function withTrueHint({ finding, remedy }: UnprovenFinding, instead: Instead): Finding {
+  const hint = remedy === undefined ? undefined : instead[remedy]
+  return hint === undefined ? finding : { ...finding, hint }
+}
+
+/** The place and subject, for a {@link FindingReporter}. */
+export interface FindingPlace {
+  readonly file: string
+  readonly position?: number | undefined
+  readonly offset?: bigint | undefined
+}
+
+/** Findings of one kind in one file beyond this many are only counted: a broken index has millions of wrong entries. */
+export const MOST_FINDINGS_OF_A_KIND = 100
+
+/** Takes findings, adds severity and hint, and keeps the number of one kind in one file bounded. */
+export class FindingReporter {
+  readonly #sink: (finding: Finding, remedy: Remedy | undefined) => void
+  readonly #mostOfAKind: number
+  readonly #counts = new Map<string, number>()
+  readonly #codes = new Set<FindingCode>()
+
+  /**
+   * @param sink receives each finding, and what its hint is to do with the partition
+   * @param mostOfAKind findings of one kind in one file that are passed on one by one
+   */
+  constructor(
+    sink: (finding: Finding, remedy: Remedy | undefined) => void,
+    mostOfAKind = MOST_FINDINGS_OF_A_KIND,
+  ) {
+    this.#sink = sink
+    this.#mostOfAKind = mostOfAKind
+  }
+
+  /** @param cure what to do, if that is not the same for all findings of the kind */
+  report(code: FindingCode, place: FindingPlace, message: string, cure?: Cure | string): void {
+    const key = `${code} ${place.file}`
+    const count = (this.#counts.get(key) ?? 0) + 1
+    this.#counts.set(key, count)
+    if (count > this.#mostOfAKind) return
+    this.#emit(code, place, message, { cure })
+  }
+
+  /** The codes of all findings since the last call. */
+  takeCodes(): ReadonlySet<FindingCode> {
+    const codes = new Set(this.#codes)
+    this.#codes.clear()
+    return codes
+  }
+
+  /** Reports the findings that were only counted. Call it when a partition is done. */
+  flush(): void {
+    for (const [key, count] of this.#counts) {
+      const repeated = count - this.#mostOfAKind
+      if (repeated <= 0) continue
+      const at = key.indexOf(' ')
+      this.#emit(
+        key.slice(0, at) as FindingCode,
+        { file: key.slice(at + 1) },
+        `${repeated} more of this kind in the file`,
+        { repeated },
+      )
+    }
+    this.#counts.clear()
+  }
+
+  #emit(
+    code: FindingCode,
+    { file, position, offset }: FindingPlace,
+    message: string,
+    { repeated, cure }: { readonly repeated?: number; readonly cure?: Cure | string | undefined },
+  ): void {
+    const { severity, cure: cureOfKind }: Kind = FINDING_KINDS[code]
+    this.#codes.add(code)
+    const { hint, by } = cureOfKind ?? asCure(cure) ?? {}
+    const finding = {
+      code,
+      severity,
+      file,
+      ...(position !== undefined && { position }),
+      ...(offset !== undefined && { offset }),
+      message,
+      ...(hint !== undefined && { hint: hintFor(file, hint) }),
+      ...(repeated !== undefined && { repeated }),
+    }
+    this.#sink(finding, by)
+  }
+}
+
+const RANKS: Readonly<Record<Severity, number>> = { info: 0, warning: 1, error: 2, fatal: 3 }
+
+/** Whether a finding is at least as grave as `least`. */
+export function isAtLeast(severity: Severity, least: Severity): boolean {
+  return RANKS[severity] >= RANKS[least]
+}
+
+/**
+ * Reports a file or folder that cannot be read.
+ * @throws every other error, and that of a file that is gone since its folder was listed
+ */
+export function reportUnreadable(reporter: FindingReporter, path: string, error: unknown): void {
+  if (!(error instanceof StorageIoError) || errorCodeOf(error.cause) === 'ENOENT') throw error
+  const hint = isPermissionDenied(error) ? PERMISSION_HINT : error.hint
+  reporter.report('N5-unreadable', { file: error.file ?? path }, error.message, hint)
+}
+
+/** Reports a file that this user may not read. @returns false for any other error: then the file may be damaged */
+export function reportDenied(reporter: FindingReporter, path: string, error: unknown): boolean {
+  const isDenied = isPermissionDenied(error)
+  if (isDenied) reportUnreadable(reporter, path, error)
+  return isDenied
+}
+
+/**
+ * Reports all files of macOS that keep a broker from starting, of which a copy has one beside each file.
+ *
+ * @param dir a partition folder, or a data root
+ */
+export function reportMacOsFiles(reporter: FindingReporter, dir: string, count: number): void {
+  if (count === 0) return
+  reporter.report(
+    'N10-macos-files',
+    { file: dir },
+    `a broker does not start with ${count === 1 ? 'a file' : `${count} files`} of macOS, named like those of a log after "._"`,
+    removeMacOsFilesHint(dir),
+  )
+}

@@ -1,0 +1,80 @@
+import { createRequire } from 'node:module'
+
+/**
+ * Calls of Linux that Node has no function for: the module `packages/linux`, for x64 and arm64. Each returns what the call
+ * returns, or the negative errno; `os.constants.errno` has the names.
+ */
+export interface LinuxCalls {
+  /** sendfile(2): sends `count` bytes of a file from `position` on; the file's own position stays. */
+  readonly sendfile: (socket: number, file: number, position: number, count: number) => number
+  /** send(2) */
+  readonly send: (socket: number, bytes: Uint8Array, flags: number) => number
+  /** recv(2) */
+  readonly recv: (socket: number, bytes: Uint8Array, flags: number) => number
+  /** poll(2): `entries` are of {@link POLL_ENTRY_BYTES} each. -1 waits without a limit. */
+  readonly poll: (entries: Uint8Array, timeoutMs: number) => number
+  /** fcntl(2), for the commands that take a number or nothing. */
+  readonly fcntl: (fd: number, command: number, argument: number) => number
+  /** fcntl(2), for the commands that take a lock: one on the whole file, for writing. Returns its `l_type` after the call. */
+  readonly lock: (fd: number, command: number) => number
+  /** eventfd(2) */
+  readonly eventfd: (initial: number, flags: number) => number
+  /** syncfs(2): makes everything on the disk that holds an open file durable. */
+  readonly syncfs: (fd: number) => number
+  /** close(2). Node's own warns of descriptors that it did not open. */
+  readonly close: (fd: number) => number
+  /** malloc_trim(3): returns the free pages of glibc's allocator to the system. 0 if there were none, or with another C library. */
+  readonly mallocTrim: () => number
+}
+
+/** `struct pollfd`: descriptor int32, events int16, returned events int16. */
+export const POLL_ENTRY_BYTES = 8
+export const POLLIN = 0x1
+export const POLLOUT = 0x4
+/** Returned without being asked for: an error, and that the other end is closed. */
+export const POLLERR = 0x8
+export const POLLHUP = 0x10
+
+const require = createRequire(import.meta.url)
+
+let calls: LinuxCalls | null | undefined
+
+/** Undefined on other systems, and on processors that the module is not built for. */
+export function linuxCalls(): LinuxCalls | undefined {
+  if (calls === undefined) calls = load()
+  return calls ?? undefined
+}
+
+function load(): LinuxCalls | null {
+  if (process.platform !== 'linux') return null
+  try {
+    return require(`../../packages/linux/prebuilt/linux-${process.arch}.node`) as LinuxCalls
+  } catch {
+    return null
+  }
+}
+
+/** Puts a descriptor to wait for into place `index` of the entries for poll. */
+export function writePollEntry(entries: Buffer, index: number, fd: number, events: number): void {
+  const at = index * POLL_ENTRY_BYTES
+  entries.writeInt32LE(fd, at)
+  entries.writeInt16LE(events, at + 4)
+  entries.writeInt16LE(0, at + 6)
+}
+
+/** What poll has found at place `index`: bits of events, 0 for none. */
+export function polledEvents(entries: Buffer, index: number): number {
+  return entries.readInt16LE(index * POLL_ENTRY_BYTES + 6)
+}
+
+/** Waits for one descriptor; returns its events, or 0 after the time or a signal. */
+export function pollOne(
+  { poll }: Pick<LinuxCalls, 'poll'>,
+  fd: number,
+  events: number,
+  timeoutMs: number,
+): number {
+  const entry = Buffer.alloc(POLL_ENTRY_BYTES)
+  writePollEntry(entry, 0, fd, events)
+  return poll(entry, timeoutMs) > 0 ? polledEvents(entry, 0) : 0
+}

@@ -1,0 +1,600 @@
+import { join, resolve } from 'node:path'
+import { InvalidArgumentError, KafkatsError, LogClosedError } from '../../errors.ts'
+import { DiskQueue } from '../flush/disk-queue.ts'
+import { Closing } from './closing.ts'
+import { Compaction } from './compaction.ts'
+import { CLEAN_SHUTDOWN_NAME } from '../locks/data-root.ts'
+import {
+  PARTITION_METADATA_NAME,
+  STRAY_FOLDER_SUFFIX,
+  partitionFolderName,
+} from '../files/names.ts'
+import type { DescriptorPool } from '../files/descriptor-pool.ts'
+import { diskFileSystem } from '../files/disk.ts'
+import { syncFolderAside, type FileSystem } from '../files/file-system.ts'
+import { pathIn } from '../files/path-in.ts'
+import { tryRemoveTree } from '../files/remove-tree.ts'
+import { parseLogConfig, type ConfigProperties } from '../config/log-config.ts'
+import { DeletedFolders, putAside } from './deleted-folders.ts'
+import { forAll } from '../segments/for-all.ts'
+import { LogsOnDemand } from './logs-on-demand.ts'
+import type {
+  Creation,
+  IdentifiedPartition,
+  LogDirectory,
+  LogManagerOptions,
+  ManagedLog,
+  OfflineLog,
+  TopicPartition,
+} from './managed-log.ts'
+import { OpenLogs } from './open-logs.ts'
+import type { LogOptions } from '../opening/options.ts'
+import { type ReopenedLogs, reopenFailed, reopenFrom, reopeningOf, Retries } from './retries.ts'
+import { crowding } from '../segments/crowding.ts'
+import { inOneGo, type Steps } from '../segments/in-one-go.ts'
+import type { BatchCodecs } from '../segments/unpacking.ts'
+import { openRecoveredInMemory } from '../log/recovered-view.ts'
+import { topicIdIn } from '../checkpoints/damaged-files.ts'
+import { rootFolders } from './folders.ts'
+import { openAsLeft, StateBefore } from './state-before.ts'
+import { isOutOfSpace } from '../files/io-errors.ts'
+import { Checkpoints } from './checkpoints.ts'
+import { markClosed, markOpen, readRootCheckpoint } from './checkpoint-files.ts'
+import { CLEANER_OFFSET_CHECKPOINT_NAME } from '../checkpoints/offset-checkpoint.ts'
+import { writePartitionMetadata } from '../checkpoints/partition-metadata.ts'
+import { poolOf } from './own-root.ts'
+import { lockDataRoot, type RootLock } from '../locks/root-lock.ts'
+import { Upkeep } from './upkeep.ts'
+import { WaitingLogs } from './waiting-logs.ts'
+import { ChangeRefused, type UntouchedFileSystem } from '../locks/untouched-file-system.ts'
+
+export type { LogManagerOptions, ManagedLog, OfflineLog, TopicPartition } from './managed-log.ts'
+
+/** Up to so many logs are opened before anything is served; that takes no longer than a connection. */
+const OPENED_AT_ONCE = 100
+
+type PooledOptions = LogManagerOptions & { readonly fs: DescriptorPool }
+
+/**
+ * All logs of a data root, which is locked while they are open. What a crash leaves is recovered at the opening; a clean
+ * close leaves the checkpoints and the marker by which a broker, or the next opening, skips that.
+ *
+ * Kafka: storage/internals/log/LogManager.java (core/log/LogManager.scala)
+ */
+export class LogManager {
+  /** Absolute. */
+  readonly root: string
+  readonly #fs: DescriptorPool
+  readonly #options: PooledOptions
+  #lock: RootLock | undefined
+  /** Of a root that is open and not locked yet. */
+  #untouched: UntouchedFileSystem | undefined
+  readonly #logs = new OpenLogs()
+  readonly #offline = new Map<string, OfflineLog>()
+  /** As the last stop left them. */
+  readonly #waiting = new WaitingLogs()
+  readonly #onDemand = new LogsOnDemand(this.#logs, this.#waiting, (name) =>
+    this.#openWaiting(name),
+  )
+  readonly #deleted: DeletedFolders
+  readonly #before: StateBefore
+  readonly #compaction: Compaction
+  readonly #checkpoints: Checkpoints
+  readonly #upkeep = new Upkeep(this.#logs)
+  readonly #crowding = crowding(this.#logs, (notice) => this.#options.onCrowded?.(notice))
+  readonly #disk = new DiskQueue()
+  readonly #retries = new Retries()
+  /** Counts them: a log that opens in steps may miss one. */
+  #configChanges = 0
+  #isClosed = false
+  #closing: Closing | undefined
+
+  private constructor(root: string, options: PooledOptions, lock: RootLock | undefined) {
+    this.root = root
+    // They take memory, and `#before` forgets them when all logs are open.
+    this.#options = { ...options, soundLogs: undefined }
+    this.#fs = options.fs
+    this.#lock = lock
+    this.#deleted = new DeletedFolders(this.#fs, root)
+    this.#before = new StateBefore(this.#fs, root, options)
+    const cleaned = readRootCheckpoint(this.#fs, root, CLEANER_OFFSET_CHECKPOINT_NAME)
+    this.#compaction = new Compaction(
+      cleaned,
+      this.#logs,
+      options.dedupeBufferBytes,
+      (kind, canWait) => this.#checkpoints.writeSome(kind, canWait && options.syncsAside === true),
+    )
+    this.#checkpoints = new Checkpoints({
+      ...{ fs: this.#fs, root, logs: this.#logs, waiting: this.#waiting, offline: this.#offline },
+      before: this.#before,
+      compaction: this.#compaction,
+    })
+  }
+
+  /**
+   * Opens every partition folder of a data root, which is created if it does not exist. Logs that cannot be opened are
+   * {@link offline}.
+   * @throws PartitionLockedError if a broker or another writer has the data root
+   */
+  static open(root: string, options: LogManagerOptions): LogManager {
+    const fs = options.fs ?? diskFileSystem
+    const path = resolve(root)
+    if (options.readOnly !== true) fs.makeDirectory(path)
+    // The lock is an open file, which must never be closed to make room.
+    const pooled = { ...options, fs: poolOf(fs, path, options.maxOpenFiles) }
+    if (options.readOnly === true) {
+      const manager = new LogManager(path, pooled, undefined)
+      manager.#openAll()
+      return manager
+    }
+    const lock = lockDataRoot(fs, path, options)
+    try {
+      options.onLocked?.()
+      const manager = new LogManager(path, pooled, lock)
+      markOpen(fs, path)
+      // A recovery may need the space of what it removes.
+      pooled.fs.freeAtOnce(() => manager.#openAll(options.ahead))
+      return manager
+    } catch (error) {
+      lock.release()
+      throw error
+    }
+  }
+
+  /**
+   * Opens a root that was closed cleanly without a lock and without a change: nothing can be written until {@link begin}. In a
+   * large root, logs that have nothing to repair wait until somebody looks at them, or for {@link openNext}.
+   * @param openedAtOnce up to so many logs are opened here, whatever is in them
+   * @returns undefined if it was not closed cleanly, or a log has something to repair
+   */
+  static openUntouched(
+    root: string,
+    options: LogManagerOptions & { readonly fs: UntouchedFileSystem },
+    openedAtOnce = OPENED_AT_ONCE,
+  ): LogManager | undefined {
+    const { fs } = options
+    const path = resolve(root)
+    if (!fs.exists(join(path, CLEAN_SHUTDOWN_NAME))) return undefined
+    const pool = poolOf(fs, path, options.maxOpenFiles)
+    const manager = new LogManager(path, { ...options, fs: pool }, undefined)
+    manager.#untouched = fs
+    try {
+      manager.#openAll(fs.unwatched, openedAtOnce)
+      if (!fs.hasRefused) return manager
+    } catch (error) {
+      manager.abandon()
+      if (!(error instanceof ChangeRefused)) throw error
+    }
+    manager.abandon()
+    return undefined
+  }
+
+  /**
+   * Locks a root that {@link openUntouched} opened; from then on it can be written. If that fails, it is closed.
+   * @param onLocked called before anything else changes
+   * @throws PartitionLockedError as {@link open}
+   */
+  begin(onLocked: () => void): void {
+    try {
+      // Past the file system that allows no change yet.
+      this.#lock = lockDataRoot(diskFileSystem, this.root, this.#options)
+      onLocked()
+      this.#untouched?.allowChanges()
+      markOpen(diskFileSystem, this.root)
+    } catch (error) {
+      this.abandon()
+      throw error
+    }
+  }
+
+  /** By `topic-partition`. Looking at a log that waits opens it. */
+  get logs(): ReadonlyMap<string, ManagedLog> {
+    return this.#onDemand
+  }
+
+  /** Those of {@link logs} that are open by now. */
+  get opened(): ReadonlyMap<string, ManagedLog> {
+    return this.#logs
+  }
+
+  /** Those of {@link logs} that wait to be opened. */
+  get waiting(): ReadonlyMap<string, IdentifiedPartition> {
+    return this.#waiting
+  }
+
+  /** How many of {@link logs} wait to be opened. */
+  get waitingCount(): number {
+    return this.#waiting.size
+  }
+
+  /** What {@link logs} belong to, without opening any. */
+  get partitions(): readonly IdentifiedPartition[] {
+    return [...this.#logs.values(), ...this.#waiting.values()]
+  }
+
+  /** Opens one of the logs that wait. @returns false if none is left, or {@link closeNext} was called */
+  openNext(): boolean {
+    const [name] = this.#waiting.keys()
+    if (name === undefined) this.#before.soundLogs = undefined
+    if (name === undefined || this.#closing !== undefined) return false
+    this.#openWaiting(name)
+    return true
+  }
+
+  get offline(): ReadonlyMap<string, OfflineLog> {
+    return this.#offline
+  }
+
+  get directories(): readonly LogDirectory[] {
+    return [{ path: this.root, logs: this.logs, failure: undefined }]
+  }
+
+  /** The last writer had closed every log. */
+  get wasClosedCleanly(): boolean {
+    return this.#before.wasClean
+  }
+
+  /** Writes aside the checkpoints that {@link create} would have to write; undefined if there are none. */
+  prepareCreation({ topic, partition }: TopicPartition): Promise<void> | undefined {
+    if (!this.#checkpoints.mayName(partitionFolderName(topic, partition))) return undefined
+    return this.#checkpoints.writeAllAside()
+  }
+
+  /**
+   * Makes the folder of a new partition.
+   * @param topicId 22 characters of base64url, written to `partition.metadata`; with `aside` by the end of `Log.pending`
+   * @throws InvalidArgumentError if the partition exists already
+   */
+  create({ topic, partition }: TopicPartition, topicId: string, how: Creation = {}): ManagedLog {
+    const name = partitionFolderName(topic, partition)
+    if (this.#closing !== undefined) throw new LogClosedError(`${this.root} is being closed`)
+    this.#deleted.freeName(name)
+    if (this.#logs.has(name) || this.#fs.exists(pathIn(this.root, name))) {
+      throw new InvalidArgumentError(`the partition ${name} is there already`, {
+        file: pathIn(this.root, name),
+      })
+    }
+    // The start may have read offsets of a deleted one.
+    this.#before.forget(name)
+    this.#compaction.forget(name)
+    try {
+      // After a crash it must not get the checkpoint entries of a deleted partition of the same name.
+      if (this.#checkpoints.mayName(name)) this.#checkpoints.write({ withCleaner: true })
+      const aside = how.aside === true ? this.#asideOf(topic, name, topicId) : undefined
+      const id = aside === undefined ? { topicId } : { knownTopicId: topicId, aside }
+      // Without the checkpoints of the start: they may name a deleted partition of the same name.
+      return inOneGo(this.#open({ topic, partition }, { cleanShutdown: true, ...id }))
+    } catch (error) {
+      // Its remains would obstruct the next attempt.
+      tryRemoveTree(this.#fs, pathIn(this.root, name))
+      throw error
+    }
+  }
+
+  /**
+   * Closes partitions and puts their folders aside as `…-delete`; {@link removeDeleted} takes them away later, so that a
+   * crash in between leaves folders that every broker knows how to finish. Throws the first failure when all had their turn.
+   * @param options.sync false leaves it to {@link syncRoot} to make the new names durable
+   */
+  delete(partitions: readonly TopicPartition[], { sync = true } = {}): void {
+    let hasChanged = false
+    try {
+      forAll(partitions, (partition) => (hasChanged = this.#delete(partition) || hasChanged))
+    } finally {
+      if (hasChanged && sync) this.#fs.syncDirectory(this.root)
+    }
+  }
+
+  syncRoot(): Promise<void> {
+    return this.#disk.run('', () => syncFolderAside(this.#fs, this.root))
+  }
+
+  /** @returns false if there is no folder */
+  #delete(partition: TopicPartition): boolean {
+    const name = partitionFolderName(partition.topic, partition.partition)
+    const isKnown = this.logs.has(name) || this.#offline.has(name)
+    const config = this.#waiting.has(name)
+      ? parseLogConfig(this.#options.configOf(partition.topic))
+      : this.#logs.get(name)?.log.config
+    this.forget(partition)
+    if (!isKnown || !this.#fs.exists(pathIn(this.root, name))) return false
+    this.#deleted.putAside(name, this.#now() + (config?.fileDeleteDelayMs ?? 0n))
+    return true
+  }
+
+  /**
+   * Closes a partition that no topic claims and puts its folder aside as `…-stray`, as a broker does: it is served no more,
+   * and stays until the user removes it.
+   * @returns the folder's new name
+   */
+  setStray(partition: TopicPartition): string {
+    this.forget(partition)
+    const name = partitionFolderName(partition.topic, partition.partition)
+    const aside = putAside(this.#fs, this.root, name, STRAY_FOLDER_SUFFIX)
+    this.#fs.syncDirectory(this.root)
+    return aside
+  }
+
+  /** Writes the id of its topic into the folder of a partition that has none. */
+  setTopicId({ log }: ManagedLog, topicId: string): void {
+    writePartitionMetadata(this.#fs, join(log.dir, PARTITION_METADATA_NAME), {
+      version: 0,
+      topicId,
+    })
+  }
+
+  /** Closes a partition and knows nothing of it any more. Its folder stays. */
+  forget({ topic, partition }: TopicPartition): void {
+    const name = partitionFolderName(topic, partition)
+    this.#fs.closeInTurns(() => this.#logs.get(name)?.log.abandon())
+    this.#logs.delete(name)
+    this.#waiting.delete(name)
+    this.#offline.delete(name)
+    if (this.#compaction.offsets.has(name)) this.#checkpoints.addName(name)
+    this.#compaction.forget(name)
+    this.#retries.end(name)
+  }
+
+  /**
+   * Changes the settings of all open logs of a topic, from now on. The others get theirs when they are opened.
+   * @throws InvalidConfigError for invalid settings; then nothing has changed
+   */
+  updateConfig(topic: string, properties: ConfigProperties): void {
+    const config = parseLogConfig(properties)
+    this.#configChanges++
+    for (const { log } of this.#logs.ofTopic(topic)) log.updateConfig(config)
+  }
+
+  /** {@link DeletedFolders.removeDue} */
+  removeDeleted(): Steps<void> {
+    return this.#deleted.removeDue(this.#now())
+  }
+
+  /** {@link DeletedFolders.removeAll} */
+  removeAllDeleted(): Steps<void> {
+    return this.#deleted.removeAll(this.#now())
+  }
+
+  /** {@link Upkeep.flushDirty} */
+  flushDirtyInSteps(): Steps<void> {
+    return this.#upkeep.flushDirty(this.#now())
+  }
+
+  /** {@link Upkeep.deleteOldSegments} */
+  deleteOldSegments(): Steps<number> {
+    return this.#upkeep.deleteOldSegments((log) => this.#compaction.postponeRetention(log))
+  }
+
+  /** {@link Compaction.cleanDirty} */
+  cleanDirty(codecs?: BatchCodecs): Steps<readonly string[]> {
+    return this.#compaction.cleanDirty(this.#now(), codecs)
+  }
+
+  removeExpiredProducers(): void {
+    inOneGo(this.removeExpiredProducersInSteps())
+  }
+
+  removeExpiredProducersInSteps(): Steps<void> {
+    return this.#upkeep.removeExpiredProducers()
+  }
+
+  /** Writes all checkpoints, as a broker does every minute. */
+  checkpoint(): Promise<void> {
+    return this.#checkpoints.writeAllAside()
+  }
+
+  /** Writes high watermarks, as a broker does every 5 s. */
+  checkpointHighWatermarks(): Promise<void> {
+    return this.#checkpoints.writeHighWatermarksAside()
+  }
+
+  /**
+   * Closes one log, for those who cannot wait for all in one go; {@link close} has to follow.
+   * @returns false if none is left
+   */
+  closeNext(): boolean {
+    this.#closing ??= new Closing(this.#logs, this.#options.readOnly === true, this.#fs)
+    return this.#closing.next()
+  }
+
+  /**
+   * Flushes and closes every log, writes the checkpoints and then the marker of a clean stop; after a failure without
+   * the marker, so that the next opening recovers. The data root is free afterwards in any case.
+   * @param options.brokerEpoch for the marker: a controller that knows the same one takes the stop for a clean one
+   */
+  close(options: { readonly brokerEpoch?: bigint | undefined } = {}): void {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    this.#checkpoints.close()
+    this.#retries.close()
+    while (this.closeNext());
+    const failures = this.#closing?.failures ?? []
+    try {
+      if (failures.length === 0 && this.#options.readOnly !== true) {
+        this.#checkpoints.write()
+        // An offline log still needs its recovery, and so does one that waits for it.
+        const isRecovered = this.#before.wasClean || this.#waiting.size === 0
+        if (this.#offline.size === 0 && isRecovered)
+          markClosed(this.#fs, this.root, options.brokerEpoch)
+      }
+    } finally {
+      this.#waiting.clear()
+      this.#lock?.release()
+    }
+    if (failures.length > 0) throw failures[0]
+  }
+
+  /** Closes as a crash would leave it, but for the locks. */
+  abandon(): void {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    this.#checkpoints.close()
+    this.#retries.close()
+    this.#waiting.clear()
+    for (const { log } of this.#logs.values()) log.abandon()
+    this.#lock?.release()
+  }
+
+  /** @param ahead reads the folders of logs that may wait if there are more than `openedAtOnce`; undefined if none may */
+  #openAll(ahead?: FileSystem, openedAtOnce = OPENED_AT_ONCE): void {
+    const { readOnly = false, knownOffline, knownWaiting } = this.#options
+    const folders = [...rootFolders(this.#fs, this.root, readOnly)]
+    const isLarge = folders.filter(({ suffix }) => suffix === undefined).length > openedAtOnce
+    for (const { name, refusal, suffix, ...partition } of folders) {
+      if (suffix === '-delete' && !readOnly) this.#deleted.add(name, this.#now())
+      if (suffix !== undefined) continue
+      const known = knownOffline?.get(name)
+      const waiting = knownWaiting?.get(name)
+      if (refusal !== undefined) this.setOffline(partition, refusal)
+      else if (known !== undefined) this.#offline.set(name, known)
+      else if (waiting !== undefined) this.#waiting.set(name, waiting)
+      else if (isLarge && ahead !== undefined && this.#canWait(ahead, name, partition)) continue
+      else inOneGo(this.#tryOpen(partition, this.#before.optionsOf(name)))
+    }
+    if (this.#waiting.size === 0) this.#before.soundLogs = undefined
+  }
+
+  #canWait(ahead: FileSystem, name: string, partition: TopicPartition): boolean {
+    const left = this.#before.waitingOf(name)
+    const dir = pathIn(this.root, name)
+    return left !== undefined && this.#waiting.accept(ahead, dir, partition, left)
+  }
+
+  /** Opens a log of {@link logs} that has waited for that. */
+  #openWaiting(name: string): void {
+    const partition = this.#waiting.get(name)
+    // Who still asks while the others are closed gets none.
+    if (partition === undefined || this.#closing !== undefined) return
+    this.#waiting.delete(name)
+    try {
+      const known = { knownTopicId: partition.topicId, ...this.#before.optionsOf(name) }
+      // After a power loss the same recovery follows. Only what takes bytes from a log needs its order on the disk.
+      const open = (): boolean => inOneGo(this.#tryOpen(partition, { refusesLoss: true, ...known }))
+      if (this.#fs.syncLater(open)) return
+    } catch (error) {
+      if (error instanceof ChangeRefused) throw error
+      this.#offline.set(name, { ...partition, dir: pathIn(this.root, name), error })
+    }
+    const failure = this.#offline.get(name)?.error ?? this.#logs.get(name)?.writeFailure
+    this.#options.onLateFailure?.(name, failure)
+  }
+
+  /** The partition cannot be served, and the others are not concerned. */
+  setOffline({ topic, partition }: TopicPartition, error: KafkatsError): void {
+    const name = partitionFolderName(topic, partition)
+    const log = this.#logs.get(name)?.log
+    if (log !== undefined) this.#before.keep(name, log)
+    this.#logs.delete(name)
+    this.#waiting.delete(name)
+    const dir = pathIn(this.root, name)
+    const topicId = log?.topicId ?? (isOutOfSpace(error) ? topicIdIn(this.#fs, dir) : undefined)
+    this.#offline.set(name, { topic, partition, topicId, dir, error })
+    log?.abandon()
+  }
+
+  /**
+   * Opens an existing partition: for reading only if the disk has no space for its recovery. If that fails, too, or if other
+   * replicas can lead it, it is offline.
+   * @returns whether it can be written, or everything is read-only
+   */
+  *#tryOpen({ topic, partition }: TopicPartition, options: LogOptions): Steps<boolean> {
+    const name = partitionFolderName(topic, partition)
+    try {
+      yield* this.#open({ topic, partition }, { create: false, ...options })
+      this.#offline.delete(name)
+      return true
+    } catch (error) {
+      if (!(error instanceof KafkatsError)) throw error
+      try {
+        if (!isOutOfSpace(error) || this.#options.areReplicas === true) throw error
+        yield* this.#open({ topic, partition }, { ...options, readOnly: true }, error)
+        this.#offline.delete(name)
+      } catch (second) {
+        if (!(second instanceof KafkatsError)) throw second
+        this.setOffline({ topic, partition }, error)
+      }
+      return false
+    }
+  }
+
+  /**
+   * Opens again what failed on disk: logs whose last write left them unusable, and those that the disk or another writer kept
+   * from being opened, without space on the disk for reading. Damaged ones stay as they are.
+   * @param onReopened called for each partition that can be written again, as `topic-partition`
+   */
+  reopenFailed(onReopened: (name: string, partition: TopicPartition) => void): Steps<void> {
+    const logs: ReopenedLogs = {
+      ...{ root: this.root, fs: this.#fs, logs: this.#logs, offline: this.#offline },
+      retries: this.#retries,
+      now: this.#now(),
+      open: (name, partition, before) =>
+        this.#tryOpen(partition, { ...this.#before.optionsOf(name), ...reopeningOf(before) }),
+      setOffline: (partition, error) => this.setOffline(partition, error),
+    }
+    return reopenFailed(logs, onReopened)
+  }
+
+  /**
+   * Moves the start of a log that can only be read because the disk is full. The segments below it are removed at once, and
+   * the log is opened again in the space that they had.
+   * @returns whether it can be written now
+   */
+  *makeSpace(partition: TopicPartition, logStartOffset: bigint): Steps<boolean> {
+    const name = partitionFolderName(partition.topic, partition.partition)
+    const log = this.#logs.get(name)?.log
+    if (log === undefined || !this.#retries.mayAttempt(name)) return false
+    const steps = reopenFrom(log, logStartOffset, this.#fs, (how) => this.#tryOpen(partition, how))
+    return yield* this.#retries.attempt(name, steps)
+  }
+
+  /** @param writeFailure why the log is opened with `readOnly` in a root that is not */
+  *#open(
+    { topic, partition }: TopicPartition,
+    options: LogOptions,
+    writeFailure?: unknown,
+  ): Steps<ManagedLog> {
+    const { configOf, readOnly, fs, now, areReplicas } = this.#options
+    const name = partitionFolderName(topic, partition)
+    const dir = pathIn(this.root, name)
+    const highWatermark = this.#before.highWatermarks.get(name)
+    const changesBefore = this.#configChanges
+    const log = yield* (writeFailure === undefined ? openAsLeft : openRecoveredInMemory)(dir, {
+      config: configOf(topic),
+      highWatermark:
+        highWatermark === undefined && areReplicas !== true ? 'logEndOffset' : 'manual',
+      readOnly,
+      rootIsLocked: readOnly !== true,
+      fs,
+      now,
+      producerIdExpirationMs: this.#options.producerIdExpirationMs,
+      aside: this.#asideOf(topic, name),
+      isCrowded: this.#options.onCrowded && this.#crowding(name),
+      beforeTruncation: (offset) => {
+        if (this.#compaction.lowerTo(name, offset))
+          inOneGo(this.#checkpoints.writeSome('cleaner', false))
+      },
+      ...options,
+    })
+    try {
+      if (this.#configChanges !== changesBefore) log.updateConfig(parseLogConfig(configOf(topic)))
+      if (highWatermark !== undefined) log.updateHighWatermark(highWatermark)
+      const managed = { topic, partition, log, topicId: log.topicId, writeFailure }
+      this.#logs.set(name, managed)
+      return managed
+    } catch (error) {
+      log.abandon()
+      throw error
+    }
+  }
+
+  #asideOf(topic: string, name: string, newTopicId?: string): LogOptions['aside'] {
+    if (this.#options.syncsAside !== true) return undefined
+    const onFailure = (error: unknown): void => this.#options.onLateFailure?.(name, error)
+    const checkpoint = this.#checkpoints.of(name)
+    return { run: (job) => this.#disk.run(topic, job), onFailure, checkpoint, newTopicId }
+  }
+
+  #now(): bigint {
+    return this.#options.now?.() ?? BigInt(Date.now())
+  }
+}

@@ -1,0 +1,27 @@
+import { expect, test, vi } from 'vitest'
+import { ERROR_CODES } from '../../src/error-codes.ts'
+import type { ControllerLink } from '../../src/cluster-broker/controller-link.ts'
+import { IsrChanges } from '../../src/cluster-broker/isr-changes.ts'
+import type { LedPartition } from '../../src/cluster-broker/led-partition.ts'
+
+test.each([
+  ['met an unexpected error', 0],
+  ['got no answer', 1],
+])('pauses before it repeats a proposal that %s', async (_, answered) => {
+  const answerOf = (errorCode: number, partitionIndex = 0): unknown => ({
+    errorCode: 0,
+    topics: [{ topicId: 'id', partitions: [{ partitionIndex, errorCode }] }],
+  })
+  const ask = vi
+    .fn()
+    .mockResolvedValueOnce(answerOf(ERROR_CODES.UNKNOWN_SERVER_ERROR, answered))
+    .mockResolvedValue(answerOf(0))
+  const link = { ask } as unknown as ControllerLink
+  const changes = new IsrChanges({ link, nodeId: 1, brokerEpoch: () => 1n, onFailure: vi.fn() })
+  const led = { proposal: { isr: [], leaderEpoch: 0, partitionEpoch: 0 }, accepted: vi.fn() }
+  changes.submit({ topicId: 'id', partition: 0, led: led as unknown as LedPartition })
+  // No timer runs meanwhile.
+  for (let i = 0; i < 100; i++) await Promise.resolve()
+  expect(ask).toHaveBeenCalledTimes(1)
+  await expect.poll(() => led.accepted).toHaveBeenCalledTimes(1)
+})
