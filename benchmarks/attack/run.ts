@@ -38,7 +38,7 @@ delay of the event loop without the time in which it had no core.
 const ATTACKER = fileURLToPath(new URL('processes/attacker.ts', import.meta.url))
 const LIGHT = fileURLToPath(new URL('processes/light.ts', import.meta.url))
 /** Some attacks keep a Kafka busy for minutes. */
-const MOST_MS = 90_000
+const MAX_MS = 90_000
 const HANG_MS = 30_000
 const MAX_TURN_MS = 50
 const MAX_STALL_MS = 100
@@ -138,13 +138,13 @@ async function measure(attack: Attack, start: Start, work: string): Promise<Resu
   const root = join(`/proc/${pid}/root`, work, 'root')
   const attacker = fork(ATTACKER, [attack.name, root], { execArgv: ['--import', 'tsx'] })
   try {
-    const signal = AbortSignal.timeout(MOST_MS)
+    const signal = AbortSignal.timeout(MAX_MS)
     await Promise.all([client, attacker].map((child) => once(child, 'message', { signal })))
     await report()
     attacker.send(port)
     const end = await Promise.race([
       once(attacker, 'message').then(([sent]) => sent as AttackEnd),
-      sleep(MOST_MS, { outcome: `not over after ${MOST_MS / 1000} s`, hasFailed: true }),
+      sleep(MAX_MS, { outcome: `not over after ${MAX_MS / 1000} s`, hasFailed: true }),
     ])
     // Clients that leave are work, too.
     await sleep(300)

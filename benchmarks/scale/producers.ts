@@ -22,8 +22,8 @@ const KAFKA_SETTINGS = { ...SETTINGS, 'log.initial.task.delay.ms': '1000' }
 
 const PARTITIONS = 10
 /** Kafka makes no more than 10,000 records of metadata of one request. */
-const MOST_PARTITIONS = 1000
-const MOST_BYTES = 256 * 2 ** 20
+const MAX_PARTITIONS = 1000
+const MAX_BYTES = 256 * 2 ** 20
 /** Kafka's code is compiled while it is at work. */
 const WARM_UPS = 3
 
@@ -127,7 +127,7 @@ function loadOf(
     })
     const bytes = records * recordBytes
     return putLoad(broker, {
-      ...{ connections, frames, recordBytes: bytes, seconds, mostBytes: MOST_BYTES },
+      ...{ connections, frames, recordBytes: bytes, seconds, mostBytes: MAX_BYTES },
     })
   }
 }
@@ -141,7 +141,7 @@ async function makePlaces(broker: RunningBroker, partitions: number): Promise<re
   const places: Place[] = []
   while (places.length < partitions) {
     const topic = `topic-${topics++}`
-    const count = Math.min(MOST_PARTITIONS, partitions - places.length)
+    const count = Math.min(MAX_PARTITIONS, partitions - places.length)
     await createTopic(broker, topic, count)
     await firstBatches(broker, topic, { partitions: count, records })
     for (let partition = 0; partition < count; partition++) places.push({ topic, partition })

@@ -22,8 +22,8 @@ import { makeNeighbour } from '../../test/support/folders/neighbours.ts'
 
 const FOLDERS = Number(process.argv[2] ?? 100)
 const SEED = Number(process.argv[3] ?? 1)
-const MOST_KIB = 256 * 1024
-const MOST_TIMES = 20
+const MAX_KIB = 256 * 1024
+const MAX_TIMES = 20
 const TIMEOUT_MS = 120_000
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
@@ -104,8 +104,8 @@ try {
       most = { kib: Math.max(most.kib, maxKib), times: Math.max(most.times, times) }
       const why = [
         ...(fault === undefined ? [] : [fault]),
-        ...(maxKib > MOST_KIB ? [`${Math.round(maxKib / 1024)} MB`] : []),
-        ...(times > MOST_TIMES ? [`${times.toFixed(1)} times the usual CPU time`] : []),
+        ...(maxKib > MAX_KIB ? [`${Math.round(maxKib / 1024)} MB`] : []),
+        ...(times > MAX_TIMES ? [`${times.toFixed(1)} times the usual CPU time`] : []),
       ]
       if (why.length === 0) continue
       reported++

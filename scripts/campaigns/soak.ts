@@ -29,7 +29,7 @@ const SETTLED_MS = 5 * 60_000
 const SAMPLE_MS = 5000
 const VERIFY_MS = 3 * 60_000
 /** Of the medians of a whole run, beyond those after five minutes. */
-const MOST_GROWTH = 1.1
+const MAX_GROWTH = 1.1
 const KEYS = 2000
 const TRANSACTION_MS = 5000
 /** The broker aborts a transaction without its client in this time. Until then readers do not get what was committed after its begin. */
@@ -277,7 +277,7 @@ for (const what of ['anonymousMb', 'descriptors'] as const) {
   const [early, late] = [of(SETTLED_MS, 2 * SETTLED_MS), of(last - SETTLED_MS, last)]
   const line = `${what}: ${early.toFixed(0)} after 5 minutes, ${late.toFixed(0)} at the end`
   console.log(line)
-  if (early > 0 && late > early * MOST_GROWTH) problems.push(line)
+  if (early > 0 && late > early * MAX_GROWTH) problems.push(line)
 }
 console.log(show(counts))
 for (const problem of problems) console.log(`PROBLEM ${problem}`)

@@ -7,7 +7,7 @@ import {
   type SubscribedMember,
 } from './assignment.ts'
 
-const TOPICS_A_STEP = 1000
+const TOPICS_PER_STEP = 1000
 
 interface Range {
   readonly quota: number
@@ -37,7 +37,7 @@ export function* assignRangesInSteps(group: SubscribedGroup): AssignorSteps {
   for (const [topic, count] of subscribers) {
     const partitions = group.partitionCounts.get(topic) ?? 0
     ranges.set(topic, { quota: Math.floor(partitions / count), extra: partitions % count, next: 0 })
-    if (ranges.size % TOPICS_A_STEP === 0) yield
+    if (ranges.size % TOPICS_PER_STEP === 0) yield
   }
   const targets = new Map<string, Assignment>()
   for (const { memberId, topics } of members) {
@@ -45,7 +45,7 @@ export function* assignRangesInSteps(group: SubscribedGroup): AssignorSteps {
     const assignment = new Map<string, number[]>()
     let looked = 0
     for (const topic of topics) {
-      if (++looked % TOPICS_A_STEP === 0) yield
+      if (++looked % TOPICS_PER_STEP === 0) yield
       const range = ranges.get(topic)
       if (range === undefined) continue
       const length = range.quota + Number(range.extra > 0)

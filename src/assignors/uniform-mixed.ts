@@ -5,8 +5,8 @@ import { LoadBalancer } from './load-balancer.ts'
 
 /** Rounds over all topics, after which the result is taken as it is. */
 const MAX_ROUNDS = 16
-const TOPICS_A_STEP = 10
-const SUBSCRIPTIONS_A_STEP = 500
+const TOPICS_PER_STEP = 10
+const SUBSCRIPTIONS_PER_STEP = 500
 const NOBODY = -1
 
 /** A topic that exists, with its subscribers and owners as indexes into the group's members. */
@@ -46,7 +46,7 @@ export function* assignMixed({ members, partitionCounts }: SubscribedGroup): Ass
   yield
   const targets = members.map(() => new Map<string, number[]>())
   for (const { id, index, owners } of topics) {
-    if (index % TOPICS_A_STEP === 0) yield
+    if (index % TOPICS_PER_STEP === 0) yield
     owners.forEach((owner, partition) => {
       const target = targets[owner]
       if (target !== undefined) assign(target, id, partition)
@@ -68,7 +68,7 @@ export function* assignMixed({ members, partitionCounts }: SubscribedGroup): Ass
     for (let round = 0; round < MAX_ROUNDS; round++) {
       for (const [i, topic] of all.entries()) {
         if (i === last) return
-        if (i % TOPICS_A_STEP === 0) yield
+        if (i % TOPICS_PER_STEP === 0) yield
         // The first to give is the most loaded owner: nothing moves if another member has one less at most.
         const moved = most(topic.owners, loads) - lowest > 1 ? balanceTopic(topic) : 0
         if (moved > 0) lowest = lowestOf(loads)
@@ -133,8 +133,8 @@ function* subscribedTopics(
   }
   for (const [member, { assigned, topics: ids }] of members.entries()) {
     next = 0
-    for (let from = 0; from < ids.length; from += SUBSCRIPTIONS_A_STEP) {
-      subscribe(member, ids.slice(from, from + SUBSCRIPTIONS_A_STEP))
+    for (let from = 0; from < ids.length; from += SUBSCRIPTIONS_PER_STEP) {
+      subscribe(member, ids.slice(from, from + SUBSCRIPTIONS_PER_STEP))
       yield
     }
     for (const [id, partitions] of assigned) {
@@ -159,7 +159,7 @@ function* inOrder(
   const wanted: Topic[] = []
   for (const topic of topics) {
     if (isWanted(topic)) wanted.push(topic)
-    if ((topic.index + 1) % SUBSCRIPTIONS_A_STEP === 0) yield
+    if ((topic.index + 1) % SUBSCRIPTIONS_PER_STEP === 0) yield
   }
   return yield* mergeSort(wanted, (a, b) => {
     const [some, others] = [a.subscribers.length, b.subscribers.length]

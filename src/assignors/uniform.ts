@@ -10,9 +10,9 @@ import {
 } from './assignment.ts'
 import { assignMixed } from './uniform-mixed.ts'
 
-const MEMBERS_A_STEP = 100
+const MEMBERS_PER_STEP = 100
 /** One member may get all partitions of a cluster. */
-const PARTITIONS_A_STEP = 5000
+const PARTITIONS_PER_STEP = 5000
 
 /**
  * Gives every member as many partitions as the others, or one more, and moves as few as it can.
@@ -46,7 +46,7 @@ function* assignAlike({ members, partitionCounts }: SubscribedGroup): AssignorSt
     const count = partitionCounts.get(topic) ?? 0
     for (let partition = 0; partition < count; partition++) {
       if (!isAssigned(topic, partition)) pool.push([topic, partition])
-      if (++total % PARTITIONS_A_STEP === 0) yield
+      if (++total % PARTITIONS_PER_STEP === 0) yield
     }
   }
   const least = Math.floor(total / members.length)
@@ -55,7 +55,7 @@ function* assignAlike({ members, partitionCounts }: SubscribedGroup): AssignorSt
   const targets = new Map<string, Assignment>()
   const unfilled: [target: Map<string, number[]>, quota: number][] = []
   for (const [i, { memberId, assigned }] of members.entries()) {
-    if (i % MEMBERS_A_STEP === 0) yield
+    if (i % MEMBERS_PER_STEP === 0) yield
     /** Most members keep what they have, and need no copy. */
     let target: Map<string, number[]> | undefined
     let claimsExtra = extra > 0
@@ -70,7 +70,7 @@ function* assignAlike({ members, partitionCounts }: SubscribedGroup): AssignorSt
       else target.set(topic, partitions.slice(0, keptCount))
       if (!isKnown) continue
       for (const partition of partitions.slice(keptCount)) {
-        if (pool.push([topic, partition]) % PARTITIONS_A_STEP === 0) yield
+        if (pool.push([topic, partition]) % PARTITIONS_PER_STEP === 0) yield
       }
     }
     // A later member may hold the extra one already.
@@ -87,7 +87,7 @@ function* assignAlike({ members, partitionCounts }: SubscribedGroup): AssignorSt
   for (const [target, quota] of unfilled) {
     for (const [topic, partition] of pool.slice(next, next + quota)) {
       assign(target, topic, partition)
-      if (++next % PARTITIONS_A_STEP === 0) yield
+      if (++next % PARTITIONS_PER_STEP === 0) yield
     }
   }
   return targets
@@ -104,7 +104,7 @@ function* assignedPartitions(
       if (all === undefined) topics.set(topic, (all = new Set()))
       for (const partition of partitions) {
         all.add(partition)
-        if (++count % PARTITIONS_A_STEP === 0) yield
+        if (++count % PARTITIONS_PER_STEP === 0) yield
       }
     }
   }

@@ -10,7 +10,7 @@ import type { Exchange } from './exchanges.ts'
 import { refusal } from './refusal.ts'
 
 /** Of an answer that came in pieces. */
-const COPIED_A_TURN = 4 * 1024 * 1024
+const COPIED_PER_TURN = 4 * 1024 * 1024
 
 /** The versions of each api that a node serves, by its key; both ends are included. */
 export type ServedVersions = ReadonlyMap<number, { readonly min: number; readonly max: number }>
@@ -84,7 +84,7 @@ async function joined(chunks: readonly Buffer[]): Promise<Buffer> {
   let [at, pausedAt] = [0, 0]
   for (const chunk of chunks) {
     at += chunk.copy(whole, at)
-    if (at - pausedAt < COPIED_A_TURN) continue
+    if (at - pausedAt < COPIED_PER_TURN) continue
     pausedAt = at
     await nextTurn()
   }

@@ -22,7 +22,7 @@ export interface GroupCommits {
 }
 
 /** Of one request. */
-const MOST_GROUPS = 200
+const MAX_GROUPS = 200
 
 /** The committed offsets of all groups that the user may see. A group's coordinator is the broker that lists it. */
 export async function readGroupCommits(
@@ -39,12 +39,12 @@ export async function readGroupCommits(
     })
     if (errorCode !== ERROR_CODES.NONE) isComplete = false
     const ids = groups.map(({ groupId }) => groupId)
-    for (let at = 0; at < ids.length; at += MOST_GROUPS) {
+    for (let at = 0; at < ids.length; at += MAX_GROUPS) {
       const answer = await cluster.ask(broker, OFFSET_FETCH, {
         groupId: '',
         topics: [],
         groups: ids
-          .slice(at, at + MOST_GROUPS)
+          .slice(at, at + MAX_GROUPS)
           .map((groupId) => ({ groupId, memberId: null, memberEpoch: -1, topics: null })),
         requireStable: false,
       })

@@ -28,7 +28,7 @@ const API_VERSIONS = {
 /** Controllers answer within half a second; a part of a snapshot may take longer. */
 const TIMEOUT_MS = 5000
 /** Of the requests that wait behind one that fails. */
-const FAILURES_A_TURN = 100
+const FAILURES_PER_TURN = 100
 const HOST_NAMES = new HostNames()
 
 /** One connection to one controller. {@link Cluster} is for brokers: it finds them by itself, which controllers do not help with. */
@@ -118,7 +118,7 @@ export class NodeConnection {
     const version = commonVersion(this.#versions, exchange, this.address)
     const send = (): Promise<A> => this.#send(exchange, version, value, pause)
     const fail = async (error: unknown): Promise<never> => {
-      if (++this.#failures % FAILURES_A_TURN === 0) await nextTurn()
+      if (++this.#failures % FAILURES_PER_TURN === 0) await nextTurn()
       throw error
     }
     const asked = this.#last?.then(send, fail) ?? send()

@@ -15,7 +15,7 @@ export interface PlacedPartition {
 }
 
 /** Partitions of one request, whose answer is taken in one turn. */
-const MOST_AT_ONCE = 1000
+const MAX_AT_ONCE = 1000
 const RETRY_MS = 50
 const ANSWER_MS = 30_000
 /** The controllers decided otherwise, and the metadata will say what; a proposal waits for that. */
@@ -74,7 +74,7 @@ export class IsrChanges {
       const sent = new Map<string, PlacedPartition>()
       for (const [key, placed] of this.#waiting) {
         this.#waiting.delete(key)
-        if (sent.set(key, placed).size === MOST_AT_ONCE) break
+        if (sent.set(key, placed).size === MAX_AT_ONCE) break
       }
       try {
         const topics = topicsOf(sent.values())

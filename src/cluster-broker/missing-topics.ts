@@ -15,7 +15,7 @@ import { envelopeOf } from './forwarding.ts'
 
 const CREATION_MS = 30_000
 /** Topics that are being created. Clients ask again for others, so that they cannot fill the memory with names. */
-const MOST_AT_ONCE = 1000
+const MAX_AT_ONCE = 1000
 /** Created by a broker that coordinates share groups, with settings of its own. */
 const SHARE_GROUPS = '__share_group_state'
 const REPLICAS: Readonly<Record<InternalTopic, BrokerSetting>> = {
@@ -49,7 +49,7 @@ export class MissingTopics {
   create(names: readonly string[], client?: RequestContext): void {
     const missing = names
       .filter((name) => name !== SHARE_GROUPS && !this.#creating.has(name))
-      .filter((name, i) => i + this.#creating.size < MOST_AT_ONCE || isInternal(name))
+      .filter((name, i) => i + this.#creating.size < MAX_AT_ONCE || isInternal(name))
     if (missing.length === 0) return
     for (const name of missing) this.#creating.add(name)
     void this.#ask(missing, client)

@@ -31,7 +31,7 @@ import { type IsrChange, LedPartition } from './led-partition.ts'
 import type { ClusterImage } from './metadata.ts'
 
 /** At partitions or topics for which there is nothing to do. */
-const LOOKS_A_STEP = 200
+const LOOKS_PER_STEP = 200
 /** Logs that are created before the next change of the metadata is read. Each takes milliseconds. */
 const CREATED_AT_ONCE = 50
 
@@ -262,7 +262,7 @@ export class Roles {
   }
 
   #isStepOver(): boolean {
-    return ++this.#looks % LOOKS_A_STEP === 0
+    return ++this.#looks % LOOKS_PER_STEP === 0
   }
 
   *#assigned(): Steps<ReadonlyMap<string, Assigned>> {

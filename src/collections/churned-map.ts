@@ -1,6 +1,6 @@
 /** With fewer keys, or fewer deletions, no search is long. */
 const FEW = 100
-const MOST_ABSENT = 2000
+const MAX_ABSENT = 2000
 
 /**
  * A Map whose keys come and go at a client's will. V8 keeps each deleted entry in its chain until the table is full. After a key was
@@ -40,7 +40,7 @@ export class ChurnedMap<Key, Value extends NonNullable<unknown>> extends Map<Key
 
   #remember(key: Key): void {
     if (this.#absent === undefined) queueMicrotask(() => (this.#absent = undefined))
-    if (this.#absent === undefined || this.#absent.size >= MOST_ABSENT) this.#absent = new Set()
+    if (this.#absent === undefined || this.#absent.size >= MAX_ABSENT) this.#absent = new Set()
     this.#absent.add(key)
   }
 }

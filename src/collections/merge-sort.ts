@@ -1,11 +1,11 @@
-const ITEMS_A_STEP = 200
+const ITEMS_PER_STEP = 200
 
 /** `toSorted` in steps. Few items take no pause. */
 export function* mergeSort<Item extends object | string>(
   items: readonly Item[],
   compare: (a: Item, b: Item) => number,
 ): Generator<void, Item[], void> {
-  if (items.length <= ITEMS_A_STEP) return items.toSorted(compare)
+  if (items.length <= ITEMS_PER_STEP) return items.toSorted(compare)
   const half = items.length >>> 1
   const left = yield* mergeSort(items.slice(0, half), compare)
   const right = yield* mergeSort(items.slice(half), compare)
@@ -15,7 +15,7 @@ export function* mergeSort<Item extends object | string>(
     const a = left[inLeft]
     const b = right[inRight]
     const isLeft = b === undefined || (a !== undefined && compare(a, b) <= 0)
-    if (sorted.push((isLeft ? left[inLeft++] : right[inRight++]) as Item) % ITEMS_A_STEP === 0)
+    if (sorted.push((isLeft ? left[inLeft++] : right[inRight++]) as Item) % ITEMS_PER_STEP === 0)
       yield
   }
   return sorted

@@ -9,7 +9,7 @@ import {
 import { assignText, changeText } from '../render/assign-text.ts'
 import { InvalidArgumentError } from '../errors.ts'
 
-const MOST_PARTITIONS = 10_000
+const MAX_PARTITIONS = 10_000
 
 interface StepResult {
   readonly change: string | null
@@ -105,9 +105,9 @@ uniform or range. A round is a rebalance, or one heartbeat of each member.`
 function topicOf(text: string): [name: string, count: number] {
   const [, name, digits] = /^([^:]+):(\d+)$/.exec(text) ?? []
   const count = Number(digits)
-  if (name !== undefined && count <= MOST_PARTITIONS) return [name, count]
+  if (name !== undefined && count <= MAX_PARTITIONS) return [name, count]
   throw new InvalidArgumentError(`${JSON.stringify(text)} is not a topic with its partitions`, {
-    hint: `write orders:12; at most ${MOST_PARTITIONS} partitions`,
+    hint: `write orders:12; at most ${MAX_PARTITIONS} partitions`,
   })
 }
 

@@ -27,7 +27,7 @@ import {
 
 /** Makes a data root a mirror. Brokers ignore the file. */
 const MIRROR_NAME = 'kafkats-mirror.json'
-const MOST_BYTES = 65_536
+const MAX_BYTES = 65_536
 const OFFSETS_TOPIC = '__consumer_offsets'
 
 /** What a mirror was made of. */
@@ -248,7 +248,7 @@ export function originOf(root: string): MirrorOrigin | undefined {
   const path = join(root, MIRROR_NAME)
   if (!existsSync(path)) return undefined
   try {
-    const text = diskFileSystem.readFile(path, MOST_BYTES).toString()
+    const text = diskFileSystem.readFile(path, MAX_BYTES).toString()
     const { clusterId, internal } = JSON.parse(text) as Partial<Record<string, unknown>>
     if (typeof clusterId === 'string') return { clusterId, internal: internal === true }
   } catch (error) {

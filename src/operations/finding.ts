@@ -270,7 +270,7 @@ export interface FindingPlace {
 }
 
 /** Findings of one kind in one file beyond this many are only counted: a broken index has millions of wrong entries. */
-export const MOST_FINDINGS_OF_A_KIND = 100
+export const MAX_FINDINGS_OF_A_KIND = 100
 
 /** Takes findings, adds severity and hint, and keeps the number of one kind in one file bounded. */
 export class FindingReporter {
@@ -285,7 +285,7 @@ export class FindingReporter {
    */
   constructor(
     sink: (finding: Finding, remedy: Remedy | undefined) => void,
-    mostOfAKind = MOST_FINDINGS_OF_A_KIND,
+    mostOfAKind = MAX_FINDINGS_OF_A_KIND,
   ) {
     this.#sink = sink
     this.#mostOfAKind = mostOfAKind

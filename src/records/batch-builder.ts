@@ -94,7 +94,7 @@ const DELTA_WITHOUT_BIGINT = 0x40000000
 
 /** A new builder sets aside what the last batch took: batches come in runs of about one size, and growing costs copies. */
 const LEAST_CAPACITY = 1024
-const MOST_CAPACITY = 1024 * 1024
+const MAX_CAPACITY = 1024 * 1024
 let nextCapacity = LEAST_CAPACITY
 
 /**
@@ -271,7 +271,7 @@ export class BatchBuilder {
       baseSequence: options.baseSequence ?? NO_SEQUENCE,
       recordsCount: this.#count,
     })
-    nextCapacity = Math.min(Math.max(this.#length, LEAST_CAPACITY), MOST_CAPACITY)
+    nextCapacity = Math.min(Math.max(this.#length, LEAST_CAPACITY), MAX_CAPACITY)
     return batch
   }
 

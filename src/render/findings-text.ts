@@ -35,7 +35,7 @@ const STYLES: Readonly<Record<PrintedFinding['severity'], Style>> = {
 }
 
 /** So many findings of one kind are shown of a file; the others are counted. */
-const MOST_OF_KIND = 5
+const MAX_OF_KIND = 5
 
 /**
  * Findings grouped by file, those with the worst first; notes of one kind folded into one; the verdict of each partition, if there
@@ -149,7 +149,7 @@ function fileText(
   for (const { severity, code, position, offset, message, hint, repeated = 1 } of findings) {
     const kind = `${paint(STYLES[severity], severity, color)} ${code}`
     const count = shown.get(kind) ?? 0
-    if (count === MOST_OF_KIND) {
+    if (count === MAX_OF_KIND) {
       more.set(kind, (more.get(kind) ?? 0) + repeated)
       continue
     }

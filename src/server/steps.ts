@@ -3,16 +3,16 @@ import { mergeSort } from '../collections/merge-sort.ts'
 import { inOneGo, type Steps } from '../storage/index.ts'
 
 /** Of items that take microseconds each. */
-const ITEMS_A_STEP = 200
+const ITEMS_PER_STEP = 200
 /** Of work that is disturbed again and again. */
-const MOST_ATTEMPTS = 3
+const MAX_ATTEMPTS = 3
 
 /** Does something small for each item. Few items take no pause. */
 export function* eachInSteps<Item>(items: Iterable<Item>, work: (item: Item) => void): Steps<void> {
   let count = 0
   for (const item of items) {
     work(item)
-    if (++count % ITEMS_A_STEP === 0) yield
+    if (++count % ITEMS_PER_STEP === 0) yield
   }
 }
 
@@ -63,7 +63,7 @@ export function* undisturbed<Result>(
   work: () => Steps<Result>,
   atLast: () => Result = () => inOneGo(work()),
 ): Steps<Result> {
-  for (let attempt = 0; attempt < MOST_ATTEMPTS; attempt++) {
+  for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
     const before = stateOf()
     const steps = work()
     do {

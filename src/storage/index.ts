@@ -128,7 +128,7 @@ export { ChangeRefused, UntouchedFileSystem } from './locks/untouched-file-syste
 export type { AppendOutcome } from './log/append.ts'
 export { cleanableRange, type CleanableRange } from './log/cleanable.ts'
 export { type BrokerLogs, type IdentifiedRoot, LogDirectories } from './root/directories.ts'
-export { COMPRESSED_A_STEP, isOfMachine, resultOf, withUnpacked } from './segments/unpacking.ts'
+export { COMPRESSED_PER_STEP, isOfMachine, resultOf, withUnpacked } from './segments/unpacking.ts'
 export { inOneGo, type Steps } from './segments/in-one-go.ts'
 export type { BatchCodecs } from './segments/unpacking.ts'
 export { Log } from './log/log.ts'

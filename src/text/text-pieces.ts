@@ -3,7 +3,7 @@ import { TextBuffer } from './text-buffer.ts'
 /** Bytes that become one piece of text: a multiple of 3, so that pieces in base64 join. */
 const PIECE_BYTES = 48 * 1024
 /** A character has at most 3 bytes after its first. */
-const MOST_CONTINUATION_BYTES = 3
+const MAX_CONTINUATION_BYTES = 3
 
 /** From this size on, bytes are turned into text in pieces. */
 export const LARGE_BYTES = 64 * 1024
@@ -59,7 +59,7 @@ export function pieceEscaper(escapes: readonly (string | undefined)[]): (piece: 
 /** The last position up to `end` at which a character begins, or bytes that are not text. */
 function boundary(bytes: Buffer, end: number): number {
   if (end >= bytes.length) return bytes.length
-  for (let at = end; at >= end - MOST_CONTINUATION_BYTES; at--) {
+  for (let at = end; at >= end - MAX_CONTINUATION_BYTES; at--) {
     if (((bytes[at] ?? 0) & 0xc0) !== 0x80) return at
   }
   return end

@@ -11,7 +11,7 @@ import { temporaryFolder } from '../support/folders/temporary.ts'
 
 const DEV = fileURLToPath(new URL('../../bin/dev.js', import.meta.url))
 const VALUE_BYTES = 64 * 1024 * 1024
-const MOST_KIB = 256 * 1024
+const MAX_KIB = 256 * 1024
 
 /** A small segment with one value of 64 MiB. */
 function partition(compressionType: CompressionType, value: Buffer): string {
@@ -70,6 +70,6 @@ it.each(part(COMMANDS, 8))(
     })
     const [status] = (await once(child, 'exit')) as [number | null]
     expect(status).toBe(0)
-    expect(Number(readFileSync(usage, 'utf8'))).toBeLessThan(MOST_KIB)
+    expect(Number(readFileSync(usage, 'utf8'))).toBeLessThan(MAX_KIB)
   },
 )

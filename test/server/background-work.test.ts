@@ -6,7 +6,7 @@ import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { startBroker } from '../../src/server/index.ts'
 import { stepsInTurns } from '../../src/server/start/turns.ts'
 import { LogFile } from '../../src/storage/segments/log-file.ts'
-import { BYTES_A_STEP } from '../../src/storage/segments/in-one-go.ts'
+import { BYTES_PER_STEP } from '../../src/storage/segments/in-one-go.ts'
 import { served } from '../support/server/served.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 
@@ -54,7 +54,7 @@ it('a pass writes a large batch in steps', async () => {
   const config = { 'cleanup.policy': 'compact', 'max.message.bytes': '20000000' }
   const { services } = await served({ topics: { keyed: { config } } })
   const log = services.logs.logs.get('keyed-0')?.log ?? expect.fail('no log')
-  const value = randomBytes(3 * BYTES_A_STEP)
+  const value = randomBytes(3 * BYTES_PER_STEP)
   const builder = new BatchBuilder({ compressionType: 'lz4' })
   for (const each of [null, value]) builder.append(1n, { key: Buffer.of(1), value: each })
   log.appendAsLeader(builder.build() ?? Buffer.alloc(0))
@@ -63,7 +63,7 @@ it('a pass writes a large batch in steps', async () => {
   await stepsInTurns(services.logs.cleanDirty(services.replicas.codecs), () => false)
   const sizes = append.mock.calls.map(([{ length }]) => length)
   append.mockRestore()
-  expect(Math.max(...sizes)).toBe(BYTES_A_STEP)
+  expect(Math.max(...sizes)).toBe(BYTES_PER_STEP)
   for (const batch of log.batches({ isolation: 'log_end' })) {
     batch.ensureValid()
     expect(Array.from(batch.records(), (record) => record.value?.equals(value))).toEqual([true])

@@ -4,7 +4,7 @@ const LOOK_MS = 2000
 /** It takes one call, which would stall a larger process: 19,500 holes in 550 MB took 81 ms. */
 const SMALL_BYTES = 200e6
 /** Of all time. Holes cost time again with each call. */
-const MOST_SHARE = 1 / 500
+const MAX_SHARE = 1 / 500
 
 /**
  * Returns freed memory to the system from time to time, while the process is small. glibc would keep as much as it ever needed at once.
@@ -16,7 +16,7 @@ export function returnFreePages(trim = (): unknown => linuxCalls()?.mallocTrim()
     const startMs = performance.now()
     if (startMs < dueMs || !isSmall()) return
     trim()
-    dueMs = startMs + (performance.now() - startMs) / MOST_SHARE
+    dueMs = startMs + (performance.now() - startMs) / MAX_SHARE
   }, LOOK_MS).unref()
   return () => clearInterval(timer)
 }

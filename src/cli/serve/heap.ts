@@ -6,7 +6,7 @@ import { returnFreePages } from './free-pages.ts'
 const ROOM_BYTES = 48 * 1024 * 1024
 const LEAST_PERCENT = 25
 /** V8's own. */
-const MOST_PERCENT = 300
+const MAX_PERCENT = 300
 /** A start may fill the heap in one go, while no timer runs. */
 const START_PERCENT = 50
 const LOOK_MS = 250
@@ -51,7 +51,7 @@ export function keepHeapSmall(hasStarted: () => boolean): () => void {
 /** 0 leaves it to V8. */
 function growingPercent(): number {
   const percent = Math.round((100 * ROOM_BYTES) / getHeapStatistics().used_heap_size)
-  return percent > MOST_PERCENT ? 0 : Math.max(LEAST_PERCENT, percent)
+  return percent > MAX_PERCENT ? 0 : Math.max(LEAST_PERCENT, percent)
 }
 
 /** A thread that starts sets the flag back, long before it is online. The space doubles if it is collected in between. */

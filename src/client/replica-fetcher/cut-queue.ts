@@ -3,7 +3,7 @@ import { Bell } from './bell.ts'
 /** Nobody waits longer for a cut. */
 export const SHORT_CUT_MS = 50
 /** Each has a second copy of its partition's producers. */
-const MOST_AT_ONCE = 4
+const MAX_AT_ONCE = 4
 
 /** Cuts of copies in their order. The next begins when one ends or turns out to be long. */
 export class CutQueue {
@@ -28,7 +28,7 @@ export class CutQueue {
       })
       this.#running.add(running)
       do await this.#bell.wait(SHORT_CUT_MS)
-      while (this.#running.size >= MOST_AT_ONCE)
+      while (this.#running.size >= MAX_AT_ONCE)
     })
   }
 

@@ -80,13 +80,13 @@ const NO_OFFSETS: GroupOffsets = new Map()
 
 /** Of topics. Each record of a log has its own copy, and a thousand groups may name the same. */
 const recentNames = new Map<string, string>()
-const MOST_RECENT_NAMES = 20_000
+const MAX_RECENT_NAMES = 20_000
 
 function sharedName(topic: string): string {
   if (topic.length > MAX_TOPIC_NAME_LENGTH) return topic
   const known = recentNames.get(topic)
   if (known !== undefined) return known
-  if (recentNames.size >= MOST_RECENT_NAMES) recentNames.clear()
+  if (recentNames.size >= MAX_RECENT_NAMES) recentNames.clear()
   recentNames.set(topic, topic)
   return topic
 }

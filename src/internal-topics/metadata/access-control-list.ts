@@ -198,7 +198,7 @@ export class AccessControlList {
     if (hasDenial(keyOf('literal', RESOURCES[resource], WILDCARD))) return false
     for (const [own, allowed] of entriesIn(lists)) {
       const { permissionType, resourceType, resourceName: name } = allowed
-      if ((looked += 1 + Math.floor(name.length / CHARS_AN_ENTRY)) >= ENTRIES_A_STEP) {
+      if ((looked += 1 + Math.floor(name.length / CHARS_AN_ENTRY)) >= ENTRIES_PER_STEP) {
         looked = 0
         yield
       }
@@ -213,7 +213,7 @@ export class AccessControlList {
   }
 }
 
-const ENTRIES_A_STEP = 2000
+const ENTRIES_PER_STEP = 2000
 /** So many characters of a name take as long as an entry. */
 const CHARS_AN_ENTRY = 16
 

@@ -28,7 +28,7 @@ export const METADATA_TOPIC = '__cluster_metadata'
 export const METADATA_TOPIC_ID = 'AAAAAAAAAAAAAAAAAAAAAQ'
 
 /** The first batch of a log has 91 bytes and is made durable before the second is written. */
-const MOST_OF_A_TORN_START = 1024
+const MAX_PER_TORN_START = 1024
 const HINT =
   'restore the folder from a backup, or make a new data root of its partitions with "kafkats adopt"; "kafkats serve --read-only" serves it as it is'
 
@@ -180,7 +180,7 @@ function ensureNew(fs: FileSystem, dir: string, quorumState: QuorumState | undef
   const file = join(dir, logFileName(0n))
   const epoch = quorumState?.leaderEpoch ?? 0
   const size = fs.stat(file)?.size ?? 0
-  if (epoch <= 1 && size <= MOST_OF_A_TORN_START) return
+  if (epoch <= 1 && size <= MAX_PER_TORN_START) return
   throw new CorruptBatchError(
     `no batch of the metadata log is intact: it has ${size} bytes and had reached epoch ${epoch}`,
     { file, position: 0, offset: 0n, hint: HINT },

@@ -25,7 +25,7 @@ const NO_RECOVERY_CHANGE = -1
 /** Of a replica whose directory nobody has recorded yet. Kafka: common/DirectoryId.java */
 const MIGRATING = ZERO_UUID
 
-const MOST_SHARED_LISTS = 10_000
+const MAX_SHARED_LISTS = 10_000
 const NOTHING: readonly never[] = []
 
 /** Partitions share equal lists: each has seven, and a cluster few different ones. */
@@ -36,7 +36,7 @@ function sharing<Item extends number | string>(): (list: readonly Item[]) => rea
     const key = list.join()
     let shared = lists.get(key)
     if (shared === undefined) {
-      if (lists.size >= MOST_SHARED_LISTS) lists.clear()
+      if (lists.size >= MAX_SHARED_LISTS) lists.clear()
       // A copy has no room to grow.
       lists.set(key, (shared = list.slice()))
     }

@@ -9,7 +9,7 @@ import { readKraftControl } from './kraft-control.ts'
 import { NewerRecords } from './newer-records.ts'
 import { MetadataState } from './state.ts'
 
-const RECORDS_A_STEP = 200
+const RECORDS_PER_STEP = 200
 
 /** Feeds the batches of a metadata log or a snapshot into a {@link MetadataState}, transactions as a whole. */
 export class MetadataReplay {
@@ -62,7 +62,7 @@ export class MetadataReplay {
     this.lastTimestamp = batch.maxTimestamp
     let count = 0
     for (const record of batch.records()) {
-      if (count++ % RECORDS_A_STEP === 0 || (record.value?.length ?? 0) > HASHED_CHARS) yield
+      if (count++ % RECORDS_PER_STEP === 0 || (record.value?.length ?? 0) > HASHED_CHARS) yield
       try {
         if (batch.isControl) {
           const control = readKraftControl(record, place)
@@ -89,7 +89,7 @@ export class MetadataReplay {
     const records = this.#open ?? []
     this.#open = undefined
     for (const [i, record] of records.entries()) {
-      if (i % RECORDS_A_STEP === 0) yield
+      if (i % RECORDS_PER_STEP === 0) yield
       try {
         this.state.replay(record)
       } catch (error) {

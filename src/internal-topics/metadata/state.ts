@@ -23,8 +23,8 @@ import { MapVersions } from './map-versions.ts'
 import { KRAFT_VERSION_FEATURE } from './releases.ts'
 import { mergePartition, partitionOf, type PartitionState, withoutElr } from './partition-state.ts'
 
-const PARTITIONS_A_STEP = 200
-const ENTRIES_A_STEP = 1000
+const PARTITIONS_PER_STEP = 200
+const ENTRIES_PER_STEP = 1000
 
 export interface TopicState {
   readonly name: string
@@ -308,7 +308,7 @@ export class MetadataState {
       }
       topics.set(name, topic)
       // Both maps grow with the same topic.
-      if (topics.size > ENTRIES_A_STEP) yield
+      if (topics.size > ENTRIES_PER_STEP) yield
       topicsById.set(topicId, topic)
       yield
     }
@@ -354,7 +354,7 @@ function* merged<Value>(
   for (const map of maps) {
     for (const [key, value] of map ?? []) {
       all.set(key, value)
-      if (++count % ENTRIES_A_STEP === 0 || key.length > HASHED_CHARS) yield
+      if (++count % ENTRIES_PER_STEP === 0 || key.length > HASHED_CHARS) yield
     }
   }
   return all
@@ -371,7 +371,7 @@ function* partitionImages(
       throw new Error(`${topic} has ${partitions.size} partitions, but no partition ${id}`)
     }
     images[id] = { leaderEpoch: partition.leaderEpoch, partitionEpoch: partition.partitionEpoch }
-    if ((id + 1) % PARTITIONS_A_STEP === 0) yield
+    if ((id + 1) % PARTITIONS_PER_STEP === 0) yield
   }
   return images
 }

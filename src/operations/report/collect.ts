@@ -24,7 +24,7 @@ import { lastSamples } from './samples.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 
 /** Of a data root this many partitions are drawn: first those with something wrong, then the largest. */
-const MOST_PICTURES = 30
+const MAX_PICTURES = 30
 
 export interface TopicRow extends TopicSummary {
   readonly rate: RateStats | null
@@ -151,7 +151,7 @@ function toDraw(partitions: readonly PartitionPath[], found: FindingList): Parti
     })
     .filter(({ rank, bytes }) => rank > 1 || bytes > 0)
     .sort((a, b) => b.rank - a.rank || b.bytes - a.bytes)
-    .slice(0, MOST_PICTURES)
+    .slice(0, MAX_PICTURES)
   const chosen = new Set(ranked.map(({ partition }) => partition))
   return partitions.filter((partition) => chosen.has(partition))
 }

@@ -2,7 +2,7 @@ import { basename, dirname } from 'node:path'
 import type { Finding, Severity } from '../finding.ts'
 
 /** Findings of one severity beyond this many are only counted. */
-const MOST_OF_A_SEVERITY = 200
+const MAX_PER_SEVERITY = 200
 
 export type SeverityCounts = Readonly<Record<Severity, number>>
 
@@ -24,7 +24,7 @@ export class FindingList implements FoundList {
   add(finding: Finding): void {
     const { severity, file } = finding
     this.counts[severity]++
-    if (this.counts[severity] <= MOST_OF_A_SEVERITY) this.findings.push(finding)
+    if (this.counts[severity] <= MAX_PER_SEVERITY) this.findings.push(finding)
     // A finding about a folder names the folder itself.
     for (const folder of [basename(dirname(file)), basename(file)]) {
       const counts = this.#byFolder.get(folder) ?? none()

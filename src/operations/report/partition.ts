@@ -18,9 +18,9 @@ import type { SeverityCounts } from './findings.ts'
 import type { SampleRecord } from './samples.ts'
 
 /** A picture has at most this many segments, or groups of neighbouring ones, and leader epochs. */
-const MOST_BLOCKS = 150
+const MAX_BLOCKS = 150
 /** A picture has at most this many completed transactions, the longest. */
-const MOST_SPANS = 200
+const MAX_SPANS = 200
 /** The log is cut into this many cells, in which index entries are counted. */
 const CELLS = 200
 
@@ -81,7 +81,7 @@ export interface PartitionPicture {
 export function* partitionPicture(
   fs: FileSystem,
   partition: PartitionPath,
-  { mostBlocks = MOST_BLOCKS }: { readonly mostBlocks?: number } = {},
+  { mostBlocks = MAX_BLOCKS }: { readonly mostBlocks?: number } = {},
 ): Generator<number, Omit<PartitionPicture, 'found' | 'samples'>, void> {
   const errors: KafkatsError[] = []
   const files = findSegments(fs, partition.shown).filter(({ log }) => fs.exists(log))
@@ -217,13 +217,13 @@ function* transactionSpans(
   let spans: CompletedTransaction[] = []
   const keepLongest = (): void => {
     spans.sort((a, b) => Number(lengthOf(b) - lengthOf(a)))
-    spans.length = Math.min(spans.length, MOST_SPANS)
+    spans.length = Math.min(spans.length, MAX_SPANS)
   }
   const walk = attempt(errors, () =>
     readTransactions(fs, partition, (transaction) => {
       counts[transaction.outcome]++
       spans.push(transaction)
-      if (spans.length >= 2 * MOST_SPANS) keepLongest()
+      if (spans.length >= 2 * MAX_SPANS) keepLongest()
     }),
   )
   for (;;) {

@@ -2,8 +2,8 @@ import { consume } from '../read/consume.ts'
 import { sourcesOf } from '../read/record-source.ts'
 
 /** Of a key or value, so that a report stays small. */
-const MOST_TEXT = 200
-const MOST_BYTES = 4 * MOST_TEXT
+const MAX_TEXT = 200
+const MAX_BYTES = 4 * MAX_TEXT
 
 /** The beginning of a record, as text. */
 export interface SampleRecord {
@@ -49,7 +49,7 @@ export async function lastSamples(
 /** UTF-8 as text, other bytes as hexadecimal digits. */
 function excerpt(bytes: Buffer | null): string | null {
   if (bytes === null) return null
-  const start = bytes.subarray(0, MOST_BYTES)
+  const start = bytes.subarray(0, MAX_BYTES)
   let text: string
   try {
     // The last character may be cut.
@@ -57,6 +57,6 @@ function excerpt(bytes: Buffer | null): string | null {
   } catch {
     text = `0x${start.toString('hex')}`
   }
-  const isWhole = start.length === bytes.length && text.length <= MOST_TEXT
-  return isWhole ? text : `${text.slice(0, MOST_TEXT)}…`
+  const isWhole = start.length === bytes.length && text.length <= MAX_TEXT
+  return isWhole ? text : `${text.slice(0, MAX_TEXT)}…`
 }

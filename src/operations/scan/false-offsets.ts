@@ -17,7 +17,7 @@ import {
   type OpenFile,
 } from '../../storage/index.ts'
 
-const MOST_BATCHES = 16
+const MAX_BATCHES = 16
 /** Headers are read in groups. */
 const GROUP_BATCHES = 64
 const WINDOW_BYTES = 4096
@@ -81,7 +81,7 @@ export class LaterBatches {
     passUpTo(run, position)
     this.#fill(log, run)
     const [first] = run.batches
-    if (first !== undefined && run.batches.length >= MOST_BATCHES && run.risesFrom <= position) {
+    if (first !== undefined && run.batches.length >= MAX_BATCHES && run.risesFrom <= position) {
       return first.baseOffset <= offset
     }
     return this.#headers(log, position).some(({ baseOffset }) => baseOffset <= offset)
@@ -89,19 +89,19 @@ export class LaterBatches {
 
   #headers(log: number, position: number): readonly LaterBatch[] {
     const found: LaterBatch[] = []
-    const end = Math.min(this.#logs.length, log + MOST_BATCHES)
-    for (let at = log; at < end && found.length < MOST_BATCHES; at++) {
+    const end = Math.min(this.#logs.length, log + MAX_BATCHES)
+    for (let at = log; at < end && found.length < MAX_BATCHES; at++) {
       const run = this.#runOf(at)
       if (at === log) passUpTo(run, position)
       this.#fill(at, run)
-      found.push(...run.batches.slice(0, MOST_BATCHES - found.length))
+      found.push(...run.batches.slice(0, MAX_BATCHES - found.length))
     }
     return found
   }
 
   /** Makes sure that enough batches of a log are known, if it has them. */
   #fill(log: number, run: Run): void {
-    if (run.isStopped || run.batches.length >= MOST_BATCHES) return
+    if (run.isStopped || run.batches.length >= MAX_BATCHES) return
     const file = this.#file(log)
     const size = file.size()
     while (run.batches.length < GROUP_BATCHES && readNext(log, file, size, run));
@@ -113,7 +113,7 @@ export class LaterBatches {
     const known = this.#runs.get(log)
     if (known !== undefined) return known
     for (const before of this.#runs.keys())
-      if (before < log - MOST_BATCHES) this.#runs.delete(before)
+      if (before < log - MAX_BATCHES) this.#runs.delete(before)
     const run = { batches: [], position: 0, isStopped: false, risesFrom: 0 }
     this.#runs.set(log, run)
     return run

@@ -31,7 +31,7 @@ interface FoundRecord {
 }
 
 /** What follows in a longer range is left out, to bound the memory. */
-const MOST_BYTES = 64 * 1024 * 1024
+const MAX_BYTES = 64 * 1024 * 1024
 /** Without a key, a value and headers. */
 const LEAST_RECORD_BYTES = 7
 /** What a record costs that turns out to be none, beside its length: reading that many bytes takes as long. */
@@ -45,7 +45,7 @@ export function* unprovenBatches(
   file: OpenFile,
   { position, end }: DamagedRange,
 ): Generator<Batch, void, void> {
-  const bytes = Buffer.alloc(Math.min(end - position, MOST_BYTES))
+  const bytes = Buffer.alloc(Math.min(end - position, MAX_BYTES))
   const range = bytes.subarray(0, file.read(bytes, 0, bytes.length, position))
   const budget = searchBudget(range.length)
   for (let start = 0; range.length - start >= RECORD_BATCH_OVERHEAD;) {

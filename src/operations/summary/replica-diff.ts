@@ -72,8 +72,8 @@ export type PartitionDiff =
   | (ReplicaDiff & { readonly partition: string })
   | { readonly partition: string; readonly onlyIn: 'a' | 'b' }
 
-const MOST_RANGES = 1000
-const MOST_DAMAGE = 1000
+const MAX_RANGES = 1000
+const MAX_DAMAGE = 1000
 
 /**
  * Compares two replicas batch by batch in offset order, by all bytes of each batch; how they are cut into segments does not
@@ -185,7 +185,7 @@ class DamageList {
 
   of(replica: 'a' | 'b'): OnDamage {
     return (damage) => {
-      if (this.list.length < MOST_DAMAGE) this.list.push({ replica, ...damage })
+      if (this.list.length < MAX_DAMAGE) this.list.push({ replica, ...damage })
       else this.more++
     }
   }
@@ -272,11 +272,11 @@ class Side {
     this.#records += batch.count ?? countRecords(batch)
     const range = this.#ranges.at(-1)
     if (this.#isInRun) {
-      if (range !== undefined && this.#runs <= MOST_RANGES) range.lastOffset = lastOffset
+      if (range !== undefined && this.#runs <= MAX_RANGES) range.lastOffset = lastOffset
     } else {
       this.#isInRun = true
       this.#runs++
-      if (this.#runs <= MOST_RANGES) this.#ranges.push({ firstOffset: baseOffset, lastOffset })
+      if (this.#runs <= MAX_RANGES) this.#ranges.push({ firstOffset: baseOffset, lastOffset })
     }
     this.#advance()
   }

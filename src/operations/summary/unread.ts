@@ -7,7 +7,7 @@ import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
 export type WithoutRecords = 'only-markers' | 'only-aborted'
 
 /** The first batch mostly is one with records; after this many the answer is that there may be some. */
-const MOST_BATCHES = 1000
+const MAX_BATCHES = 1000
 
 /**
  * Why the offsets from `startOffset` to `endOffset`, which is excluded, hold no committed record; null if they hold one, or may.
@@ -25,7 +25,7 @@ export function withoutRecords(
   const undecided = new Set<bigint>()
   let hasAborted = false
   try {
-    for (let i = 0; i < MOST_BATCHES; i++) {
+    for (let i = 0; i < MAX_BATCHES; i++) {
       const event = walk.next()
       const isEnd = event?.kind === 'batch' && event.batch.baseOffset >= endOffset
       if (event === undefined || isEnd) {

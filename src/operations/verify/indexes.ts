@@ -38,7 +38,7 @@ export interface IndexCheck {
 }
 
 /** At most this many problems of a kind in one index are listed. */
-const MOST_OF_A_KIND = 10_000
+const MAX_PER_KIND = 10_000
 
 const ENTRY_BYTES: Readonly<Record<IndexType, number>> = {
   offset: OFFSET_INDEX_ENTRY_BYTES,
@@ -57,7 +57,7 @@ export function checkIndexes(
   indexes: readonly SegmentIndex[],
 ): IndexCheck {
   const collected = new Collected(segment, indexes)
-  const reporter = new FindingReporter((finding) => collected.add(finding), MOST_OF_A_KIND)
+  const reporter = new FindingReporter((finding) => collected.add(finding), MAX_PER_KIND)
   const first = indexes.find(({ exists, use }) => exists && use.used > 0)
   let checkedEntries = 0
   if (fs.exists(segment.log)) {
@@ -161,7 +161,7 @@ class Collected {
     if (type === 'log' || entry === undefined) return
     const count = (this.#counts.get(`${type} ${code}`) ?? 0) + 1
     this.#counts.set(`${type} ${code}`, count)
-    if (count < MOST_OF_A_KIND) return
+    if (count < MAX_PER_KIND) return
     this.#unlistedFrom[type] = Math.min(this.#unlistedFrom[type] ?? Infinity, entry + 1)
   }
 

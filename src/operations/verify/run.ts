@@ -110,7 +110,7 @@ export function startProblems(
 }
 
 /** So often a partition is checked of which a broker deletes segments meanwhile. */
-const MOST_ATTEMPTS = 5
+const MAX_ATTEMPTS = 5
 
 class VerifyRun {
   readonly #options: VerifyOptions
@@ -244,7 +244,7 @@ class VerifyRun {
       } catch (error) {
         if (osErrorCode(error) !== 'ENOENT') throw error
         const isDeleted = !fileSystem.exists(dir)
-        if (!isDeleted && attempt === MOST_ATTEMPTS) throw error
+        if (!isDeleted && attempt === MAX_ATTEMPTS) throw error
         findings = []
         if (isDeleted) return undefined
       } finally {

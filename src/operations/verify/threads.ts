@@ -19,7 +19,7 @@ import { verify, type VerifyOptions, type VerifyTotals } from './run.ts'
 /** The longest time that messages of the threads wait for the walk. */
 const LET_IN_EVERY_MS = 8
 /** No new partition is handed out while this many findings wait for their turn. */
-const MOST_WAITING_FINDINGS = 10_000
+const MAX_WAITING_FINDINGS = 10_000
 const NOTHING: VerifyTotals = { partitions: 0, segments: 0, bytes: 0, batches: 0, records: 0 }
 
 export interface ThreadedVerifyOptions extends Pick<VerifyOptions, 'deep' | 'onFinding'> {
@@ -199,7 +199,7 @@ class VerifyPool implements VerifyAhead {
       this.#join(worker)
       return
     }
-    if (this.#waitingFindings > MOST_WAITING_FINDINGS) {
+    if (this.#waitingFindings > MAX_WAITING_FINDINGS) {
       this.#idle.push(worker)
       return
     }

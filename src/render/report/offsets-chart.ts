@@ -10,7 +10,7 @@ const EPOCH_HEIGHT = 18
 const SPAN_HEIGHT = 7
 const SPAN_STEP = 9
 /** Transactions that overlap are drawn below each other, in at most this many rows. */
-const MOST_SPAN_ROWS = 8
+const MAX_SPAN_ROWS = 8
 const AXIS_HEIGHT = 22
 const FIRST_ROW = 16
 
@@ -131,7 +131,7 @@ function rowsOf(spans: readonly Span[]): readonly (readonly Span[])[] {
   const rows: { readonly spans: Span[]; end: bigint }[] = []
   for (const span of [...spans].sort((a, b) => Number(a.first - b.first))) {
     let row = rows.find(({ end }) => end < span.first)
-    if (row === undefined && rows.length === MOST_SPAN_ROWS) row = rows.at(-1)
+    if (row === undefined && rows.length === MAX_SPAN_ROWS) row = rows.at(-1)
     if (row === undefined) rows.push((row = { spans: [], end: -1n }))
     row.spans.push(span)
     if (span.last > row.end) row.end = span.last

@@ -5,9 +5,9 @@ import { PROBLEMS } from '../summary/groups.ts'
 import { steps } from './charts.ts'
 import { type Content, type Html, markup } from './html.ts'
 
-const MOST_TOPICS = 500
-const MOST_GROUPS = 200
-const MOST_OFFSETS = 100
+const MAX_TOPICS = 500
+const MAX_GROUPS = 200
+const MAX_OFFSETS = 100
 
 interface Column {
   readonly title: string
@@ -44,7 +44,7 @@ function barCell(text: string, value: number, most: number): Html {
 
 export function topicsSection({ topics }: Report): Html | undefined {
   if (topics === undefined) return undefined
-  const shown = topics.slice(0, MOST_TOPICS)
+  const shown = topics.slice(0, MAX_TOPICS)
   const most = Math.max(0, ...shown.map(({ bytes }) => bytes))
   const rows = shown.map((topic) => {
     const { rate, partitionsOfCluster: all, partitions } = topic
@@ -92,7 +92,7 @@ export function groupsSection({ groups: found }: Report): Html | undefined {
     return markup`<section id="groups"><h2>Groups</h2><p>No group has committed an offset here.</p></section>\n`
   }
   const lagOf = ({ lag }: GroupSummary): number => Number(lag ?? 0n)
-  const shown = [...groups].sort((a, b) => lagOf(b) - lagOf(a)).slice(0, MOST_GROUPS)
+  const shown = [...groups].sort((a, b) => lagOf(b) - lagOf(a)).slice(0, MAX_GROUPS)
   const most = Math.max(0, ...shown.map(lagOf))
   const rows = shown.map((group) => [
     group.groupId,
@@ -121,7 +121,7 @@ ${table({ label: 'Groups', columns, rows, more: groups.length - shown.length })}
 }
 
 function groupDetails({ groupId, offsets, members }: GroupSummary): Html {
-  const shown = offsets.slice(0, MOST_OFFSETS)
+  const shown = offsets.slice(0, MAX_OFFSETS)
   const most = Math.max(0, ...shown.map(({ lag }) => Number(lag ?? 0n)))
   const rows = shown.map((each) => [
     `${each.topic}-${each.partition}`,
@@ -140,7 +140,7 @@ function groupDetails({ groupId, offsets, members }: GroupSummary): Html {
     { title: 'Note' },
   ]
   const clients = members
-    .slice(0, MOST_OFFSETS)
+    .slice(0, MAX_OFFSETS)
     .map((member) => [
       member.groupInstanceId ?? member.memberId,
       member.clientId,

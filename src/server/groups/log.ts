@@ -17,11 +17,11 @@ import { coordinatorPartition } from './coordinator-partition.ts'
 export const OFFSETS_TOPIC = '__consumer_offsets'
 
 const VERIFICATION = 'transaction.partition.verification.enable'
-const BYTES_A_STEP = 8192
+const BYTES_PER_STEP = 8192
 /** Of a batch of several records, whatever the topic allows: it is appended in one step, and a small request can make it large. */
-const MOST_BYTES = 8 * 1024 * 1024
+const MAX_BYTES = 8 * 1024 * 1024
 /** Of a classic group's record, which each return of a static member writes anew. */
-const MOST_RECORD_BYTES = 16 * 1024 * 1024
+const MAX_RECORD_BYTES = 16 * 1024 * 1024
 /** Of an offset, without its names. */
 const TOMBSTONE_BYTES = 17
 
@@ -112,13 +112,13 @@ export class GroupLog {
   maxBatchBytes(partition: number): number {
     const target = this.#replicas.partition(OFFSETS_TOPIC, partition)
     return this.#readOnly || typeof target === 'string'
-      ? MOST_RECORD_BYTES
-      : Math.min(target.log.config.maxMessageBytes, MOST_RECORD_BYTES)
+      ? MAX_RECORD_BYTES
+      : Math.min(target.log.config.maxMessageBytes, MAX_RECORD_BYTES)
   }
 
   /** No batch holds so many tombstones of offsets beside that of their group. */
   mostTombstones(partition: number): number {
-    return Math.floor(Math.min(this.maxBatchBytes(partition), MOST_BYTES) / TOMBSTONE_BYTES) + 1
+    return Math.floor(Math.min(this.maxBatchBytes(partition), MAX_BYTES) / TOMBSTONE_BYTES) + 1
   }
 
   /** Appends in one batch, whole or not at all. */
@@ -141,14 +141,14 @@ export class GroupLog {
     const target = this.#replicas.partition(OFFSETS_TOPIC, partition)
     if (typeof target === 'string') return coordinatorError(target)
     const { maxMessageBytes } = target.log.config
-    const mostBytes = items.length > 1 ? Math.min(maxMessageBytes, MOST_BYTES) : maxMessageBytes
+    const mostBytes = items.length > 1 ? Math.min(maxMessageBytes, MAX_BYTES) : maxMessageBytes
     const timestamp = BigInt(this.#clock.now())
     const builder = new BatchBuilder({
       // A transaction's batches all begin at 0: the log does not check a coordinator's sequences.
       baseSequence: 0,
       ...(producer !== undefined && { ...producer, isTransactional: true }),
     })
-    let pauseAt = BYTES_A_STEP
+    let pauseAt = BYTES_PER_STEP
     let isLoneTombstone = false
     for (const item of items) {
       const record = recordOf(item)
@@ -156,11 +156,11 @@ export class GroupLog {
       isLoneTombstone = items.length === 1 && record.value === null
       if (builder.uncompressedSize > mostBytes && !isLoneTombstone) return TOO_LARGE
       if (builder.uncompressedSize < pauseAt) continue
-      pauseAt = builder.uncompressedSize + BYTES_A_STEP
+      pauseAt = builder.uncompressedSize + BYTES_PER_STEP
       yield
     }
     const bytes = builder.build()
-    if (pauseAt > BYTES_A_STEP) yield
+    if (pauseAt > BYTES_PER_STEP) yield
     return bytes && { bytes, isTransactional: producer !== undefined, isLoneTombstone }
   }
 

@@ -29,9 +29,9 @@ const GROUP_NOT_FOUND_VERSION = 9
 const TXN_GROUP_NOT_FOUND_VERSION = 6
 
 /** Of `OffsetStore.overlaps`; so many are gone through in 20 ms. */
-const MOST_OVERLAPS = 20_000
+const MAX_OVERLAPS = 20_000
 /** Of a commit whose room keeps changing. */
-const MOST_ATTEMPTS = 3
+const MAX_ATTEMPTS = 3
 
 export interface OffsetToCommit {
   readonly topic: string
@@ -213,7 +213,7 @@ export class GroupOffsets {
     const { metadataMaxChars } = this.#settings
     const isHidden = this.#deleted.hiddenFrom(groupId)
     let offsets = commit.offsets.filter(({ metadata }) => metadata.length <= metadataMaxChars)
-    for (let attempt = 0; attempt < MOST_ATTEMPTS; attempt++) {
+    for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
       const encoded = { ...commit, offsets }
       const batch = yield* this.#encode(encoded)
       const group = check()
@@ -256,12 +256,12 @@ export class GroupOffsets {
 
   #overlapsTooMuch({ groupId, offsets }: Commit, transaction: OffsetTransaction): boolean {
     const store = this.#table.offsets
-    if (store.overlaps + offsets.length <= MOST_OVERLAPS) return false
+    if (store.overlaps + offsets.length <= MAX_OVERLAPS) return false
     const own = store.pendingOf(transaction)
     const { length } = offsets
       .map((each) => keyOf(groupId, each))
       .filter((key) => own?.get(key) === undefined && store.isPending(key))
-    return length > 0 && store.overlaps + length > MOST_OVERLAPS
+    return length > 0 && store.overlaps + length > MAX_OVERLAPS
   }
 
   /** @returns an error for each offset */

@@ -20,7 +20,7 @@ const TOMBSTONE_ORDER: readonly GroupRecord['type'][] = [
 ]
 
 /** Their tombstones are made in one step. Kafka allows a share group 1000 members, with three records each. */
-const MOST_RECORDS = 4000
+const MAX_RECORDS = 4000
 
 /** The keys of the live records of share and streams groups, which only a Kafka writes. */
 export class OtherGroups {
@@ -41,7 +41,7 @@ export class OtherGroups {
     const keys = this.#keys.get(groupId)
     if (keys === undefined) return true
     const state = keyOf({ type: 'ShareGroupStatePartitionMetadata', key: { groupId }, value: null })
-    return keys.size <= MOST_RECORDS && !keys.has(state)
+    return keys.size <= MAX_RECORDS && !keys.has(state)
   }
 
   /** Whether a join may take the name and the offsets. Before 4.2 Kafka could not load that after compaction. True without such a group. */

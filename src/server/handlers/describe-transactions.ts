@@ -15,7 +15,7 @@ import { filterInSteps } from '../steps.ts'
 import type { BrokerServices } from './broker-services.ts'
 
 /** Recorded conversations with Kafka name one twice. The answer is long only for a transaction of many partitions. */
-const MOST_REPETITIONS = 2
+const MAX_REPETITIONS = 2
 const FEW_IDS = 10
 
 /** Transactions by their ids. Kafka: coordinator/transaction/TransactionCoordinator.scala, handleDescribeTransactions */
@@ -45,7 +45,7 @@ export function describeTransactionsHandler({ transactions }: BrokerServices): A
     rights: Rights,
   ): Steps<DescribeTransactionsResponse> {
     const transactionStates: TransactionState[] = []
-    for (const id of ids.filter(withoutRepetitions(MOST_REPETITIONS))) {
+    for (const id of ids.filter(withoutRepetitions(MAX_REPETITIONS))) {
       if (transactionStates.length > 0) yield
       transactionStates.push(yield* describe(id, rights))
     }

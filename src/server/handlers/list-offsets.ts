@@ -41,7 +41,7 @@ const SPECIAL_TARGETS: ReadonlyMap<bigint, number> = new Map([
 const LEADER_EPOCH_VERSION = 4
 const EARLIEST = -2n
 /** Each partition may have a batch to unpack. Clients have given up by then. */
-const MOST_MS = 30_000
+const MAX_MS = 30_000
 /** Searches that keep a batch for the thread that unpacks, or what it has made of one. */
 const UNPACKING_AT_ONCE = 2
 
@@ -58,7 +58,7 @@ export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
       /** How often each partition is named, by topic. */
       const asked = new Map<string, Map<number, number>>()
       const own = replicas.codecs.until(connection.signal)
-      const endMs = performance.now() + MOST_MS
+      const endMs = performance.now() + MAX_MS
       const answer = function* (
         name: string,
         wanted: ListOffsetsPartition,

@@ -41,7 +41,7 @@ import {
   type MetadataLog,
 } from '../../internal-topics/metadata/log.ts'
 import { MetadataState, RESOURCE_TYPES } from '../../internal-topics/metadata/state.ts'
-import { BOOTSTRAP_TRANSACTION, RECORDS_A_STEP, writeOf } from './write.ts'
+import { BOOTSTRAP_TRANSACTION, RECORDS_PER_STEP, writeOf } from './write.ts'
 import type { FallibleStore } from './reopening-metadata-store.ts'
 import { planMetadata, type MetadataPlanOptions } from './plan.ts'
 import { QUORUM_STATE_NAME, writeQuorumState } from '../../internal-topics/metadata/quorum-state.ts'
@@ -237,8 +237,10 @@ export class KraftMetadataStore implements FallibleStore {
     }
     if (records.length === 0) return
     const values: Buffer[] = []
-    for (let from = 0; from < records.length; from += RECORDS_A_STEP) {
-      values.push(...encodeOwnRecords(records.slice(from, from + RECORDS_A_STEP), this.#node.level))
+    for (let from = 0; from < records.length; from += RECORDS_PER_STEP) {
+      values.push(
+        ...encodeOwnRecords(records.slice(from, from + RECORDS_PER_STEP), this.#node.level),
+      )
       yield
     }
     this.#lastOffset = this.lastOffset
@@ -333,7 +335,7 @@ export class KraftMetadataStore implements FallibleStore {
     this.#append([encodeMetadataRecord(registration, level)])
     const values = [this.#fenced(-1)]
     for (const record of isNew ? [] : electionRecords(state.topics, this.#node)) {
-      if (values.push(encodeMetadataRecord(record, level)) % RECORDS_A_STEP === 0) yield
+      if (values.push(encodeMetadataRecord(record, level)) % RECORDS_PER_STEP === 0) yield
     }
     yield* this.#writeInSteps(values, OWN_TRANSACTION, 'at once')
   }

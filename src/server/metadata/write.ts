@@ -8,7 +8,7 @@ import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 
 /** The name of a log's first records, which are a transaction however few they are. */
 export const BOOTSTRAP_TRANSACTION = 'Bootstrap records'
-export const RECORDS_A_STEP = 500
+export const RECORDS_PER_STEP = 500
 /** QuorumController.MAX_RECORDS_PER_BATCH */
 const MAX_RECORDS_PER_BATCH = 10_000
 /** Space for a record's own fields. */
@@ -45,7 +45,7 @@ export function* writeOf(
     const builder = new BatchBuilder({ partitionLeaderEpoch: epoch })
     for (const value of group) {
       builder.append(timestamp, { key: null, value })
-      if (builder.count % RECORDS_A_STEP === 0) yield
+      if (builder.count % RECORDS_PER_STEP === 0) yield
     }
     const batch = builder.build()
     if (batch !== undefined) batches.push(batch)

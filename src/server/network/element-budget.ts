@@ -1,6 +1,6 @@
 import type { Lane } from './turns.ts'
 
-const MOST_ELEMENTS = 200_000
+const MAX_ELEMENTS = 200_000
 
 /** The decoded elements of an api's wide requests that are not answered yet. */
 export class ElementBudget {
@@ -9,7 +9,7 @@ export class ElementBudget {
   #elements = 0
 
   get isExceeded(): boolean {
-    return this.#elements > MOST_ELEMENTS
+    return this.#elements > MAX_ELEMENTS
   }
 
   /** Counts a request until its reply is there. One that passes the limit stops its lane until then, or until there is room. */

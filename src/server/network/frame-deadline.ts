@@ -4,7 +4,7 @@ const GRACE_MS = 10_000
 /** What a client has sent while its frame waited is there at once. */
 const LEAST_GRACE_MS = 1000
 /** For a whole frame. By default no client waits longer for its answer. */
-const MOST_MS = 60_000
+const MAX_MS = 60_000
 
 /**
  * When an admitted frame is too slow for those that wait for its memory. Bytes that come early save no time for later ones. Times are
@@ -17,7 +17,7 @@ export class FrameDeadline {
   /** A frame was admitted. @param since when it began to wait for that */
   begin(now: number, since = now): void {
     this.#nextBytesAt = Math.max(since + GRACE_MS, now + LEAST_GRACE_MS)
-    this.#endAt = now + MOST_MS
+    this.#endAt = now + MAX_MS
   }
 
   received(bytes: number, now: number): void {

@@ -1,9 +1,9 @@
 import { setImmediate } from 'node:timers'
 
 /** The event loop asks the system for 1024 ready sockets at a time, and at once for more if it has got so many. */
-const SOCKETS_A_TURN = 1000
+const SOCKETS_PER_TURN = 1000
 /** So many are read again from each later turn on. */
-const RELEASED_A_TURN = 250
+const RELEASED_PER_TURN = 250
 /** A client that has sent something within this time is at work, and is not held. */
 const AT_WORK_MS = 50
 
@@ -48,7 +48,7 @@ export class ReadRush {
     const turnMs = this.#turnMs ?? this.#beginTurn(now)
     const isFirst = socket.readAtMs < turnMs
     socket.readAtMs = now
-    if (!isFirst || ++this.#count !== SOCKETS_A_TURN) return
+    if (!isFirst || ++this.#count !== SOCKETS_PER_TURN) return
     for (const each of this.#free) {
       if (each.readAtMs >= turnMs - AT_WORK_MS) continue
       this.#free.delete(each)
@@ -65,7 +65,7 @@ export class ReadRush {
 
   readonly #endTurn = (): void => {
     this.#turnMs = undefined
-    let left = RELEASED_A_TURN
+    let left = RELEASED_PER_TURN
     for (const socket of this.#held) {
       if (left-- === 0) return void this.#beginTurn(this.#now())
       this.#held.delete(socket)

@@ -7,7 +7,7 @@ export interface UnsentResponse {
   readonly bytes: number
   /** Of its request. */
   readonly lane: Pick<Lane, 'stop'>
-  /** Takes the blame instead, while that keeps the memory within {@link MOST_EXCESS}. */
+  /** Takes the blame instead, while that keeps the memory within {@link MAX_EXCESS}. */
   readonly longLane?: Pick<Lane, 'stop'> | undefined
   /** Since when it waits for the client to read, as `performance.now()`; undefined while it waits for the broker. */
   readonly unreadSince: () => number | undefined
@@ -21,7 +21,7 @@ const UNREAD_MS = 1000
 /** A lane whose responses take less of the limit is not to blame. */
 const SMALL_SHARE = 1 / 8
 /** Times the limit. */
-const MOST_EXCESS = 3
+const MAX_EXCESS = 3
 
 interface LaneResponses {
   readonly responses: Set<UnsentResponse>
@@ -46,7 +46,7 @@ export class ResponseBudget {
   add(response: UnsentResponse): void {
     if (response.bytes < SMALL_BYTES) return
     const { lane, longLane = lane } = response
-    const blamed = this.#bytes < MOST_EXCESS * this.#limitBytes ? longLane : lane
+    const blamed = this.#bytes < MAX_EXCESS * this.#limitBytes ? longLane : lane
     const own = this.#lanes.get(blamed) ?? { responses: new Set(), bytes: 0 }
     this.#lanes.set(blamed, own)
     own.responses.add(response)

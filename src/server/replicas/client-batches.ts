@@ -8,7 +8,7 @@ import {
   RECORDS_COUNT_POSITION,
   SIZE_POSITION,
 } from '../../records/layout.ts'
-import { COMPRESSED_A_STEP, type LogAppend, type LogConfig } from '../../storage/index.ts'
+import { COMPRESSED_PER_STEP, type LogAppend, type LogConfig } from '../../storage/index.ts'
 
 export type BatchLimits = Pick<LogAppend, 'bounds' | 'maxDecompressedBytes'>
 
@@ -43,7 +43,7 @@ export function quickLimits(records: Buffer, batchBytes: number): BatchLimits {
       batchBytes,
       batchHeaders: QUICK_HEADERS,
       rebuiltItems: 2 * QUICK_RECORDS,
-      compressedBytes: COMPRESSED_A_STEP,
+      compressedBytes: COMPRESSED_PER_STEP,
     },
     maxDecompressedBytes: isCompressed(records)
       ? Math.min(QUICK_DECOMPRESSED_BYTES, QUICK_RATIO * records.length)

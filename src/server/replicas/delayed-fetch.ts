@@ -13,7 +13,7 @@ const REREAD_MS = 10
 /** Aborted transactions that each of a crowd of fetches may keep. A single batch can come with 10,000, which take 1 MB. */
 const FEW_ABORTED = 100
 /** An answer with more is full, however few its bytes of records are. */
-const MOST_ABORTED = 20_000
+const MAX_ABORTED = 20_000
 /** In the place of a result that is read again before the answer. */
 const DROPPED = failedRead('UNKNOWN_SERVER_ERROR')
 
@@ -147,7 +147,7 @@ class FetchReader {
       return partition
     }
     const { maxBytes, isolation, rackId } = this.#limits
-    const isFull = this.#aborted > MOST_ABORTED && this.#bytes > 0
+    const isFull = this.#aborted > MAX_ABORTED && this.#bytes > 0
     this.#isSettled ||= isFull
     const leftBytes = isFull ? 0 : maxBytes - this.#bytes
     const startMs = performance.now()

@@ -8,7 +8,7 @@ const OFFSETS_AT_ONCE = 10_000n
 /** Of a replay of so many. It takes more if the snapshot that it counts on turns out to be damaged. */
 const REPLAY_STEPS = 50
 /** Of transaction indexes; to open one counts like ten. */
-const ENTRIES_A_STEP = 5000
+const ENTRIES_PER_STEP = 5000
 const ENTRIES_A_SEGMENT = 10
 
 /**
@@ -60,7 +60,7 @@ export class LongWalks {
         // A fetch that needs this index meets the same damage.
         if (!(error instanceof KafkatsError)) throw error
       }
-      if (count < ENTRIES_A_STEP) continue
+      if (count < ENTRIES_PER_STEP) continue
       count = 0
       yield
     }

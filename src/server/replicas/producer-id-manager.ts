@@ -5,7 +5,7 @@ import { Lock } from '../lock.ts'
 /** Kafka: server-common/ProducerIdsBlock.PRODUCER_ID_BLOCK_SIZE */
 const BLOCK_SIZE = 1000n
 /** Clients may make up ids. Those further ahead of the metadata are taken for such. */
-const MOST_SKIPPED = 1_000_000n
+const MAX_SKIPPED = 1_000_000n
 
 /**
  * Assigns producer ids. A block is reserved before its first id is assigned, so no id is assigned twice, even after a
@@ -27,7 +27,7 @@ export class ProducerIdManager {
   constructor(metadata: MetadataStore, logs: Iterable<ManagedLog> = []) {
     this.#metadata = metadata
     let least = metadata.image.nextProducerId
-    const end = least + MOST_SKIPPED
+    const end = least + MAX_SKIPPED
     for (const { log, writeFailure } of logs) {
       // One that is only read would be replayed for it.
       if (writeFailure !== undefined) continue

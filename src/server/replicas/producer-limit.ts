@@ -8,11 +8,11 @@ import type { ProducedBatch } from './produce-records.ts'
 /** A producer takes a quarter of it in each of its partitions. */
 const HEAP_BYTES_A_PRODUCER = 2000
 /** Their table grows in one step, and their snapshot is one write. */
-const MOST_OF_A_PARTITION = 350_000
+const MAX_PER_PARTITION = 350_000
 /** A coordinator cannot wait for a new segment, so the snapshot of its partition is also encoded in one step. */
-const MOST_OF_A_COORDINATOR = 50_000
+const MAX_PER_COORDINATOR = 50_000
 /** A fetch of committed records lists in one step all that were open at its offset and aborted. */
-const MOST_OPEN_TRANSACTIONS = 10_000
+const MAX_OPEN_TRANSACTIONS = 10_000
 /** To count them takes a look at every log. */
 const COUNT_MS = 1000
 /** Clients wait so long for an answer, so batches that they sent before they knew of a refusal have come by then. */
@@ -89,12 +89,12 @@ export class ProducerLimit {
   admits(log: Log, producerId: bigint, isTransactional = false): boolean {
     if (producerId < 0n) return true
     const known = log.producerState
-    const isFull = isTransactional && known.ongoingCount >= MOST_OPEN_TRANSACTIONS
+    const isFull = isTransactional && known.ongoingCount >= MAX_OPEN_TRANSACTIONS
     if (isFull) return known.producer(producerId)?.currentTxnFirstOffset !== undefined
     if ((known.producer(producerId) ?? known.verification(producerId)) !== undefined) return true
     const count = known.size + known.verificationCount
-    if (count >= MOST_OF_A_PARTITION) return false
-    if (count >= MOST_OF_A_COORDINATOR && isOfCoordinator(log)) return false
+    if (count >= MAX_PER_PARTITION) return false
+    if (count >= MAX_PER_COORDINATOR && isOfCoordinator(log)) return false
     const now = performance.now()
     if (now - this.#countedAt >= COUNT_MS) {
       this.#countedAt = now

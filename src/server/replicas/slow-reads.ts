@@ -3,7 +3,7 @@ const SLOW_MS = 1
 const SLOW_SCORE = 10
 /** A pause of the process makes any read slow, but seldom three of one log. */
 const SLOW_FROM = 2.5 * SLOW_SCORE
-const MOST_SCORE = 5 * SLOW_SCORE
+const MAX_SCORE = 5 * SLOW_SCORE
 
 /** Logs whose reads take long: for a sparse index, many aborted transactions, or the disk. A request does not show that. */
 export class SlowReads {
@@ -11,7 +11,7 @@ export class SlowReads {
 
   note(log: object, ms: number): void {
     const score = (this.#scores.get(log) ?? 0) + (ms > SLOW_MS ? SLOW_SCORE : -1)
-    if (score >= 0) this.#scores.set(log, Math.min(score, MOST_SCORE))
+    if (score >= 0) this.#scores.set(log, Math.min(score, MAX_SCORE))
   }
 
   isSlow(log: object): boolean {

@@ -62,7 +62,7 @@ import { DEFAULT_HOST, DEFAULT_PORT, listen } from '../listen.ts'
 const UNKNOWN_TOPICS =
   'the settings of the topics are unknown, so retention is off for them, and only compaction was recognized'
 /** To start over a folder that others write to. */
-const MOST_ATTEMPTS = 3
+const MAX_ATTEMPTS = 3
 
 /** See `Broker.start`. */
 export async function startSingleNode(options: BrokerOptions): Promise<BrokerParts> {
@@ -70,7 +70,7 @@ export async function startSingleNode(options: BrokerOptions): Promise<BrokerPar
     try {
       return await startOnce(options)
     } catch (error) {
-      if (!(error instanceof FolderChangedError) || attempt === MOST_ATTEMPTS) throw error
+      if (!(error instanceof FolderChangedError) || attempt === MAX_ATTEMPTS) throw error
     }
   }
 }

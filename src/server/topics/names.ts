@@ -23,9 +23,9 @@ function reason(name: string): string | undefined {
 }
 
 /** Of a name that is too long for a topic. */
-const MOST_QUOTED = 300
+const MAX_QUOTED = 300
 
 /** For a message that is repeated for each partition of a request: a name of 32 KB would make an answer of 800 MB. */
 export function shortenedName(name: string): string {
-  return name.length > MOST_QUOTED ? `${name.slice(0, MOST_QUOTED)}...` : name
+  return name.length > MAX_QUOTED ? `${name.slice(0, MAX_QUOTED)}...` : name
 }

@@ -1,8 +1,8 @@
 import { setImmediate } from 'node:timers'
 import { KafkatsError } from '../../errors.ts'
 import type { CompressionType } from '../../records/compression.ts'
-import { COMPRESSED_A_STEP } from '../segments/unpacking.ts'
-import { BYTES_A_STEP } from '../segments/in-one-go.ts'
+import { COMPRESSED_PER_STEP } from '../segments/unpacking.ts'
+import { BYTES_PER_STEP } from '../segments/in-one-go.ts'
 import type { BatchCodecs, BatchOrigin } from '../segments/unpacking.ts'
 import { PreparationQueue, type Requester } from './preparation-queue.ts'
 import type { SentAppend } from './preparation-worker.ts'
@@ -61,7 +61,7 @@ export class PreparationThread implements BatchCodecs {
         ifTooLarge(() => attempt(this.#slow)),
       )
     const prepared = await (['producer', 'none'].includes(params.config.compressionType)
-      ? attempt(this.#quick, ordinary(bytes, params, COMPRESSED_A_STEP)).catch(ifTooLarge(slowly))
+      ? attempt(this.#quick, ordinary(bytes, params, COMPRESSED_PER_STEP)).catch(ifTooLarge(slowly))
       : slowly())
     return prepared && { ...prepared, bytes: asBuffer(prepared.bytes) }
   }
@@ -77,9 +77,9 @@ export class PreparationThread implements BatchCodecs {
     signal?: AbortSignal,
   ): Promise<Buffer> {
     const own = new Uint8Array(bytes.length)
-    for (let at = 0; at < bytes.length; at += BYTES_A_STEP) {
+    for (let at = 0; at < bytes.length; at += BYTES_PER_STEP) {
       if (at > 0) await new Promise((goOn) => setImmediate(goOn))
-      own.set(bytes.subarray(at, at + BYTES_A_STEP), at)
+      own.set(bytes.subarray(at, at + BYTES_PER_STEP), at)
     }
     return asBuffer(
       await this.#slow.run<Uint8Array>(

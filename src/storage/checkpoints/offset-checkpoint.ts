@@ -56,7 +56,7 @@ export function writeOffsetCheckpoint(
   replaceFile(fileSystem, path, Buffer.concat(inOneGo(encodeOffsetCheckpoint(offsets))))
 }
 
-const LINES_A_STEP = 500
+const LINES_PER_STEP = 500
 
 /** The bytes of the file, in pieces. A name with a blank is left out: no cluster has such a topic, and neither we nor Kafka could read its line again. */
 export function* encodeOffsetCheckpoint(offsets: ReadonlyMap<string, bigint>): Steps<Buffer[]> {
@@ -69,7 +69,7 @@ export function* encodeOffsetCheckpoint(offsets: ReadonlyMap<string, bigint>): S
     const [topic, partition] = [folder.slice(0, dash), folder.slice(dash + 1)]
     assert(topic !== '' && parseInt32(partition) !== undefined, `${folder} is not a partition`)
     text += `${topic} ${partition} ${offset}\n`
-    if (++count % LINES_A_STEP > 0) continue
+    if (++count % LINES_PER_STEP > 0) continue
     pieces.push(Buffer.from(text))
     text = ''
     yield

@@ -1,6 +1,6 @@
 import type { Steps } from '../segments/in-one-go.ts'
 import type { AbortedTxn } from '../segments/txn-index.ts'
-import { RECORDS_A_STEP } from './batch-filter.ts'
+import { RECORDS_PER_STEP } from './batch-filter.ts'
 import type { CleanedTransactions } from './cleaned-transactions.ts'
 
 /** About 30 MB. */
@@ -53,7 +53,7 @@ export class AbortReader {
     this.#givenTo = end
     for (const [i, txn] of txns.entries()) {
       this.#transactions.add(txn)
-      if ((i + 1) % RECORDS_A_STEP === 0) yield
+      if ((i + 1) % RECORDS_PER_STEP === 0) yield
     }
   }
 
@@ -75,9 +75,9 @@ export class AbortReader {
         }
         // Not at `end`: within an append of several batches an entry may name too high a stable offset, as in Kafka.
         if (txn.lastStableOffset >= upperBound) return { txns, end }
-        if (++count % RECORDS_A_STEP === 0) yield
+        if (++count % RECORDS_PER_STEP === 0) yield
       }
-      if (++count % RECORDS_A_STEP === 0) yield
+      if (++count % RECORDS_PER_STEP === 0) yield
     }
     return { txns, end }
   }

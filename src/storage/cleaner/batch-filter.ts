@@ -4,9 +4,9 @@ import { BatchBuilder, writeRecordBatchHeader } from '../../records/batch-builde
 import { encodeAttributes } from '../../records/record-batch.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import { sizeOfRecordBody, type LogRecord } from '../../records/record.ts'
-import { BYTES_A_STEP, type Steps } from '../segments/in-one-go.ts'
+import { BYTES_PER_STEP, type Steps } from '../segments/in-one-go.ts'
 import {
-  COMPRESSED_A_STEP,
+  COMPRESSED_PER_STEP,
   free,
   resultOf,
   pauses,
@@ -30,7 +30,7 @@ export interface BatchFilter {
 }
 
 /** After so many records the caller gets a turn: about a millisecond. */
-export const RECORDS_A_STEP = 500
+export const RECORDS_PER_STEP = 500
 /** What a rebuilt record may grow by: its time counts from another base, and its length may need a further byte. */
 const GROWTH_BYTES = 10
 
@@ -71,7 +71,7 @@ function* filterRecords(
   const { retention, containsMarkerForEmptyTxn } = verdict
   /** Whether each record stays. A batch may unpack to millions, so the records themselves are read again. */
   const stays = new Flags()
-  const isPauseDue = pauses(RECORDS_A_STEP)
+  const isPauseDue = pauses(RECORDS_PER_STEP)
   let retainedCount = 0
   let containsTombstones = false
   for (const record of batch.records(options)) {
@@ -113,11 +113,11 @@ function* rebuild(
   const unpackedBytes = options.payload?.length ?? batch.sizeInBytes
   // To grow, a builder copies all that it has. What is never written takes no memory.
   const memory =
-    unpackedBytes > BYTES_A_STEP
+    unpackedBytes > BYTES_PER_STEP
       ? Buffer.allocUnsafeSlow(RECORD_BATCH_OVERHEAD + unpackedBytes + GROWTH_BYTES * stays.length)
       : undefined
   let builder: BatchBuilder | undefined
-  const isPauseDue = pauses(RECORDS_A_STEP)
+  const isPauseDue = pauses(RECORDS_PER_STEP)
   let index = 0
   for (const record of batch.records(options)) {
     if (isPauseDue(record) || index === 0) yield
@@ -136,20 +136,20 @@ function* rebuild(
       memory,
     })
     const bytes = memory === undefined ? 0 : sizeOfRecordBody(0, 0, record)
-    if (memory !== undefined && bytes > BYTES_A_STEP) {
+    if (memory !== undefined && bytes > BYTES_PER_STEP) {
       yield* touch(memory.subarray(builder.uncompressedSize).subarray(0, bytes))
     }
     builder.appendWithOffset(record.offset, record.timestamp, record)
   }
   if (builder === undefined) return undefined
   const { compressionType } = batch
-  const isLarge = compressionType !== 'none' && builder.uncompressedSize > COMPRESSED_A_STEP
+  const isLarge = compressionType !== 'none' && builder.uncompressedSize > COMPRESSED_PER_STEP
   const compressed =
     isLarge && codecs !== undefined
       ? yield* resultOf(codecs.compress(compressionType, builder.payload))
       : undefined
   const lastOffset = isV2 ? batch.lastOffset : undefined
-  if (compressed === undefined || compressed.length <= BYTES_A_STEP)
+  if (compressed === undefined || compressed.length <= BYTES_PER_STEP)
     return builder.build(lastOffset, compressed)
   // The producer may have packed it a hundred times better.
   const room = Buffer.allocUnsafeSlow(RECORD_BATCH_OVERHEAD + compressed.length)
@@ -162,8 +162,8 @@ function* rebuild(
 
 /** Before much is copied there in one step. Most of that time would go to the system, which gives memory when it is first written to. */
 function* touch(memory: Buffer): Steps<void> {
-  for (let at = 0; at < memory.length; at += BYTES_A_STEP) {
-    memory.subarray(at, at + BYTES_A_STEP).fill(0)
+  for (let at = 0; at < memory.length; at += BYTES_PER_STEP) {
+    memory.subarray(at, at + BYTES_PER_STEP).fill(0)
     yield
   }
 }

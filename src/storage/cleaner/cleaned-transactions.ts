@@ -4,7 +4,7 @@ import { readControlRecordType } from '../../records/control-record.ts'
 import type { AbortedTxn, TransactionIndex } from '../segments/txn-index.ts'
 
 /** Hundreds of thousands may be open where a segment begins. */
-const ABORTS_A_STEP = 500
+const ABORTS_PER_STEP = 500
 
 interface OngoingAbort {
   readonly txn: AbortedTxn
@@ -89,7 +89,7 @@ export class CleanedTransactions {
 
   /** Before a batch that ends at `offset`, takes note of a step's worth of the aborts that have begun. @returns whether more are left */
   catchUp(offset: bigint): boolean {
-    return this.#consumeUpTo(offset, ABORTS_A_STEP)
+    return this.#consumeUpTo(offset, ABORTS_PER_STEP)
   }
 
   #consumeUpTo(offset: bigint, most = Infinity): boolean {

@@ -7,7 +7,7 @@ import type { LogRecord } from '../../records/record.ts'
 import type { Backlog } from '../flush/backlog.ts'
 import {
   filterBatch,
-  RECORDS_A_STEP,
+  RECORDS_PER_STEP,
   type BatchFilter,
   type BatchRetention,
 } from './batch-filter.ts'
@@ -193,7 +193,7 @@ export class Cleaner {
         else if (!transactions.onDataBatch(batch)) {
           const whole = batch
           const isFull = yield* withUnpacked(batch, this.#params.codecs, function* (options) {
-            const isPauseDue = pauses(RECORDS_A_STEP)
+            const isPauseDue = pauses(RECORDS_PER_STEP)
             for (const record of whole.records(options)) {
               if (isPauseDue(record)) yield
               const { key, offset } = record

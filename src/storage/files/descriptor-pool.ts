@@ -26,11 +26,11 @@ const LARGE_FILE_BYTES = 16 * 1024 * 1024
 /** Twenty larger ones, which compaction removes in one step, add up to a stall. */
 const SMALL_FILE_BYTES = 1024 * 1024
 /** While so many files wait to be freed, only large ones join them. */
-const MOST_FREEING = 64
+const MAX_FREEING = 64
 /** Each takes 10 to 20 µs. */
 const CLOSED_AT_ONCE = 200
 /** Writes that another thread has taken. Each holds a descriptor, so they are an eighth of all at most. */
-const MOST_WRITES_AHEAD = 64
+const MAX_WRITES_AHEAD = 64
 
 /**
  * Another file system whose files share a number of descriptors. A file stays open for who opened it; if others
@@ -63,7 +63,7 @@ export class DescriptorPool extends ForwardingFileSystem {
 
   constructor(below: FileSystem, maxOpen: number, writer?: Writer) {
     super(below)
-    this.writer = writer ?? new WriterThread(Math.min(MOST_WRITES_AHEAD, Math.ceil(maxOpen / 8)))
+    this.writer = writer ?? new WriterThread(Math.min(MAX_WRITES_AHEAD, Math.ceil(maxOpen / 8)))
     this.#maxOpen = maxOpen
   }
 
@@ -231,7 +231,7 @@ export class DescriptorPool extends ForwardingFileSystem {
     const stat = super.stat(path)
     // Each holds a descriptor beside those of the pool.
     const leastBytes =
-      this.#freeingCount < Math.min(MOST_FREEING, this.#maxOpen / 8)
+      this.#freeingCount < Math.min(MAX_FREEING, this.#maxOpen / 8)
         ? SMALL_FILE_BYTES
         : LARGE_FILE_BYTES
     const isLarge = stat?.isFile === true && (stat.allocatedBytes ?? stat.size) >= leastBytes

@@ -1,16 +1,16 @@
 import { readFileSync } from 'node:fs'
 
 /** No system lets a process that has no limit open more. */
-const MOST_FILES = 1_048_576
+const MAX_FILES = 1_048_576
 /** What most systems allow if nothing was set. */
 const USUAL_FILES = 1024
 
 /** How many files and sockets this process may have open (`ulimit -n`). Node.js raises its own limit to the hard one. */
 export function openFileLimit(): number {
   // Handles of Windows have no such limit.
-  if (process.platform === 'win32') return MOST_FILES
+  if (process.platform === 'win32') return MAX_FILES
   const limit = limitOf(process.platform === 'linux' ? fromProc() : fromReport())
-  return Math.min(MOST_FILES, limit)
+  return Math.min(MAX_FILES, limit)
 }
 
 function fromProc(): unknown {
@@ -30,7 +30,7 @@ function fromReport(): unknown {
 }
 
 function limitOf(value: unknown): number {
-  if (value === 'unlimited') return MOST_FILES
+  if (value === 'unlimited') return MAX_FILES
   const limit = Number(value)
   return Number.isSafeInteger(limit) && limit > 0 ? limit : USUAL_FILES
 }

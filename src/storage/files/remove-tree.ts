@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import type { FileSystem } from './file-system.ts'
 
-const NAMES_A_STEP = 1000
+const NAMES_PER_STEP = 1000
 
 /** Removes a folder with everything in it; what a symbolic link leads to stays. */
 export function removeTree(fs: FileSystem, dir: string): void {
@@ -16,8 +16,8 @@ export function* removeTreeInSteps(fs: FileSystem, path: string): Generator<void
     if (fs.stat(path)?.isDirectory !== true) return fs.remove(path)
     const before = new Set(names)
     // A name that is not UTF-8 cannot be removed, and comes again.
-    names = fs.list(path, NAMES_A_STEP)
-    hasMore = names.length >= NAMES_A_STEP && names.some((name) => !before.has(name))
+    names = fs.list(path, NAMES_PER_STEP)
+    hasMore = names.length >= NAMES_PER_STEP && names.some((name) => !before.has(name))
     for (const name of names) {
       yield
       yield* removeTreeInSteps(fs, join(path, name))

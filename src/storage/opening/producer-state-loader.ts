@@ -6,7 +6,7 @@ import type { Steps } from '../segments/in-one-go.ts'
 import type { LogSegment } from '../segments/segment.ts'
 import type { LogSegments } from '../segments/segments.ts'
 
-const BATCHES_A_STEP = 500
+const BATCHES_PER_STEP = 500
 
 export interface RebuildParams {
   readonly producerState: ProducerState
@@ -95,7 +95,7 @@ function* replaySegment(
   let completed: CompletedTxn[] = []
   const scanner = segment.scanner({ start: start.position, end, read: 'headers' })
   let count = 0
-  const isStepOver = (): boolean => ++count % BATCHES_A_STEP === 0
+  const isStepOver = (): boolean => ++count % BATCHES_PER_STEP === 0
   function* takeOver(): Steps<void> {
     for (const [, info] of infos.entries()) {
       yield* producerState.updateInSteps(info)

@@ -1,7 +1,11 @@
 import { NO_SEQUENCE } from '../../records/batch.ts'
 import { inOneGo } from '../segments/in-one-go.ts'
 import type { JavaLongHashMap } from './java-long-hash-map.ts'
-import { encodeSnapshotEntries, PRODUCERS_A_STEP, type ProducerSnapshotEntry } from './snapshot.ts'
+import {
+  encodeSnapshotEntries,
+  PRODUCERS_PER_STEP,
+  type ProducerSnapshotEntry,
+} from './snapshot.ts'
 import type { ProducerStateEntry } from './state-entry.ts'
 
 const BUCKETS_A_PAGE = 2048
@@ -44,7 +48,7 @@ export class SnapshotDraft {
     else this.changed(producerId)
   }
 
-  /** Encodes each missing page once, with a pause after each {@link PRODUCERS_A_STEP}. */
+  /** Encodes each missing page once, with a pause after each {@link PRODUCERS_PER_STEP}. */
   *encode(): Generator<void, void, void> {
     let count = 0
     for (let i = 0; i < this.#current().length; i++) {
@@ -54,7 +58,7 @@ export class SnapshotDraft {
       const entries: ProducerSnapshotEntry[] = []
       for (const entry of this.#producers.values(i * BUCKETS_A_PAGE, (i + 1) * BUCKETS_A_PAGE)) {
         entries.push(snapshotEntryOf(entry))
-        if (++count % PRODUCERS_A_STEP !== 0) continue
+        if (++count % PRODUCERS_PER_STEP !== 0) continue
         pieces.push(encodeSnapshotEntries(entries.splice(0)))
         yield
         if (this.#pages[i] !== page) break

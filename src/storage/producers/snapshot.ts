@@ -39,8 +39,8 @@ const ENTRIES_POSITION = 6
 /** Where the checksum begins, and the count before the entries. */
 const HEADER_BYTES = 10
 
-export const PRODUCERS_A_STEP = 2000
-const BYTES_A_STEP = 1 << 20
+export const PRODUCERS_PER_STEP = 2000
+const BYTES_PER_STEP = 1 << 20
 
 /** More than twenty million producers. */
 const MAX_SNAPSHOT_BYTES = 1 << 30
@@ -160,8 +160,9 @@ export function* readSnapshotInSteps(
   path: string,
 ): Generator<void, Iterable<ProducerSnapshotEntry>, void> {
   const size = fileSystem.stat(path)?.size ?? 0
-  if (size <= BYTES_A_STEP || size > MAX_SNAPSHOT_BYTES) return eachOfSnapshotFile(fileSystem, path)
-  const piece = Buffer.alloc(BYTES_A_STEP)
+  if (size <= BYTES_PER_STEP || size > MAX_SNAPSHOT_BYTES)
+    return eachOfSnapshotFile(fileSystem, path)
+  const piece = Buffer.alloc(BYTES_PER_STEP)
   // No file stays open in a pause: the steps may be given up.
   const readAt = (position: number): Buffer => {
     const file = fileSystem.open(path, 'read')

@@ -13,7 +13,7 @@ import { JavaLongHashMap } from './java-long-hash-map.ts'
 import { ProducerAppendInfo, type AppendOrigin, type CompletedTxn } from './append-info.ts'
 import {
   readSnapshotInSteps,
-  PRODUCERS_A_STEP,
+  PRODUCERS_PER_STEP,
   SNAPSHOT_ENTRY_BYTES,
   writeSnapshotFile,
 } from './snapshot.ts'
@@ -188,7 +188,7 @@ export class ProducerState {
     let count = 0
     for (const txn of info.startedTransactions) {
       this.#begin(txn)
-      if (++count % PRODUCERS_A_STEP === 0) yield
+      if (++count % PRODUCERS_PER_STEP === 0) yield
     }
   }
 
@@ -246,7 +246,7 @@ export class ProducerState {
     this.#lastSnapshotOffset = this.latestSnapshotOffset ?? logStartOffset
   }
 
-  /** A step for each {@link PRODUCERS_A_STEP}. What changes meanwhile may hide some until the next time. */
+  /** A step for each {@link PRODUCERS_PER_STEP}. What changes meanwhile may hide some until the next time. */
   *removeExpiredProducers(): Generator<void, void, void> {
     const now = this.#options.now()
     let count = 0
@@ -256,12 +256,12 @@ export class ProducerState {
         this.#producers.delete(producerId)
         this.#prepared?.expired(producerId)
       }
-      if (++count % PRODUCERS_A_STEP === 0) yield
+      if (++count % PRODUCERS_PER_STEP === 0) yield
     }
     if (this.#prepared?.isAwaited !== true) this.#prepared = undefined
     const steps = this.#verifications.expire(now - this.#options.producerIdExpirationMs)
     while (steps.next().done !== true) {
-      if (++count % PRODUCERS_A_STEP === 0) yield
+      if (++count % PRODUCERS_PER_STEP === 0) yield
     }
   }
 
@@ -340,12 +340,12 @@ export class ProducerState {
 
   /** Whether {@link prepareSnapshot} has work to do. */
   get needsPreparation(): boolean {
-    return this.#producers.size >= PRODUCERS_A_STEP && this.#prepared?.isComplete !== true
+    return this.#producers.size >= PRODUCERS_PER_STEP && this.#prepared?.isComplete !== true
   }
 
   /** Encodes in steps what {@link takeSnapshot} writes. */
   *prepareSnapshot(): Generator<void, void, void> {
-    if (this.#producers.size < PRODUCERS_A_STEP) return
+    if (this.#producers.size < PRODUCERS_PER_STEP) return
     this.#prepared ??= new SnapshotDraft(this.#producers)
     this.#prepared.isAwaited = true
     yield* this.#prepared.encode()
@@ -429,7 +429,7 @@ export class ProducerState {
         const now = this.#options.now()
         let count = 0
         for (const read of yield* readSnapshotInSteps(this.#options.fs, path)) {
-          if (++count % PRODUCERS_A_STEP === 0) yield
+          if (++count % PRODUCERS_PER_STEP === 0) yield
           const entry = new ProducerStateEntry(read.producerId, {
             producerEpoch: read.producerEpoch,
             coordinatorEpoch: read.coordinatorEpoch,

@@ -18,9 +18,9 @@ import { readRootCheckpoint } from './checkpoint-files.ts'
 import type { StateBefore } from './state-before.ts'
 import type { WaitingLogs } from './waiting-logs.ts'
 
-const LOGS_A_STEP = 500
+const LOGS_PER_STEP = 500
 /** In the snapshots since the last recovery points. A start takes about two seconds to make them again. */
-const MOST_PRODUCERS = 250_000
+const MAX_PRODUCERS = 250_000
 
 /** The offsets of a checkpoint by `topic-partition`, and the name of its file. */
 type Checkpoint = readonly [name: string, offsets: Map<string, bigint>]
@@ -48,7 +48,7 @@ export class Checkpoints {
   readonly #writtenAtOnce = new Map<string, number>()
   /** The highest recovery point that the file may have of each partition. */
   #notedPoints: Map<string, bigint>
-  /** See {@link MOST_PRODUCERS}. */
+  /** See {@link MAX_PRODUCERS}. */
   #producerCount = 0
   #isClosed = false
 
@@ -136,10 +136,10 @@ export class Checkpoints {
 
   /** Writes the recovery points early if a start would have to make large snapshots again. */
   #onSnapshot(producerCount: number): void {
-    if (this.#producerCount >= MOST_PRODUCERS) return
+    if (this.#producerCount >= MAX_PRODUCERS) return
     this.#producerCount += producerCount
     // The next regular checkpoint reports what is wrong with the disk.
-    if (this.#producerCount >= MOST_PRODUCERS)
+    if (this.#producerCount >= MAX_PRODUCERS)
       this.#writeAside(this.#recovery()).catch(() => undefined)
   }
 
@@ -192,7 +192,7 @@ export class Checkpoints {
     for (const [name, value] of named) {
       this.#names.add(name)
       work?.(name, value)
-      if (++count % LOGS_A_STEP === 0) yield
+      if (++count % LOGS_PER_STEP === 0) yield
     }
   }
 

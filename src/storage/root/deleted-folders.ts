@@ -10,7 +10,7 @@ import type { Steps } from '../segments/in-one-go.ts'
 /** When a folder is tried again that could not be removed. */
 const REMOVE_AGAIN_MS = 60_000n
 /** Clients choose the delay. Above this number the oldest go before their time. */
-const MOST_WAITING = 10_000
+const MAX_WAITING = 10_000
 
 /** The folders of deleted partitions in a data root, which are removed some time later. */
 export class DeletedFolders {
@@ -21,7 +21,7 @@ export class DeletedFolders {
   /** Those that still have their partition's name, because the disk has refused another. */
   readonly #unmoved = new Set<string>()
 
-  constructor(fs: DescriptorPool, root: string, mostWaiting = MOST_WAITING) {
+  constructor(fs: DescriptorPool, root: string, mostWaiting = MAX_WAITING) {
     this.#mostWaiting = mostWaiting
     this.#fs = fs
     this.#root = root

@@ -28,7 +28,7 @@ const HOP_WINDOW_BYTES = 256
 /** The first read is as small as looking up one batch needs; each further one is larger, for readers that continue. */
 const FIRST_READ_BYTES = 16 * 1024
 const READ_GROWTH = 4
-const LARGE_BYTES_A_STEP = 2 * 1024 * 1024
+const LARGE_BYTES_PER_STEP = 2 * 1024 * 1024
 const PREFETCH_BYTES = 4 * 1024 * 1024
 const LARGEST_IN_WINDOW = IO_BUFFER_BYTES - PAGE_BYTES
 const WHOLE_BYTES = { whole: Infinity, buffered: LARGEST_IN_WINDOW, headers: 0 } as const
@@ -163,7 +163,7 @@ export class BatchScanner {
   /** {@link whole}, which reads a large batch in steps: a damaged size may claim the rest of the file. */
   *wholeInSteps(batch: Batch): Steps<Batch> {
     const size = batch.sizeInBytes
-    if (batch.isComplete || size <= LARGE_BYTES_A_STEP) return this.whole(batch)
+    if (batch.isComplete || size <= LARGE_BYTES_PER_STEP) return this.whole(batch)
     const position = this.#position - size
     return batchAt(yield* this.#readLarge(position, size), this.#name, position)
   }
@@ -235,9 +235,9 @@ export class BatchScanner {
     if (this.#large === undefined || this.#large.length < size)
       this.#large = Buffer.allocUnsafeSlow(size)
     const large = this.#large
-    for (let at = 0; at < size; at += LARGE_BYTES_A_STEP) {
+    for (let at = 0; at < size; at += LARGE_BYTES_PER_STEP) {
       if (at > 0) yield
-      const length = Math.min(LARGE_BYTES_A_STEP, size - at)
+      const length = Math.min(LARGE_BYTES_PER_STEP, size - at)
       const read = this.#file.read(large, at, length, position + at)
       if (read < length) {
         throw new CorruptBatchError(`the file became shorter while it was read`, {

@@ -3,11 +3,11 @@ import { getHeapStatistics } from 'node:v8'
 /** An open segment takes a quarter of it. */
 const HEAP_BYTES_A_SEGMENT = 20_000
 /** A log is closed in one step, and a fetch of committed records looks at all later segments. */
-const MOST_OF_A_LOG = 2000
+const MAX_PER_LOG = 2000
 /** To count them takes a look at every log. */
 const COUNT_MS = 1000
 /** Logs keep the larger shares that they had among fewer. At so many times the limit no log has a share. */
-const MOST_EXCESS = 1.25
+const MAX_EXCESS = 1.25
 
 /**
  * Returns `LogOptions.isCrowded` for each log of a data root, by its `topic-partition`. With `segment.ms=1` each batch begins a segment; Kafka
@@ -24,14 +24,14 @@ export function crowding(
   let total = 0
   let countedAtMs = -Infinity
   const isCrowded = (segmentCount: number): boolean => {
-    if (segmentCount >= MOST_OF_A_LOG) return true
+    if (segmentCount >= MAX_PER_LOG) return true
     if (segmentCount <= 2) return false
     if (performance.now() - countedAtMs >= COUNT_MS) {
       countedAtMs = performance.now()
       total = 0
       for (const { log } of logs.values()) total += log.segments.length
     }
-    return total >= (segmentCount > most / logs.size ? most : most * MOST_EXCESS)
+    return total >= (segmentCount > most / logs.size ? most : most * MAX_EXCESS)
   }
   return (name) => (segmentCount) => {
     if (!isCrowded(segmentCount)) return false

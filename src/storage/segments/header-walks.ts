@@ -9,7 +9,7 @@ import type { OffsetIndex } from './offset-index.ts'
 import type { TimeIndex, TimestampOffset } from './time-index.ts'
 
 /** Also the distance of waypoints. */
-const HEADERS_A_STEP = 1000
+const HEADERS_PER_STEP = 1000
 
 /** What a walk needs of a segment. */
 interface WalkedSegment {
@@ -97,7 +97,7 @@ export function* readLargestTimestamp(
     for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
       if (batch.maxTimestamp > largest.timestamp)
         largest = { timestamp: batch.maxTimestamp, offset: batch.lastOffset }
-      if (++count % HEADERS_A_STEP === 0) yield
+      if (++count % HEADERS_PER_STEP === 0) yield
     }
     return largest
   } finally {
@@ -116,7 +116,7 @@ export function* readNextOffset(segment: WalkedSegment): Steps<bigint> {
     scanner = segment.scanner({ start: first.position, read: 'headers' })
     for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
       next = offsetAfter(batch)
-      if (++count % HEADERS_A_STEP === 0) yield
+      if (++count % HEADERS_PER_STEP === 0) yield
     }
   } catch (error) {
     // Read-only, the log ends before the damage; reading further reports it.
@@ -134,7 +134,7 @@ export function* endsWithWholeBatch(segment: WalkedSegment): Steps<boolean> {
   const scanner = segment.scanner({ start, read: 'headers' })
   try {
     for (let count = 1; scanner.next() !== undefined; count++)
-      if (count % HEADERS_A_STEP === 0) yield
+      if (count % HEADERS_PER_STEP === 0) yield
     return scanner.position === scanner.end
   } finally {
     scanner.close()
@@ -167,7 +167,7 @@ export class Waypoints {
     let lastOffset = this.#before(offset)?.lastOffset ?? -1n
     return (batch, start) => {
       if (batch.lastOffset > lastOffset) lastOffset = batch.lastOffset
-      if (++count % HEADERS_A_STEP !== 0) return false
+      if (++count % HEADERS_PER_STEP !== 0) return false
       const position = start + batch.sizeInBytes
       const at = this.#all.findLastIndex((each) => each.position < position) + 1
       this.#all.splice(at, Number(this.#all[at]?.position === position), { position, lastOffset })

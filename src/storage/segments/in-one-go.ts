@@ -4,7 +4,7 @@ import { strict as assert } from 'node:assert'
 export type Steps<Result> = Generator<void | Promise<void>, Result, void>
 
 /** What is decompressed, copied or written in one step: some milliseconds. */
-export const BYTES_A_STEP = 4 * 1024 * 1024
+export const BYTES_PER_STEP = 4 * 1024 * 1024
 
 /** Does what is done in steps without a pause between them. None of them may have to be waited for. */
 export function inOneGo<Result>(steps: Steps<Result>): Result {

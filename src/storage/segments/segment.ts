@@ -35,7 +35,7 @@ import {
   type VisitHeader,
 } from './header-walks.ts'
 import { SegmentIndexes } from './indexes.ts'
-import { BYTES_A_STEP, inOneGo, type Steps } from './in-one-go.ts'
+import { BYTES_PER_STEP, inOneGo, type Steps } from './in-one-go.ts'
 import { recoverSegment } from './recovery.ts'
 import type { TimeIndex, TimestampOffset } from './time-index.ts'
 import type { TransactionIndex } from './txn-index.ts'
@@ -235,9 +235,9 @@ export class LogSegment {
   *appendInSteps(batch: Batch): Steps<void> {
     const position = this.size
     this.#ensureOffsetInRange(batch.lastOffset, position)
-    for (let at = 0; at < batch.sizeInBytes; at += BYTES_A_STEP) {
+    for (let at = 0; at < batch.sizeInBytes; at += BYTES_PER_STEP) {
       if (at > 0) yield
-      this.#log.append(batch.buffer.subarray(at, at + BYTES_A_STEP))
+      this.#log.append(batch.buffer.subarray(at, at + BYTES_PER_STEP))
     }
     this.#batchAppended(batch, position)
   }

@@ -9,10 +9,10 @@ import {
 } from '../../records/layout.ts'
 
 /** What headers may take that are kept for a second walk: those of 4 GiB in batches of 16 KB. */
-const MOST_HEADER_BYTES = 16 * 1024 * 1024
+const MAX_HEADER_BYTES = 16 * 1024 * 1024
 const HEADER_PIECE_BYTES = 256 * 1024
 /** Larger ones, which a control batch may have, are read again. */
-const MOST_KEPT_BYTES = 1024
+const MAX_KEPT_BYTES = 1024
 
 /** Knows the valid batches of one log, whose bytes need not be read again. Asked for rising positions. */
 export interface SoundHeaders {
@@ -86,7 +86,7 @@ export class SoundLogs {
     let isOpen = true
     const keep = (header: Buffer, position: number): void => {
       if (!isOpen) return
-      const added = this.#headerBytes < MOST_HEADER_BYTES ? fresh.add(header, position) : 0
+      const added = this.#headerBytes < MAX_HEADER_BYTES ? fresh.add(header, position) : 0
       this.#headerBytes += added
       isOpen = added > 0
     }
@@ -163,7 +163,7 @@ function keptBytesOf(bytes: Buffer, at: number): number | undefined {
   if (bytes[at + MAGIC_POSITION] !== MAGIC_VALUE_V2 || size < RECORD_BATCH_OVERHEAD)
     return undefined
   if (!isControl(bytes, at)) return RECORD_BATCH_OVERHEAD
-  return size <= MOST_KEPT_BYTES ? size : undefined
+  return size <= MAX_KEPT_BYTES ? size : undefined
 }
 
 function isControl(bytes: Buffer, at: number): boolean {

@@ -15,8 +15,8 @@ export const LATEST_TIERED_TIMESTAMP = -5n
 export const EARLIEST_PENDING_UPLOAD_TIMESTAMP = -6n
 
 /** After so many records, or headers of batches, the caller gets a turn. */
-const READ_A_STEP = 1000
-const SEGMENTS_A_STEP = 50
+const READ_PER_STEP = 1000
+const SEGMENTS_PER_STEP = 50
 
 export interface OffsetForTimestamp {
   readonly timestamp: bigint
@@ -41,7 +41,7 @@ export interface TimestampLookupParams {
 export function* learnTimestamps(segments: readonly LogSegment[], timestamp: bigint): Steps<void> {
   if (timestamp < 0n && timestamp !== MAX_TIMESTAMP) return
   for (const [i, segment] of [...segments].entries()) {
-    if (segments.length > SEGMENTS_A_STEP && i % SEGMENTS_A_STEP === 0) yield
+    if (segments.length > SEGMENTS_PER_STEP && i % SEGMENTS_PER_STEP === 0) yield
     if (segment.file.isClosed === true) continue
     yield* segment.learnTimestamp()
     if (segment.largestTimestamp >= timestamp && timestamp !== MAX_TIMESTAMP) return
@@ -114,7 +114,7 @@ function* findOffsetInSteps(
   try {
     for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
       if (batch.maxTimestamp < timestamp || batch.lastOffset < startOffset) {
-        if (++headers % READ_A_STEP === 0) yield
+        if (++headers % READ_PER_STEP === 0) yield
         continue
       }
       const leaderEpoch = knownEpoch(batch.partitionLeaderEpoch)
@@ -139,7 +139,7 @@ function findRecord(
   isWanted: (record: LogRecord) => boolean,
 ): Steps<Pick<LogRecord, 'timestamp' | 'offset'> | undefined> {
   return withUnpacked(batch, codecs, function* (options) {
-    const isPauseDue = pauses(READ_A_STEP)
+    const isPauseDue = pauses(READ_PER_STEP)
     for (const record of batch.records(options)) {
       if (isWanted(record)) return { timestamp: record.timestamp, offset: record.offset }
       if (isPauseDue(record)) yield
@@ -161,7 +161,7 @@ function* findMaxTimestamp(
   try {
     for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
       if (batch.maxTimestamp !== timestamp) {
-        if (++headers % READ_A_STEP === 0) yield
+        if (++headers % READ_PER_STEP === 0) yield
         continue
       }
       if (batch.magic === 0) return undefined

@@ -102,9 +102,9 @@ interface EntryPlace {
 /** Entries read at a time. */
 const CHUNK_ENTRIES = 240
 const SCANNED = new Uint8Array(CHUNK_ENTRIES * ABORTED_TXN_BYTES)
-const CHUNKS_A_STEP = 20
+const CHUNKS_PER_STEP = 20
 /** Entries of one search whose markers do not rise. Zeros are such, and Kafka lists each as a transaction at offset 0. */
-const MOST_OUT_OF_ORDER = 10_000
+const MAX_OUT_OF_ORDER = 10_000
 
 /**
  * The aborted transactions whose markers lie in one segment, in the order of the markers.
@@ -209,7 +209,7 @@ export class TransactionIndex {
   *survey(): Generator<void, void, void> {
     while (this.#notedCount < this.#entries) {
       let n = this.#notedCount
-      const end = Math.min(n + CHUNKS_A_STEP * CHUNK_ENTRIES, this.#entries)
+      const end = Math.min(n + CHUNKS_PER_STEP * CHUNK_ENTRIES, this.#entries)
       for (const { bytes, at } of this.#places(n, end)) this.#note(n++, abortedTxnAt(bytes, at))
       if (end < this.#entries) yield
     }
@@ -247,7 +247,7 @@ export class TransactionIndex {
     let previous = -1n
     let count = 0
     return (lastOffset) => {
-      if (lastOffset <= previous && ++count > MOST_OUT_OF_ORDER) {
+      if (lastOffset <= previous && ++count > MAX_OUT_OF_ORDER) {
         throw new CorruptIndexError(`the markers of ${count} entries do not rise`, {
           file: this.#path,
           hint: '"kafkats reindex" writes the index anew from the log',

@@ -9,7 +9,7 @@ import type { Batch, ReadRecordsOptions } from '../../records/batch.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import { LegacyBatch } from '../../records/legacy-message.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
-import { BYTES_A_STEP, type Steps } from './in-one-go.ts'
+import { BYTES_PER_STEP, type Steps } from './in-one-go.ts'
 import type { LogRecord } from '../../records/record.ts'
 
 /** The batch that a payload is of. */
@@ -35,9 +35,9 @@ export function isOfMachine(error: unknown): boolean {
 }
 
 /** A longer stream is not tried: blocks that hold nothing take gzip 0.2 ms for each KB. */
-const STREAM_BYTES_A_STEP = 128 * 1024
+const STREAM_BYTES_PER_STEP = 128 * 1024
 /** What is compressed in one step: chosen bytes take gzip 0.5 ms for each KB, and zstd's highest level 2 ms. */
-export const COMPRESSED_A_STEP = 16 * 1024
+export const COMPRESSED_PER_STEP = 16 * 1024
 
 /** Returns a function that receives each record of a batch, and says when `most` records' worth of work is done since the last pause. */
 export function pauses(most: number): (record: LogRecord) => boolean {
@@ -78,9 +78,9 @@ export function* withUnpacked<Result>(
 }
 
 function smallPayload(batch: RecordBatch | LegacyBatch): Buffer | undefined {
-  if (batch.sizeInBytes > STREAM_BYTES_A_STEP) return undefined
+  if (batch.sizeInBytes > STREAM_BYTES_PER_STEP) return undefined
   try {
-    return batch.payload({ maxDecompressedBytes: BYTES_A_STEP })
+    return batch.payload({ maxDecompressedBytes: BYTES_PER_STEP })
   } catch (error) {
     if (error instanceof DecompressedTooLargeError) return undefined
     throw error

@@ -93,15 +93,15 @@ export function ensureLossAccepted(
   const [first] = losing
   if (first === undefined || acceptLoss === true) return
   const parts = losing.map(({ dir, records }) => `${records} of ${basename(dir)}`)
-  const shown = parts.slice(0, MOST_NAMED)
-  if (parts.length > MOST_NAMED) shown.push(`others of ${parts.length - MOST_NAMED} partitions`)
+  const shown = parts.slice(0, MAX_NAMED)
+  if (parts.length > MAX_NAMED) shown.push(`others of ${parts.length - MAX_NAMED} partitions`)
   throw new LossNotAcceptedError(
     `recovery would remove valid records that follow damage: ${shown.join(', ')}; nothing was changed`,
     { file: first.dir, hint: hintOf(losing.map(({ dir }) => dir)) },
   )
 }
 
-const MOST_NAMED = 5
+const MAX_NAMED = 5
 
 interface IntactRecords {
   readonly records: number

@@ -7,7 +7,7 @@ import { dumpFile } from '../../../src/operations/dump/file.ts'
 import { kafkaFormat } from '../../../src/render/dump/kafka.ts'
 import { ndjsonFormat } from '../../../src/render/dump/ndjson.ts'
 import { textFormat } from '../../../src/render/dump/text.ts'
-import { type Finding, MOST_FINDINGS_OF_A_KIND } from '../../../src/operations/finding.ts'
+import { type Finding, MAX_FINDINGS_OF_A_KIND } from '../../../src/operations/finding.ts'
 import { checkIndexes } from '../../../src/operations/verify/indexes.ts'
 import { segmentIndexes } from '../../../src/operations/dump/index-entries.ts'
 import { indexText } from '../../../src/render/dump/index-text.ts'
@@ -103,7 +103,7 @@ it('checks any index with the findings of verify, and draws it', () => {
       const findings = verified([folder]).findings.filter(
         ({ severity, code }) => severity !== 'info' && code !== 'P1-not-loaded',
       )
-      if (findings.length < MOST_FINDINGS_OF_A_KIND) {
+      if (findings.length < MAX_FINDINGS_OF_A_KIND) {
         expect(check.problems.filter(ofIndexes).map(named).sort()).toEqual(
           findings.filter(ofIndexes).map(named).sort(),
         )

@@ -3,7 +3,7 @@ import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { batchAt } from '../../../src/records/batches.ts'
 import { compress, decompress } from '../../../src/records/compression.ts'
 import { type BatchFilter, filterBatch } from '../../../src/storage/cleaner/batch-filter.ts'
-import { BYTES_A_STEP, inOneGo } from '../../../src/storage/segments/in-one-go.ts'
+import { BYTES_PER_STEP, inOneGo } from '../../../src/storage/segments/in-one-go.ts'
 import type { BatchCodecs } from '../../../src/storage/segments/unpacking.ts'
 
 const KEEPS_ALL: BatchFilter = {
@@ -14,7 +14,7 @@ const KEEPS_ALL: BatchFilter = {
 }
 
 it('rebuilds a large batch in memory that does not grow, and prepares that in steps', async () => {
-  const values = [null, Buffer.alloc(10 * BYTES_A_STEP, 1), Buffer.alloc(100_000, 2)]
+  const values = [null, Buffer.alloc(10 * BYTES_PER_STEP, 1), Buffer.alloc(100_000, 2)]
   const builder = new BatchBuilder({ compressionType: 'lz4' })
   for (const value of values) builder.append(1n, { key: Buffer.of(1), value })
   let unusedBytes = Infinity

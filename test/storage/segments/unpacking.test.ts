@@ -14,11 +14,11 @@ import type { FileSystem, OpenFile, OpenMode } from '../../../src/storage/files/
 import { ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
 import { Log } from '../../../src/storage/log/log.ts'
 import { inOneGo, type Steps } from '../../../src/storage/segments/in-one-go.ts'
-import { BYTES_A_STEP } from '../../../src/storage/segments/in-one-go.ts'
+import { BYTES_PER_STEP } from '../../../src/storage/segments/in-one-go.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const NOW = 1_767_225_600_000n
-const LARGE = Buffer.alloc(BYTES_A_STEP, 'a')
+const LARGE = Buffer.alloc(BYTES_PER_STEP, 'a')
 const thread = new PreparationThread()
 afterAll(() => thread.close())
 

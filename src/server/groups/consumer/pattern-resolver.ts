@@ -18,11 +18,11 @@ const LEAST_INTERVAL_MS = 10_000
 /** After this time they are searched again in any case. Kafka: group.consumer.regex.refresh.interval.ms, an internal setting */
 const REFRESH_INTERVAL_MS = 600_000
 /** What the expressions of a group match is written in one batch, and taken over in one step. */
-const MOST_MATCHED = { topics: 20_000, chars: 1_000_000 }
+const MAX_MATCHED = { topics: 20_000, chars: 1_000_000 }
 /** Of one expression, if a batch has room for them: they are one record. */
-const MOST_ALONE = { topics: 25_000, chars: 2_000_000 }
+const MAX_ALONE = { topics: 25_000, chars: 2_000_000 }
 /** Of a group's expressions together. They are copied to a thread in one step, and no batch of a group has room for more. */
-const MOST_PATTERN_CHARS = 8 * 1024 * 1024
+const MAX_PATTERN_CHARS = 8 * 1024 * 1024
 const BACKGROUND = { lane: TURNS.lane('background') }
 
 /**
@@ -148,7 +148,7 @@ export class PatternResolver {
     if (group?.type !== 'consumer') return
     this.#lastNewTopics()
     const patterns = [...subscribedPatterns(group)]
-    if (patterns.reduce((sum, { length }) => sum + length, 0) > MOST_PATTERN_CHARS) {
+    if (patterns.reduce((sum, { length }) => sum + length, 0) > MAX_PATTERN_CHARS) {
       const limit =
         'the regular expressions of a group are too long together, and match no new topics'
       this.#table.tellLimit(limit, 'give its consumers the same one')
@@ -156,12 +156,12 @@ export class PatternResolver {
     }
     const found = { version: this.#metadataOffset(), timestamp: BigInt(this.#clock.now()) }
     const { log } = this.#table
-    const chars = Math.min(MOST_ALONE.chars, log.maxBatchBytes(log.partitionFor(groupId)))
+    const chars = Math.min(MAX_ALONE.chars, log.maxBatchBytes(log.partitionFor(groupId)))
     this.#resolving.add(groupId)
     this.#matcher
       .match(patterns, this.#topicNames(), {
-        ...MOST_MATCHED,
-        alone: { ...MOST_ALONE, chars },
+        ...MAX_MATCHED,
+        alone: { ...MAX_ALONE, chars },
       })
       .then(async (answers) => {
         if (answers.some((answer) => 'fault' in answer && answer.fault === TOO_MANY_MATCHES)) {

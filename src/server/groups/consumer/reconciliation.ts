@@ -5,7 +5,7 @@ import { MEMBER_STATES, type ConsumerMember } from './member.ts'
 import { GroupRefusal } from './refusal.ts'
 import { inJavaOrder, prepareJavaOrder } from './records.ts'
 
-const PARTITIONS_A_STEP = 10_000
+const PARTITIONS_PER_STEP = 10_000
 /** A topic counts like so many partitions. */
 const TOPIC_WORK = 50
 
@@ -57,7 +57,7 @@ function* step(member: ConsumerMember, epoch: number, goal: Goal): Steps<Consume
   let work = 0
   const isPauseDue = (count: number): boolean => {
     work += TOPIC_WORK + count
-    if (work < PARTITIONS_A_STEP) return false
+    if (work < PARTITIONS_PER_STEP) return false
     work = 0
     return true
   }

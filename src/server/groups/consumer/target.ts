@@ -19,7 +19,7 @@ import { prepareJavaOrder, targetEpochRecord, targetRecord } from './records.ts'
 import { GroupRefusal } from './refusal.ts'
 import { isHomogeneous, subscribedTopics, type Membership } from './subscriptions.ts'
 
-const NAMES_A_STEP = 1000
+const NAMES_PER_STEP = 1000
 /** Of members times their topics, unless all have the same: each takes 20 bytes while targets are computed. */
 const MAX_MIXED_SUBSCRIPTIONS = 10_000_000
 
@@ -94,7 +94,7 @@ export function* computeTargets(
       assigned: group.target(isUpdated ? (replaced ?? memberId) : memberId) ?? NOTHING_ASSIGNED,
     })
     looked += 1 + member.topicNames.length + matched.length
-    if (looked < NAMES_A_STEP) continue
+    if (looked < NAMES_PER_STEP) continue
     looked = 0
     yield
   }
@@ -115,7 +115,7 @@ export function* computeTargets(
   const records: GroupRecord[] = []
   for (const { memberId } of subscribed) {
     const before = group.target(memberId)
-    if ((looked += 1 + (before?.size ?? 0)) >= NAMES_A_STEP) {
+    if ((looked += 1 + (before?.size ?? 0)) >= NAMES_PER_STEP) {
       looked = 0
       yield
     }

@@ -14,7 +14,7 @@ import { TURN_MS, TURNS } from '../turns.ts'
 /** How long a client may take for its first message, and then for the rest of the handshake. */
 const HANDSHAKE_MS = 10_000
 /** Each takes 50 KB. A further one takes the place of the oldest, which has had seconds to answer. */
-const MOST_BEGUN = 3000
+const MAX_BEGUN = 3000
 
 /** Without those by which a client has the key used once more, outside of its turn. They have no forward secrecy either. */
 const CIPHERS = `${DEFAULT_CIPHERS}:!kRSA`
@@ -58,7 +58,7 @@ export class Handshakes {
     options: TlsOptions,
     accept: (socket: TLSSocket) => void,
     onFailure: OnFailure,
-    mostBegun = MOST_BEGUN,
+    mostBegun = MAX_BEGUN,
   ) {
     this.#mostBegun = mostBegun
     const server = createServer(
