@@ -31,7 +31,7 @@ const O_RDONLY = 0
 const EFD_NONBLOCK = 0o4000
 
 const MODULE = fileURLToPath(
-  new URL(`../packages/linux/prebuilt/linux-${process.arch}.node`, import.meta.url),
+  new URL(`../../packages/linux/prebuilt/linux-${process.arch}.node`, import.meta.url),
 )
 const isBuilt = process.platform === 'linux' && ['x64', 'arm64'].includes(process.arch)
 
