@@ -91,12 +91,12 @@ function seldomPath(name: string): string {
   return createRequire(require.resolve('@oclif/core')).resolve(name)
 }
 
-/** The file of the bundle that holds a command, by the path of its module below the folder of commands, without `.ts`. */
+/** The file of the bundle that holds a command, by the path of its module below the directory of commands, without `.ts`. */
 export function bundledCommand(path: string): string {
   return `command-${path.split(/[\\/]/).join('-')}.js`
 }
 
-/** The modules of all commands, below their folder and without `.ts`. */
+/** The modules of all commands, below their directory and without `.ts`. */
 function commandPaths(): string[] {
   const files = readdirSync(COMMANDS, { recursive: true, encoding: 'utf8' })
   return files.filter((file) => file.endsWith('.ts')).map((file) => file.slice(0, -3))

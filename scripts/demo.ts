@@ -1,5 +1,5 @@
 /**
- * A short tour, `npm run demo`: real commands over a temporary folder and over files that a real Kafka wrote. Each
+ * A short tour, `npm run demo`: real commands over a temporary directory and over files that a real Kafka wrote. Each
  * command is shown before its output, and it leaves nothing behind. Ends with status 1 if a command does not end as
  * it should.
  */
@@ -14,7 +14,7 @@ import type { runCli as run } from '../src/cli/run-cli.ts'
 interface Step {
   /** What the reader sees. */
   readonly text?: string
-  /** Folders that are copied first, as `cp -r` does. */
+  /** Directories that are copied first, as `cp -r` does. */
   readonly copy?: readonly [from: string, to: string]
   /** The words after `kafkats`. */
   readonly argv: readonly string[]
@@ -46,7 +46,7 @@ const FILES = {
 
 const TOUR: readonly Step[] = [
   {
-    text: 'A partition is a folder. Lines become records, with the key before the colon.',
+    text: 'A partition is a directory. Lines become records, with the key before the colon.',
     argv: ['append', 'data/fruits-0', 'fruits.txt', '-K', ':', '--now', '2026-01-01T12:00:00Z'],
   },
   { argv: ['read', 'data/fruits-0'] },

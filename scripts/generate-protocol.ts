@@ -15,7 +15,7 @@ import { GROUP_RECORDS, metadataRecords, REMOTE_LOG_RECORDS } from './protocol/s
 /**
  * Writes the modules of src/protocol that follow from Kafka's message schemas: `messages/*.ts` and `api-keys.ts`.
  *
- *   npm run generate:protocol [-- LIBS]   LIBS: a folder with Kafka's jars; without it test/interop/oracle/setup.sh gets them
+ *   npm run generate:protocol [-- LIBS]   LIBS: a directory with Kafka's jars; without it test/interop/oracle/setup.sh gets them
  *
  * docs/formats/protocol.md describes what comes out.
  */

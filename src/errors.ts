@@ -296,7 +296,7 @@ export class PolicyViolationError extends KafkatsError {
   }
 }
 
-/** A path is not a partition folder, not a file of one, or does not exist. */
+/** A path is not a partition directory, not a file of one, or does not exist. */
 export class NotAPartitionError extends KafkatsError {
   constructor(message: string, options: KafkatsErrorOptions = {}) {
     super('KAFKATS_NOT_A_PARTITION', message, options)

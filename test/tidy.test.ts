@@ -20,7 +20,7 @@ const ENGINE = [...BASE, 'bytes', 'records', 'storage']
 /** The engine, and the formats of what Kafka keeps in its internal topics. */
 const FORMATS = [...ENGINE, 'protocol', 'internal-topics']
 
-/** A layer is a folder of src, or a file in src itself. */
+/** A layer is a directory of src, or a file in src itself. */
 const LAYERS: Readonly<Record<string, readonly string[]>> = {
   'error-codes.ts': [],
   'errors.ts': ['error-codes.ts'],
@@ -105,7 +105,7 @@ function layerOf(file: string): string {
   return file.split('/')[0] ?? file
 }
 
-/** Relative to the folder, with `/`. */
+/** Relative to the directory, with `/`. */
 function sourceFiles(folder = SRC): string[] {
   const entries = readdirSync(folder, { recursive: true, withFileTypes: true })
   return entries

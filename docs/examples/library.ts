@@ -8,7 +8,7 @@ import { BatchBuilder, KafkatsError, Log, batchesIn } from '../../src/index.ts'
 
 /** Appends three records in one batch and prints what is in the log. */
 export function run(folder: string, print: (line: string) => void): void {
-  // A partition is a folder named topic-number. Who opens a log closes it.
+  // A partition is a directory named topic-number. Who opens a log closes it.
   const log = Log.open(join(folder, 'orders-0'), { config: { 'segment.bytes': '1048576' } })
   try {
     const builder = new BatchBuilder({ compressionType: 'lz4' })

@@ -1,11 +1,11 @@
 /**
- * Gives small hostile partition folders to every command that only looks, and to the dry runs of the others, each in its own
+ * Gives small hostile partition directories to every command that only looks, and to the dry runs of the others, each in its own
  * process, and reports what ends in a signal or an unexpected error, takes more than 256 MB, or needs more than 20 times the
- * CPU time of the same command on an intact folder:
+ * CPU time of the same command on an intact directory:
  *
- *   npm run build && npx tsx scripts/campaigns/fuzz-commands.ts [folders] [seed]      100 folders unless given
+ *   npm run build && npx tsx scripts/campaigns/fuzz-commands.ts [directories] [seed]      100 directories unless given
  *
- * The folders are those of `test/support/folders/hostile.ts`, then those that people reported (fixtures/cases) and others of the
+ * The directories are those of `test/support/folders/hostile.ts`, then those that people reported (fixtures/cases) and others of the
  * fixtures, changed at random.
  * It exits with 1 if something was reported.
  */
@@ -68,7 +68,7 @@ function run(line: readonly string[]): Run {
   }
 }
 
-/** Each of {@link SOURCES} alone in a data root. */
+/** Each of {@link SOURCES} alone in a log directory. */
 function otherRoots(): string[] {
   return SOURCES.map((source, i) => {
     const root = join(folder, 'others', String(i))
@@ -116,6 +116,6 @@ try {
   rmSync(folder, { recursive: true, force: true })
 }
 console.log(
-  `seed ${SEED}: ${FOLDERS} folders, ${runs} runs, ${reported} reported; at most ${Math.round(most.kib / 1024)} MB and ${most.times.toFixed(1)} times the usual CPU time`,
+  `seed ${SEED}: ${FOLDERS} directories, ${runs} runs, ${reported} reported; at most ${Math.round(most.kib / 1024)} MB and ${most.times.toFixed(1)} times the usual CPU time`,
 )
 if (reported > 0) process.exitCode = 1

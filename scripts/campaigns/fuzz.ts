@@ -29,11 +29,11 @@ import {
 
 /**
  * Gives mutated files to everything that reads them, and stops at the first input that ends in anything but a value or a
- * KafkatsError, takes longer than a few seconds, or makes something outside its folder be touched:
+ * KafkatsError, takes longer than a few seconds, or makes something outside its directory be touched:
  *
  *   npx tsx scripts/campaigns/fuzz.ts [COUNT] [SEED]
  *
- * Of COUNT inputs (1,000,000 unless given) one in 100 is a folder for `verify --deep`, one in 300 a folder for
+ * Of COUNT inputs (1,000,000 unless given) one in 100 is a directory for `verify --deep`, one in 300 a directory for
  * `recover`, and the rest are bytes for the decoders: batches with their records in every codec and magic, transaction
  * indexes, snapshots, checkpoints.
  */
@@ -125,7 +125,7 @@ const inside = join(root, 'inside')
 mkdirSync(inside)
 writeFileSync(join(root, 'secret'), 'nobody may look at this')
 
-/** The disk, with an alarm on every path outside the folder; opening one is the fault looked for. */
+/** The disk, with an alarm on every path outside the directory; opening one is the fault looked for. */
 const guarded: FileSystem = new Proxy(diskFileSystem, {
   get(target, name: keyof FileSystem) {
     const call: unknown = Reflect.get(target, name)

@@ -83,7 +83,7 @@ const folder = mkdtempSync(join(tmpdir(), 'kafkats-campaign-'))
 const root = join(folder, 'mirror')
 const said: string[] = []
 
-/** Runs `kafkats mirror` on the folder. */
+/** Runs `kafkats mirror` on the directory. */
 function startMirror(bootstrap: string, ...flags: readonly string[]): ChildProcess {
   const argv = [KAFKATS, 'mirror', root, '--bootstrap-server', bootstrap, ...flags]
   const child = spawn(process.execPath, argv, { stdio: ['ignore', 'ignore', 'pipe'] })

@@ -1,5 +1,5 @@
 /**
- * Changes the folders that people reported (fixtures/cases) a little, lets commands look at what comes out, and one recover or
+ * Changes the directories that people reported (fixtures/cases) a little, lets commands look at what comes out, and one recover or
  * change it. Reports
  *
  * - an error that nobody raised on purpose, and an exit status that the README does not have;
@@ -8,9 +8,9 @@
  * - a command that refuses to write, and has written;
  * - a recovery that leaves something to recover.
  *
- *   npx tsx scripts/campaigns/neighbour-campaign.ts [folders] [more cases ...]     1,000 folders unless given; SEED=n repeats a campaign
+ *   npx tsx scripts/campaigns/neighbour-campaign.ts [directories] [more cases ...]     1,000 directories unless given; SEED=n repeats a campaign
  *
- * ONLY=n runs the folder of that number alone and keeps it. It exits with 1 if something was reported.
+ * ONLY=n runs the directory of that number alone and keeps it. It exits with 1 if something was reported.
  */
 import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -49,5 +49,5 @@ try {
   if (ONLY === undefined) rmSync(folder, { recursive: true, force: true })
   else console.log(`kept: ${folder}`)
 }
-console.log(`neighbour campaign: SEED=${SEED}, ${numbers.length} folders, ${reported} reported`)
+console.log(`neighbour campaign: SEED=${SEED}, ${numbers.length} directories, ${reported} reported`)
 if (reported > 0) process.exitCode = 1

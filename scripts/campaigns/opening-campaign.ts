@@ -1,11 +1,11 @@
 /**
- * Opens damaged partition folders with Apache Kafka and with kafkats, uses and closes them, and compares: who refuses,
- * what the log holds, and every byte of the folder. Half of the folders are marked as closed cleanly, so that nothing
+ * Opens damaged partition directories with Apache Kafka and with kafkats, uses and closes them, and compares: who refuses,
+ * what the log holds, and every byte of the directory. Half of the directories are marked as closed cleanly, so that nothing
  * recovers them.
  *
- *   npx tsx scripts/campaigns/opening-campaign.ts [folders]      20,000 unless given; SEED=n repeats a campaign
+ *   npx tsx scripts/campaigns/opening-campaign.ts [directories]      20,000 unless given; SEED=n repeats a campaign
  *
- * It needs Java and Maven (test/interop/oracle). ONLY=n runs the folder of that number alone and keeps both copies;
+ * It needs Java and Maven (test/interop/oracle). ONLY=n runs the directory of that number alone and keeps both copies;
  * FOLDER names where the copies are made; MINUTES=n ends the campaign after that time.
  */
 import {
@@ -66,7 +66,7 @@ const BASES = [
   })),
 ]
 
-/** Random choices of one folder. */
+/** Random choices of one directory. */
 class Dice {
   readonly #next: () => number
 
@@ -104,7 +104,7 @@ const EXTREMES = [
   -(2n ** 63n),
 ] as const
 
-/** Harms one file of the folder; returns what was done. */
+/** Harms one file of the directory; returns what was done. */
 function harm(dir: string, dice: Dice): string {
   const suffix = dice.one<string>(...SUFFIXES, ...OTHERS)
   const all = readdirSync(dir).sort()
@@ -307,7 +307,7 @@ async function compare(n: number, root: string, oracle: KafkaOracle, tally: Tall
     now: NOW,
   }
   const engine = new Engine()
-  const what = `folder ${n} (${base.folder.split('/').slice(-3).join('/')}, ${cleanShutdown ? 'clean' : 'unclean'}, ${harms.join('; ')})`
+  const what = `directory ${n} (${base.folder.split('/').slice(-3).join('/')}, ${cleanShutdown ? 'clean' : 'unclean'}, ${harms.join('; ')})`
   const differ = (how: string): void => {
     tally.differences.push(`${what}: ${how}`)
   }
@@ -421,7 +421,7 @@ for (const n of numbers) {
 await oracle.close()
 const { same, refused, clean, differences } = tally
 console.log(
-  `opening campaign: SEED=${SEED}, ${done} folders (${clean} marked clean) in ${Math.round((Date.now() - began) / 1000)} s: ` +
+  `opening campaign: SEED=${SEED}, ${done} directories (${clean} marked clean) in ${Math.round((Date.now() - began) / 1000)} s: ` +
     `${same} with the same bytes, ${refused} not opened by either or differently, ${tally.operations} operations, ${tally.closed} ended by a failed write, ${differences.length} differences`,
 )
 console.log(`refusals by Kafka: ${JSON.stringify(Object.fromEntries([...tally.refusals].sort()))}`)

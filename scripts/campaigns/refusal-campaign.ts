@@ -1,5 +1,5 @@
 /**
- * Makes every data root of the fixtures unfit for work in each way of `test/support/folders/unservable.ts`, lets every command that
+ * Makes every log directory of the fixtures unfit for work in each way of `test/support/folders/unservable.ts`, lets every command that
  * writes, and a broker, work on a copy, and compares: one that refuses must leave every byte, name and time.
  *
  *   npx tsx scripts/campaigns/refusal-campaign.ts [root ...]      names below fixtures; all unless given

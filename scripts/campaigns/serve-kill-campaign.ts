@@ -1,5 +1,5 @@
 /**
- * Kills a `kafkats serve` under the load of producers again and again, starts it on the same folder, and looks each time
+ * Kills a `kafkats serve` under the load of producers again and again, starts it on the same directory, and looks each time
  * whether it has everything that it had acknowledged.
  *
  *   npx tsx scripts/campaigns/serve-kill-campaign.ts [kills]          100 unless given; SEED=n repeats a campaign's random moments
@@ -64,7 +64,7 @@ interface Served {
   readonly port: number
   /** From the start of the process to its ready line. */
   readonly readyMs: number
-  /** What it reported when it had opened the folder. */
+  /** What it reported when it had opened the directory. */
   readonly opened: string
 }
 
@@ -304,7 +304,7 @@ async function campaign(kills: number, seed: number): Promise<void> {
       if (round < kills) await loadAndKill(served, loads, random() ** 2 * LONGEST_LIFE_MS)
       else await kill(served)
     } catch (error) {
-      throw new Error(`after kill ${round} of SEED=${seed}; the folder is kept: ${dir}`, {
+      throw new Error(`after kill ${round} of SEED=${seed}; the directory is kept: ${dir}`, {
         cause: error,
       })
     }
@@ -316,7 +316,7 @@ async function campaign(kills: number, seed: number): Promise<void> {
   )
 }
 
-/** Starts after a kill on a folder that holds a large partition, which the killed broker had written to too. */
+/** Starts after a kill on a directory that holds a large partition, which the killed broker had written to too. */
 async function restarts(partition: string): Promise<void> {
   const folder = mkdtempSync(join(process.env['TMPDIR'] ?? tmpdir(), 'kafkats-serve-restart-'))
   const dir = join(folder, 'root')

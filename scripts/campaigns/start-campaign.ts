@@ -1,5 +1,5 @@
 /**
- * Changes the data root of a stopped broker a little, starts a real Kafka on it, and asks `verify` whether one starts: it must say
+ * Changes the log directory of a stopped broker a little, starts a real Kafka on it, and asks `verify` whether one starts: it must say
  * `fatal` of exactly those on which Kafka does not.
  *
  *   npx tsx scripts/campaigns/start-campaign.ts [roots]      100 unless given; SEED=n repeats a campaign

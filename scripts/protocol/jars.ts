@@ -13,7 +13,7 @@ const SETUP = fileURLToPath(new URL('../../test/interop/oracle/setup.sh', import
 const JARS =
   /^kafka-(clients|(?:group|share|transaction)-coordinator|metadata|raft|storage)-(\d[\d.]*)\.jar$/
 
-/** The folder of the jars of {@link PROTOCOL_RELEASE}, which the setup of the tests' oracle fetches. */
+/** The directory of the jars of {@link PROTOCOL_RELEASE}, which the setup of the tests' oracle fetches. */
 export function libsFolder(): string {
   const env = { ...process.env, KAFKA_VERSION: PROTOCOL_RELEASE }
   const classPath = execFileSync('bash', [SETUP], { encoding: 'utf8', env })

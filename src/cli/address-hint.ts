@@ -20,5 +20,5 @@ export function addressHint(
   if ('bootstrap-controller' in flags) {
     return '"--bootstrap-controller HOST:PORT" asks the controllers of a running cluster'
   }
-  return `this command reads the folder of a broker, which may be running; "kafkats mirror DIR --bootstrap-server ${shellQuoted(address)} --once" copies a cluster into a folder`
+  return `this command reads the directory of a broker, which may be running; "kafkats mirror DIR --bootstrap-server ${shellQuoted(address)} --once" copies a cluster into a directory`
 }

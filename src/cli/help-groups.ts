@@ -59,7 +59,7 @@ export const FLAG_GROUPS = [
   'MEASUREMENT', // how often a benchmark measures, and where
   'SETTINGS', // settings of topics and brokers, the clock
   'SECURITY', // who may connect, and how
-  'CLUSTER', // a topic of a running cluster instead of a folder
+  'CLUSTER', // a topic of a running cluster instead of a directory
   'SAFETY', // what is tried first, what is kept
   'GLOBAL',
 ] as const

@@ -24,7 +24,7 @@ export class KafkatsHelp extends Help {
       `${this.render(String(this.config.pjson['description']))}.`,
       this.section('USAGE', `$ ${bin} COMMAND [FLAGS]`),
       ...sections,
-      `"${bin} COMMAND --help" describes a command and its flags.\nIn its examples "data" is a data root.\nPages such as docs/verify.md are in the package:\n"${bin} --version --verbose" names their folder.`,
+      `"${bin} COMMAND --help" describes a command and its flags.\nIn its examples "data" is a log directory.\nPages such as docs/verify.md are in the package:\n"${bin} --version --verbose" names their directory.`,
     ]
     this.log(`${paragraphs.join('\n\n')}\n`)
     return Promise.resolve()

@@ -14,7 +14,7 @@ type LoadOptions = NonNullable<Parameters<typeof run>[1]>
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 
 interface LoadInput {
-  /** Folder of commands, which are looked for there, instead of those of a build. */
+  /** Directory of commands, which are looked for there, instead of those of a build. */
   readonly commands?: string
   /** The command line. */
   readonly argv?: readonly string[]

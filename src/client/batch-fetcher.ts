@@ -198,7 +198,7 @@ export class BatchFetcher {
   }
 }
 
-const DAMAGE_HINT = '"kafkats verify" on the folder of the partition shows what is damaged'
+const DAMAGE_HINT = '"kafkats verify" on the directory of the partition shows what is damaged'
 
 /** The whole batches before what is none, which the next answer begins with. */
 function wholeBatches(records: Buffer): Batch[] {

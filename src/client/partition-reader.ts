@@ -39,7 +39,7 @@ export async function topicSources(
     }))
 }
 
-/** Reads a partition of a cluster with the selection, and in the order and form, of a folder that is read. */
+/** Reads a partition of a cluster with the selection, and in the order and form, of a directory that is read. */
 export class PartitionReader implements SourcePass {
   readonly #batches: BatchFetcher
   readonly #range: OffsetRange

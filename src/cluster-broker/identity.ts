@@ -22,17 +22,17 @@ import type { ClusterImage } from './metadata.ts'
 import { UNKNOWN_DIRECTORIES } from './nodes.ts'
 import { REGISTRATION_MS } from './registration.ts'
 
-/** Which broker a data root belongs to. */
+/** Which broker a log directory belongs to. */
 export interface MemberIdentity {
   readonly clusterId: string
   readonly nodeId: number
   readonly directoryId: string
-  /** `meta.properties` is missing, or lacks the id of the folder. */
+  /** `meta.properties` is missing, or lacks the id of the directory. */
   readonly isNew: boolean
 }
 
 /**
- * Reads whose data root it is, and changes nothing.
+ * Reads whose log directory it is, and changes nothing.
  * @throws InvalidArgumentError if it belongs to another cluster or node, or to a cluster of its own
  */
 function identityOf(root: string, clusterId: string, nodeId: number): MemberIdentity {
@@ -48,14 +48,14 @@ function identityOf(root: string, clusterId: string, nodeId: number): MemberIden
   if (fault !== undefined) {
     throw new InvalidArgumentError(`${root} belongs to ${fault}`, {
       file: path,
-      hint: 'choose the folder and the --node-id that belong together, or a new folder',
+      hint: 'choose the directory and the --node-id that belong together, or a new directory',
     })
   }
   const quorum = join(root, METADATA_FOLDER, QUORUM_STATE_NAME)
   if (disk.exists(quorum) && readQuorumState(disk, quorum).voters.includes(nodeId)) {
     throw new InvalidArgumentError(`${root} belongs to a node that was its own controller`, {
       file: quorum,
-      hint: 'choose a new folder; "kafkats copy" brings records to the cluster',
+      hint: 'choose a new directory; "kafkats copy" brings records to the cluster',
     })
   }
   const { directoryId = randomUuid() } = own
@@ -63,7 +63,7 @@ function identityOf(root: string, clusterId: string, nodeId: number): MemberIden
 }
 
 /**
- * The same for all data roots of a broker.
+ * The same for all log directories of a broker.
  * @throws InvalidArgumentError also if one is named twice, or a copy of another
  */
 export function identitiesOf(
@@ -122,7 +122,7 @@ export function refuseMissingDisk(
   )
 }
 
-/** The epoch in which the broker stopped cleanly; −1 after a crash, if its data roots do not agree, or if a log is gone. */
+/** The epoch in which the broker stopped cleanly; −1 after a crash, if its log directories do not agree, or if a log is gone. */
 export function stoppedEpoch(roots: readonly string[]): bigint {
   const [epoch = -1n, ...others] = new Set(roots.map(stoppedEpochIn))
   // Or the controllers could elect its empty replica, and the others would cut theirs.

@@ -121,7 +121,7 @@ const DELETION_SLICES = 100
  * on to them what they decide. `close()` lets them move what it leads first.
  *
  * Kafka: core/server/BrokerServer.scala
- * @throws InvalidArgumentError, BrokerUnreachableError, BrokerRefusedError before anything in the folder has changed
+ * @throws InvalidArgumentError, BrokerUnreachableError, BrokerRefusedError before anything in the directory has changed
  */
 export async function startMember(options: MemberOptions): Promise<Broker> {
   const { dir, nodeId, controllers } = options
@@ -508,7 +508,7 @@ function refuseDamaged(logs: LogDirectories): void {
     cause: error,
     hint: isOutOfSpace(error)
       ? 'free some space on that disk, and start again'
-      : 'move the folder out of the data root: this broker then copies the partition from the other replicas',
+      : 'move the directory out of the log directory: this broker then copies the partition from the other replicas',
   })
 }
 

@@ -234,6 +234,6 @@ export class Registration {
 
 const HINTS: Readonly<Partial<Record<ErrorName, string>>> = {
   DUPLICATE_BROKER_REGISTRATION: 'another broker has this node id; --node-id chooses one',
-  INCONSISTENT_CLUSTER_ID: 'the folder belongs to another cluster',
+  INCONSISTENT_CLUSTER_ID: 'the directory belongs to another cluster',
   UNSUPPORTED_VERSION: 'the cluster uses a feature of a newer Kafka',
 }

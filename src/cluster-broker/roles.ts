@@ -144,7 +144,7 @@ export class Roles {
   #looks = 0
   /** Creates the logs that the last publication has left. */
   #creation: Steps<void> | undefined
-  /** Ends when the folders of deleted logs have their new names on the disk. */
+  /** Ends when the directories of deleted logs have their new names on the disk. */
   #removal: Promise<void> | undefined
   #lagTimer: NodeJS.Timeout | undefined
   /** How often replicas have joined in-sync replicas, and left them. */
@@ -328,9 +328,12 @@ export class Roles {
   #obstacleTo(key: string, topic: string): KafkatsError | undefined {
     // The system's error would count as a failure of the disk.
     if (key.length > MAX_FOLDER_NAME_LENGTH) {
-      return new InvalidArgumentError(`no folder can have this name of ${key.length} characters`, {
-        hint: 'use a topic with a shorter name',
-      })
+      return new InvalidArgumentError(
+        `no directory can have this name of ${key.length} characters`,
+        {
+          hint: 'use a topic with a shorter name',
+        },
+      )
     }
     const hasRole = this.#led.has(key) || this.#followed.has(key)
     if (hasRole || !isTiered(this.#now.image.topicConfigs.get(topic))) return undefined

@@ -22,10 +22,10 @@ interface PrintedAdoption extends Omit<Adoption, 'partitions'> {
 export default class Adopt extends BaseCommand<PrintedAdoption> {
   static override enableJsonFlag = true
   static override strict = false
-  static override summary = 'Copy partitions of another cluster into a data root.'
-  static override description = `Copies partition folders into ROOT, which is created if it is missing, and makes topics of \
+  static override summary = 'Copy partitions of another cluster into a log directory.'
+  static override description = `Copies partition directories into ROOT, which is created if it is missing, and makes topics of \
 them, so that "kafkats serve" and a single-node Kafka take them for their own: each topic has an id, each \
-partition a leader epoch and checkpoints. PATH is a partition folder or a data root; it is only read. A root of \
+partition a leader epoch and checkpoints. PATH is a partition directory or a log directory; it is only read. A root of \
 a Kafka with ZooKeeper, or of one node of a larger cluster, becomes a root of its own like this, with \
 its consumer groups.
 
@@ -38,7 +38,7 @@ nothing is adopted without --accept-loss. One that a broker could not load is le
 ROOT must not be in use.`
   static override examples = [
     {
-      description: 'A data root of Kafka 1.1 with ZooKeeper, for Kafka 4.4.',
+      description: 'A log directory of Kafka 1.1 with ZooKeeper, for Kafka 4.4.',
       command: '<%= config.bin %> adopt old --into new',
     },
     {
@@ -49,14 +49,14 @@ ROOT must not be in use.`
   ]
   static override args = {
     path: Args.string({
-      description: 'Partition folders, or data roots.',
+      description: 'Partition directories, or log directories.',
       required: true,
       ignoreStdin: true,
     }),
   }
   static override flags = {
     into: Flags.string({
-      summary: 'Data root that gets the partitions.',
+      summary: 'Log directory that gets the partitions.',
       helpValue: 'ROOT',
       required: true,
     }),

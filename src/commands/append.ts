@@ -33,12 +33,12 @@ Each line is a value, or a key and a value with -K. --input ndjson accepts the o
 a .log file holds them, each as one append.
 
 If an append is refused, nothing of its batch reaches the log. What was accepted before stays and \
-is reported, and the exit status is 1. The command never writes to the data root of a running \
+is reported, and the exit status is 1. The command never writes to the log directory of a running \
 broker. While it works, .kafka_cleanshutdown is removed from the root, so that a broker recovers \
 the log if the command does not finish; in a root it always flushes at the end. A transaction \
 marker counts as a record.
 
-With --topic DIR is a data root, and the records go to the partitions of the topic: by key as Kafka's \
+With --topic DIR is a log directory, and the records go to the partitions of the topic: by key as Kafka's \
 own producer chooses, without a key to one partition until its batch is full, then to another. \
 With --bootstrap-server and --topic they go to a running cluster and are acknowledged by all in-sync \
 replicas; FILE is then the only argument.`
@@ -75,7 +75,7 @@ replicas; FILE is then the only argument.`
   ]
   static override args = {
     dir: Args.string({
-      description: 'Partition folder, named topic-partition; a data root with --topic.',
+      description: 'Partition directory, named topic-partition; a log directory with --topic.',
       ignoreStdin: true,
     }),
     file: Args.string({

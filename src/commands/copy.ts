@@ -18,12 +18,12 @@ import { copyText } from '../render/copy-text.ts'
 export default class Copy extends AppendCommand<AppendResult | readonly CopiedPartition[]> {
   static override enableJsonFlag = true
   static override summary = 'Copy partitions, with other compression, segments or partitions.'
-  static override description = `Copies partitions to a new folder. Offsets, leader epochs, timestamps, producers and transaction \
+  static override description = `Copies partitions to a new directory. Offsets, leader epochs, timestamps, producers and transaction \
 markers stay; --compression changes the codec, and --config segment.bytes=SIZE the segments. \
-SOURCE is a partition folder, a .log file or a data root; DESTINATION is named like a partition, or a \
-folder for all of them.
+SOURCE is a partition directory, a .log file or a log directory; DESTINATION is named like a partition, or a \
+directory for all of them.
 
-With --topic the committed records go to the partitions of that topic instead, in the data root \
+With --topic the committed records go to the partitions of that topic instead, in the log directory \
 DESTINATION or, with --bootstrap-server, in a cluster: by key as Kafka's producer does, and with new \
 offsets. This gives a topic another number of partitions. Of several topics, such as those of a data \
 root, the one of that name is copied.`

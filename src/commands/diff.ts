@@ -23,16 +23,16 @@ import { diskFileSystem } from '../storage/index.ts'
 type DiffResult = ReplicaDiff | readonly (PartitionDiff | PartitionError)[]
 
 export default class Diff extends BaseCommand<DiffResult> {
-  static override summary = 'Compare two replicas of a partition, or two data roots.'
-  static override description = `Compares the batches of two partition folders in offset order, byte by byte, leader \
-epochs included. Segment boundaries make no difference. In a data root, offsets below the log start \
+  static override summary = 'Compare two replicas of a partition, or two log directories.'
+  static override description = `Compares the batches of two partition directories in offset order, byte by byte, leader \
+epochs included. Segment boundaries make no difference. In a log directory, offsets below the log start \
 are ignored.
 
 The last common offset is the last one at which both agree, counted from the start of the one that \
 begins later. Damage is passed and listed; what the other replica holds there is listed as its own. \
 The exit status is 4 if they differ, and 3 if one of them is damaged.
 
-Of two data roots the partitions of the same name are compared. The text has a line for each that differs. With --json \
+Of two log directories the partitions of the same name are compared. The text has a line for each that differs. With --json \
 each item of the list has "partition", and "onlyIn" instead of a result if one root lacks it. The command \
 is read-only.`
   static override examples = [
@@ -52,12 +52,12 @@ is read-only.`
   static override enableJsonFlag = true
   static override args = {
     a: Args.string({
-      description: 'A partition folder, or a data root.',
+      description: 'A partition directory, or a log directory.',
       required: true,
       ignoreStdin: true,
     }),
     b: Args.string({
-      description: 'Another replica of it, or another data root.',
+      description: 'Another replica of it, or another log directory.',
       required: true,
       ignoreStdin: true,
     }),
@@ -131,8 +131,8 @@ function bytesOf({ a, b }: Pick<ReplicaPair, 'a' | 'b'>): number {
 
 function replicaAt(path: string, found: ResolvedPath): PartitionPath {
   if (found.kind === 'partition') return needLog(found)
-  throw new InvalidArgumentError(`${path} is not a partition folder`, {
+  throw new InvalidArgumentError(`${path} is not a partition directory`, {
     file: path,
-    hint: 'name two partition folders, such as …/orders-0, or two data roots',
+    hint: 'name two partition directories, such as …/orders-0, or two log directories',
   })
 }

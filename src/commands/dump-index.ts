@@ -38,7 +38,7 @@ preallocated are not entries.`
   ]
   static override args = {
     path: Args.string({
-      description: 'A folder, a file of a segment, or FOLDER/BASE-OFFSET; more may follow.',
+      description: 'A directory, a file of a segment, or FOLDER/BASE-OFFSET; more may follow.',
       required: true,
       ignoreStdin: true,
     }),

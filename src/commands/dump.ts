@@ -19,7 +19,7 @@ export default class Dump extends BaseCommand {
   static override summary = 'Print the content of a log, index, snapshot or checkpoint.'
   static override description = `Prints every batch of a log with its header, every entry of an index, every producer of a \
 snapshot. The name of a file determines its kind; what compaction or deletion left (.deleted, \
-.cleaned, .swap) is read like other files. A folder stands for all such files in it. The command is \
+.cleaned, .swap) is read like other files. A directory stands for all such files in it. The command is \
 read-only.
 
 If a log is damaged, everything before the damage is printed, then the error, and the exit status is \
@@ -28,7 +28,7 @@ can still be read, as UNPROVEN, if the batch is not compressed, and marks those 
 a batch with a wrong checksum (isvalid: false) and continues, and compares an index with its log.
 
 Records of Kafka's internal topics are decoded: committed offsets, groups, transactions, metadata, share \
-groups and remote segments. The name of the folder decides, or --decoder for a file elsewhere. A record of \
+groups and remote segments. The name of the directory decides, or --decoder for a file elsewhere. A record of \
 a type that a newer Kafka writes is printed as bytes.`
   static override examples = [
     {
@@ -57,7 +57,7 @@ a type that a newer Kafka writes is printed as bytes.`
   ]
   static override args = {
     file: Args.string({
-      description: 'A file of a partition folder, or a folder; more may follow.',
+      description: 'A file of a partition directory, or a directory; more may follow.',
       required: true,
       ignoreStdin: true,
     }),

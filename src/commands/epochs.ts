@@ -16,7 +16,7 @@ export default class Epochs extends PartitionsCommand<Result, NamedEpochs> {
 epoch wrote, as a leader answers OffsetsForLeaderEpoch; the latest epoch ends with the log. \
 Entries for offsets outside the log are left out, as in a broker. The command is read-only.
 
-With --json a partition folder prints [{epoch, startOffset, endOffset}]; a data root or several \
+With --json a partition directory prints [{epoch, startOffset, endOffset}]; a log directory or several \
 paths print [{partition, epochs}].`
   static override examples = [
     {
@@ -24,7 +24,7 @@ paths print [{partition, epochs}].`
       command: '<%= config.bin %> epochs data/payments-0',
     },
     {
-      description: 'The epochs of a whole data root as JSON.',
+      description: 'The epochs of a whole log directory as JSON.',
       command: '<%= config.bin %> epochs data --json',
     },
   ]

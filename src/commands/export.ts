@@ -33,7 +33,7 @@ function withOutputHint(error: Error): Error {
 export default class Export extends BaseCommand<ExportResult | undefined> {
   static override enableJsonFlag = true
   static override summary = 'Write records to a Parquet, CSV, TSV or JSON file.'
-  static override description = `Writes the records of a partition, of all partitions of a data root in turn, or of a topic of a \
+  static override description = `Writes the records of a partition, of all partitions of a log directory in turn, or of a topic of a \
 running cluster. "kafkats import" appends them again with the same keys, values, headers and timestamps.
 
 The command writes FILE.partial, and renames it to FILE when it is complete. --resume continues an \

@@ -8,7 +8,7 @@ import { groupsText, groupText } from '../render/summary/groups.ts'
 
 export default class Groups extends RootCommand<readonly GroupSummary[]> {
   static override summary = 'List consumer groups, their offsets and lag.'
-  static override description = `Reads the groups of a data root from __consumer_offsets and __share_group_state, as a coordinator does \
+  static override description = `Reads the groups of a log directory from __consumer_offsets and __share_group_state, as a coordinator does \
 when it starts: classic, consumer, share and streams groups, with members and committed offsets. The lag is the number \
 of offsets between a committed offset and the high watermark of the log beside it, as Kafka's tool counts it; records that a share group \
 has done do not count. Transaction markers and aborted records have offsets too: a lag that holds nothing else is named.
@@ -27,7 +27,7 @@ records are gone are named. --group shows one group with its members and partiti
   ]
   static override enableJsonFlag = true
   static override args = {
-    root: Args.string({ description: 'A data root.', required: true, ignoreStdin: true }),
+    root: Args.string({ description: 'A log directory.', required: true, ignoreStdin: true }),
   }
   static override flags = {
     group: Flags.string({ summary: 'Show this group.', helpValue: 'ID', multiple: true }),
@@ -40,7 +40,7 @@ records are gone are named. --group shows one group with its members and partiti
       this.rootAt(args.root),
       nowOf(flags.now),
     )
-    if (!hasOffsets) this.note('this folder has no partition of __consumer_offsets')
+    if (!hasOffsets) this.note('this directory has no partition of __consumer_offsets')
     const shown = flags.group?.map((id) => groupNamed(groups, id))
     const { width, color } = this
     if (shown === undefined) this.print(groupsText(groups, { width, color }))

@@ -32,7 +32,7 @@ and producers are those of the log that is written. DIR must be named topic-part
 created, with parents, if missing. In other tables --key-column and --value-column name \
 the keys and values; without a column of values each row becomes a JSON value.
 
-If DIR is a data root, each record goes back to the partition that it was exported from; with --topic \
+If DIR is a log directory, each record goes back to the partition that it was exported from; with --topic \
 to the partitions of that topic, by key. For one partition choose the records of an export of several \
 with --from-partition, or take all with --merge.
 
@@ -53,7 +53,7 @@ and is reported, and the exit status is 1.`
   ]
   static override args = {
     dir: Args.string({
-      description: 'Partition folder, named topic-partition, or a data root.',
+      description: 'Partition directory, named topic-partition, or a log directory.',
       ignoreStdin: true,
     }),
     file: Args.string({

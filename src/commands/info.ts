@@ -5,14 +5,14 @@ import { infoText } from '../render/summary/info.ts'
 
 export default class Info extends BaseCommand<CheckedInfo> {
   static override summary = 'Say what a path is, what is wrong with it, and what to ask next.'
-  static override description = `One screen for any path: a data root, a partition folder, or one of their files. It says which \
-cluster and which metadata.version the folder belongs to, whether it was closed cleanly, what is in it, and which \
+  static override description = `One screen for any path: a log directory, a partition directory, or one of their files. It says which \
+cluster and which metadata.version the directory belongs to, whether it was closed cleanly, what is in it, and which \
 commands say more.
 
 Up to 64 MiB of logs, in at most 500 partitions, are verified, and the exit status is 3 if they are damaged; of larger ones only what shows at a \
 glance is checked, and "kafkats verify" checks everything. The command is read-only.`
   static override examples = [
-    { description: 'A data root.', command: '<%= config.bin %> info data' },
+    { description: 'A log directory.', command: '<%= config.bin %> info data' },
     {
       description: 'A partition.',
       command: '<%= config.bin %> info data/orders-0',
@@ -21,7 +21,7 @@ glance is checked, and "kafkats verify" checks everything. The command is read-o
   static override enableJsonFlag = true
   static override args = {
     path: Args.string({
-      description: 'A data root, a partition folder, or a file.',
+      description: 'A log directory, a partition directory, or a file.',
       required: true,
       ignoreStdin: true,
     }),

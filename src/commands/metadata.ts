@@ -16,7 +16,7 @@ export default class Metadata extends RootCommand<MetadataSummary> {
   static override summary =
     'Show the nodes and partitions of a cluster, as its controllers know them.'
   static override description = `Lists controllers, brokers, and each partition with its leader, leader epoch, replicas and the \
-replicas in sync, from the metadata log of a data root. The root of any Kafka broker or controller has \
+replicas in sync, from the metadata log of a log directory. The root of any Kafka broker or controller has \
 one: it shows the whole cluster as that node last knew it, also if no node runs any more.
 
 --bootstrap-controller reads the metadata log of a running cluster from its controllers instead, up to the last \
@@ -32,7 +32,7 @@ record that is committed. The command is read-only.`
     },
   ]
   static override args = {
-    root: Args.string({ description: 'A data root.', ignoreStdin: true }),
+    root: Args.string({ description: 'A log directory.', ignoreStdin: true }),
   }
   static override flags = {
     internal: Flags.boolean({ summary: "List Kafka's own topics too." }),
@@ -43,7 +43,7 @@ record that is committed. The command is read-only.`
     const { args, flags } = await this.parse(Metadata)
     const { 'bootstrap-controller': controllers, internal } = flags
     if ((args.root === undefined) === (controllers === undefined)) {
-      throw new InvalidArgumentError('give either a data root or --bootstrap-controller')
+      throw new InvalidArgumentError('give either a log directory or --bootstrap-controller')
     }
     const metadata =
       args.root === undefined

@@ -10,7 +10,7 @@ import { mirrorText } from '../render/mirror-text.ts'
 export default class Mirror extends BaseCommand<MirrorResult> {
   static override enableJsonFlag = true
   static override summary = 'Copy partitions of a running cluster byte for byte.'
-  static override description = `Copies topics of a cluster into the data root DIR, which is created if it is missing, and then \
+  static override description = `Copies topics of a cluster into the log directory DIR, which is created if it is missing, and then \
 what is appended, until SIGINT or SIGTERM ends it. It needs the rights of a consumer only. The logs \
 are those of the partitions' leaders: offsets, leader epochs, compression, transactions. Topic ids, \
 settings, and the committed offsets of consumer groups come with them, so "kafkats serve DIR --read-only" \
@@ -18,7 +18,7 @@ serves what the cluster had.
 
 The same command continues where DIR ends, also after a crash. Like a replica, the copy follows the \
 cluster: records that are deleted there are deleted here. Records that the cluster has lost, as after \
-an unclean leader election, are kept in a folder beside the partition, and so is the copy of a topic that was \
+an unclean leader election, are kept in a directory beside the partition, and so is the copy of a topic that was \
 deleted and created again.`
   static override examples = [
     {
@@ -33,7 +33,7 @@ deleted and created again.`
   ]
   static override args = {
     dir: Args.string({
-      description: 'The mirror: a new folder, or one of an earlier run.',
+      description: 'The mirror: a new directory, or one of an earlier run.',
       required: true,
       ignoreStdin: true,
     }),

@@ -21,21 +21,21 @@ interface NamedOffsets extends PartitionOffsets {
 
 export default class Offsets extends PartitionsCommand<PartitionOffsets, NamedOffsets> {
   static override summary = 'Show the log start, the high watermark and the log end.'
-  static override description = `The log start and the high watermark come from the checkpoints of the data root. A \
-folder outside of a data root has none: its log starts with its first segment, and its log end is its \
+  static override description = `The log start and the high watermark come from the checkpoints of the log directory. A \
+directory outside of a log directory has none: its log starts with its first segment, and its log end is its \
 high watermark. A consumer with read_committed stops at the last stable offset, the first offset \
 of the oldest undecided transaction.
 
 --timestamp finds the first record at or after a time, as Kafka's ListOffsets does: in the first \
 segment that reaches that time, and in no other. The command is read-only.
 
-Partitions of a data root that nothing was ever written to are left out of the text.
+Partitions of a log directory that nothing was ever written to are left out of the text.
 
-With --json a partition folder prints one result; a data root or several paths print a list of \
+With --json a partition directory prints one result; a log directory or several paths print a list of \
 results, each with "partition".`
   static override examples = [
     {
-      description: 'The offsets of all partitions of a data root.',
+      description: 'The offsets of all partitions of a log directory.',
       command: '<%= config.bin %> offsets data',
     },
     {

@@ -22,10 +22,10 @@ does when it starts; without a snapshot the whole log is read. A broker forgets 
 has written nothing for a day (producer.id.expiration.ms); here all of them are listed. The \
 command is read-only.
 
-A data root, or several paths, have a line for each partition with producers.
+A log directory, or several paths, have a line for each partition with producers.
 
-In JSON, -1 means absent: no sequence, no open transaction. A partition folder prints a list of \
-producers; a data root or several paths print [{partition, producers}].`
+In JSON, -1 means absent: no sequence, no open transaction. A partition directory prints a list of \
+producers; a log directory or several paths print [{partition, producers}].`
   static override examples = [
     {
       description: 'The producers of a partition.',

@@ -21,8 +21,8 @@ import { RECORD_FORMATS, recordFormat, type RecordFormat } from '../render/recor
 
 export default class Read extends BaseCommand {
   static override summary = 'Print the records of a partition.'
-  static override description = `Prints records in offset order from the log start to the log end; in a data root the log start is \
-that of its checkpoint. PATH may also be a segment (.log), or a data root for all its partitions. \
+  static override description = `Prints records in offset order from the log start to the log end; in a log directory the log start is \
+that of its checkpoint. PATH may also be a segment (.log), or a log directory for all its partitions. \
 The command only reads, and a broker may be running.
 
 Text has a line for each record: offset, time, key, value and [header=value], separated by two \
@@ -39,7 +39,7 @@ the log end, or to --until-offset.
 
 Several partitions come one after the other, those of Kafka's own topics last; --merge puts their records in one order, and --follow \
 does so by time. With --bootstrap-server and --topic the records come from a running cluster, and \
-print as those of its folder do.`
+print as those of its directory do.`
   static override examples = [
     {
       description: 'Print all records of a partition.',

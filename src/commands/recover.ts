@@ -31,20 +31,20 @@ export default class Recover extends PartitionsRepairCommand<Result> {
   static override summary = 'Repair a partition as a broker does after a crash.'
   static override description = `Checks every batch from the recovery point on, cuts the log at the first invalid one, \
 removes what follows, finishes or undoes an interrupted compaction, and rebuilds indexes, leader \
-epochs and producer snapshots. The outcome is, byte for byte, what Kafka 4.1 makes of the folder.
+epochs and producer snapshots. The outcome is, byte for byte, what Kafka 4.1 makes of the directory.
 
 A broker cuts at the first damaged batch and drops everything after it, valid or not; --dry-run \
 shows what that would be, and in a terminal the command asks before valid records go. What is removed \
-is kept in a folder kafkats-cut-TIME inside the partition folder, with a manifest.json that records the \
+is kept in a directory kafkats-cut-TIME inside the partition directory, with a manifest.json that records the \
 origin of each byte.
 
-If a broker could not load the folder, nothing is changed and the exit status is 3. --salvage FOLDER \
+If a broker could not load the directory, nothing is changed and the exit status is 3. --salvage FOLDER \
 copies every valid batch, before and after the damage, to a new partition in FOLDER, and reports what \
-is missing; of a data root it copies the partitions in which verify finds errors or warnings. It only reads the source.
+is missing; of a log directory it copies the partitions in which verify finds errors or warnings. It only reads the source.
 
-Of a data root it also says what else keeps a broker from starting.
+Of a log directory it also says what else keeps a broker from starting.
 
-With --json a partition folder prints one result; a data root or several paths print a list of \
+With --json a partition directory prints one result; a log directory or several paths print a list of \
 results. The exit status of a dry run is 3 if something would be cut, \
 removed or rebuilt; what a broker does at every start does not count.`
   static override examples = [
@@ -63,7 +63,7 @@ removed or rebuilt; what a broker does at every start does not count.`
   ]
   static override flags = {
     'recovery-point': offsetFlag({
-      summary: "Check from this offset on [default: the data root's checkpoint, else 0].",
+      summary: "Check from this offset on [default: the log directory's checkpoint, else 0].",
     }),
     salvage: Flags.string({
       summary: 'Copy the valid batches to new partitions in FOLDER instead.',
@@ -94,7 +94,7 @@ removed or rebuilt; what a broker does at every start does not count.`
     return results
   }
 
-  /** Of a data root the damaged partitions are copied, of partition folders all. */
+  /** Of a log directory the damaged partitions are copied, of partition directories all. */
   #salvage(
     paths: readonly string[],
     folder: string,
@@ -108,7 +108,7 @@ removed or rebuilt; what a broker does at every start does not count.`
     const intact = all.length - targets.length
     if (targets.length === 0) {
       this.note(
-        `nothing was copied, because each partition of ${paths.join(', ')} is intact by itself; what verify reports there is about the data root. A partition folder that is named is copied in any case`,
+        `nothing was copied, because each partition of ${paths.join(', ')} is intact by itself; what verify reports there is about the log directory. A partition directory that is named is copied in any case`,
       )
       this.setExitStatus(EXIT.failed)
     } else if (intact > 0) this.note(`intact partitions, not copied: ${intact}`)

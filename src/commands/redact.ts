@@ -22,14 +22,15 @@ which is a new one each time; with the same --secret replicas stay comparable.`
       command: '<%= config.bin %> redact data/orders-0 --output redacted',
     },
     {
-      description: 'Copy a data root; with the same secret, copies of replicas can be compared.',
+      description:
+        'Copy a log directory; with the same secret, copies of replicas can be compared.',
       command: '<%= config.bin %> redact data --output redacted --secret 7f3a',
     },
   ]
   static override strict = false
   static override args = {
     path: Args.string({
-      description: 'A partition folder or a data root; repeatable.',
+      description: 'A partition directory or a log directory; repeatable.',
       required: true,
       ignoreStdin: true,
     }),
@@ -37,7 +38,7 @@ which is a new one each time; with the same --secret replicas stay comparable.`
   static override flags = {
     output: Flags.string({
       char: 'o',
-      summary: 'Copy to this folder, which must be empty or missing.',
+      summary: 'Copy to this directory, which must be empty or missing.',
       helpValue: 'DIR',
       required: true,
     }),

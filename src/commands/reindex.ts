@@ -27,7 +27,7 @@ they are, and the command names the one that repairs the log; if nothing else wa
 
 Files beside the logs that cannot be read are rebuilt too: leader-epoch-checkpoint from the batches, \
 partition.metadata with the topic id of the metadata log or of another partition of the topic, and the \
-checkpoints of the data root from its folders and from the lines that are intact, and meta.properties \
+checkpoints of the log directory from its directories and from the lines that are intact, and meta.properties \
 from other log directories of the node that are named, from the metadata log of a single node, or with --node-id \
 and --cluster-id. Ids that contradict what is known are refused. docs/repair.md describes what each of them loses.
 
@@ -35,7 +35,7 @@ The offset index has an entry about every index.interval.bytes. A broker that wa
 started in between, or compacted the log, left larger gaps, so its index may be replaced by a \
 denser one although nothing is wrong with it. Pass the topic's settings with --config.
 
-With --json a partition folder prints one result; a data root or several paths print a list of \
+With --json a partition directory prints one result; a log directory or several paths print a list of \
 results. The exit status of a dry run is 3 if something would change.`
   static override examples = [
     {
@@ -88,7 +88,7 @@ results. The exit status of a dry run is 3 if something would change.`
     return errors.length === 0 ? results : [results, errors].flat()
   }
 
-  /** Of data roots on which a broker does not start after this either. */
+  /** Of log directories on which a broker does not start after this either. */
   #rootErrors(paths: readonly string[], options: ReindexOptions): readonly PartitionError[] {
     return paths.flatMap((path) => {
       if (resolvePath(path).kind !== 'data-root') return []
@@ -108,7 +108,7 @@ async function topicIdSource(targets: readonly RepairTarget[]): Promise<TopicIdS
   return topicIdsInLogs(diskFileSystem)
 }
 
-/** The other data roots that were named, and the metadata log, which is loaded only if a `meta.properties` is to be written. */
+/** The other log directories that were named, and the metadata log, which is loaded only if a `meta.properties` is to be written. */
 async function identitySources(
   paths: readonly string[],
   targets: readonly RepairTarget[],

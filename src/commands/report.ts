@@ -23,12 +23,12 @@ export interface ReportResult {
 }
 
 export default class Report extends BaseCommand<ReportResult> {
-  static override summary = 'Draw a partition or a data root as an HTML page.'
+  static override summary = 'Draw a partition or a log directory as an HTML page.'
   static override description = `Writes one page that needs no other file and no network: what verify finds, segments as wide as \
 they are large, how dense their indexes are, leader epochs and transactions on the axis of offsets, records over time; of a \
-data root also its topics and groups, and how far behind they are.
+log directory also its topics and groups, and how far behind they are.
 
-The page names topics, groups, clients and settings. It has no keys and values unless --samples is given. The folder is only \
+The page names topics, groups, clients and settings. It has no keys and values unless --samples is given. The directory is only \
 read. The exit status is 3 if something is damaged; the page is written all the same.`
   static override examples = [
     {
@@ -36,14 +36,14 @@ read. The exit status is 3 if something is damaged; the page is written all the 
       command: '<%= config.bin %> report data/payments-0 --html payments.html',
     },
     {
-      description: 'A whole data root, with the last three records of each partition.',
+      description: 'A whole log directory, with the last three records of each partition.',
       command: '<%= config.bin %> report data --html root.html --samples 3',
     },
   ]
   static override enableJsonFlag = true
   static override args = {
     path: Args.string({
-      description: 'A partition folder or a data root.',
+      description: 'A partition directory or a log directory.',
       required: true,
       ignoreStdin: true,
     }),

@@ -8,8 +8,8 @@ import { repairText } from '../render/repair/result.ts'
 
 export default class Restore extends RepairCommand<RepairResult> {
   static override summary = 'Undo a repair: put back what a command took away.'
-  static override description = `Commands that cut or remove keep what they take away in a folder kafkats-cut-TIME in the \
-partition folder, or below --backup-dir. This command puts every byte back, so that the partition \
+  static override description = `Commands that cut or remove keep what they take away in a directory kafkats-cut-TIME in the \
+partition directory, or below --backup-dir. This command puts every byte back, so that the partition \
 is as it was before, damage included, and removes the backup.
 
 Nothing is changed if the backup is not complete, or if something was written to the partition \
@@ -29,7 +29,7 @@ since: its newest state stays. To undo several commands, begin with the last one
   static override strict = false
   static override args = {
     backup: Args.string({
-      description: 'The folder kafkats-cut-TIME.',
+      description: 'The directory kafkats-cut-TIME.',
       required: true,
       ignoreStdin: true,
     }),

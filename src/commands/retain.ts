@@ -13,12 +13,12 @@ log: those below the log start, those without which the log still has retention.
 newest record is older than retention.ms. Nothing at or above the high watermark is removed. With \
 cleanup.policy=compact only segments below the log start are removed.
 
-The limits are those that the metadata log of the data root has for the topic; --config goes before them. \
+The limits are those that the metadata log of the log directory has for the topic; --config goes before them. \
 At least one of cleanup.policy, retention.ms and retention.bytes must be known. A limit that is not known does \
 not apply: Kafka's default of seven days would delete data that nobody meant to delete.
 
-What is removed is kept in a folder kafkats-cut-TIME inside the partition folder, so no disk space is \
-freed until that folder is deleted; with --no-backup it is freed at once. In a data root the new log \
+What is removed is kept in a directory kafkats-cut-TIME inside the partition directory, so no disk space is \
+freed until that directory is deleted; with --no-backup it is freed at once. In a log directory the new log \
 start is written to log-start-offset-checkpoint.`
   static override examples = [
     {

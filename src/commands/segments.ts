@@ -20,9 +20,9 @@ transaction index, without the slots that a running broker has preallocated. The
 is uncompressed by compressed size, of the first 32 MiB that a segment holds of it. The command is \
 read-only. A damaged log is read up to the damage, with exit status 3.
 
-A data root, or several paths, have a line for each partition that holds anything.
+A log directory, or several paths, have a line for each partition that holds anything.
 
-With --json a partition folder or a file prints a list of segments; a data root or several paths \
+With --json a partition directory or a file prints a list of segments; a log directory or several paths \
 print [{partition, segments}].`
   static override examples = [
     {
@@ -30,7 +30,7 @@ print [{partition, segments}].`
       command: '<%= config.bin %> segments data/orders-0',
     },
     {
-      description: 'All partitions of a data root, as JSON.',
+      description: 'All partitions of a log directory, as JSON.',
       command: '<%= config.bin %> segments data --json',
     },
   ]

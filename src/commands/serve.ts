@@ -19,20 +19,20 @@ import { diskFileSystem, rootLockState } from '../storage/index.ts'
 const READABLE_BY_OTHERS = 0o077
 
 export default class Serve extends BaseCommand {
-  static override summary = 'Serve a data root to Kafka clients.'
-  static override description = `Answers Kafka's protocol over the partitions of a folder, which is created if it is \
+  static override summary = 'Serve a log directory to Kafka clients.'
+  static override description = `Answers Kafka's protocol over the partitions of a directory, which is created if it is \
 missing: produce and fetch, topics, consumer groups, idempotent and transactional producers. Topics, \
 settings and committed offsets are kept in Kafka's own files, so a single-node Kafka can be started on \
-the folder afterwards. docs/serve.md lists what is not supported and which defaults differ from Kafka's.
+the directory afterwards. docs/serve.md lists what is not supported and which defaults differ from Kafka's.
 
 When it accepts connections, it prints "listening on HOST:PORT" on stdout. SIGTERM, SIGINT and SIGHUP stop it \
-cleanly; a second signal ends it at once. Over a folder that was not closed, a start recovers as a \
+cleanly; a second signal ends it at once. Over a directory that was not closed, a start recovers as a \
 broker does: it cuts each log at the first damage and removes what follows. stderr says what was \
-lost, and a copy of it is kept in the folder of the partition. A start that would lose more than it \
-keeps is refused without --accept-loss, and a folder that is refused keeps every byte.
+lost, and a copy of it is kept in the directory of the partition. A start that would lose more than it \
+keeps is refused without --accept-loss, and a directory that is refused keeps every byte.
 
 With --read-only nothing is written and no lock is taken: DIR may be a backup, a copy, a read-only \
-mount, or a folder with some partitions in it. Records up to the high watermark of its checkpoint are \
+mount, or a directory with some partitions in it. Records up to the high watermark of its checkpoint are \
 served; partitions without one are served to their end, and with --to-end all are.
 
 After "--" comes a command: it runs with the broker's address in KAFKA_BOOTSTRAP_SERVERS and \
@@ -71,7 +71,7 @@ verifier instead of the password.`
   static override args = {
     dir: Args.string({
       description:
-        'A data root: a folder of partition folders, which is created if it is missing. A --config-file can name it.',
+        'A log directory: a directory of partition directories, which is created if it is missing. A --config-file can name it.',
       ignoreStdin: true,
     }),
   }

@@ -26,7 +26,7 @@ what each codec saves, the most frequent keys, the number of different keys and 
 50,000 different keys are counted by HyperLogLog, with an error of about 1 %, and marked as \
 approximate. The command is read-only. A damaged log is summed up to the damage, with exit status 3.
 
-With --json a partition folder or a file prints one result; a data root or several paths print a \
+With --json a partition directory or a file prints one result; a log directory or several paths print a \
 list of results.`
   static override examples = [
     {
@@ -34,7 +34,7 @@ list of results.`
       command: '<%= config.bin %> stats data/orders-0',
     },
     {
-      description: 'All partitions of a data root, as JSON.',
+      description: 'All partitions of a log directory, as JSON.',
       command: '<%= config.bin %> stats data --json',
     },
   ]

@@ -37,7 +37,7 @@ being written right now.`
   static override enableJsonFlag = true
   static override args = {
     path: Args.string({
-      description: 'A partition folder, or a .log file of one.',
+      description: 'A partition directory, or a .log file of one.',
       required: true,
       ignoreStdin: true,
     }),

@@ -5,7 +5,7 @@ import { topicsOf, type TopicSummary } from '../operations/summary/topics.ts'
 import { topicsText } from '../render/summary/topics.ts'
 
 export default class Topics extends RootCommand<readonly TopicSummary[]> {
-  static override summary = 'List the topics of a data root, with sizes and settings.'
+  static override summary = 'List the topics of a log directory, with sizes and settings.'
   static override description = `A row for each topic: partitions, records, bytes, segments, the latest leader epoch, and the \
 times of its first and last batch. Settings are those that were set and differ from Kafka's \
 defaults; they and the number of partitions in the cluster come from the metadata log of the root, if it has one.
@@ -24,7 +24,7 @@ command is read-only.`
   ]
   static override enableJsonFlag = true
   static override args = {
-    root: Args.string({ description: 'A data root.', required: true, ignoreStdin: true }),
+    root: Args.string({ description: 'A log directory.', required: true, ignoreStdin: true }),
   }
   static override flags = {
     internal: Flags.boolean({ summary: "List Kafka's own topics too." }),

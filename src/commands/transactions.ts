@@ -46,13 +46,13 @@ export default class Transactions extends PartitionsCommand<Result, NamedResult>
 the oldest undecided transaction. The first line names that transaction and how long it has been \
 open.
 
-A data root has a line for each partition that is held back, and the transactional ids that its \
+A log directory has a line for each partition that is held back, and the transactional ids that its \
 __transaction_state knows; --all lists the transactions of every partition that has any.
 
 Open transactions come from the producer state, completed ones from a walk over the whole log. \
 Markers that end no transaction are left out. The command is read-only.
 
-With --json a partition folder prints one result with all completed transactions; a data root or \
+With --json a partition directory prints one result with all completed transactions; a log directory or \
 several paths print a list of results, each with "partition".`
   static override examples = [
     {

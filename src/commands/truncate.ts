@@ -13,13 +13,13 @@ that contains N is removed as a whole. --to-epoch E keeps everything up to the e
 as a follower does with the answer of its leader, and removes later records. --before-offset N makes \
 the log start at N, as kafka-delete-records does.
 
-In the data root of a broker, --before-offset only writes the new start to \
-log-start-offset-checkpoint; retention removes the segments below it later. A folder outside of a data root \
+In the log directory of a broker, --before-offset only writes the new start to \
+log-start-offset-checkpoint; retention removes the segments below it later. A directory outside of a log directory \
 has no such checkpoint: whole segments below N are removed, and the log starts with the segment that \
 contains N.
 
-What is removed is kept in a folder kafkats-cut-TIME inside the partition folder, with a \
-manifest.json that records the origin of each byte. A folder that was not closed is recovered first, \
+What is removed is kept in a directory kafkats-cut-TIME inside the partition directory, with a \
+manifest.json that records the origin of each byte. A directory that was not closed is recovered first, \
 as a broker would do.`
   static override examples = [
     {

@@ -26,10 +26,10 @@ export interface VerifyResult extends VerifyTotals {
 export default class Verify extends BaseCommand<VerifyResult> {
   static override summary = 'Check bytes, checksums and all relations between files.'
   static override description = `Reads each log once and checks its indexes, snapshots, transaction indexes, leader \
-epochs and the checkpoints of the data root against it. It continues after damage to report what is \
+epochs and the checkpoints of the log directory against it. It continues after damage to report what is \
 lost. The command is read-only.
 
-PATH is a partition folder, a file in one, or a data root; several may be given. Findings are errors \
+PATH is a partition directory, a file in one, or a log directory; several may be given. Findings are errors \
 (bytes or records are lost or contradict each other), warnings (what recovery would rebuild or cut) \
 and infos (legal leftovers; several of a kind are one line). The exit status is 3 if a finding is at least as severe as --fail-on. \
 docs/verify.md lists all findings.`
@@ -39,7 +39,7 @@ docs/verify.md lists all findings.`
       command: '<%= config.bin %> verify data/payments-0',
     },
     {
-      description: 'A whole data root, every record decoded, as JSON.',
+      description: 'A whole log directory, every record decoded, as JSON.',
       command: '<%= config.bin %> verify data --deep --json',
     },
     {
@@ -51,7 +51,7 @@ docs/verify.md lists all findings.`
   static override strict = false
   static override args = {
     path: Args.string({
-      description: 'A partition folder, a file in one, or a data root; more may follow.',
+      description: 'A partition directory, a file in one, or a log directory; more may follow.',
       required: true,
       ignoreStdin: true,
     }),
@@ -137,7 +137,7 @@ docs/verify.md lists all findings.`
   }
 }
 
-/** Undefined unless all are data roots of a broker, and not only folders of copied partitions, on which none starts. */
+/** Undefined unless all are log directories of a broker, and not only directories of copied partitions, on which none starts. */
 function rootOf(paths: readonly string[]): { readonly hasMetadata: boolean } | undefined {
   const isRoot = paths.every((path) => {
     const found = resolvePath(path)

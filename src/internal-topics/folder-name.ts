@@ -7,7 +7,7 @@ export interface KnownTopics {
 }
 
 /**
- * The name that a partition folder should have, if the metadata has its topic id for another topic than its name says. Undefined if the name
+ * The name that a partition directory should have, if the metadata has its topic id for another topic than its name says. Undefined if the name
  * is right, or that of no topic: a copy under a new name can become one.
  */
 export function rightFolderName(

@@ -25,7 +25,7 @@ import {
   replaceFile,
 } from '../storage/index.ts'
 
-/** Makes a data root a mirror. Brokers ignore the file. */
+/** Makes a log directory a mirror. Brokers ignore the file. */
 const MIRROR_NAME = 'kafkats-mirror.json'
 const MAX_BYTES = 65_536
 const OFFSETS_TOPIC = '__consumer_offsets'
@@ -43,7 +43,7 @@ export interface MirroredTopic extends ClusterTopic {
 }
 
 /**
- * The data root that gets the copies. It is a cluster of one node with an id of its own, so that a broker which is started on it by
+ * The log directory that gets the copies. It is a cluster of one node with an id of its own, so that a broker which is started on it by
  * mistake does not join the one it comes from. Topics keep their ids, and partitions their leader epochs.
  */
 export class MirrorFolder {
@@ -56,8 +56,8 @@ export class MirrorFolder {
   }
 
   /**
-   * Opens a mirror, or makes one of an empty folder. What a crash left is recovered.
-   * @throws InvalidArgumentError for a folder of something else, or of another cluster; nothing is changed
+   * Opens a mirror, or makes one of an empty directory. What a crash left is recovered.
+   * @throws InvalidArgumentError for a directory of something else, or of another cluster; nothing is changed
    */
   static open(root: string, origin: MirrorOrigin): MirrorFolder {
     ensureMirrorOf(root, origin.clusterId)
@@ -135,7 +135,7 @@ export class MirrorFolder {
     return this.log(OFFSETS_TOPIC, 0)
   }
 
-  /** First the metadata, then the folders: an opening finishes what a crash interrupts. */
+  /** First the metadata, then the directories: an opening finishes what a crash interrupts. */
   #apply(changes: readonly MetadataChange[]): readonly StrayFolder[] {
     if (changes.length === 0) return []
     this.#store.apply(changes)
@@ -223,14 +223,14 @@ function changed(
   ])
 }
 
-/** @throws InvalidArgumentError for a folder with partitions of another kind, or of another cluster */
+/** @throws InvalidArgumentError for a directory with partitions of another kind, or of another cluster */
 function ensureMirrorOf(root: string, clusterId: string): void {
   const found = originOf(root)
   if (found?.clusterId === clusterId) return
   if (found !== undefined) {
     throw new InvalidArgumentError(
       `${root} mirrors the cluster ${found.clusterId}, and this one is ${clusterId}`,
-      { file: root, hint: 'name another folder for this cluster' },
+      { file: root, hint: 'name another directory for this cluster' },
     )
   }
   const isUsed =
@@ -239,11 +239,11 @@ function ensureMirrorOf(root: string, clusterId: string): void {
   if (!isUsed) return
   throw new InvalidArgumentError(`${root} has files of a broker and is not a mirror`, {
     file: root,
-    hint: 'name an empty folder, or one that does not exist',
+    hint: 'name an empty directory, or one that does not exist',
   })
 }
 
-/** Undefined for a folder that is not a mirror. */
+/** Undefined for a directory that is not a mirror. */
 export function originOf(root: string): MirrorOrigin | undefined {
   const path = join(root, MIRROR_NAME)
   if (!existsSync(path)) return undefined
@@ -256,6 +256,6 @@ export function originOf(root: string): MirrorOrigin | undefined {
   }
   throw new InvalidArgumentError(`${path} does not name a cluster`, {
     file: path,
-    hint: 'begin a new mirror in another folder',
+    hint: 'begin a new mirror in another directory',
   })
 }

@@ -59,8 +59,8 @@ const FIRST_RETRY_MS = 250
 const LAST_RETRY_MS = 5000
 
 /**
- * Copies partitions of a cluster into a data root, byte for byte, with the rights of a consumer, and then what is
- * appended, until it is stopped. A later call continues where the folder ends.
+ * Copies partitions of a cluster into a log directory, byte for byte, with the rights of a consumer, and then what is
+ * appended, until it is stopped. A later call continues where the directory ends.
  * @throws BrokerUnreachableError, BrokerRefusedError, InvalidArgumentError, StorageIoError; what was copied stays
  */
 export async function mirror(

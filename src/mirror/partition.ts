@@ -10,7 +10,7 @@ export type PartitionNote =
       /** The first offset that the cluster no longer has, or has with other records. */
       readonly offset: bigint
       readonly logEndOffset: bigint
-      /** The folder that keeps them. */
+      /** The directory that keeps them. */
       readonly aside: string
     }
   /** The cluster deleted records before they were copied. */

@@ -10,7 +10,7 @@ import { FROM_REPLICA_HINT } from './scan/log-walk.ts'
 
 /**
  * What `verify` finds. A code is an id of the list of invariants (L log file, I indexes, X transaction indexes,
- * S snapshots, E leader epochs, N names and segments, K checkpoints and folders) with a readable name; it is stable.
+ * S snapshots, E leader epochs, N names and segments, K checkpoints and directories) with a readable name; it is stable.
  *
  *   fatal    a broker does not start on this, or takes the log directory offline
  *   error    bytes or records are lost, or contradict each other
@@ -69,7 +69,7 @@ const PERMISSION_HINT =
   'give it the owner and the permissions that its neighbours have, or run this as a user who may read it'
 /** What to do about a damaged snapshot of the metadata. */
 export const FROM_CONTROLLER_HINT =
-  'copy the newest .checkpoint file from another controller; without one, "kafkats adopt" makes a new data root of the partitions'
+  'copy the newest .checkpoint file from another controller; without one, "kafkats adopt" makes a new log directory of the partitions'
 
 /** Every code with its severity and what to do; docs/verify.md explains each. */
 export const FINDING_KINDS = {
@@ -160,7 +160,7 @@ export const FINDING_KINDS = {
   'N5-unknown-file': info(),
   'N5-not-followed': warning('verify what it leads to by its own path'),
   'N5-unreadable': error(),
-  'N6-foreign-name': fatal('move it out of the folder'),
+  'N6-foreign-name': fatal('move it out of the directory'),
   'N7-segment-name': error(),
   'N8-segment-missing': error(FROM_REPLICA),
   'N9-folder-too-deep': error(),
@@ -194,12 +194,14 @@ export const FINDING_KINDS = {
   'K8-topic-ids-differ': warning(),
   'K9-not-clean': warning(),
   'K10-meta-properties': fatal(),
-  'K11-stray-folder': fatal('move it out of the data root, or name a folder in it in log.dirs'),
+  'K11-stray-folder': fatal(
+    'move it out of the log directory, or name a directory in it in log.dirs',
+  ),
   'K12-modified-in-future': info(),
   'K13-set-aside': info(),
   'K14-older-writer': info(),
   'K15-duplicate-partition': fatal(
-    'compare the two with "kafkats diff", and move the one that is behind out of the data root',
+    'compare the two with "kafkats diff", and move the one that is behind out of the log directory',
   ),
   'K16-quorum-state': fatal(
     'restore it from a backup; of a cluster with a single node it can be removed',
@@ -213,7 +215,7 @@ export const FINDING_KINDS = {
   'K23-metadata-gap': error(),
   'K24-not-in-metadata': error(),
   'K25-partition-not-there': info(),
-  'K26-partition-lost': error('bring the folder back from a backup before a broker starts'),
+  'K26-partition-lost': error('bring the directory back from a backup before a broker starts'),
   'K27-foreign-metadata': error(),
   'K28-expired': info(
     'to keep them, start the broker with log.initial.task.delay.ms=86400000, and raise retention.ms of the topics within that day',
@@ -354,8 +356,8 @@ export function isAtLeast(severity: Severity, least: Severity): boolean {
 }
 
 /**
- * Reports a file or folder that cannot be read.
- * @throws every other error, and that of a file that is gone since its folder was listed
+ * Reports a file or directory that cannot be read.
+ * @throws every other error, and that of a file that is gone since its directory was listed
  */
 export function reportUnreadable(reporter: FindingReporter, path: string, error: unknown): void {
   if (!(error instanceof StorageIoError) || errorCodeOf(error.cause) === 'ENOENT') throw error
@@ -373,7 +375,7 @@ export function reportDenied(reporter: FindingReporter, path: string, error: unk
 /**
  * Reports all files of macOS that keep a broker from starting, of which a copy has one beside each file.
  *
- * @param dir a partition folder, or a data root
+ * @param dir a partition directory, or a log directory
  */
 export function reportMacOsFiles(reporter: FindingReporter, dir: string, count: number): void {
   if (count === 0) return

@@ -2,7 +2,7 @@ import type { AppendedTotals, PartitionTotals } from '../operations/append/sink.
 import type { AppendTotals } from '../storage/index.ts'
 import { formatBytes, formatOffsets, plural } from './format.ts'
 
-/** The human-readable totals of an append: one line for a folder, one for each partition of a topic. */
+/** The human-readable totals of an append: one line for a directory, one for each partition of a topic. */
 export function appendText(totals: AppendedTotals): string {
   if (!isOfTopic(totals)) return folderText(totals)
   if (totals.length === 0) return 'nothing appended'

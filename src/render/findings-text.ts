@@ -48,7 +48,7 @@ export function findingsText(
     readonly width?: number
     /** The lowest severity to list; verdicts are about all. */
     readonly least?: PrintedFinding['severity']
-    /** A whole data root was checked: say whether a broker starts on it, which needs the metadata log too. */
+    /** A whole log directory was checked: say whether a broker starts on it, which needs the metadata log too. */
     readonly root?: { readonly hasMetadata: boolean } | undefined
   } = {},
 ): string {
@@ -130,7 +130,7 @@ function partitionVerdicts(result: PrintedVerification, color: boolean): string 
   return `${lines.join('')}${others}\n`
 }
 
-/** The folder of a file; findings about a partition folder name it themselves. */
+/** The directory of a file; findings about a partition directory name it themselves. */
 function folderOf(path: string): string {
   const [, folder = '', name = ''] = /^(.*)[/\\]([^/\\]+)$/.exec(path) ?? []
   return folder === '' || /-(\d+|delete|stray|future)$/.test(name) ? path : folder

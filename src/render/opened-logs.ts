@@ -15,7 +15,7 @@ export function openedLines(
   { root, logs, offline, opened: open }: Pick<LogManager, 'root' | 'logs' | 'offline' | 'opened'>,
   options: {
     readonly topics: number
-    /** What the broker has to report of the folder. */
+    /** What the broker has to report of the directory. */
     readonly notes: readonly string[]
     /** What the start took from logs. */
     readonly losses: readonly string[]

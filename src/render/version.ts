@@ -2,7 +2,7 @@ import { checksumImplementation } from '../bytes/checksum.ts'
 
 /**
  * The line that `bin/run.js` prints, which code computes checksums on this machine, and where the pages are that help and errors name.
- * @param root folder of the package, with a slash at its end
+ * @param root directory of the package, with a slash at its end
  */
 export function verboseVersion(
   { name, version }: { name: string; version: string },

@@ -1,4 +1,4 @@
-/** An absolute path in which folders have blanks, up to three in a name. Names with a slash that follow another path look the same. */
+/** An absolute path in which directories have blanks, up to three in a name. Names with a slash that follow another path look the same. */
 const PATH = /["(]?\/\S*(?:(?<![:;,)"])(?: [^\s/:;,)"]+){1,4}\/\S*)+/
 /** A command that a message names: its first line alone may do something else. */
 const COMMAND = /"kafkats [^"]*"\S*/

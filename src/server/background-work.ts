@@ -61,7 +61,7 @@ export class BackgroundWork {
       const steps = options.reopenFailed()
       return steps && inSteps(steps)
     })
-    work.#every(DELETED_FOLDERS_MS, 'deleted folders', () => inSteps(logs.removeDeleted()))
+    work.#every(DELETED_FOLDERS_MS, 'deleted directories', () => inSteps(logs.removeDeleted()))
     const { snapshots } = options
     work.#snapshots = snapshots
     if (snapshots !== undefined)

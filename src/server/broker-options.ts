@@ -17,7 +17,7 @@ export interface TlsIdentity {
 }
 
 export interface BrokerOptions {
-  /** The data root; created if missing. */
+  /** The log directory; created if missing. */
   readonly dir: string
   /** 127.0.0.1 unless given. */
   readonly host?: string | undefined
@@ -31,9 +31,9 @@ export interface BrokerOptions {
   readonly config?: ConfigProperties | undefined
   /** Accept a replication factor above 1, as applications written for clusters ask for; a topic still has one replica. */
   readonly lenientReplication?: boolean | undefined
-  /** The release of Kafka whose metadata.version a new folder gets, such as `4.1`; default: the newest. */
+  /** The release of Kafka whose metadata.version a new directory gets, such as `4.1`; default: the newest. */
   readonly releaseVersion?: string | undefined
-  /** `node.id`: of a new folder, 1 unless given; another folder must belong to it. */
+  /** `node.id`: of a new directory, 1 unless given; another directory must belong to it. */
   readonly nodeId?: number | undefined
   /** Nothing is written, and Produce is refused. Committed offsets are kept in memory only. */
   readonly readOnly?: boolean | undefined
@@ -46,11 +46,11 @@ export interface BrokerOptions {
   /** Needed for a host that others can reach, without `sasl`. */
   readonly allowAnonymous?: boolean | undefined
   /**
-   * Start even if more records are lost than kept, by damage or because no topic claims their folders; otherwise
+   * Start even if more records are lost than kept, by damage or because no topic claims their directories; otherwise
    * that is refused, and nothing is changed.
    */
   readonly acceptLoss?: boolean | undefined
-  /** Keep what recovery cuts from logs, in the folder of the partition; true by default. */
+  /** Keep what recovery cuts from logs, in the directory of the partition; true by default. */
   readonly backup?: boolean | undefined
   /** Created at the start if missing. */
   readonly topics?: Readonly<Record<string, FirstTopic>> | undefined

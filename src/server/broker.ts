@@ -19,7 +19,7 @@ import { startSingleNode } from './start/single-node.ts'
 
 const CLOSE_GRACE_MS = 5000
 
-/** A running broker over a data root. */
+/** A running broker over a log directory. */
 export class Broker {
   readonly services: BrokerServices
   readonly #logs: BrokerLogs
@@ -34,11 +34,11 @@ export class Broker {
   #closing: Promise<void> | undefined
   /** How long opening took, recovery included. */
   readonly openMs: number
-  /** The folder had logs, and was not closed cleanly. */
+  /** The directory had logs, and was not closed cleanly. */
   readonly recovered: boolean
-  /** What an operator should know of the opened folder, one sentence each. */
+  /** What an operator should know of the opened directory, one sentence each. */
   readonly notes: readonly string[]
-  /** What the start took from logs, and which folders it set aside, one sentence each. */
+  /** What the start took from logs, and which directories it set aside, one sentence each. */
   readonly losses: readonly string[]
   /** What the broker will soon delete that an operator may want to keep, one sentence each. */
   readonly upcoming: readonly string[]
@@ -70,7 +70,7 @@ export class Broker {
     return this.#listener.address
   }
 
-  /** The logs of the data root. Those that could not be opened are {@link BrokerLogs.offline}. */
+  /** The logs of the log directory. Those that could not be opened are {@link BrokerLogs.offline}. */
   get logs(): Pick<BrokerLogs, 'root' | 'logs' | 'offline' | 'opened' | 'wasClosedCleanly'> {
     return this.#logs
   }

@@ -38,11 +38,11 @@ export type { MarkerHold } from './transactions/completion.ts'
 
 /** Options of {@link startBroker}. */
 export type StartOptions = Omit<BrokerOptions, 'dir'> & {
-  /** The data root, created if missing. Without it the broker uses a temporary folder that `close()` removes. */
+  /** The log directory, created if missing. Without it the broker uses a temporary directory that `close()` removes. */
   readonly dir?: string | undefined
 }
 
-/** For brokers that live for one test: creating 50 folders for a topic that is used once would be most of their work. */
+/** For brokers that live for one test: creating 50 directories for a topic that is used once would be most of their work. */
 const TEMPORARY_DEFAULTS = {
   'offsets.topic.num.partitions': '1',
   'transaction.state.log.num.partitions': '1',
@@ -50,7 +50,7 @@ const TEMPORARY_DEFAULTS = {
 
 /**
  * Starts a broker, by default on a free port of 127.0.0.1, and resolves when it accepts connections and every partition can be
- * used. In a folder with more than a hundred partitions, the files of one that loses nothing are opened when it is first used, or soon after
+ * used. In a directory with more than a hundred partitions, the files of one that loses nothing are opened when it is first used, or soon after
  * the start; a partition that turns out to be damaged then is reported with {@link BrokerOptions.onOffline}.
  * {@link Broker.close}, or `await using`, stops it cleanly.
  */

@@ -87,7 +87,7 @@ describe('comparison', () => {
   })
 })
 
-describe('a folder after a crash', () => {
+describe('a directory after a crash', () => {
   const folder = temporaryFolder()
 
   test('is recreated each time, and keeps its records', () => {

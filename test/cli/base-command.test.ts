@@ -199,7 +199,7 @@ describe('BaseCommand', () => {
       path: '/x',
     })
     const { stderr, exitStatus } = await run([], throwing(error))
-    expect(stderr).toBe('Error: /x: no such file or folder\n')
+    expect(stderr).toBe('Error: /x: no such file or directory\n')
     expect(exitStatus).toBe(1)
   })
 

@@ -95,7 +95,7 @@ async function docsPages(): Promise<ReadonlyMap<string, string>> {
     })
     return `## ${title.charAt(0)}${title.slice(1).toLowerCase()}\n\n${rows.join('\n')}\n`
   })
-  const about = 'What `kafkats COMMAND --help` prints. In the examples `data` is a data root.'
+  const about = 'What `kafkats COMMAND --help` prints. In the examples `data` is a log directory.'
   pages.set('README.md', `# Commands\n\n${about}\n\n${sections.join('\n').trimEnd()}\n`)
   return pages
 }

@@ -28,7 +28,7 @@ it('damage that ends read or export names the flag that continues after it', asy
 
 it.each([
   [Read, '--topics', 'did you mean --topic? '],
-  [Offsets, '--topic', 'name the folders of its partitions'],
+  [Offsets, '--topic', 'name the directories of its partitions'],
   [Offsets, '--xyz', 'see "'],
 ])('the error for an unknown flag says what to use: %o %s', async (command, flag, hint) => {
   const { stderr, exitStatus } = await runCommand(command, [DAMAGED, flag, 'orders'])
@@ -37,15 +37,15 @@ it.each([
 })
 
 it.each([
-  [Read, 'orders-none', 'it is a topic: name the folders of its partitions, '],
-  [Read, 'nothing', 'name a partition folder, '],
+  [Read, 'orders-none', 'it is a topic: name the directories of its partitions, '],
+  [Read, 'nothing', 'name a partition directory, '],
   [Export, 'orders.parquet', '--output '],
 ])(
   'the error for a path that is not there says what to name: %o %s',
   async (command, name, hint) => {
     const path = join(FIXTURES, 'broker-4.1.0', name)
     const { stderr, exitStatus } = await runCommand(command, [path])
-    expect(stderr).toContain(`${path}: no such file or folder\nHint: ${hint}`)
+    expect(stderr).toContain(`${path}: no such file or directory\nHint: ${hint}`)
     expect(exitStatus).toBe(1)
   },
 )
@@ -53,15 +53,15 @@ it.each([
 it.each([
   [
     Groups,
-    'this command reads the folder of a broker, which may be running; "kafkats mirror DIR --bootstrap-server localhost:9092 --once" ',
+    'this command reads the directory of a broker, which may be running; "kafkats mirror DIR --bootstrap-server localhost:9092 --once" ',
   ],
-  [Verify, 'this command reads the folder of a broker, '],
-  [Info, 'this command reads the folder of a broker, '],
+  [Verify, 'this command reads the directory of a broker, '],
+  [Info, 'this command reads the directory of a broker, '],
   [Read, '"--bootstrap-server localhost:9092 --topic NAME" '],
   [Metadata, '"--bootstrap-controller HOST:PORT" asks the controllers '],
 ])('the error for the address of a broker says what takes it: %o', async (command, hint) => {
   const { stderr, exitStatus } = await runCommand(command, ['localhost:9092'])
-  expect(stderr).toContain(`localhost:9092: no such file or folder\nHint: ${hint}`)
+  expect(stderr).toContain(`localhost:9092: no such file or directory\nHint: ${hint}`)
   expect(exitStatus).toBe(1)
 })
 
@@ -107,10 +107,10 @@ it('append notes that it takes the lines of a file of records as they are', asyn
   expect((await runCommand(Append, records)).stderr).toBe('')
 })
 
-it('a second broker on a folder is led to --read-only', async () => {
+it('a second broker on a directory is led to --read-only', async () => {
   const dir = join(temporaryFolder(), 'root')
   cpSync(join(FIXTURES, 'cases/zeroed-first-segment'), dir, { recursive: true })
   await using broker = await startBroker({ dir, acceptLoss: true })
   const { stderr } = await runCommand(Serve, [broker.logs.root, '--listen', '127.0.0.1:0'])
-  expect(stderr).toContain('serve the folder beside it with --read-only')
+  expect(stderr).toContain('serve the directory beside it with --read-only')
 })

@@ -36,7 +36,7 @@ function append(address: string, argv: readonly string[], stdin = ''): Promise<C
   })
 }
 
-/** Timestamps, keys, values and headers, as a folder holds them. */
+/** Timestamps, keys, values and headers, as a directory holds them. */
 async function contents(dir: string): Promise<unknown[]> {
   const { stdout } = await runCommand(Read, [dir, '--format', 'ndjson'])
   return stdout

@@ -40,7 +40,7 @@ it('refuses a batch after which no fetch could name an offset', () => {
   expect(log.logEndOffset).toBe(0n)
 })
 
-it('copies nothing into a folder that is gone', () => {
+it('copies nothing into a directory that is gone', () => {
   const log = Log.open(join(temporaryFolder(), 'orders-0'), { create: true })
   atEndOfTest(() => log.abandon())
   const copy = new PartitionCopy({ topic: 'orders', partition: 0, topicId: '', log })

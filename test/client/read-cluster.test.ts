@@ -35,7 +35,7 @@ async function compare(name: string, argv: readonly string[]): Promise<string> {
   return local.stdout
 }
 
-describe('a topic is read as its folder is', () => {
+describe('a topic is read as its directory is', () => {
   it.each(PARTITIONS)('%s, all of it', async (name) => {
     const all = await compare(name, ['--format', 'ndjson', '--control'])
     await compare(name, ['--format', 'ndjson', '--isolation', 'read_committed'])
@@ -93,7 +93,7 @@ describe('what a cluster refuses', () => {
 })
 
 it.each([
-  [[], 'give the folder of a partition, or'],
+  [[], 'give the directory of a partition, or'],
   [[join(ROOT, 'keyed-0'), '--bootstrap-server', 'a:1', '--topic', 'x'], 'exclude each other'],
   [['--bootstrap-server', 'a:1'], '--topic'],
   [['--topic', 'a'], '--bootstrap-server'],

@@ -443,7 +443,7 @@ test('does not start with a partition that cannot be opened, and says how to get
   })
 })
 
-test('refuses a folder of another node, cluster or controller, and changes nothing', async () => {
+test('refuses a directory of another node, cluster or controller, and changes nothing', async () => {
   const controller = await MiniController.start()
   const dir = temporaryFolder()
   const path = join(dir, 'meta.properties')

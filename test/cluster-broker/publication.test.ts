@@ -282,7 +282,7 @@ test('the event loop writes no checkpoints for a topic that is created again', a
   expect(write).not.toHaveBeenCalled()
 })
 
-test('a name that is too long for a folder costs only its partition', async () => {
+test('a name that is too long for a directory costs only its partition', async () => {
   const controller = await MiniController.start()
   const onTaskFailure = vi.fn()
   controller.addBroker(3, 1)
@@ -299,7 +299,7 @@ test('a name that is too long for a folder costs only its partition', async () =
     await expect.poll(() => logs.logs.has(`${name}-0`)).toBe(true)
   }
   expect(onTaskFailure.mock.calls.map(([, error]) => String(error))).toEqual([
-    expect.stringContaining('no folder can have this name of 256 characters'),
+    expect.stringContaining('no directory can have this name of 256 characters'),
   ])
 })
 

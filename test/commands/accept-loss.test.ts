@@ -18,7 +18,7 @@ import { temporaryFolder } from '../support/folders/temporary.ts'
 const FLAGS = ['--now', '2026-01-01T00:00:00Z', '--config', 'segment.index.bytes=1024']
 const CSV = 'key,value\na,b\n'
 
-/** A data root with a partition whose log has a damaged batch, and 135 valid records after it. */
+/** A log directory with a partition whose log has a damaged batch, and 135 valid records after it. */
 function damagedRoot(): { readonly root: string; readonly dir: string } {
   const root = temporaryFolder()
   const dir = join(root, 'ledger-0')

@@ -13,7 +13,7 @@ import { shellQuoted } from '../../src/text/shell-quoted.ts'
 const THEN = ['--now', '2026-01-01T00:10:00Z']
 const PRODUCER = ['--producer-id', '0', '--producer-epoch', '0']
 
-/** Of all files and folders, with the millisecond of the last change. */
+/** Of all files and directories, with the millisecond of the last change. */
 function bytesAndTimes(dir: string): readonly unknown[] {
   const names = ['.', ...readdirSync(dir, { recursive: true, encoding: 'utf8' }).sort()]
   return [
@@ -26,7 +26,7 @@ it.each([
   ['out of order', [...PRODUCER, '--base-sequence', '5000', ...THEN]],
   ['of an earlier epoch', ['--leader-epoch', '0']],
   ['no JSON', ['--input', 'ndjson']],
-  ['no JSON, and the data root was not closed', ['--input', 'ndjson', '--fsync', 'never']],
+  ['no JSON, and the log directory was not closed', ['--input', 'ndjson', '--fsync', 'never']],
   ['the end of no transaction', [...PRODUCER, '--transactional', '--commit', ...THEN]],
 ])('an append that is refused, because it is %s, changes nothing', async (why, flags) => {
   const root = copyFixture('broker-4.1.0')

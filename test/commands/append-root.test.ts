@@ -41,7 +41,7 @@ describe('append to a topic of a root', () => {
     expect(fewer.stderr).toContain('orders has 7 partitions, and cannot have fewer')
   })
 
-  test('in a data root the clean marker comes back, and one partition can be named', async () => {
+  test('in a log directory the clean marker comes back, and one partition can be named', async () => {
     const root = join(temporaryFolder(), 'root')
     cpSync(`${FIXTURES}/broker-4.1.0`, root, { recursive: true })
     const files = readdirSync(root, { recursive: false })
@@ -81,26 +81,26 @@ test.each([
   expect(run.exitStatus).toBe(2)
   expect(JSON.parse(run.stdout)).toMatchObject({
     error: {
-      message: `${join(folder, name)} is not named like the folder of a partition, topic-partition`,
+      message: `${join(folder, name)} is not named like the directory of a partition, topic-partition`,
       hint: `is ${join(folder, meant)} meant?`,
     },
   })
   expect(readdirSync(folder)).toEqual([])
 })
 
-test('import into a folder of partitions asks for the topic', async () => {
+test('import into a directory of partitions asks for the topic', async () => {
   const folder = temporaryFolder()
   await runCommand(Append, [join(folder, 'orders-0')], { stdin: 'x' })
   const run = await runCommand(Import, [folder], { stdin: '{"value":"x"}' })
   expect(run.exitStatus).toBe(2)
   expect(run.stderr.replaceAll(/\s+/g, ' ')).toContain(
-    'give --topic, or the folder of one partition',
+    'give --topic, or the directory of one partition',
   )
 })
 
 test.each([
   [
-    'a folder that the metadata log does not know',
+    'a directory that the metadata log does not know',
     ['new-0'],
     'has no new-0, so a broker sets that',
   ],
@@ -115,7 +115,7 @@ test.each([
   else expect(run.stderr).toContain(note)
 })
 
-test('an export of a whole data root becomes a folder that can be served', async () => {
+test('an export of a whole log directory becomes a directory that can be served', async () => {
   const file = join(temporaryFolder(), 'all.ndjson')
   const copy = join(temporaryFolder(), 'copy')
   await runCommand(Export, [join(FIXTURES, 'share-groups'), '-o', file])

@@ -114,7 +114,7 @@ describe('lines', () => {
     expect(wrong.stderr).toContain('line 2: the value is not hex')
   })
 
-  test('from a file, and not from a folder or nothing', async () => {
+  test('from a file, and not from a directory or nothing', async () => {
     const path = join(temporaryFolder(), 'input.txt')
     writeFileSync(path, 'x\ny\n')
     const dir = newDir()
@@ -475,14 +475,14 @@ describe('a failure before anything is accepted', () => {
     ['an abort without a transaction', ['--producer-id', '7', '--transactional', '--abort'], ''],
   ]
 
-  test.each(failures)('%s leaves nothing of a new folder', async (_, argv, stdin) => {
+  test.each(failures)('%s leaves nothing of a new directory', async (_, argv, stdin) => {
     const base = temporaryFolder()
     const run = await append(join(base, 'data', 'deeper', 'orders-0'), argv, stdin)
     expect(run.exitStatus).toBe(1)
     expect(readdirSync(base)).toEqual([])
   })
 
-  test.each(failures)('%s leaves a folder that was there', async (_, argv, stdin) => {
+  test.each(failures)('%s leaves a directory that was there', async (_, argv, stdin) => {
     const dir = newDir()
     mkdirSync(dir, { recursive: true })
     expect((await append(dir, argv, stdin)).exitStatus).toBe(1)
@@ -490,7 +490,7 @@ describe('a failure before anything is accepted', () => {
     expect(existsSync(join(dir, '.lock'))).toBe(false)
   })
 
-  test('in a data root the root is as before', async () => {
+  test('in a log directory the root is as before', async () => {
     const root = temporaryFolder()
     writeFileSync(join(root, 'meta.properties'), 'version=1\ncluster.id=c\nnode.id=1\n')
     await append(join(root, 'kept-0'), [], 'a\n')
@@ -508,7 +508,7 @@ describe('a failure before anything is accepted', () => {
     expect(existsSync(join(root, 'new-0'))).toBe(false)
   })
 
-  test('what was accepted keeps the folder', async () => {
+  test('what was accepted keeps the directory', async () => {
     const dir = newDir()
     const run = await append(dir, ['--input', 'ndjson'], '{"value":"a"}\n{"vlaue":"b"}\n')
     expect(run.exitStatus).toBe(1)
@@ -518,7 +518,7 @@ describe('a failure before anything is accepted', () => {
 })
 
 describe('refusals', () => {
-  test('a folder that is not named like a partition', async () => {
+  test('a directory that is not named like a partition', async () => {
     for (const name of [
       'orders',
       'or ders-0',
@@ -573,18 +573,18 @@ describe('refusals', () => {
     expect(existsSync(join(newDir(), 'partition.metadata'))).toBe(false)
   })
 
-  test('a folder that may not be written', async () => {
-    // Not even root can make a folder here.
+  test('a directory that may not be written', async () => {
+    // Not even root can make a directory here.
     const run = await append('/sys/orders-0', [], 'x')
     expect(run).toMatchObject({ exitStatus: 1, stdout: '' })
-    expect(run.stderr).toMatch(/^Error: cannot create folder \/sys\/orders-0/)
+    expect(run.stderr).toMatch(/^Error: cannot create directory \/sys\/orders-0/)
     const file = join(temporaryFolder(), 'file')
     writeFileSync(file, '')
     expect((await append(join(file, 'orders-0'), [], 'x')).exitStatus).toBe(1)
   })
 })
 
-describe('in a data root', () => {
+describe('in a log directory', () => {
   const root = (marker?: string): { root: string; dir: string } => {
     const path = temporaryFolder()
     writeFileSync(join(path, 'meta.properties'), 'version=1\nnode.id=1\ncluster.id=x\n')
@@ -685,7 +685,7 @@ describe('a symbolic link', () => {
     return dir
   }
 
-  test('to a partition of a data root is that partition, and the checkpoint of the root follows', async () => {
+  test('to a partition of a log directory is that partition, and the checkpoint of the root follows', async () => {
     const dir = root()
     await append(join(dir, 'orders-0'), [], 'a\n')
     const link = join(temporaryFolder(), 'other-0')
@@ -695,7 +695,7 @@ describe('a symbolic link', () => {
     expect(readOffsetCheckpoint(diskFileSystem, checkpoint)).toEqual(new Map([['orders-0', 2n]]))
   })
 
-  test('out of a data root is followed when asked for, also after a crash', async () => {
+  test('out of a log directory is followed when asked for, also after a crash', async () => {
     const dir = root()
     const target = join(temporaryFolder(), 'elsewhere')
     const link = join(dir, 'orders-0')

@@ -45,7 +45,7 @@ it('shows a table with bars that fits', async () => {
   expect(Math.max(...run.stdout.split('\n').map((line) => line.length))).toBeLessThanOrEqual(80)
 })
 
-it('refuses a folder that is not empty, and nothing to measure', async () => {
+it('refuses a directory that is not empty, and nothing to measure', async () => {
   const dir = temporaryFolder()
   await runCommand(BenchStream, [...SMALL, '--dir', dir, '--method', 'copy'])
   expect((await runCommand(BenchStream, [...SMALL, '--dir', dir])).exitStatus).toBe(2)

@@ -269,7 +269,7 @@ describe('wrong usage', () => {
   })
 })
 
-describe('the temporary folder', () => {
+describe('the temporary directory', () => {
   /** A process with its own TMPDIR, stopped by `signal` as soon as something is in it. */
   async function runIn(tmp: string, argv: string[], signal?: NodeJS.Signals): Promise<unknown[]> {
     const child = spawn(process.execPath, [DEV, 'bench', ...argv], {

@@ -21,7 +21,7 @@ import { runCommand } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { shellQuoted } from '../../src/text/shell-quoted.ts'
 
-/** Folders that people reported in public: `fixtures/cases/*.tar.gz`, each with a README. */
+/** Directories that people reported in public: `fixtures/cases/*.tar.gz`, each with a README. */
 let cases: string
 beforeAll(() => {
   cases = temporaryFolder()
@@ -68,7 +68,7 @@ describe('zeros, or a torn end, in a segment that is not the last', () => {
   })
 })
 
-describe('a data root on which a broker does not start', () => {
+describe('a log directory on which a broker does not start', () => {
   it.each([
     ['ckpt-aa', 'K6-format'],
     ['clean-zero-tail', 'P1-not-loaded'],
@@ -152,7 +152,7 @@ describe('a data root on which a broker does not start', () => {
     expect(run.stdout).toContain('error K19-shared-topic-id')
     const salvage = ['--salvage', join(temporaryFolder(), 'saved')]
     const { stderr } = await runCommand(Recover, [root, ...salvage])
-    expect(stderr).toContain('what verify reports there is about the data root')
+    expect(stderr).toContain('what verify reports there is about the log directory')
   })
 })
 

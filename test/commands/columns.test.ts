@@ -5,7 +5,7 @@ import type { Command } from '@oclif/core'
 import { copyFixture } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
 
-/** Commands that look at a folder, with data roots and partitions that give them much to say. */
+/** Commands that look at a directory, with log directories and partitions that give them much to say. */
 const ROOTS = ['broker-4.1.0', 'share-groups', 'quorum/changes', 'damaged/flip-mid-segment/before']
 const COMMANDS = [
   ...['epochs', 'groups', 'info', 'metadata', 'offsets', 'producers'],

@@ -163,7 +163,7 @@ describe('a dry run', () => {
   )
 })
 
-describe('in a data root', () => {
+describe('in a log directory', () => {
   it('begins at the end of the last pass, and writes its own end', async () => {
     const root = copyFixture('broker-4.1.0')
     const dir = join(root, 'orders-none-0')
@@ -213,7 +213,7 @@ describe('wrong usage', () => {
     },
   )
 
-  it('is a data root', async () => {
+  it('is a log directory', async () => {
     const run = await runCommand(Compact, [copyFixture('broker-4.1.0'), ...POLICY])
     expect(run.exitStatus).toBe(2)
   })

@@ -82,7 +82,7 @@ test('with --topic the committed records are spread by key', async () => {
   }
 })
 
-test('of a data root with several topics, --topic copies the one of that name', async () => {
+test('of a log directory with several topics, --topic copies the one of that name', async () => {
   const root = join(FIXTURES, 'broker-4.1.0')
   const folder = temporaryFolder()
   const run = await runCommand(Copy, [root, folder, '--topic', 'keyed', '--partitions', '2'])

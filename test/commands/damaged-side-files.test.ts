@@ -122,7 +122,7 @@ it('a file beside the logs that the disk does not give hides nothing either', as
     const { stdout, stderr, exitStatus } = await runCommand(Read, [root, '--count'])
     expect({ file, stdout, exitStatus }).toEqual({ file, stdout: whole.stdout, exitStatus: 0 })
     expect(stderr).toContain(`${path} cannot be read and is left out`)
-    // Nobody can write it again where a folder stands.
+    // Nobody can write it again where a directory stands.
     expect(stderr).not.toContain('reindex')
     rmSync(path, { recursive: true })
     writeFileSync(path, bytes)

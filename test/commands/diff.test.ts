@@ -103,7 +103,7 @@ describe('replicas', () => {
   })
 
   it('that begin at different offsets agree from the later one on', async () => {
-    // Alone, the copy does not know the log start of its data root.
+    // Alone, the copy does not know the log start of its log directory.
     const result = await diff(
       join(FIXTURES, 'broker-4.1.0/trimmed-0'),
       copyFixture('broker-4.1.0/trimmed-0'),
@@ -135,7 +135,7 @@ describe('replicas', () => {
   })
 })
 
-describe('data roots', () => {
+describe('log directories', () => {
   /** Two with the same partitions, in which `change` changes the second. */
   function roots(change: (root: string) => void): readonly [string, string] {
     const folder = temporaryFolder()
@@ -223,7 +223,7 @@ describe('the exit status', () => {
     })
   })
 
-  it('is 2 for a data root or one folder, 1 for a missing path', async () => {
+  it('is 2 for a log directory or one directory, 1 for a missing path', async () => {
     const folder = join(FIXTURES, CRASHED)
     expect((await runCommand(Diff, [folder, join(FIXTURES, 'broker-4.1.0')])).exitStatus).toBe(2)
     expect((await runCommand(Diff, [folder])).exitStatus).toBe(2)

@@ -172,7 +172,7 @@ describe('text', () => {
     expect(exitStatus).toBe(0)
   })
 
-  it('dumps all files of a folder, and of the partitions in a data root', async () => {
+  it('dumps all files of a directory, and of the partitions in a log directory', async () => {
     const folder = await run(fixture('crash/ledger-0'))
     expect(folder.stdout.match(/^\/[^:]+: /gm)).toHaveLength(14)
     const root = await run(fixture('crash'))
@@ -279,7 +279,7 @@ describe('damage', () => {
     expect(exitStatus).toBe(3)
   })
 
-  it('is a torn tail, unless a living writer has the folder', async () => {
+  it('is a torn tail, unless a living writer has the directory', async () => {
     const copy = copyFixture('crash/ledger-0')
     const log = join(copy, '00000000000000000318.log')
     appendFileSync(log, Buffer.alloc(30, 1))

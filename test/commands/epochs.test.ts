@@ -67,7 +67,7 @@ describe('leader epochs', () => {
     expect(legacy.stdout).toBe('No leader epochs.\n')
   })
 
-  it('come with the names of the partitions of a data root', async () => {
+  it('come with the names of the partitions of a log directory', async () => {
     const run = await runCommand(Epochs, [join(FIXTURES, 'broker-4.1.0'), '--json'])
     const list = parseJsonExact(run.stdout) as { partition: string; epochs: Row[] }[]
     expect(list.length).toBe(17)

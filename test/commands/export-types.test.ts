@@ -168,7 +168,7 @@ describe('the partition of a record', () => {
     expect(lines.map((line) => JSON.parse(line) as unknown)).toMatchObject(both)
   })
 
-  test.each([1, 2])('is named if a folder of %i is, by read and export alike', async (count) => {
+  test.each([1, 2])('is named if a directory of %i is, by read and export alike', async (count) => {
     const dir = await root()
     if (count === 1) rmSync(join(dir, 'a-b-11'), { recursive: true })
     const lines = (text: string): unknown[] =>
@@ -212,7 +212,7 @@ describe('the partition of a record', () => {
   test.each([
     ['csv', 'partition,value\na-b-0,x\na-b-11,y\n'],
     ['ndjson', '{"partition":"a-b-0","value":"x"}\n{"partition":"a-b-11","value":"y"}\n'],
-  ])('may be a folder name in %s', async (format, stdin) => {
+  ])('may be a directory name in %s', async (format, stdin) => {
     const dir = temporaryFolder()
     const run = await runCommand(Import, [dir, '--format', format], { stdin })
     expect(run).toMatchObject({ stderr: '', exitStatus: 0 })

@@ -58,7 +58,7 @@ async function nastyPartition(): Promise<string> {
 
 const FAR = ['--config', 'message.timestamp.after.max.ms=9223372036854775807']
 
-/** Timestamps, keys, values and headers of a folder, with all digits. */
+/** Timestamps, keys, values and headers of a directory, with all digits. */
 async function contents(dir: string): Promise<unknown[]> {
   const { stdout } = await runCommand(Read, [dir, '--format', 'ndjson'])
   return stdout
@@ -146,7 +146,7 @@ describe.each(FORMATS)('%s', (format) => {
     expect(statSync(file).size).toBeGreaterThan(100)
   })
 
-  it('of a partition of a cluster is that of its folder', async () => {
+  it('of a partition of a cluster is that of its directory', async () => {
     const broker = await startBroker({ dir: ROOT, port: 0, readOnly: true })
     opened.push(() => broker.close())
     const [local, remote] = [1, 2].map((i) => join(temporaryFolder(), `${i}.${format}`))
@@ -438,7 +438,7 @@ describe('import', () => {
     expect(readdirSync(folder)).toEqual([])
   })
 
-  it.each(FORMATS)('asks before it merges the %s of a data root', async (format) => {
+  it.each(FORMATS)('asks before it merges the %s of a log directory', async (format) => {
     const root = temporaryFolder()
     for (const name of ['a-0', 'a-1', 'b-0']) {
       await runCommand(Append, [join(root, name)], { stdin: `of ${name}` })
@@ -478,9 +478,9 @@ it.each([
   [Export, [join(ROOT, 'keyed-0'), '--output', 'x.parquet', '--resume'], 'Parquet'],
   [Export, [join(ROOT, 'keyed-0'), '--output', 'x.json', '--resume'], 'needs its end'],
   [Export, [join(ROOT, 'keyed-0'), '--output', 'x.txt'], 'give --format'],
-  [Export, [], 'give the folder of a partition, or'],
+  [Export, [], 'give the directory of a partition, or'],
   [Import, ['/tmp/a-0', '--format', 'parquet'], 'needs FILE'],
-  [Import, [], 'give the folder of a partition, or'],
+  [Import, [], 'give the directory of a partition, or'],
 ] as const)('%o %j is wrong usage', async (command, argv, talk) => {
   const run = await runCommand(command, argv)
   expect([run.exitStatus, run.stdout]).toEqual([2, ''])

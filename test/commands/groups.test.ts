@@ -234,18 +234,18 @@ it('groups after damage are listed, too, and the exit status is 3', async () => 
   expect(run.exitStatus).toBe(3)
 })
 
-it('partitions that are not in the folder, or without a commit, are named', async () => {
+it('partitions that are not in the directory, or without a commit, are named', async () => {
   const root = join(temporaryFolder(), 'data')
   cpSync(ROOT, root, { recursive: true })
   rmSync(join(root, 'payments-0'), { recursive: true })
   const run = await runCommand(Groups, [root, ...NOW], { columns: 200 })
-  expect(run.stdout).toContain('txgroup: 1 offset of partitions that are not in this folder')
+  expect(run.stdout).toContain('txgroup: 1 offset of partitions that are not in this directory')
   for (const name of readdirSync(root)) {
     if (name.startsWith('__consumer_offsets')) rmSync(join(root, name), { recursive: true })
   }
   const none = await runCommand(Groups, [root, ...NOW])
   expect(none.stdout).toBe('No groups.\n')
-  expect(none.stderr).toContain('this folder has no partition of __consumer_offsets')
+  expect(none.stderr).toContain('this directory has no partition of __consumer_offsets')
 })
 
 it('what more than three groups have is one line', async () => {
@@ -263,7 +263,7 @@ it('what more than three groups have is one line', async () => {
   ])
 })
 
-it('an unknown group and a partition folder are wrong usage', async () => {
+it('an unknown group and a partition directory are wrong usage', async () => {
   const run = await runCommand(Groups, [ROOT, '--group', 'nobody'])
   expect(run.stderr).toContain('there are billing, billing-kip848, txgroup')
   expect(run.exitStatus).toBe(2)

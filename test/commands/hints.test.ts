@@ -17,7 +17,7 @@ import { followHints, followPrintedHints } from '../support/folders/hints.ts'
 import { runCommand } from '../support/run-command.ts'
 import { shellQuoted } from '../../src/text/shell-quoted.ts'
 
-/** Every folder below one that holds partitions. */
+/** Every directory below one that holds partitions. */
 function foldersIn(dir: string): readonly string[] {
   const names = readdirSync(dir, { withFileTypes: true })
     .filter((entry) => entry.isDirectory())
@@ -26,7 +26,7 @@ function foldersIn(dir: string): readonly string[] {
   return names.flatMap((name) => foldersIn(join(dir, name)))
 }
 
-/** Follows the hints of all folders. @returns those that did not work */
+/** Follows the hints of all directories. @returns those that did not work */
 async function failedIn(folders: readonly string[]): Promise<readonly string[]> {
   const failed: string[] = []
   let followed = 0
@@ -51,17 +51,17 @@ describe('every command that a hint names works when it is followed', () => {
     }
   })
 
-  it('in folders that people reported', async () => {
+  it('in directories that people reported', async () => {
     expect(await failedIn(part(foldersIn(cases), 4))).toEqual([])
   })
 
-  it('in folders that were damaged on purpose', async () => {
+  it('in directories that were damaged on purpose', async () => {
     const damaged = join(FIXTURES, 'damaged')
     const folders = part(readdirSync(damaged), 4).map((name) => join(damaged, name, 'before'))
     expect(await failedIn(folders)).toEqual([])
   })
 
-  it('in a data root that was harmed in every way', async () => {
+  it('in a log directory that was harmed in every way', async () => {
     const folders = HARMS.map(({ apply }) => {
       const root = copyFixture('cases/zeroed-first-segment')
       apply(root, join(root, partitionsIn(root)[0] ?? ''))
@@ -76,11 +76,11 @@ it('a marker of a clean stop stays if a broker could not recover the log without
   const { stdout } = await runCommand(Verify, [root])
   const [, hint] = /K9-not-clean.*\n.*\n +Hint: (.*)/.exec(stdout) ?? []
   expect(hint).toBe(
-    `"kafkats recover ${shellQuoted(join(root, 't-0'))} --salvage FOLDER" copies the valid batches to a new folder`,
+    `"kafkats recover ${shellQuoted(join(root, 't-0'))} --salvage FOLDER" copies the valid batches to a new directory`,
   )
 })
 
-it('reindex rebuilds the files of a data root beside a partition that it refuses, but only if the root is named', async () => {
+it('reindex rebuilds the files of a log directory beside a partition that it refuses, but only if the root is named', async () => {
   const root = copyFixture('cases/first-batch-below-its-segment')
   const ids = ['--node-id', '1', '--cluster-id', 'ckmGzLGRTFqDZNZ2RXHV2A']
   const before = folderState(root)

@@ -19,7 +19,7 @@ async function infoOf(path: string): Promise<PathInfo> {
   return parseJsonExact(run.stdout) as PathInfo
 }
 
-it('a data root', async () => {
+it('a log directory', async () => {
   const { facts, problems, next } = await infoOf(ROOT)
   expect(facts).toMatchObject({
     clusterId: 'OhBtE3USSg6flJqCxqDQDw',

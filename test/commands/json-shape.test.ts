@@ -27,7 +27,7 @@ const COMMANDS: readonly [name: string, command: CommandClass, flag?: string][] 
   ['transactions', Transactions],
 ]
 
-/** A data root with copies of these partitions. */
+/** A log directory with copies of these partitions. */
 function rootWith(...names: readonly string[]): string {
   const root = join(temporaryFolder(), 'root')
   mkdirSync(root)
@@ -38,7 +38,7 @@ function rootWith(...names: readonly string[]): string {
 }
 
 test.each(COMMANDS)(
-  '%s --json prints a list for a data root, however many partitions it holds',
+  '%s --json prints a list for a log directory, however many partitions it holds',
   async (_, command, flag = '--json') => {
     const names = ['keyed-0', 'payments-0']
     const json = async (...paths: string[]): Promise<unknown> =>

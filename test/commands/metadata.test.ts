@@ -107,8 +107,12 @@ it.each([
 })
 
 it.each([
-  ['neither a folder nor a cluster', [], 'give either a data root or --bootstrap-controller'],
-  ['both', [CHANGES, '--bootstrap-controller', 'a:1'], 'give either a data root or'],
+  [
+    'neither a directory nor a cluster',
+    [],
+    'give either a log directory or --bootstrap-controller',
+  ],
+  ['both', [CHANGES, '--bootstrap-controller', 'a:1'], 'give either a log directory or'],
   ['a root without metadata', [join(FIXTURES, 'legacy')], 'has no metadata log'],
 ])('refuses %s', async (_, argv, message) => {
   const { stderr, exitStatus } = await runCommand(Metadata, argv)

@@ -8,7 +8,7 @@ import { runs, SEED } from '../support/part.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 
 /** `scripts/campaigns/neighbour-campaign.ts` does the same with many more. */
-it('folders like those that people reported get true answers, and stay as they are', async () => {
+it('directories like those that people reported get true answers, and stay as they are', async () => {
   const sources = reportedRoots(join(temporaryFolder(), 'cases'))
   expect(sources.length).toBeGreaterThan(20)
   for (let n = 0; n < runs(10); n++) {

@@ -20,7 +20,7 @@ const KEYED = join(FIXTURES, 'broker-4.1.0/keyed-0')
 const OLD = join(FIXTURES, 'releases/1.1.1')
 const DAMAGED = copyFixture('damaged/flip-mid-segment/before/ledger-0')
 
-/** Every command that creates the folder that its line names, here in a data root: with `new` in it no broker starts. */
+/** Every command that creates the directory that its line names, here in a log directory: with `new` in it no broker starts. */
 const COMMANDS: readonly (readonly [string, typeof Command, (to: string) => readonly string[]])[] =
   [
     ['adopt', Adopt, (to) => [KEYED, '--into', to]],
@@ -38,13 +38,13 @@ const COMMANDS: readonly (readonly [string, typeof Command, (to: string) => read
     ['serve --adopt', Serve, (to) => [OLD, '--adopt', to, '--listen', '127.0.0.1:0']],
   ]
 
-test.each(COMMANDS)('%s puts no folder between partitions', async (_, command, line) => {
+test.each(COMMANDS)('%s puts no directory between partitions', async (_, command, line) => {
   const root = temporaryFolder()
   cpSync(KEYED, join(root, 'keyed-0'), { recursive: true })
   writeFileSync(join(root, 'meta.properties'), 'version=1\nnode.id=1\ncluster.id=c\n')
   const before = folderState(root)
   const run = await runCommand(command, line(join(root, 'new')), { stdin: '{"value":"a"}\n' })
-  expect(run.stderr).toContain('brokers refuse to start when it holds a folder that is not')
+  expect(run.stderr).toContain('brokers refuse to start when it holds a directory that is not')
   expect(run.exitStatus).toBe(2)
   expect(folderState(root)).toEqual(before)
 })

@@ -19,7 +19,7 @@ async function offsetsOf(argv: readonly string[]): Promise<Record<string, unknow
 }
 
 describe('the offsets of a partition', () => {
-  it('are those of the data root if it is in one', async () => {
+  it('are those of the log directory if it is in one', async () => {
     expect(await offsetsOf([join(ROOT, 'trimmed-0')])).toEqual({
       logStartOffset: 137,
       highWatermark: 400,
@@ -28,7 +28,7 @@ describe('the offsets of a partition', () => {
     })
   })
 
-  it('begin with the first segment if the folder is outside of a data root', async () => {
+  it('begin with the first segment if the directory is outside of a log directory', async () => {
     const offsets = await offsetsOf([copyFixture('broker-4.1.0/trimmed-0')])
     expect(offsets['logEndOffset']).toBe(400)
     expect(offsets['logStartOffset']).toBeLessThan(137)

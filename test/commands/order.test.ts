@@ -9,7 +9,7 @@ import { FIXTURES } from '../support/fixtures.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 import { runCommand } from '../support/run-command.ts'
 
-it("all commands over a data root come to Kafka's own topics last", async () => {
+it("all commands over a log directory come to Kafka's own topics last", async () => {
   const root = temporaryFolder()
   const names = ['keyed-0', 'trimmed-0', '__consumer_offsets-0', '__transaction_state-0']
   for (const name of [...names].sort()) {

@@ -155,7 +155,7 @@ describe('schemas', () => {
   })
   afterAll(() => server.close())
 
-  test('Avro from a file, a folder and a registry, with the id in front or in a header', async () => {
+  test('Avro from a file, a directory and a registry, with the id in front or in a header', async () => {
     const framed = Buffer.concat([id(5), order(7)])
     const dir = partition(
       { value: framed },

@@ -5,7 +5,7 @@ import { expectedBatches, type ExpectedBatch } from '../support/expected.ts'
 import { PARTITIONS } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
 
-/** From the data root's checkpoint. */
+/** From the log directory's checkpoint. */
 const LOG_START: Readonly<Record<string, bigint>> = { 'broker-4.1.0/trimmed-0': 137n }
 
 interface Line {

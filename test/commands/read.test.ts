@@ -73,7 +73,7 @@ const abc = (): string =>
   ])
 
 describe('where reading begins and ends', () => {
-  test('the log start of the data root, inside a batch', async () => {
+  test('the log start of the log directory, inside a batch', async () => {
     const found = await offsets([TRIMMED])
     expect(found.offsets[0]).toBe(137n)
     expect(found.offsets.at(-1)).toBe(399n)
@@ -415,7 +415,7 @@ describe('paths', () => {
   test('nothing there', async () => {
     const run = await runCommand(Read, ['/nowhere/orders-0'])
     expect(run).toMatchObject({ exitStatus: 1, stdout: '' })
-    expect(run.stderr).toContain('/nowhere/orders-0: no such file or folder')
+    expect(run.stderr).toContain('/nowhere/orders-0: no such file or directory')
   })
 
   test("a file that is not Kafka's", async () => {
@@ -437,7 +437,7 @@ describe('paths', () => {
     expect(run).toMatchObject({ exitStatus: 3, stdout: '' })
   })
 
-  test('a folder without a log', async () => {
+  test('a directory without a log', async () => {
     const run = await runCommand(Read, [temporaryFolder()])
     expect(run.exitStatus).toBe(1)
     expect(run.stderr).toContain('holds no .log file')
@@ -449,7 +449,7 @@ describe('paths', () => {
     expect((await offsets([dir, '--last', '3'])).run.exitStatus).toBe(0)
   })
 
-  test('a folder is not changed', async () => {
+  test('a directory is not changed', async () => {
     const dir = copyFixture('crash/ledger-0')
     const list = async (): Promise<string[]> => {
       const { readdirSync } = await import('node:fs')
@@ -501,7 +501,7 @@ describe('-f', () => {
     expect(run.stderr).toBe('Note: the log was truncated; reading continues at offset 3\n')
   })
 
-  test('waits for a folder that was deleted', async () => {
+  test('waits for a directory that was deleted', async () => {
     const dir = abc()
     const { offsets: found, run } = await offsets([dir, '-f', '-n', '5'], {
       2: () => {

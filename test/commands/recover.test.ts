@@ -31,7 +31,7 @@ const NOW = ['--now', '2026-01-01T00:00:00Z']
 const LEDGER = ['--config', 'segment.index.bytes=1024', '--config', 'index.interval.bytes=512']
 const damaged = (name: string): string => join(FIXTURES, 'damaged', name, 'before/ledger-0')
 
-/** Offset and bytes of every batch of a folder that is intact. */
+/** Offset and bytes of every batch of a directory that is intact. */
 function batchesOf(dir: string): string[] {
   const log = Log.open(dir, { readOnly: true })
   const batches: string[] = []
@@ -108,7 +108,7 @@ describe('recover', () => {
     expect(run).toMatchObject({ exitStatus: 0, stderr: '' })
   })
 
-  it('repairs every partition of a data root, and reports the one it cannot', async () => {
+  it('repairs every partition of a log directory, and reports the one it cannot', async () => {
     const root = join(temporaryFolder(), 'root')
     mkdirSync(root)
     for (const name of ['payments-0', 'keyed-0']) {
@@ -239,7 +239,7 @@ describe('recover', () => {
     expect(run.exitStatus).toBe(status)
   })
 
-  it('has the partitions of a data root that a broker keeps, and its checkpoints as they are', async () => {
+  it('has the partitions of a log directory that a broker keeps, and its checkpoints as they are', async () => {
     const root = temporaryFolder()
     const source = join(FIXTURES, 'broker-4.1.0')
     const deleted = `keyed-0.${'0'.repeat(32)}-delete`
@@ -255,7 +255,7 @@ describe('recover', () => {
     expect([folderBytes(root), folderBytes(join(root, deleted))]).toEqual(before)
   })
 
-  it('leaves the folder alone while another process writes there', async () => {
+  it('leaves the directory alone while another process writes there', async () => {
     const dir = copyFixture('broker-4.1.0/keyed-0')
     const log = Log.open(dir)
     const run = await runCommand(Recover, [dir, '--dry-run'])
@@ -264,7 +264,7 @@ describe('recover', () => {
     expect(run.stderr).toContain('is being written by process')
   })
 
-  it('creates an empty log in a folder that has lost all its logs, as a broker would', async () => {
+  it('creates an empty log in a directory that has lost all its logs, as a broker would', async () => {
     const dir = join(temporaryFolder(), 'lost-0')
     mkdirSync(dir)
     writeFileSync(join(dir, '00000000000000000005.index'), Buffer.alloc(8))
@@ -273,7 +273,7 @@ describe('recover', () => {
     expect(readdirSync(dir)).toContain('00000000000000000000.log')
   })
 
-  it('requires a folder', async () => {
+  it('requires a directory', async () => {
     const file = join(damaged('torn-tail'), '00000000000000000000.log')
     const run = await runCommand(Recover, [file])
     expect(run.exitStatus).toBe(2)
@@ -294,7 +294,7 @@ it.each([
   ['orders-00', '0\n1\norders 0 87\n'],
   ['my orders-0', '0\n0\n'],
 ])(
-  'recovers a folder %j of a data root once, and notes what can be read again',
+  'recovers a directory %j of a log directory once, and notes what can be read again',
   async (name, lines) => {
     const root = temporaryFolder()
     const checkpoint = join(root, 'recovery-point-offset-checkpoint')
@@ -367,7 +367,7 @@ describe('recover --salvage', () => {
     expect(readdirSync(join(folder, '..'))).toEqual([])
   })
 
-  it('copies the damaged partitions of a data root, each in turn', async () => {
+  it('copies the damaged partitions of a log directory, each in turn', async () => {
     const root = temporaryFolder()
     writeFileSync(join(root, 'recovery-point-offset-checkpoint'), '0\n0\n')
     const from = (name: string, to: string): void =>
@@ -393,7 +393,7 @@ describe('recover --salvage', () => {
     expect(again.exitStatus).toBe(2)
   })
 
-  it('says that it copied nothing of an intact data root', async () => {
+  it('says that it copied nothing of an intact log directory', async () => {
     const folder = join(temporaryFolder(), 'salvaged')
     const root = copyFixture('broker-4.1.0')
     const run = await runCommand(Recover, [root, '--salvage', folder, ...NOW])
@@ -401,7 +401,7 @@ describe('recover --salvage', () => {
     expect(run.exitStatus).toBe(1)
   })
 
-  it('does not write into a folder that holds something', async () => {
+  it('does not write into a directory that holds something', async () => {
     const folder = temporaryFolder()
     writeFileSync(join(folder, 'mine'), '')
     const run = await runCommand(Recover, [damaged('torn-tail'), '--salvage', folder])
@@ -410,7 +410,7 @@ describe('recover --salvage', () => {
   })
 })
 
-describe('recover of a data root', () => {
+describe('recover of a log directory', () => {
   it('prints what is wrong with a file of the root once', async () => {
     const root = copyFixture('broker-4.1.0')
     writeFileSync(join(root, 'recovery-point-offset-checkpoint'), Buffer.alloc(40))

@@ -13,7 +13,7 @@ const LEGACY = [0, 1].flatMap((magic) =>
   ['none', 'gzip', 'snappy', 'lz4'].map((codec) => `legacy/v${magic}-${codec}-0`),
 )
 
-/** A copy outside of its data root, so that both are judged alike. */
+/** A copy outside of its log directory, so that both are judged alike. */
 function alone(folder: string): string {
   const copy = join(temporaryFolder(), basename(folder))
   cpSync(folder, copy, { recursive: true })

@@ -4,8 +4,8 @@ import { FIXTURES } from '../support/fixtures.ts'
 import { refusalsOf } from '../support/refusals.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 
-/** `scripts/campaigns/refusal-campaign.ts` does the same with every data root of the fixtures. */
-it('a command that refuses a folder leaves every byte, name and time', async () => {
+/** `scripts/campaigns/refusal-campaign.ts` does the same with every log directory of the fixtures. */
+it('a command that refuses a directory leaves every byte, name and time', async () => {
   const root = join(FIXTURES, 'cases/zeroed-first-segment')
   const { touched, refused, worked } = await refusalsOf(root, join(temporaryFolder(), 'root'))
   expect(touched).toEqual([])

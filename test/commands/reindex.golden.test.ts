@@ -70,7 +70,7 @@ describe('nothing is changed if a log would have to be cut', () => {
 describe('what a broker closed needs no other snapshots', () => {
   const closed = PARTITIONS.filter(({ path }) => path.startsWith('broker-4.1.0/'))
   it.each(closed)('$path', async ({ folder, config }) => {
-    // In its data root, which knows the log start; a dry run touches nothing.
+    // In its log directory, which knows the log start; a dry run touches nothing.
     const run = await runCommand(Reindex, [folder, '--dry-run', '--json', ...flagsFor(config)])
     const { filesChanged } = parseJsonExact(run.stdout) as RepairResult
     expect(filesChanged.filter(({ file }) => file.endsWith('.snapshot'))).toEqual([])

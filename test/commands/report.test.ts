@@ -39,7 +39,7 @@ function unclosed(page: string): string[] {
   return open
 }
 
-describe('the page of a data root', () => {
+describe('the page of a log directory', () => {
   let page: string
   let run: CommandRun
   beforeAll(async () => ({ page, run } = await pageOf(ROOT)))
@@ -91,7 +91,7 @@ it('a damaged log has a page, and status 3', async () => {
   expect(page).toContain('consumers with read_committed stop here')
 })
 
-it('names of folders are text', async () => {
+it('names of directories are text', async () => {
   const root = join(temporaryFolder(), `<b title='x'>&"\u202e`)
   mkdirSync(root)
   cpSync(join(ROOT, 'keyed-0'), join(root, '<i onload=x>-0'), { recursive: true })
@@ -102,7 +102,7 @@ it('names of folders are text', async () => {
 })
 
 describe('the file', () => {
-  it('is not overwritten without --force, and the folder is only read', async () => {
+  it('is not overwritten without --force, and the directory is only read', async () => {
     const dir = temporaryFolder()
     const file = join(dir, 'page.html')
     writeFileSync(file, 'mine')
@@ -117,7 +117,7 @@ describe('the file', () => {
     expect(folderBytes(PAYMENTS)).toEqual(before)
   })
 
-  it('is not there if the path is not a folder of logs', async () => {
+  it('is not there if the path is not a directory of logs', async () => {
     const dir = temporaryFolder()
     const run = await runCommand(Report, [join(dir, 'none'), '--html', join(dir, 'page.html')])
     expect(run.exitStatus).toBe(1)

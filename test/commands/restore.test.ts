@@ -88,7 +88,7 @@ test.each([
   ['retain', Retain, 'trimmed-0', ['--config', 'retention.bytes=20000']],
   ['compact', Compact, 'orders-none-0', ['--config', 'cleanup.policy=compact']],
 ] as const)(
-  'a data root knows of the partition what it knew before %s',
+  'a log directory knows of the partition what it knew before %s',
   async (_, command, name, flags) => {
     const root = join(temporaryFolder(), 'root')
     cpSync(`${FIXTURES}/broker-4.1.0`, root, { recursive: true })
@@ -119,7 +119,7 @@ describe('nothing is changed', () => {
   test.each([
     ['a piece that was changed', 'the backup was changed', (text: string) => text],
     [
-      'a name outside of the folder',
+      'a name outside of the directory',
       'does not describe a backup',
       (text: string) => text.replace('"file": "', '"file": "../'),
     ],

@@ -111,7 +111,7 @@ describe('a dry run', () => {
   )
 })
 
-describe('in a data root', () => {
+describe('in a log directory', () => {
   it('stops at the high watermark, and writes the log start', async () => {
     const root = copyFixture('broker-4.1.0')
     const dir = join(root, 'orders-none-0')
@@ -156,11 +156,11 @@ describe('wrong usage', () => {
     const run = await runCommand(Retain, [dir, '--config', 'segment.bytes=1000'])
     expect(run.exitStatus).toBe(2)
     expect(run.stdout).toBe('')
-    expect(run.stderr).toContain('the data root has none for the topic')
+    expect(run.stderr).toContain('the log directory has none for the topic')
     expect(folderBytes(dir)).toEqual(before)
   })
 
-  it('is a data root, or a wrong setting', async () => {
+  it('is a log directory, or a wrong setting', async () => {
     const flags = config({ 'retention.ms': 1 })
     expect((await runCommand(Retain, [copyFixture('broker-4.1.0'), ...flags])).exitStatus).toBe(2)
     const wrong = [copyFixture(ORDERS), ...config({ 'retention.ms': 'week' })]

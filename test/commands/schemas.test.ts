@@ -118,7 +118,7 @@ describe.each(part(COMMANDS, 3))('%s --json', (id) => {
   const argv = ARGV[id] ?? ((path) => [path])
   const needsPath = argv('x').includes('x') && id !== 'partition-of'
 
-  it('is as its schema says for a data root, a partition and a file', async () => {
+  it('is as its schema says for a log directory, a partition and a file', async () => {
     const root = fresh('root')
     cpSync(ROOT, root, { recursive: true, filter: (path) => !/orders|trimmed/.test(path) })
     const partition = fresh('ledger-0')

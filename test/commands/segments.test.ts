@@ -81,7 +81,7 @@ describe('segments', () => {
     }
   })
 
-  it('prints a list of partitions for a data root', async () => {
+  it('prints a list of partitions for a log directory', async () => {
     const { stdout } = await runCommand(Segments, [join(FIXTURES, 'legacy'), '--json'])
     const partitions = parseJsonExact(stdout) as { partition: string; segments: Row[] }[]
     expect(partitions).toHaveLength(8)

@@ -124,7 +124,7 @@ describe('kafkats serve', () => {
     expect((await served([dir])).stderr).toMatch(/1 partition; no clean stop before, recovered in /)
   })
 
-  it('serves a copy of a folder without writing, up to its high watermark', async () => {
+  it('serves a copy of a directory without writing, up to its high watermark', async () => {
     const dir = temporaryFolder()
     const broker = await startBroker({ dir, topics: { orders: {} } })
     await broker.close()
@@ -167,7 +167,7 @@ describe('kafkats serve', () => {
     const controllers = ['--bootstrap-controller', '127.0.0.1:1', '--controller-protocol', 'SSL']
     const secured = await runCommand(Serve, ['--config-file', file, ...controllers])
     expect(secured.stderr).toContain('SSL needs --tls-ca')
-    expect((await runCommand(Serve, [])).stderr).toContain('there is no folder to serve')
+    expect((await runCommand(Serve, [])).stderr).toContain('there is no directory to serve')
   })
 
   it.each([
@@ -270,19 +270,19 @@ describe('kafkats serve refuses', () => {
     expect(existsSync(fresh)).toBe(false)
   })
 
-  it('a partition folder', async () => {
+  it('a partition directory', async () => {
     const run = await runCommand(Serve, [partition])
-    expect(run.stderr).toContain('is a partition folder, a data root is needed')
+    expect(run.stderr).toContain('is a partition directory, a log directory is needed')
     expect(run.exitStatus).toBe(2)
   })
 
-  it('a missing folder that it may not create', async () => {
+  it('a missing directory that it may not create', async () => {
     const run = await runCommand(Serve, [fresh, '--read-only', '--listen', '127.0.0.1:0'])
     expect(run.exitStatus).toBe(1)
     expect(existsSync(fresh)).toBe(false)
   })
 
-  it('an address and a folder in use; a new folder is not even created', async () => {
+  it('an address and a directory in use; a new directory is not even created', async () => {
     const held = temporaryFolder()
     await using broker = await startBroker({ dir: held })
     const { host, port } = broker.address

@@ -57,10 +57,10 @@ describe('a file that has a suffix of Kafka and no offset for a name', () => {
   })
 })
 
-describe.each(['delete', 'stray', 'future'])('a folder that ends in -%s', (suffix) => {
+describe.each(['delete', 'stray', 'future'])('a directory that ends in -%s', (suffix) => {
   const name = `keyed-1.ac33bfb821684905acb2a8d2601d3e1b-${suffix}`
 
-  test('gets no line in a checkpoint of the data root', async () => {
+  test('gets no line in a checkpoint of the log directory', async () => {
     const root = copyRoot(
       'keyed-0',
       'keyed-1',
@@ -94,7 +94,7 @@ test('an index without its log hides neither its partition nor the root', async 
   }
 })
 
-describe('reindex of a data root', () => {
+describe('reindex of a log directory', () => {
   test('takes a topic id from the metadata log, and repairs the checkpoints once', async () => {
     const root = join(temporaryFolder(), 'root')
     cpSync(join(FIXTURES, 'broker-4.1.0'), root, { recursive: true })
@@ -198,7 +198,7 @@ describe('reindex of a data root', () => {
     expect(await fatal()).toContain('A broker starts on this')
   })
 
-  test('writes a missing partition.metadata, without which a broker sets the folder aside', async () => {
+  test('writes a missing partition.metadata, without which a broker sets the directory aside', async () => {
     const root = copyRoot('keyed-0', 'keyed-1', 'payments-0', '__cluster_metadata-0')
     cpSync(join(FIXTURES, 'broker-4.1.0/meta.properties'), join(root, 'meta.properties'))
     const paths = ['keyed-0', 'payments-0'].map((name) => join(root, name, 'partition.metadata'))
@@ -329,7 +329,7 @@ test('verify asks only for ids that meta.properties no longer names', async () =
   expect((await runCommand(Reindex, [root])).exitStatus).toBe(0)
 })
 
-describe('a dry run of a data root', () => {
+describe('a dry run of a log directory', () => {
   test.each([
     ['recover', Recover],
     ['reindex', Reindex],

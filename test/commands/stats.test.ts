@@ -95,7 +95,7 @@ describe('stats', () => {
     expect(exitStatus).toBe(0)
   })
 
-  it('prints a list for a data root', async () => {
+  it('prints a list for a log directory', async () => {
     const { stdout } = await runCommand(Stats, [join(FIXTURES, 'broker-4.1.0'), '--json'])
     const results = parseJsonExact(stdout) as Result[]
     expect(results.map(({ partition }) => partition)).toContain('orders-gzip-0')

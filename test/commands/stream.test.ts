@@ -59,7 +59,7 @@ async function listen(
   return { to: `unix:${path}`, got, server }
 }
 
-/** All bytes of a folder's logs, in order. */
+/** All bytes of a directory's logs, in order. */
 function logBytes(folder: string): Buffer {
   const names = readdirSync(folder).filter((name) => name.endsWith('.log'))
   return Buffer.concat(names.sort().map((name) => readFileSync(join(folder, name))))
@@ -136,7 +136,7 @@ describe('to a socket', () => {
     const to = `unix:${join(temporaryFolder(), 'nobody')}`
     const run = await runCommand(Stream, [ORDERS, '--to', to])
     expect(run.exitStatus).toBe(1)
-    expect(run.stderr).toMatch(/^Error: cannot connect to .*nobody: no such file or folder/)
+    expect(run.stderr).toMatch(/^Error: cannot connect to .*nobody: no such file or directory/)
   })
 
   test.each(bySendfile ? ['sendfile', 'copy'] : ['copy'])(
@@ -166,7 +166,7 @@ describe('what is sent', () => {
     expect(at.stderr).not.toContain('Note')
   })
 
-  test('from the log start of the data root on', async () => {
+  test('from the log start of the log directory on', async () => {
     const run = await runCommand(Stream, [TRIMMED, '--to', '-'])
     const [first = 0n] = offsetsOf(run.stdoutBytes)
     expect(first).toBeGreaterThan(100n)
@@ -205,7 +205,7 @@ describe('what is sent', () => {
     expect(run.stdoutBytes.equals(readFileSync(path))).toBe(true)
   })
 
-  test('a folder without indexes, on which nothing is written', async () => {
+  test('a directory without indexes, on which nothing is written', async () => {
     const dir = join(temporaryFolder(), 'bare-0')
     mkdirSync(dir)
     for (const name of readdirSync(ORDERS).filter((each) => each.endsWith('.log'))) {
@@ -266,7 +266,7 @@ describe('wrong usage is 2', () => {
     ['--json with stdout', [ORDERS, '--to', '-', '--json']],
     ['no place', [ORDERS]],
     ['a place that is none', [ORDERS, '--to', 'localhost:1']],
-    ['a data root', [join(FIXTURES, 'broker-4.1.0'), '--to', '-']],
+    ['a log directory', [join(FIXTURES, 'broker-4.1.0'), '--to', '-']],
     ['sendfile to stdout', [ORDERS, '--to', '-', '--method', 'sendfile']],
   ])('%s', async (_, argv) => {
     const run = await runCommand(Stream, argv)

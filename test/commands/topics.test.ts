@@ -110,7 +110,7 @@ describe('topics', () => {
     expect(compacted?.topicId).toMatch(/^[\w-]{22}$/)
   })
 
-  it('are in natural order, and known without a metadata log as far as folders say', async () => {
+  it('are in natural order, and known without a metadata log as far as directories say', async () => {
     const root = join(temporaryFolder(), 'data')
     for (const [from, to] of [
       ['keyed-0', 'keyed-10'],
@@ -125,7 +125,7 @@ describe('topics', () => {
     expect((await runCommand(Topics, [root])).stdout).toContain('settings are not known')
   })
 
-  it('are listed without an id if no folder has one that can be read', async () => {
+  it('are listed without an id if no directory has one that can be read', async () => {
     const root = join(temporaryFolder(), 'data')
     for (const name of ['keyed-0', 'keyed-1', 'disorder-0']) {
       cpSync(join(ROOT, name), join(root, name), { recursive: true })
@@ -138,12 +138,12 @@ describe('topics', () => {
     expect(ids).toEqual([null, 'nzjiVDyxRK6mG-wvtHarXQ'])
   })
 
-  it('need a data root', async () => {
+  it('need a log directory', async () => {
     expect((await runCommand(Topics, [join(ROOT, 'keyed-0')])).exitStatus).toBe(2)
   })
 })
 
-describe("a topic's settings of the data root", () => {
+describe("a topic's settings of the log directory", () => {
   const root = join(temporaryFolder(), 'data')
   cpSync(ROOT, root, { recursive: true })
 

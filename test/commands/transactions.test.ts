@@ -167,7 +167,7 @@ describe('completed transactions', () => {
     `)
   })
 
-  it('of a data root are left out, which is said, or shown for the partitions that have any', async () => {
+  it('of a log directory are left out, which is said, or shown for the partitions that have any', async () => {
     const root = join(FIXTURES, 'broker-4.1.0')
     const overview = await runCommand(Transactions, [root])
     expect(overview.stdout).toContain('\nCompleted transactions are left out: --all lists them.\n')

@@ -20,7 +20,7 @@ function resultOf(run: CommandRun): RepairResult {
   return parseJsonExact(run.stdout) as RepairResult
 }
 
-/** A data root with one partition and what the broker's checkpoints said of it. */
+/** A log directory with one partition and what the broker's checkpoints said of it. */
 function copyRoot(partition: string): string {
   const root = join(temporaryFolder(), 'root')
   mkdirSync(root)
@@ -81,7 +81,7 @@ describe('--to-offset', () => {
     expect(run.exitStatus).toBe(0)
   })
 
-  it('lowers the start and the cleaner point that the data root remembers', async () => {
+  it('lowers the start and the cleaner point that the log directory remembers', async () => {
     const root = copyRoot('trimmed-0')
     expect(checkpoint(root, 'log-start-offset').get('trimmed-0')).toBe(137n)
     const dir = join(root, 'trimmed-0')
@@ -113,7 +113,7 @@ describe('--to-epoch', () => {
 })
 
 describe('--before-offset', () => {
-  it('removes whole segments of a folder outside of a data root', async () => {
+  it('removes whole segments of a directory outside of a log directory', async () => {
     const dir = copyFixture('broker-4.1.0/orders-none-0')
     const run = await runCommand(Truncate, [dir, '--before-offset', '1000', '--json', ...NOW])
     const result = resultOf(run)
@@ -128,7 +128,7 @@ describe('--before-offset', () => {
     expect(result.logEndOffset).toBe(2000)
   })
 
-  it('notes the start in a data root and leaves the segments', async () => {
+  it('notes the start in a log directory and leaves the segments', async () => {
     const root = copyRoot('orders-none-0')
     const dir = join(root, 'orders-none-0')
     const logs = Object.keys(folderBytes(dir)).filter((name) => name.endsWith('.log'))
@@ -180,10 +180,10 @@ describe('usage', () => {
     expect(run.stderr).toContain(message)
   })
 
-  it('takes one partition, not a data root', async () => {
+  it('takes one partition, not a log directory', async () => {
     const run = await runCommand(Truncate, [copyRoot('keyed-0'), '--to-offset', '1'])
     expect(run.exitStatus).toBe(2)
-    expect(run.stderr).toContain('is a data root')
+    expect(run.stderr).toContain('is a log directory')
   })
 
   it('foretells in words what it would do', async () => {
@@ -208,7 +208,7 @@ describe('usage', () => {
     `)
   })
 
-  it('writes the backup to the given folder, but not into a data root', async () => {
+  it('writes the backup to the given directory, but not into a log directory', async () => {
     const dir = copyFixture('broker-4.1.0/keyed-0')
     const place = join(temporaryFolder(), 'kept')
     const flags = ['--to-offset', '1', '--json', ...NOW]

@@ -97,13 +97,13 @@ describe('verify', () => {
     expect(exitStatus).toBe(0)
   })
 
-  it('says of a data root whether a broker starts on it', async () => {
+  it('says of a log directory whether a broker starts on it', async () => {
     const { stdout, exitStatus } = await runCommand(Verify, [join(FIXTURES, 'broker-4.1.0')])
     expect(stdout).toMatch(
       /\nIntact \(\d+ notes\)\nA broker starts on this, soon deletes records older than retention\.ms\.\n$/,
     )
     expect(exitStatus).toBe(0)
-    // A folder of copied partitions has no meta.properties, without which none starts.
+    // A directory of copied partitions has no meta.properties, without which none starts.
     const copies = await runCommand(Verify, [join(FIXTURES, 'cleaner-mid')])
     expect(copies.stdout).not.toContain('starts')
   })
@@ -155,7 +155,7 @@ describe('verify', () => {
 
   it('refuses what is nothing of a log, and wrong usage', async () => {
     const nothing = await runCommand(Verify, [join(FIXTURES, 'nothing')])
-    expect(nothing.stderr).toMatch(/no such file or folder/)
+    expect(nothing.stderr).toMatch(/no such file or directory/)
     expect(nothing.exitStatus).toBe(1)
     expect((await runCommand(Verify, [])).exitStatus).toBe(2)
     expect((await runCommand(Verify, [SOUND, '--json', '--format', 'ndjson'])).exitStatus).toBe(2)

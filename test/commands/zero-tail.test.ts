@@ -35,7 +35,7 @@ function withZeroTail(folder: string, logBytes: number, indexBytes: number): str
   return copy
 }
 
-/** An intact copy, outside of a data root. */
+/** An intact copy, outside of a log directory. */
 function sound(folder: string): string {
   const copy = join(temporaryFolder(), folder)
   cpSync(join(FIXTURES, 'broker-4.1.0', folder), copy, { recursive: true })

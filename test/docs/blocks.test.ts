@@ -67,7 +67,7 @@ test.each(commands)('%s is a command line', async (_, words) => {
 })
 
 test.each(['docs/export.md', 'docs/repair.md'])(
-  '%s has commands that run in a folder with a data root',
+  '%s has commands that run in a directory with a log directory',
   async (page) => {
     const folder = exampleFolder()
     writeFileSync(join(folder.folder, 'customers.csv'), 'id,name\n7,Ada\n')
@@ -91,7 +91,7 @@ test.each(['docs/export.md', 'docs/repair.md'])(
 describe('docs/serve.md', () => {
   const shown = shownCommands('docs/serve.md')
 
-  /** Starts the command in place of the page's folder, and returns what it says up to where it listens. */
+  /** Starts the command in place of the page's directory, and returns what it says up to where it listens. */
   async function served(command: string, root: string): Promise<string> {
     const [, , , ...flags] = command.replace(/:\d+/, ':0').split(' ')
     const argv = [join(ROOT, 'bin/dev.js'), 'serve', root, ...flags]
@@ -110,7 +110,7 @@ describe('docs/serve.md', () => {
       .replaceAll(/\d+ ms|\d\.\d s|:\d{2,5}\b|\d{8}T\d{6}Z/g, 'N')
       .replaceAll(/\/tmp\/\w+/g, 'DIR')
 
-  it('shows what a start on a new folder says', async () => {
+  it('shows what a start on a new directory says', async () => {
     const [first] = shown
     const said = await served(first?.command ?? '', join(temporaryFolder(), 'shop'))
     expect(withoutChance(said)).toBe(withoutChance(first?.output ?? ''))

@@ -13,7 +13,7 @@ import {
 } from '../support/shown-commands.ts'
 import { bundledScript } from '../support/folders/bundled-script.ts'
 
-/** Pages whose `console` blocks run here, each as a whole in its own folder. */
+/** Pages whose `console` blocks run here, each as a whole in its own directory. */
 const PAGES = [
   'README.md',
   'docs/a-bad-day.md',

@@ -8,7 +8,7 @@ import { KafkaOracle } from '../support/kafka/oracle.ts'
 import { runCommand } from '../support/run-command.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 
-/** `append` and `read` against a real Kafka: their output matches the contents of its folders. */
+/** `append` and `read` against a real Kafka: their output matches the contents of its directories. */
 let broker: KafkaBroker
 let clients: KafkaOracle
 
@@ -41,13 +41,13 @@ const LINES = Array.from({ length: 500 }, (_, i) =>
   }),
 )
 
-/** Compares the folder of the running broker with a fetch of the partition. */
+/** Compares the directory of the running broker with a fetch of the partition. */
 async function compare(topic: string): Promise<string> {
   for (const isolation of ['read_uncommitted', 'read_committed']) {
     const argv = ['--format', 'ndjson', '--control', '--isolation', isolation]
     const remote = await runCommand(Read, [...cluster(topic), '--partition', '0', ...argv])
     expect([remote.exitStatus, remote.stderr]).toEqual([0, ''])
-    // A broker writes its high watermark every five seconds, and what is committed ends there for a folder.
+    // A broker writes its high watermark every five seconds, and what is committed ends there for a directory.
     const local = (): Promise<string> =>
       runCommand(Read, [join(broker.root, `${topic}-0`), ...argv]).then(({ stdout }) => stdout)
     await expect.poll(local, { timeout: 120_000, interval: 500 }).toBe(remote.stdout)
@@ -80,7 +80,7 @@ test.each(COMPRESSION_TYPES)('a topic with %s is written and read exactly', asyn
   expect((consumed['records'] as unknown[]).length).toBe(500)
 })
 
-test('the last records, a range and a template are those of the folder', async () => {
+test('the last records, a range and a template are those of the directory', async () => {
   await runCommand(Append, cluster('ranges'), { stdin: LINES.join('\n') })
   for (const argv of [
     ['--last', '7'],

@@ -220,7 +220,7 @@ test('the id of a controller is refused', async () => {
   )
 }, 120_000)
 
-test('a Kafka broker continues on the folder of kafkats, and the other way round', async () => {
+test('a Kafka broker continues on the directory of kafkats, and the other way round', async () => {
   await cluster.createTopic('shared', [[KAFKATS, KAFKA]])
   await send('shared', 'kafkats', 'none')
   await member.stop()

@@ -42,7 +42,7 @@ it('builds a batch and reads it back, with all digits of an int64', async () => 
   })
 })
 
-it('opens a folder, appends, and closes it as a broker would', async () => {
+it('opens a directory, appends, and closes it as a broker would', async () => {
   const dir = join(temporaryFolder(), 'orders-0')
   await oracle.ask({ cmd: 'open', dir })
   const { records } = await oracle.ask({
@@ -73,7 +73,7 @@ it('answers a refusal with the name of the error, and continues', async () => {
   expect(await oracle.call({ cmd: 'parse', records: '' })).toMatchObject({ ok: true, batches: [] })
 })
 
-it('leaves a folder as a crash does when it is killed', async () => {
+it('leaves a directory as a crash does when it is killed', async () => {
   const victim = await KafkaOracle.start()
   const dir = join(temporaryFolder(), 'orders-0')
   await victim.ask({ cmd: 'open', dir })

@@ -32,14 +32,14 @@ const ROOTS: readonly (readonly [release: string | undefined, root: string])[] =
       ]
     : [[KAFKATS_ROOT_RELEASE, OTHER]]
 
-/** The data root of a release in `fixtures/versions`. */
+/** The log directory of a release in `fixtures/versions`. */
 function unpacked(release: string): string {
   const folder = temporaryFolder()
   execFileSync('tar', ['-xzf', join(FIXTURES, `versions/${release}.tar.gz`), '-C', folder])
   return join(folder, release, 'clean')
 }
 
-/** The folders are old; nothing of them may expire, transactions neither. */
+/** The directories are old; nothing of them may expire, transactions neither. */
 const SETTINGS = [
   'offsets.retention.minutes=52560000',
   'log.retention.ms=-1',

@@ -38,7 +38,7 @@ test('Jest has the trap that this file is about', () => {
 })
 
 describe('the file system', () => {
-  test('knows an existing folder, a missing file and a taken name by their codes', () => {
+  test('knows an existing directory, a missing file and a taken name by their codes', () => {
     const dir = folder()
     diskFileSystem.makeDirectory(dir)
     diskFileSystem.makeDirectory(join(dir, 'a', 'b'))
@@ -76,7 +76,7 @@ describe('a log', () => {
   })
 })
 
-test('a broker starts in an existing folder, and again', async () => {
+test('a broker starts in an existing directory, and again', async () => {
   const dir = folder()
   for (let round = 0; round < 2; round++) {
     const broker = await startBroker({ dir, topics: { orders: { partitions: 1 } } })

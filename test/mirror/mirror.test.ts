@@ -67,7 +67,7 @@ async function commit(broker: Broker, group: string, offset: bigint): Promise<vo
   expect(topics[0]?.partitions[0]?.errorCode).toBe(0)
 }
 
-/** What a group has committed in a folder that may be written to. */
+/** What a group has committed in a directory that may be written to. */
 function committed(root: string, group: string): bigint | undefined {
   const log = Log.open(join(root, '__consumer_offsets-0'), { readOnly: true })
   const replay = new GroupReplay()
@@ -124,7 +124,7 @@ it('has the logs, topic ids, settings and groups of the cluster, and serves them
 })
 
 describe('a second run', () => {
-  it('continues where the folder ends, also after a crash', async () => {
+  it('continues where the directory ends, also after a crash', async () => {
     const broker = await source({ topics: { orders: { partitions: 2 } } })
     const root = temporaryFolder()
     produce(broker, 'orders', 4)

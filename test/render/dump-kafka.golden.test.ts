@@ -17,7 +17,7 @@ function dump(path: string): { text: string; problems: string[] } {
   if (target === undefined) throw new Error(`not to be dumped: ${path}`)
   let text = ''
   const problems: string[] = []
-  // Kafka's tool was run inside the folder.
+  // Kafka's tool was run inside the directory.
   const output = dumpFile(diskFileSystem, target, kafkaFormat, {
     deep: true,
     printData: true,

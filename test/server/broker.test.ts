@@ -362,7 +362,7 @@ describe('produce and fetch', () => {
     },
   )
 
-  it('a stop answers what waits, and the folder is as after a clean one', async () => {
+  it('a stop answers what waits, and the directory is as after a clean one', async () => {
     const dir = temporaryFolder()
     const broker = await startBroker({ dir, port: 0 })
     const client = await connected(broker)
@@ -562,7 +562,7 @@ it.each([
   ['auto.create.topics.enable', 'maybe'],
   ['log.retention.hours', '1.5'],
   ['log.no.such.setting', '1'],
-])('a broker does not start with %s=%s, and leaves no folder', async (name, value) => {
+])('a broker does not start with %s=%s, and leaves no directory', async (name, value) => {
   const dir = join(temporaryFolder(), 'root')
   await expect(startBroker({ dir, port: 0, brokerConfig: { [name]: value } })).rejects.toThrow(
     InvalidConfigError,

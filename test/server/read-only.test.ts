@@ -143,7 +143,7 @@ async function consume(
   }
 }
 
-describe('a data root of a real broker', () => {
+describe('a log directory of a real broker', () => {
   it('serves all its topics, ids and bytes, and nothing in it changes', async () => {
     const dir = temporaryFolder()
     cpSync(join(FIXTURES, 'broker-4.1.0'), dir, { recursive: true, preserveTimestamps: true })
@@ -269,7 +269,7 @@ describe('a mount', () => {
     expect(topics[0]?.errorCode).toBe(ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION)
   })
 
-  it('of a folder with one partition and nothing else', async () => {
+  it('of a directory with one partition and nothing else', async () => {
     const dir = temporaryFolder()
     cpSync(join(FIXTURES, 'broker-4.1.0', 'orders-zstd-0'), join(dir, 'orders-zstd-0'), {
       recursive: true,
@@ -296,7 +296,7 @@ describe('a mount', () => {
     }
   })
 
-  it('serves what is whole before the torn end of a crashed folder', async () => {
+  it('serves what is whole before the torn end of a crashed directory', async () => {
     const dir = temporaryFolder()
     const log = Log.open(join(dir, 'orders-0'))
     for (let i = 0; i < 5; i++) {
@@ -341,7 +341,7 @@ describe('a mount', () => {
     expect(bytesOf(answer)).toEqual(whole.subarray(0, (whole.length / 5) * Number(highWatermark)))
   })
 
-  it('of a missing folder is an error, and creates nothing', async () => {
+  it('of a missing directory is an error, and creates nothing', async () => {
     const dir = join(temporaryFolder(), 'none')
     await expect(startBroker({ dir, readOnly: true })).rejects.toThrow('ENOENT')
     await expect(startBroker({ dir: FIXTURES, readOnly: true, topics: { a: {} } })).rejects.toThrow(

@@ -1,4 +1,4 @@
-/** Command lines over one partition folder that change nothing. @param dir the folder @param other an intact one */
+/** Command lines over one partition directory that change nothing. @param dir the directory @param other an intact one */
 export function lookingLines(dir: string, other: string): readonly (readonly string[])[] {
   return [
     ['read', dir],
@@ -28,7 +28,7 @@ export function lookingLines(dir: string, other: string): readonly (readonly str
   ]
 }
 
-/** Command lines over a whole data root that change nothing. */
+/** Command lines over a whole log directory that change nothing. */
 export function lookingRootLines(root: string): readonly (readonly string[])[] {
   return [
     ['verify', root],

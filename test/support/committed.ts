@@ -5,7 +5,7 @@ export interface CommittedRecord {
   readonly value: string
 }
 
-/** What a reader of committed records finds in a partition's folder. */
+/** What a reader of committed records finds in a partition's directory. */
 export function committedIn(folder: string): CommittedRecord[] {
   const log = Log.open(folder, { readOnly: true })
   try {

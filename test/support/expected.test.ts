@@ -5,7 +5,7 @@ import { expectedBatches, expectedDump } from './expected.ts'
 import { copyFixture, DAMAGES, filesOf, FIXTURES, PARTITIONS } from './fixtures.ts'
 
 describe('the list of fixtures', () => {
-  it('has every partition folder', () => {
+  it('has every partition directory', () => {
     const found = ['broker-4.1.0', 'cleaner-mid', 'crash', 'legacy'].flatMap((root) =>
       readdirSync(join(FIXTURES, root), { withFileTypes: true })
         .filter((entry) => entry.isDirectory())
@@ -14,7 +14,7 @@ describe('the list of fixtures', () => {
     expect(PARTITIONS.map((partition) => partition.path).sort()).toEqual(found.sort())
   })
 
-  it('has both folders of every damage', () => {
+  it('has both directories of every damage', () => {
     expect(DAMAGES.length).toBeGreaterThan(10)
     for (const damage of DAMAGES) {
       expect(existsSync(damage.before), damage.name).toBe(true)

@@ -134,7 +134,7 @@ function v2Of(line: V2Line): ExpectedV2 {
 /**
  * What kafka-dump-log.sh prints for each file of a partition, by file name in the order of the names: `.log` (with
  * `--deep-iteration --print-data-log`), `.index`, `.timeindex`, `.txnindex`, `.snapshot`. Each text begins with
- * `Dumping <file name>` and ends with a newline; the tool was run inside the partition folder.
+ * `Dumping <file name>` and ends with a newline; the tool was run inside the partition directory.
  */
 export function expectedDump(partitionPath: string): ReadonlyMap<string, string> {
   const marker = `==> ${partitionPath}/`

@@ -37,7 +37,7 @@ export type Survival = 'all' | 'none' | 'prefix' | 'subset'
 export interface PowerLoss {
   /** Of bytes and sizes of files. */
   readonly data: Survival
-  /** Of the names in folders: files made, renamed, removed. */
+  /** Of the names in directories: files made, renamed, removed. */
   readonly names: Survival
   readonly seed: number
 }
@@ -123,9 +123,9 @@ export function seededRandom(seed: number): () => number {
 }
 
 /**
- * A disk in memory that knows what is durable: of a file what was there at its last sync, of a folder the names that were
+ * A disk in memory that knows what is durable: of a file what was there at its last sync, of a directory the names that were
  * there at its last sync. Any single operation can be made to fail, and at any moment {@link powerLoss} returns the
- * disk as it might be found after the power went. Folders themselves are durable at once.
+ * disk as it might be found after the power went. Directories themselves are durable at once.
  */
 export class FaultFileSystem implements FileSystem {
   readonly #names = new Map<string, Inode>()

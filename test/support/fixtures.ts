@@ -4,13 +4,13 @@ import { fileURLToPath } from 'node:url'
 import { parseJsonExact } from '../../src/render/json.ts'
 import { temporaryFolder } from './folders/temporary.ts'
 
-/** The folder `fixtures`, absolute; its README describes what is in it. */
+/** The directory `fixtures`, absolute; its README describes what is in it. */
 export const FIXTURES = fileURLToPath(new URL('../../fixtures', import.meta.url))
 
-/** The clock with which Kafka recovered the folders of `damaged`, in milliseconds. */
+/** The clock with which Kafka recovered the directories of `damaged`, in milliseconds. */
 export const RECOVERY_NOW = 1767225600000n
 
-/** A partition folder that Kafka wrote. */
+/** A partition directory that Kafka wrote. */
 export interface PartitionFixture {
   /** Below `fixtures`, with `/`: `broker-4.1.0/orders-none-0`. */
   readonly path: string
@@ -67,7 +67,7 @@ const CONFIGS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   'legacy/v1-snappy-0': LEGACY,
 }
 
-/** Every partition folder for which `fixtures/expected` describes what Kafka sees in it: all but those of `damaged`. */
+/** Every partition directory for which `fixtures/expected` describes what Kafka sees in it: all but those of `damaged`. */
 export const PARTITIONS: readonly PartitionFixture[] = Object.entries(CONFIGS).map(
   ([path, config]) => ({ path, folder: join(FIXTURES, path), config }),
 )
@@ -88,16 +88,16 @@ export function filesOf(partition: PartitionFixture, suffix: string): string[] {
 /** `crash/ledger-0` with one damage, and what Kafka's recovery made of it. */
 export interface DamageFixture {
   readonly name: string
-  /** The damaged partition folder, absolute. */
+  /** The damaged partition directory, absolute. */
   readonly before: string
-  /** The folder after Kafka opened it with recovery point 0 at {@link RECOVERY_NOW}, and closed it. */
+  /** The directory after Kafka opened it with recovery point 0 at {@link RECOVERY_NOW}, and closed it. */
   readonly after: string
   readonly config: Readonly<Record<string, string>>
   /** What Kafka's log said of itself before the close, or its error (`ok` false). */
   readonly recovered: Readonly<Record<string, unknown>>
 }
 
-/** Every folder of `damaged`, by name. */
+/** Every directory of `damaged`, by name. */
 export const DAMAGES: readonly DamageFixture[] = readdirSync(join(FIXTURES, 'damaged'))
   .sort()
   .map((name) => {
@@ -115,7 +115,7 @@ export const DAMAGES: readonly DamageFixture[] = readdirSync(join(FIXTURES, 'dam
   })
 
 /**
- * Copies a folder of `fixtures` (a path below it, or absolute) into a temporary folder, under its own last name, so a
+ * Copies a directory of `fixtures` (a path below it, or absolute) into a temporary directory, under its own last name, so a
  * partition stays named `topic-partition`. Returns the absolute path of the copy, which is removed after the test file.
  */
 export function copyFixture(path: string): string {

@@ -15,7 +15,7 @@ import { HARMS, partitionsIn, type Harm } from './folders/unservable.ts'
 const refusal = ({ exitStatus, stderr }: CommandRun): string | undefined =>
   exitStatus === 0 ? undefined : stderr
 
-/** Each writes to a data root or one of its partitions. @returns why it refused; undefined if it did its work */
+/** Each writes to a log directory or one of its partitions. @returns why it refused; undefined if it did its work */
 const WRITERS: Readonly<
   Record<string, (root: string, partition: string) => Promise<string | undefined>>
 > = {
@@ -29,12 +29,12 @@ const WRITERS: Readonly<
     refusal(await runCommand(Compact, [partition, '--config', 'cleanup.policy=compact'])),
 }
 
-/** A command that refused a folder and changed it all the same. */
+/** A command that refused a directory and changed it all the same. */
 export interface Touched {
   readonly harm: string
   readonly command: string
   readonly why: string
-  /** Names of files and folders that differ. */
+  /** Names of files and directories that differ. */
   readonly changed: readonly string[]
 }
 
@@ -46,7 +46,7 @@ export interface RefusalReport {
 }
 
 /**
- * Harms copies of a data root in every way and lets every writing command work on each. One that refuses must leave every
+ * Harms copies of a log directory in every way and lets every writing command work on each. One that refuses must leave every
  * byte, name and time; so must a broker with the partitions that it cannot open.
  * @param copy where the copies are made
  */

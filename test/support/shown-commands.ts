@@ -36,7 +36,7 @@ export interface ShownCommand {
   readonly source: string
 }
 
-/** Every fenced block of a page, in order. @param page path below the project's folder */
+/** Every fenced block of a page, in order. @param page path below the project's directory */
 export function blocksOf(page: string): Block[] {
   const text = readFileSync(join(ROOT, page), 'utf8')
   return [...text.matchAll(/^```(\S*)\n(.*?)^```$/gms)].map(([, language = '', block = '']) => ({
@@ -61,7 +61,7 @@ export function shownCommands(page: string): ShownCommand[] {
 }
 
 /**
- * Runs the commands of a page one after the other in one new folder, in which `fixtures` is the project's. Commands of
+ * Runs the commands of a page one after the other in one new directory, in which `fixtures` is the project's. Commands of
  * kafkats run in this process if no shell is needed.
  */
 export class PageFolder {
@@ -164,7 +164,7 @@ function withOrders(checkpoint: string): string {
 }
 
 /**
- * A folder like that of somebody who tries the examples: a data root, a backup of it, and that of an older Kafka.
+ * A directory like that of somebody who tries the examples: a log directory, a backup of it, and that of an older Kafka.
  *
  * @param command if it is to run only this one, what it does not name is left out
  */

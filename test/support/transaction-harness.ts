@@ -52,7 +52,7 @@ export class MortalReplicas extends ReplicaManager {
   }
 }
 
-/** A transaction coordinator over its own data root, with a clock and a death that the test controls. */
+/** A transaction coordinator over its own log directory, with a clock and a death that the test controls. */
 export class TransactionHarness {
   readonly dir = temporaryFolder()
   readonly clock = new ManualClock()

@@ -75,7 +75,7 @@ export class Release {
     this.#zookeeper = zookeeper
   }
 
-  /** A new data root below `folder`, with its broker not started yet. */
+  /** A new log directory below `folder`, with its broker not started yet. */
   static async prepare(folder: string, release: string): Promise<Release> {
     const classPath = await compiled(folder, release)
     const options = { release, settings: SETTINGS }
@@ -99,7 +99,7 @@ export class Release {
     await this.#run('write', this.truth)
   }
 
-  /** What its consumer reads now, as files in the folder `truth`. */
+  /** What its consumer reads now, as files in the directory `truth`. */
   async read(truth: string): Promise<void> {
     await this.#run('read', truth)
   }
@@ -159,7 +159,7 @@ export class Release {
   }
 }
 
-/** Runs the clients of a release against any broker; what they read goes into the folder `truth`. */
+/** Runs the clients of a release against any broker; what they read goes into the directory `truth`. */
 export async function runClients(
   release: string,
   command: 'read' | 'append',

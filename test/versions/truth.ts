@@ -6,7 +6,7 @@ import { runCommand } from '../support/run-command.ts'
 
 /** What a release's own consumer read of one partition, as test/versions/broker/Workload.java wrote it down. */
 export interface Truth {
-  /** Folder of the partition. */
+  /** Directory of the partition. */
   readonly partition: string
   readonly isolation: 'read_uncommitted' | 'read_committed'
   readonly begin: bigint
@@ -15,7 +15,7 @@ export interface Truth {
   readonly records: readonly string[]
 }
 
-/** All files of a folder `truth`, by name. */
+/** All files of a directory `truth`, by name. */
 export function truthsOf(folder: string): Truth[] {
   return readdirSync(folder)
     .filter((name) => /\.read_(un)?committed$/.test(name))

@@ -16,7 +16,7 @@ import { isOfZooKeeper, Release, runClients } from './release.ts'
 import { readLines, truthsOf } from './truth.ts'
 
 /**
- * docs/compatibility.md, cell by cell: a broker of each release writes a data root, and kafkats does with it what the page
+ * docs/compatibility.md, cell by cell: a broker of each release writes a log directory, and kafkats does with it what the page
  * promises. `KAFKA_RELEASES=1.1.1,4.4.0` takes some of them.
  */
 const ALL = '0.10.2.2,0.11.0.3,1.1.1,2.4.1,2.8.2,3.3.2,3.9.1,4.0.0,4.1.0,4.2.1,4.3.1,4.4.0'
@@ -25,7 +25,7 @@ const RELEASES = (process.env['KAFKA_RELEASES'] ?? ALL).split(',')
 const CLIENTS = '4.1.0'
 const TODAY = ['--release-version', '4.1']
 
-/** Every file of a folder with a hash of its bytes and the time of its last change. */
+/** Every file of a directory with a hash of its bytes and the time of its last change. */
 function stateOf(dir: string): string[] {
   return readdirSync(dir, { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
@@ -43,7 +43,7 @@ function copyOf(root: string): string {
   return copy
 }
 
-/** The files of one folder that differ from those of another with the same names, or are missing there. */
+/** The files of one directory that differ from those of another with the same names, or are missing there. */
 function differences(a: string, b: string): string[] {
   return readdirSync(a).filter((name) => {
     const other = join(b, name)

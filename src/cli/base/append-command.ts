@@ -16,7 +16,7 @@ export type AppendResult =
 
 /** A command that appends records. What was accepted before a refusal stays, so it reports both. */
 export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
-  /** Appends to a partition folder, or to several of a data root. */
+  /** Appends to a partition directory, or to several of a log directory. */
   protected async appendTo(
     target: Exclude<Destination, { readonly kind: 'cluster' }>,
     flags: { readonly partitions?: number | undefined },

@@ -138,7 +138,7 @@ export abstract class BaseCommand<T = void> extends Command {
     const nearest = nearestFlag(typed, Object.keys({ ...baseFlags, ...flags }))
     if (nearest !== undefined) return `did you mean --${nearest}? ${help} lists the flags`
     if (typed !== '--topic' || strict) return undefined
-    return `name the folders of its partitions, such as data/orders-*`
+    return `name the directories of its partitions, such as data/orders-*`
   }
 
   #render(error: unknown): string {

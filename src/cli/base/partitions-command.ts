@@ -18,14 +18,14 @@ export interface PartitionError {
 /** What a command over partitions takes. */
 export const partitionArgs = {
   dir: Args.string({
-    description: 'A partition folder or a data root; more may follow.',
+    description: 'A partition directory or a log directory; more may follow.',
     required: true,
     ignoreStdin: true,
   }),
 }
 
 /**
- * Whether a list of partitions is named: several paths, a data root or a topic of a cluster, however many partitions it has.
+ * Whether a list of partitions is named: several paths, a log directory or a topic of a cluster, however many partitions it has.
  *
  * @param only the topic and the partition that are chosen among them
  */
@@ -37,8 +37,8 @@ export function namesList(paths: readonly string[], only: TopicChoice = {}): boo
 }
 
 /**
- * A read-only command over partitions. `--json` prints the result itself for one partition folder, and a list of results
- * with their names for a data root or several paths: the shape depends on what is named, not on what is found.
+ * A read-only command over partitions. `--json` prints the result itself for one partition directory, and a list of results
+ * with their names for a log directory or several paths: the shape depends on what is named, not on what is found.
  */
 export abstract class PartitionsCommand<R, Named> extends BaseCommand<
   R | readonly (Named | PartitionError)[]

@@ -68,12 +68,12 @@ interface PartitionRepair<R> {
 }
 
 /**
- * `truncate`, `compact` and `retain`: exactly one partition folder. Its topic's settings come from the metadata log of the data
+ * `truncate`, `compact` and `retain`: exactly one partition directory. Its topic's settings come from the metadata log of the data
  * root, and `--config` goes before them.
  */
 export abstract class PartitionRepairCommand<R extends RepairResult> extends RepairCommand<R> {
   static override args = {
-    dir: Args.string({ description: 'A partition folder.', required: true, ignoreStdin: true }),
+    dir: Args.string({ description: 'A partition directory.', required: true, ignoreStdin: true }),
   }
 
   /**
@@ -114,8 +114,8 @@ export abstract class PartitionRepairCommand<R extends RepairResult> extends Rep
 }
 
 /**
- * `recover` and `reindex`: any number of partitions. `--json` prints the result itself for one partition folder, and a
- * list of results for a data root or several paths.
+ * `recover` and `reindex`: any number of partitions. `--json` prints the result itself for one partition directory, and a
+ * list of results for a log directory or several paths.
  */
 export abstract class PartitionsRepairCommand<
   R extends { readonly partition: string },
@@ -151,7 +151,7 @@ export abstract class PartitionsRepairCommand<
   }
 
   /**
-   * Does some work on each partition. In a list, a failing one does not stop the others, and what is wrong with a file of their data root is
+   * Does some work on each partition. In a list, a failing one does not stop the others, and what is wrong with a file of their log directory is
    * printed once.
    */
   protected async each<T>(
@@ -183,7 +183,7 @@ export abstract class PartitionsRepairCommand<
   }
 }
 
-/** Whether a list of partitions was named: several paths, or a data root, however many partitions it holds. */
+/** Whether a list of partitions was named: several paths, or a log directory, however many partitions it holds. */
 function isList(paths: readonly string[], targets: readonly RepairTarget[]): boolean {
   return paths.length > 1 || targets[0]?.dir !== resolve(paths[0] ?? '')
 }

@@ -7,20 +7,21 @@ import { BaseCommand } from './base-command.ts'
 /** The segments that a command line names. */
 export interface NamedSegments {
   readonly segments: readonly SegmentFiles[]
-  /** A data root or several paths were named, however many partitions they hold. */
+  /** A log directory or several paths were named, however many partitions they hold. */
   readonly isList: boolean
 }
 
 /**
- * A read-only command that sums up segments. `--json` prints the result itself for one partition folder or file, and a
- * list of results for a data root or several paths: the shape depends on what is named, not on what is found.
+ * A read-only command that sums up segments. `--json` prints the result itself for one partition directory or file, and a
+ * list of results for a log directory or several paths: the shape depends on what is named, not on what is found.
  */
 export abstract class SegmentsCommand<R, Named> extends BaseCommand<R | readonly Named[]> {
   static override enableJsonFlag = true
   static override strict = false
   static override args = {
     path: Args.string({
-      description: 'A partition folder, a file of a segment, or a data root; more may follow.',
+      description:
+        'A partition directory, a file of a segment, or a log directory; more may follow.',
       required: true,
       ignoreStdin: true,
     }),

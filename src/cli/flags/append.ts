@@ -35,7 +35,7 @@ export const batchFlags = {
   }),
 }
 
-/** How a folder is written; spread them into `flags`. */
+/** How a directory is written; spread them into `flags`. */
 export const writeFlags = {
   partitioner: Flags.string({
     summary: `Choose partitions like this: ${PARTITIONERS.join(', ')}, or a module's path [default: murmur2].`,
@@ -45,7 +45,7 @@ export const writeFlags = {
     exclusive: ['partition'],
   }),
   partitions: Flags.integer({
-    summary: 'Have N partitions in a data root, and create those that are missing.',
+    summary: 'Have N partitions in a log directory, and create those that are missing.',
     helpValue: 'N',
     helpGroup: 'TOPIC',
     dependsOn: ['topic'],
@@ -63,7 +63,7 @@ export const writeFlags = {
   'accept-loss': acceptLossFlag,
   'follow-links': followLinksFlag,
   'broker-is-stopped': Flags.boolean({
-    summary: 'Work in a data root even if its broker was not shut down cleanly.',
+    summary: 'Work in a log directory even if its broker was not shut down cleanly.',
     helpGroup: 'SAFETY',
   }),
 }
@@ -213,7 +213,7 @@ export function folderOptionsOf(
   }
 }
 
-/** How `append` writes a folder. */
+/** How `append` writes a directory. */
 export function appendOptionsOf(flags: AppendFlags): Omit<FolderAppendOptions, 'onNote'> {
   const { 'producer-id': id, commit, abort } = flags
   return {
@@ -265,7 +265,7 @@ export function checkAppendFlags(flags: AppendFlags): void {
   }
 }
 
-/** Where records go: to a topic of a cluster, one partition folder, or several of a data root. */
+/** Where records go: to a topic of a cluster, one partition directory, or several of a log directory. */
 export type Destination =
   | { readonly kind: 'cluster'; readonly cluster: ClusterTarget }
   | { readonly kind: 'folder'; readonly dir: string }
@@ -276,10 +276,10 @@ export type Destination =
 export type AppendTarget = Destination & { readonly file: string | undefined }
 
 /**
- * What the arguments name. With a cluster there is no folder, and the first argument is FILE; with a topic alone the folder is a
- * data root. Throws InvalidArgumentError.
+ * What the arguments name. With a cluster there is no directory, and the first argument is FILE; with a topic alone the directory is a
+ * log directory. Throws InvalidArgumentError.
  *
- * @param options.acceptsRoot a folder that is not named like a partition is a data root
+ * @param options.acceptsRoot a directory that is not named like a partition is a log directory
  */
 export function appendTargetOf(
   args: { readonly dir?: string | undefined; readonly file?: string | undefined },
@@ -314,7 +314,7 @@ export function topicOptionsOf(
   return { partition, partitioner, batchBytes, compressionType }
 }
 
-/** Flags that control how a folder is written. */
+/** Flags that control how a directory is written. */
 const OF_FOLDERS = [
   'leader-epoch',
   'allow-lower-epoch',
@@ -334,9 +334,9 @@ export function refuseFolderFlags(flags: Partial<AppendFlags>): void {
       ? 'fsync'
       : OF_FOLDERS.find((name) => flags[name] !== undefined && flags[name] !== false)
   if (given !== undefined) {
-    throw new InvalidArgumentError(`--${given} is for folders, not for a cluster`)
+    throw new InvalidArgumentError(`--${given} is for directories, not for a cluster`)
   }
   if (flags.input === 'batches') {
-    throw new InvalidArgumentError('--input batches is for folders, not for a cluster')
+    throw new InvalidArgumentError('--input batches is for directories, not for a cluster')
   }
 }

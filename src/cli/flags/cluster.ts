@@ -70,16 +70,16 @@ export const memberFlags = {
   }),
 }
 
-/** A topic of a running cluster instead of a folder; spread them into `flags`. */
+/** A topic of a running cluster instead of a directory; spread them into `flags`. */
 export const clusterFlags = {
   'bootstrap-server': Flags.string({
-    summary: 'Work on a topic of this running cluster instead of a folder.',
+    summary: 'Work on a topic of this running cluster instead of a directory.',
     helpValue: 'HOST:PORT',
     helpGroup: 'CLUSTER',
     dependsOn: ['topic'],
   }),
   topic: Flags.string({
-    summary: 'Use this topic, of the data root or the cluster.',
+    summary: 'Use this topic, of the log directory or the cluster.',
     helpValue: 'NAME',
     helpGroup: 'TOPIC',
   }),
@@ -188,14 +188,14 @@ export function controllerCredentialsOf(
   return { tlsCa: needsTls ? tlsCa : undefined, sasl: needsLogin ? login : undefined }
 }
 
-/** Throws InvalidArgumentError unless exactly one of a folder and a cluster is named. */
+/** Throws InvalidArgumentError unless exactly one of a directory and a cluster is named. */
 export function needOneTarget(paths: number, cluster: ClusterTarget | undefined): void {
   if (paths === 0 && cluster === undefined) {
     throw new InvalidArgumentError(
-      'give the folder of a partition, or --bootstrap-server and --topic',
+      'give the directory of a partition, or --bootstrap-server and --topic',
     )
   }
   if (paths > 0 && cluster !== undefined) {
-    throw new InvalidArgumentError('a folder and --bootstrap-server exclude each other')
+    throw new InvalidArgumentError('a directory and --bootstrap-server exclude each other')
   }
 }

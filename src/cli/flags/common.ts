@@ -32,7 +32,7 @@ export const configFlag = Flags.custom<string[]>({
   helpValue: 'NAME=VALUE',
   helpGroup: 'SETTINGS',
   multiple: true,
-  // A greedy flag would take the folder that follows it for another setting.
+  // A greedy flag would take the directory that follows it for another setting.
   multipleNonGreedy: true,
   parse: (text) => {
     parseConfig([text])
@@ -62,7 +62,7 @@ export const acceptLossFlag = Flags.boolean({
 
 /** `--follow-links`, for a command that writes. */
 export const followLinksFlag = Flags.boolean({
-  summary: 'Write through a symbolic link that leads out of the data root.',
+  summary: 'Write through a symbolic link that leads out of the log directory.',
   helpGroup: 'SAFETY',
 })
 

@@ -8,7 +8,7 @@ import type { Encoding } from './common.ts'
 /** Whose records; the command is not `strict`, so that there can be several. */
 export const recordArgs = {
   path: Args.string({
-    description: 'A partition folder, a .log file, or a data root; repeatable.',
+    description: 'A partition directory, a .log file, or a log directory; repeatable.',
     ignoreStdin: true,
   }),
 }

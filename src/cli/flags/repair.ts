@@ -11,7 +11,7 @@ export const repairFlags = {
     helpGroup: 'SAFETY',
   }),
   'backup-dir': Flags.string({
-    summary: 'Keep what is removed below PATH [default: in the partition folder].',
+    summary: 'Keep what is removed below PATH [default: in the partition directory].',
     helpValue: 'PATH',
     helpGroup: 'SAFETY',
     exclusive: ['no-backup'],
@@ -19,7 +19,7 @@ export const repairFlags = {
   'no-backup': Flags.boolean({ summary: 'Do not keep what is removed.', helpGroup: 'SAFETY' }),
   'follow-links': followLinksFlag,
   'broker-is-stopped': Flags.boolean({
-    summary: 'Work in a data root even if its broker was not shut down cleanly.',
+    summary: 'Work in a log directory even if its broker was not shut down cleanly.',
     helpGroup: 'SAFETY',
   }),
 }

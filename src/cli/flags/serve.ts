@@ -53,14 +53,14 @@ export const serveFlags = {
   }),
   'no-backup': Flags.boolean({ summary: 'Keep no copy of what recovery cuts from logs.' }),
   adopt: Flags.string({
-    summary: 'Copy the partitions into a new data root NEW, and serve that.',
+    summary: 'Copy the partitions into a new log directory NEW, and serve that.',
     description:
-      'For a folder of a Kafka with ZooKeeper, or of a larger cluster. "kafkats adopt" has more options.',
+      'For a directory of a Kafka with ZooKeeper, or of a larger cluster. "kafkats adopt" has more options.',
     helpValue: 'NEW',
     exclusive: ['read-only'],
   }),
   'release-version': Flags.string({
-    summary: 'Create a new folder for this release of Kafka [default: 4.4].',
+    summary: 'Create a new directory for this release of Kafka [default: 4.4].',
     helpValue: 'RELEASE',
     exclusive: ['read-only'],
   }),

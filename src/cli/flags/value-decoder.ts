@@ -16,7 +16,7 @@ export const decoderFlags = {
     helpGroup: 'FORMAT',
   }),
   'value-schema': Flags.string({
-    summary: 'Schema of values: a file, or a folder with a file for each id.',
+    summary: 'Schema of values: a file, or a directory with a file for each id.',
     helpValue: 'PATH',
     helpGroup: 'FORMAT',
     dependsOn: ['value-decoder'],

@@ -11,7 +11,7 @@ export type ServeFlags = Interfaces.InferredFlags<typeof serveFlags>
 
 /**
  * The flags of `serve`, with the file of `--config-file`.
- * @param dir the folder that the command line names
+ * @param dir the directory that the command line names
  * @throws InvalidArgumentError, InvalidConfigError
  */
 export async function settingsOf(
@@ -43,7 +43,7 @@ export async function settingsOf(
     })
   }
   if (settings.dir === undefined) {
-    throw new InvalidArgumentError('there is no folder to serve', {
+    throw new InvalidArgumentError('there is no directory to serve', {
       hint: [
         ...(settings.notes ?? []),
         'name one, such as "kafkats serve data"; log.dirs in a --config-file can do so, too',

@@ -147,7 +147,7 @@ export class PartitionCopy {
         {
           offset,
           cause: error,
-          hint: '"kafkats verify" on the folder of the leader shows how much is damaged',
+          hint: '"kafkats verify" on the directory of the leader shows how much is damaged',
         },
       )
     }

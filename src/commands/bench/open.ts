@@ -6,11 +6,11 @@ import { FOLDER_STATES, type BenchResult } from '../../operations/bench/run.ts'
 
 export default class BenchOpen extends BenchCommand {
   static override summary = 'Measure how long a partition takes to open or recover.'
-  static override description = `Writes a partition into a temporary folder and opens it for writing, as a broker does \
+  static override description = `Writes a partition into a temporary directory and opens it for writing, as a broker does \
 when it starts. --state clean is a log that was closed; unclean is a log whose writer died: every \
 batch is checked, indexes and producer state are rebuilt; no-indexes is the same without index files.
 
-Only the opening counts, not the work that brings the folder into its state. After a warm-up, each \
+Only the opening counts, not the work that brings the directory into its state. After a warm-up, each \
 round opens the log once, or as many times as take 200 ms. The log is in the page cache. MiB/s is the \
 size of the log divided by the time, although a clean opening reads almost nothing of it. Several \
 values, separated by commas, or all, take turns, round by round. With --json one combination prints \
@@ -41,7 +41,7 @@ one result, several print a list.`
       defaultHelp: () => Promise.resolve('1GiB'),
     }),
     state: Flags.option({
-      summary: 'How the last writer left the folder.',
+      summary: 'How the last writer left the directory.',
       options: [...FOLDER_STATES, 'all'] as const,
       multiple: true,
       multipleNonGreedy: true,

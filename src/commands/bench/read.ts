@@ -3,7 +3,7 @@ import type { BenchResult } from '../../operations/bench/run.ts'
 
 export default class BenchRead extends ReadingBenchCommand {
   static override summary = 'Measure how fast records are read and decoded.'
-  static override description = `Writes a partition into a temporary folder, closes it and reads all of it: every batch \
+  static override description = `Writes a partition into a temporary directory, closes it and reads all of it: every batch \
 is decompressed and every record decoded, with key, value and headers. Checksums are not checked; \
 "bench verify" measures that.
 

@@ -16,7 +16,7 @@ export default class BenchStream extends BaseCommand<
   StreamBenchResult | readonly StreamBenchResult[]
 > {
   static override summary = 'Measure how fast a log is sent to a socket.'
-  static override description = `Writes a partition into a temporary folder and sends it over loopback to a reader, a \
+  static override description = `Writes a partition into a temporary directory and sends it over loopback to a reader, a \
 process of its own that drops the bytes or copies them. sendfile and copy are the methods of \
 "stream"; pipe is what a program without them would do: Node's createReadStream().pipe().
 

@@ -3,7 +3,7 @@ import type { BenchResult } from '../../operations/bench/run.ts'
 
 export default class BenchVerify extends ReadingBenchCommand {
   static override summary = 'Measure how fast the checksums of a log are checked.'
-  static override description = `Writes a partition into a temporary folder, closes it and walks its batches, computing \
+  static override description = `Writes a partition into a temporary directory, closes it and walks its batches, computing \
 the checksum of each over the bytes in the file. Nothing is decompressed.
 
 The log was just written, so it is read from the page cache. After a warm-up, each round reads the \

@@ -6,7 +6,7 @@ import { FSYNC_MODES, SOURCES, type BenchResult } from '../../operations/bench/r
 
 export default class BenchWrite extends BenchCommand {
   static override summary = 'Measure how fast batches are appended.'
-  static override description = `Appends to a partition in a temporary folder, as a leader does, with every check. \
+  static override description = `Appends to a partition in a temporary directory, as a leader does, with every check. \
 --from records encodes (and compresses) each batch from its records; --from batches appends ready \
 batches, as a broker does with those of a producer.
 
@@ -17,7 +17,7 @@ flush at the end of the round, --fsync batch one after each append.
 
 Several values, separated by commas (--fsync never,batch), or all, take turns, round by round; the \
 table shows the median round of each, the slowest and the fastest. Percentiles are over all rounds. \
-With --json one combination prints one result, several print a list. The temporary folder is below \
+With --json one combination prints one result, several print a list. The temporary directory is below \
 TMPDIR; --dir measures another disk and keeps the last round.`
   static override examples = [
     { description: 'The engine alone.', command: '<%= config.bin %> bench write --size 32MiB' },

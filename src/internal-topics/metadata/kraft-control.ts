@@ -39,7 +39,7 @@ export interface KraftControl {
   readonly kraftVersion?: number
   /** Ids. */
   readonly voters?: readonly number[]
-  /** The value of a KRAFT_VOTERS record, which also has their folders and addresses. */
+  /** The value of a KRAFT_VOTERS record, which also has their directories and addresses. */
   readonly votersValue?: Buffer
 }
 

@@ -20,7 +20,7 @@ import { QUORUM_STATE_NAME, readQuorumState, type QuorumState } from './quorum-s
 import { snapshotsIn } from './snapshot-files.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 
-/** The folder of the metadata log in a data root. */
+/** The directory of the metadata log in a log directory. */
 export const METADATA_FOLDER = '__cluster_metadata-0'
 export const METADATA_TOPIC = '__cluster_metadata'
 
@@ -30,16 +30,16 @@ export const METADATA_TOPIC_ID = 'AAAAAAAAAAAAAAAAAAAAAQ'
 /** The first batch of a log has 91 bytes and is made durable before the second is written. */
 const MAX_PER_TORN_START = 1024
 const HINT =
-  'restore the folder from a backup, or make a new data root of its partitions with "kafkats adopt"; "kafkats serve --read-only" serves it as it is'
+  'restore the directory from a backup, or make a new log directory of its partitions with "kafkats adopt"; "kafkats serve --read-only" serves it as it is'
 
 /**
  * What to do about damage before the newest snapshot of the metadata.
  *
- * @param dir the folder of the log
+ * @param dir the directory of the log
  * @param offset at which the snapshot ends
  */
 export function snapshotHint(dir: string, offset: bigint): string {
-  return `the snapshot at offset ${offset} holds what is damaged: "kafkats recover ${shellQuoted(dir)} --salvage FOLDER" copies it and all valid records; put that copy in the place of the folder`
+  return `the snapshot at offset ${offset} holds what is damaged: "kafkats recover ${shellQuoted(dir)} --salvage FOLDER" copies it and all valid records; put that copy in the place of the directory`
 }
 
 /** The contents of a metadata log, read without changing anything. */
@@ -60,7 +60,7 @@ export interface MetadataLog {
   readonly snapshotOffset: bigint | undefined
   /** What a snapshot of the state would begin with. */
   readonly snapshotStart: SnapshotStart
-  /** Records of the snapshot at offset 0, with which Kafka 4.4 formats a folder; a first controller writes them. */
+  /** Records of the snapshot at offset 0, with which Kafka 4.4 formats a directory; a first controller writes them. */
   readonly bootstrapValues: readonly Buffer[]
   /** Records that a newer Kafka wrote; the state leaves out what is unknown in them. */
   readonly newerRecords: NewerRecords

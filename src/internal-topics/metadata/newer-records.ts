@@ -32,7 +32,7 @@ export class NewerRecords {
     const { type, name, version } = found.first
     throw new UnsupportedVersionError(name ?? `metadata record of type ${type}`, version, {
       file: dir,
-      hint: `a newer Kafka wrote the metadata log (${this.toString()}); --read-only serves the folder and leaves these records out`,
+      hint: `a newer Kafka wrote the metadata log (${this.toString()}); --read-only serves the directory and leaves these records out`,
     })
   }
 }

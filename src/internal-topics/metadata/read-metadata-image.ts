@@ -23,7 +23,7 @@ export interface FoundMetadata {
   readonly accessControlEntries: number
 }
 
-/** What a reader of a data root learns from its metadata, and what it has to do without. */
+/** What a reader of a log directory learns from its metadata, and what it has to do without. */
 export interface ReadableMetadata {
   /** Undefined if there is none, or none that can be read. */
   readonly found: FoundMetadata | undefined
@@ -34,7 +34,7 @@ export interface ReadableMetadata {
 }
 
 /**
- * Reads the metadata log of a data root, as far as it is valid; undefined for a missing or empty one. Nothing is changed.
+ * Reads the metadata log of a log directory, as far as it is valid; undefined for a missing or empty one. Nothing is changed.
  * @param log what {@link readMetadataLog} has returned, for those who need that too
  * @throws KafkatsError for metadata that is damaged before its end
  */
@@ -92,7 +92,7 @@ function foundIn(
   properties: MetaProperties | undefined,
 ): FoundMetadata | undefined {
   if (log === undefined || log.endOffset === 0n) return undefined
-  // A copy of some folders may lack the file: then any cluster id does, and the voter is the node.
+  // A copy of some directories may lack the file: then any cluster id does, and the voter is the node.
   const image = imageOfLog(
     log,
     properties?.clusterId ?? randomUuid(),

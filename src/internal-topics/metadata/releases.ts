@@ -90,7 +90,7 @@ export function featuresAt(level: number): readonly (readonly [name: string, lev
   return [[METADATA_VERSION_FEATURE, level], ...others.filter(([, reached]) => reached > 0)]
 }
 
-/** The level of metadata.version that the cluster has reached; that of a new one if the folder does not say. */
+/** The level of metadata.version that the cluster has reached; that of a new one if the directory does not say. */
 export function metadataLevel(features: ReadonlyMap<string, number>): number {
   return features.get(METADATA_VERSION_FEATURE) ?? NEWEST_LEVEL
 }
@@ -127,6 +127,6 @@ export function ensureWritableLevel(level: number, file: string): void {
   const adoption = isNewer ? '' : ', --adopt DIR makes a new root of its partitions'
   throw new UnsupportedVersionError(`${METADATA_VERSION_FEATURE} of ${age}`, level, {
     file,
-    hint: `levels ${levelName(OLDEST_LEVEL)} to ${levelName(NEWEST_LEVEL)} can be written; --read-only serves the folder as it is${adoption}`,
+    hint: `levels ${levelName(OLDEST_LEVEL)} to ${levelName(NEWEST_LEVEL)} can be written; --read-only serves the directory as it is${adoption}`,
   })
 }

@@ -11,7 +11,7 @@ export interface SnapshotFile extends SnapshotName {
   readonly file: string
 }
 
-/** The snapshots in a partition folder, from the oldest. Only that of the metadata log has any. */
+/** The snapshots in a partition directory, from the oldest. Only that of the metadata log has any. */
 export function snapshotsIn(fs: FileSystem, dir: string): readonly SnapshotFile[] {
   const snapshots = fs.list(dir).flatMap((name) => {
     const snapshot = name.endsWith(KRAFT_SNAPSHOT_SUFFIX) ? parseSnapshotName(name) : undefined

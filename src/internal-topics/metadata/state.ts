@@ -35,7 +35,7 @@ export interface TopicState {
 /** Of resources in ConfigRecords. Kafka: common/config/ConfigResource.java */
 export const RESOURCE_TYPES = { topic: 2, broker: 4, 'client-metrics': 16, group: 32 } as const
 
-/** A crash may leave the folders and committed offsets of topics whose deletion was under way. */
+/** A crash may leave the directories and committed offsets of topics whose deletion was under way. */
 export const REMEMBERED_REMOVALS = 10_000
 
 /** Everything that the metadata records up to some offset say. Kafka: image/MetadataDelta.java */
@@ -80,7 +80,7 @@ export class MetadataState {
     switch (record.type) {
       case 'TopicRecord': {
         const { name, topicId } = record.value
-        // It becomes the name of a folder.
+        // It becomes the name of a directory.
         if (!isValidTopicName(name))
           throw new Error(`${JSON.stringify(name)} is not a valid topic name`)
         if (this.topics.has(topicId)) throw new Error(`there is a topic ${topicId} already`)

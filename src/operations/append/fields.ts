@@ -16,7 +16,7 @@ export function unknownFields(names: readonly string[]): string[] {
 }
 
 /**
- * The folder name of the partition that a record was exported from, by its columns `topic` and `partition`; undefined if they
+ * The directory name of the partition that a record was exported from, by its columns `topic` and `partition`; undefined if they
  * do not tell. An export of before had the name itself as `partition`.
  */
 export function partitionNameOf(topic: unknown, partition: unknown): string | undefined {

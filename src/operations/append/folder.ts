@@ -32,7 +32,7 @@ export interface AppendProducer {
 export interface FolderAppendOptions {
   /** Name of the command, which the backup of a damaged log records. */
   readonly command: string
-  /** Topic settings by Kafka's names; they go before those in the metadata log of the data root. */
+  /** Topic settings by Kafka's names; they go before those in the metadata log of the log directory. */
   readonly config: Readonly<Record<string, string>>
   readonly now: () => bigint
   readonly topicId?: string | undefined
@@ -55,7 +55,7 @@ export interface FolderAppendOptions {
 export type FolderFeed = (appender: BatchAppender, log: Log) => Promise<void>
 
 /**
- * Appends to a partition folder as its leader. The folder is created, with parents, if it is missing. If nothing
+ * Appends to a partition directory as its leader. The directory is created, with parents, if it is missing. If nothing
  * is accepted, it is left as it was.
  *
  * Throws what opening the log throws, and InvalidArgumentError for an epoch below the latest.
@@ -74,7 +74,7 @@ export async function appendToFolder(
   return folder.end()
 }
 
-/** A partition folder that is being appended to. End it. */
+/** A partition directory that is being appended to. End it. */
 export class FolderAppender {
   readonly log: Log
   readonly appender: BatchAppender
@@ -96,7 +96,7 @@ export class FolderAppender {
    * Batches get the greatest epoch in `leader-epoch-checkpoint` as it is on disk before the log is opened, because opening
    * drops an epoch that has no records yet. Without one they get that of the last batch, else 0.
    *
-   * @param rootSession of the data root, if several of its partitions are written at once
+   * @param rootSession of the log directory, if several of its partitions are written at once
    */
   static open(
     dir: string,

@@ -16,7 +16,7 @@ export interface Input {
 
 /**
  * Opens FILE, or stdin without a path and for `-`. Call it before the partition is opened, so that a wrong name changes
- * nothing. Throws InvalidArgumentError for a folder.
+ * nothing. Throws InvalidArgumentError for a directory.
  */
 export function openInput(path: string | undefined): Input {
   if (path === undefined || path === '-') {
@@ -27,7 +27,7 @@ export function openInput(path: string | undefined): Input {
   const fd = openSync(path, 'r')
   if (fstatSync(fd).isDirectory()) {
     closeSync(fd)
-    throw new InvalidArgumentError(`${path} is a folder`, { hint: 'name a file in it' })
+    throw new InvalidArgumentError(`${path} is a directory`, { hint: 'name a file in it' })
   }
   const sizeInBytes = sizeOfFile(fd)
   const stream = createReadStream(path, { fd, highWaterMark: 1024 * 1024 })

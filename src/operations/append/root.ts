@@ -22,7 +22,7 @@ import {
 } from './sink.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 
-/** Where the records of an append to a data root go. */
+/** Where the records of an append to a log directory go. */
 export type RootDestination =
   /** To the partitions of a topic, as a partitioner decides. */
   | {
@@ -35,7 +35,7 @@ export type RootDestination =
   | 'as-exported'
 
 /**
- * Appends to several partitions of a data root, or of any folder, as their leader. A partition is opened for its first record.
+ * Appends to several partitions of a log directory, or of any directory, as their leader. A partition is opened for its first record.
  *
  * Throws InvalidArgumentError for a topic without partitions.
  */
@@ -68,14 +68,14 @@ export async function appendToRoot(
   }
 }
 
-/** The folder of a record, undefined for one that is left out. */
+/** The directory of a record, undefined for one that is left out. */
 type FolderOf = (
   record: RecordInput,
   from: string | undefined,
   hasRoom: (folder: string) => boolean,
 ) => string | undefined
 
-/** The log of a cluster is nothing without its elections and snapshots, and would keep brokers from the folder. */
+/** The log of a cluster is nothing without its elections and snapshots, and would keep brokers from the directory. */
 function exportedName(root: string, onNote: (text: string) => void): FolderOf {
   let isNoted = false
   return (_, from) => {
@@ -88,18 +88,18 @@ function exportedName(root: string, onNote: (text: string) => void): FolderOf {
     if (from !== undefined && isLivePartitionFolder(from)) return from
     if (from === undefined) throw unnamedPartition(root)
     throw new InvalidArgumentError(`"${from}" is not the name of a partition`, {
-      hint: 'give --topic for a data root, or the folder of one partition',
+      hint: 'give --topic for a log directory, or the directory of one partition',
     })
   }
 }
 
-/** The error for records that do not tell where they go. A folder without partitions is probably a partition's, misspelt. */
+/** The error for records that do not tell where they go. A directory without partitions is probably a partition's, misspelt. */
 function unnamedPartition(root: string): InvalidArgumentError {
   const names = diskFileSystem.exists(root) ? diskFileSystem.list(root) : []
   if (isDataRoot(diskFileSystem, root) || names.some(isLivePartitionFolder)) {
     return new InvalidArgumentError(
       `the records do not name the partition of ${root} that they are from`,
-      { file: root, hint: 'give --topic, or the folder of one partition' },
+      { file: root, hint: 'give --topic, or the directory of one partition' },
     )
   }
   const name = basename(root)
@@ -107,7 +107,7 @@ function unnamedPartition(root: string): InvalidArgumentError {
   const [, topic = name, partition = '0'] = /^(.*?[^-_. \d])[-_. ]*(\d{0,4})$/.exec(name) ?? []
   const meant = isValidTopicName(topic) ? partitionFolderName(topic, Number(partition)) : 'orders-0'
   return new InvalidArgumentError(
-    `${root} is not named like the folder of a partition, topic-partition`,
+    `${root} is not named like the directory of a partition, topic-partition`,
     { file: root, hint: `is ${join(dirname(root), meant)} meant?` },
   )
 }

@@ -4,7 +4,7 @@ import type { AppendTotals } from '../../storage/index.ts'
 /** The default size of a batch before compression. */
 export const DEFAULT_BATCH_BYTES = 16_384
 
-/** Takes records to append: the appender of a partition folder or of a topic. Throws what is refused, and takes nothing after it. */
+/** Takes records to append: the appender of a partition directory or of a topic. Throws what is refused, and takes nothing after it. */
 export interface RecordSink {
   /** Whether records wait, for their batch to become full or to be appended. */
   readonly hasPending: boolean
@@ -38,7 +38,7 @@ export interface PartitionTotals {
   readonly bytes: number
 }
 
-/** What was appended to a folder, or to each partition of a topic that got something. */
+/** What was appended to a directory, or to each partition of a topic that got something. */
 export type AppendedTotals = AppendTotals | readonly PartitionTotals[]
 
 /** Counts records and keeps none of them. */

@@ -4,7 +4,7 @@ import { dataRootOf, diskFileSystem, parsePartitionFolder } from '../../storage/
 import { metadataOf } from '../locate/cluster-metadata.ts'
 
 /**
- * A note on partition folders of one data root that its metadata log does not know, because a broker does not serve them;
+ * A note on partition directories of one log directory that its metadata log does not know, because a broker does not serve them;
  * undefined if there are none, or if the root has no metadata log.
  */
 export function unknownPartitionsNote(dirs: readonly string[]): string | undefined {
@@ -18,5 +18,5 @@ export function unknownPartitionsNote(dirs: readonly string[]): string | undefin
   })
   if (unknown.length === 0) return undefined
   const names = unknown.map((dir) => basename(dir)).join(', ')
-  return `the metadata log beside it has no ${names}, so a broker sets that aside: append outside of the data root, and "kafkats adopt" brings it in with its topic`
+  return `the metadata log beside it has no ${names}, so a broker sets that aside: append outside of the log directory, and "kafkats adopt" brings it in with its topic`
 }

@@ -10,7 +10,7 @@ const SPARE_BYTES = 64 * 1024 * 1024
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 
 /**
- * The folder of a run: a temporary one, removed when it is closed and on Ctrl-C; or the caller's, whose files stay.
+ * The directory of a run: a temporary one, removed when it is closed and on Ctrl-C; or the caller's, whose files stay.
  */
 export class BenchFolder {
   readonly path: string
@@ -23,7 +23,7 @@ export class BenchFolder {
     if (isTemporary) for (const signal of SIGNALS) process.on(signal, this.#onSignal)
   }
 
-  /** Throws InvalidArgumentError for a folder of the caller's that is not empty, StorageIoError. */
+  /** Throws InvalidArgumentError for a directory of the caller's that is not empty, StorageIoError. */
   static open(dir?: string): BenchFolder {
     if (dir === undefined) {
       return new BenchFolder(mkdtempSync(join(tmpdir(), 'kafkats-bench-')), true)
@@ -33,7 +33,7 @@ export class BenchFolder {
     if (namesIn(path).length > 0) {
       throw new InvalidArgumentError(`${dir} is not empty`, {
         file: path,
-        hint: 'give a folder that is empty, or that does not exist yet',
+        hint: 'give a directory that is empty, or that does not exist yet',
       })
     }
     try {
@@ -44,7 +44,7 @@ export class BenchFolder {
     return new BenchFolder(path, false)
   }
 
-  /** Path of a partition folder that does not exist yet. Throws StorageIoError if `bytes` would fill the disk. */
+  /** Path of a partition directory that does not exist yet. Throws StorageIoError if `bytes` would fill the disk. */
   nextPartition(bytes: number): string {
     this.#ensureRoom(bytes)
     return join(this.path, `bench-${this.#partitions++}`)
@@ -56,7 +56,7 @@ export class BenchFolder {
     this.#ensureRoom(bytes)
   }
 
-  /** Removes a partition of a temporary folder, to make space for the next run. */
+  /** Removes a partition of a temporary directory, to make space for the next run. */
   discard(partition: string): void {
     if (this.isTemporary) rmSync(partition, { recursive: true, force: true })
   }
@@ -73,7 +73,7 @@ export class BenchFolder {
     if (free >= bytes + SPARE_BYTES) return
     throw new StorageIoError(
       `${bytes} bytes are needed, ${free} are free on the disk of ${this.path}`,
-      { file: this.path, hint: 'give less with --size, or a folder on another disk with --dir' },
+      { file: this.path, hint: 'give less with --size, or a directory on another disk with --dir' },
     )
   }
 
@@ -89,7 +89,7 @@ function namesIn(path: string): readonly string[] {
   } catch (error) {
     if (osErrorCode(error) === 'ENOENT') return []
     if (osErrorCode(error) === 'ENOTDIR') {
-      throw new InvalidArgumentError(`${path} is a file, a folder is needed`, { file: path })
+      throw new InvalidArgumentError(`${path} is a file, a directory is needed`, { file: path })
     }
     throw storageIoError('list', path, error)
   }

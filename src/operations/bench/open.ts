@@ -19,7 +19,7 @@ const MIN_ROUND_MS = 200
 const MAX_OPENINGS = 100
 const INDEX_SUFFIXES = [OFFSET_INDEX_SUFFIX, TIME_INDEX_SUFFIX, TXN_INDEX_SUFFIX]
 
-/** Opening a partition for writing, with the recovery that the state of its folder asks for. */
+/** Opening a partition for writing, with the recovery that the state of its directory asks for. */
 export class OpenSubject implements BenchSubject {
   readonly mode: BenchMode
   readonly #room: BenchRoom

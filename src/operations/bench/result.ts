@@ -13,7 +13,7 @@ export const SOURCES = ['records', 'batches'] as const
 export const FSYNC_MODES = ['never', 'batch', 'end'] as const
 
 /**
- * How the folder was left that is opened. `clean`: the log was closed. `unclean`: its writer died, and everything is
+ * How the directory was left that is opened. `clean`: the log was closed. `unclean`: its writer died, and everything is
  * checked. `no-indexes`: the same, with the index files gone.
  */
 export const FOLDER_STATES = ['clean', 'unclean', 'no-indexes'] as const

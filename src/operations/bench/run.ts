@@ -32,7 +32,7 @@ const DEFAULT_ROUNDS = 5
 const ENOUGH_MS = 10_000
 
 export interface RunOptions {
-  /** Absent or empty, and keeps what was written; by default a temporary folder, removed afterwards. */
+  /** Absent or empty, and keeps what was written; by default a temporary directory, removed afterwards. */
   readonly dir?: string | undefined
   readonly watch: BenchWatch
   /** How many times each mode is measured; by default 5, fewer if that takes longer than 10 s. */
@@ -41,7 +41,7 @@ export interface RunOptions {
 
 /**
  * Measures the modes in turn, round by round (A B A B …), so that other load of the machine affects all of them;
- * returns the median round of each. Throws InvalidArgumentError for a folder or a mode that will not do, and what the engine throws.
+ * returns the median round of each. Throws InvalidArgumentError for a directory or a mode that will not do, and what the engine throws.
  */
 export async function runBenches(
   modes: readonly BenchMode[],

@@ -57,7 +57,7 @@ const GIB = 2 ** 30
 
 /**
  * Sends a partition that was just written over loopback, by each mode in turn, round by round. Throws InvalidArgumentError
- * for a folder or a mode that will not do, and what the engine throws.
+ * for a directory or a mode that will not do, and what the engine throws.
  */
 export async function runStreamBenches(
   modes: readonly StreamMode[],

@@ -50,7 +50,7 @@ export interface CopiedPartition {
  * Copies a partition batch by batch as a follower does: offsets, leader epochs, timestamps, producers and transaction markers
  * stay. What is copied before damage stays too.
  *
- * Throws InvalidArgumentError for a folder that is not empty or in a data root, and the first damage unless it is to be skipped.
+ * Throws InvalidArgumentError for a directory that is not empty or in a log directory, and the first damage unless it is to be skipped.
  *
  * @param dir absent or empty, named topic-partition
  */
@@ -142,7 +142,7 @@ function refuseDestination(dir: string): void {
   if (fs.exists(path) && fs.list(path).length > 0) {
     throw new InvalidArgumentError(`${dir} is not empty`, {
       file: dir,
-      hint: 'name a folder that is not there yet, so that nothing is overwritten',
+      hint: 'name a directory that is not there yet, so that nothing is overwritten',
     })
   }
   const root = dataRootOf(fs, path)
@@ -150,20 +150,20 @@ function refuseDestination(dir: string): void {
     refuseNewStranger(fs, dir)
     return
   }
-  throw new InvalidArgumentError(`${dir} would be in the data root ${root}`, {
+  throw new InvalidArgumentError(`${dir} would be in the log directory ${root}`, {
     file: dir,
-    hint: 'copy to a folder elsewhere, and move it there when the broker is stopped',
+    hint: 'copy to a directory elsewhere, and move it there when the broker is stopped',
   })
 }
 
-/** So that a broker takes the folder for its own. */
+/** So that a broker takes the directory for its own. */
 function copyTopicId(from: string, to: string): void {
   const path = join(from, PARTITION_METADATA_NAME)
   if (diskFileSystem.exists(path)) diskFileSystem.copy(path, join(to, PARTITION_METADATA_NAME))
 }
 
 /**
- * The folder of each copy: the destination itself for one partition if it is named like one, else a folder in it.
+ * The directory of each copy: the destination itself for one partition if it is named like one, else a directory in it.
  *
  * Throws InvalidArgumentError for several partitions and a destination that is named like one.
  */
@@ -172,6 +172,6 @@ export function copyFolders(sources: readonly RecordSource[], destination: strin
   if (sources.length === 1) return [destination]
   throw new InvalidArgumentError(
     `${destination} is the name of one partition, and there are ${sources.length} to copy`,
-    { file: destination, hint: 'name a folder for them' },
+    { file: destination, hint: 'name a directory for them' },
   )
 }

@@ -26,7 +26,7 @@ const MAX_SMALL_BYTES = 64 * 1024 * 1024
 const OF_RECORDS = /\.(?:log|checkpoint)(?:\.(?:deleted|cleaned|swap|tmp|part))?$/
 const PIECE_BYTES = 1024 * 1024
 
-/** A folder that was copied without its contents. */
+/** A directory that was copied without its contents. */
 export interface RedactedPartition {
   readonly partition: string
   readonly copy: string
@@ -39,10 +39,10 @@ export interface RedactedPartition {
 }
 
 /**
- * Copies the files of a partition folder with their damage, but without keys, values and headers. Uncompressed logs keep every
+ * Copies the files of a partition directory with their damage, but without keys, values and headers. Uncompressed logs keep every
  * byte position; offset indexes follow those of compressed ones.
  *
- * Throws InvalidArgumentError for a folder that is not empty or in a data root.
+ * Throws InvalidArgumentError for a directory that is not empty or in a log directory.
  */
 export function redactPartition(
   source: { readonly name: string; readonly dir: string },
@@ -53,10 +53,10 @@ export function redactPartition(
   const target = resolve(to)
   const root = dataRootOf(fs, target)
   if (root !== undefined || (fs.exists(target) && fs.list(target).length > 0)) {
-    const what = root === undefined ? 'is not empty' : `would be in the data root ${root}`
+    const what = root === undefined ? 'is not empty' : `would be in the log directory ${root}`
     throw new InvalidArgumentError(`${to} ${what}`, {
       file: to,
-      hint: 'name a folder that is not there yet',
+      hint: 'name a directory that is not there yet',
     })
   }
   refuseNewStranger(fs, to, '--output')

@@ -41,7 +41,7 @@ export interface DecoderContext {
 export type Decoder = (bytes: Buffer, context: DecoderContext) => unknown
 
 export interface DecoderOptions {
-  /** A file, a folder of schemas by id, or the URL of a registry. For Protobuf `#Message` may follow a file. */
+  /** A file, a directory of schemas by id, or the URL of a registry. For Protobuf `#Message` may follow a file. */
   readonly schema: string | undefined
   readonly registry: string | undefined
 }
@@ -127,7 +127,7 @@ function schemasOf(name: DecoderName, { schema, registry }: DecoderOptions): Sch
   }
   if (registry !== undefined) return { source: schemasAt(registry) }
   throw new InvalidArgumentError(`the decoder ${name} needs a schema`, {
-    hint: 'give --value-schema or --key-schema with a file or a folder, or --schema-registry URL',
+    hint: 'give --value-schema or --key-schema with a file or a directory, or --schema-registry URL',
   })
 }
 

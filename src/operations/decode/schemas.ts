@@ -17,7 +17,7 @@ const TIMEOUT_MS = 30_000
 const MAX_REFERENCES = 100
 
 /**
- * A file for all records, or a folder with a file for each id, such as `7.avsc`. What a `.proto` file imports is looked for in its folder
+ * A file for all records, or a directory with a file for each id, such as `7.avsc`. What a `.proto` file imports is looked for in its directory
  * and in those above, because a file does not say where the paths of its imports begin.
  */
 export function schemasIn(path: string): SchemaSource {

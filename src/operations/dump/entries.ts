@@ -236,7 +236,7 @@ function requireWhole(use: IndexUse, target: DumpTarget): void {
   if (use.oddBytes === 0) return
   throw new CorruptIndexError(`${use.oddBytes} bytes after the last entry are not a whole entry`, {
     file: target.path,
-    hint: '"kafkats reindex" rebuilds the indexes of a folder from its logs',
+    hint: '"kafkats reindex" rebuilds the indexes of a directory from its logs',
   })
 }
 

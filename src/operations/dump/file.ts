@@ -10,7 +10,7 @@ import { dumpLog } from './log.ts'
 import { segmentFiles } from '../locate/segment-files.ts'
 import type { DumpKind, DumpTarget } from '../locate/file-target.ts'
 
-/** The topic whose records a file holds: snapshots of KRaft hold metadata, for others the folder decides. */
+/** The topic whose records a file holds: snapshots of KRaft hold metadata, for others the directory decides. */
 export function topicOf(target: DumpTarget): string {
   if (target.kind === 'kraft-snapshot') return METADATA_TOPIC
   const folder = basename(dirname(resolve(target.path)))

@@ -19,7 +19,7 @@ import { shellQuoted } from '../../text/shell-quoted.ts'
 /**
  * What to do about a partition that a broker does not load.
  *
- * @param shown its folder as the user named it
+ * @param shown its directory as the user named it
  */
 export function cureOf(fs: FileSystem, refusal: KafkatsError, shown: string): string {
   const rebuild = rebuildOf(fs, refusal, shown)
@@ -39,7 +39,7 @@ export interface Rebuild {
 /**
  * How `reindex` removes the reason for a refusal; undefined if that is not a side file.
  *
- * @param shown the partition folder as the user named it
+ * @param shown the partition directory as the user named it
  */
 export function rebuildOf(
   fs: FileSystem,
@@ -57,16 +57,16 @@ export function rebuildOf(
   }
 }
 
-/** What works whatever the damage is. @param shown the partition folder as the user named it */
+/** What works whatever the damage is. @param shown the partition directory as the user named it */
 export function salvageHint(shown: string): string {
-  return `"kafkats recover ${shellQuoted(shown)} --salvage FOLDER" copies the valid batches to a new folder`
+  return `"kafkats recover ${shellQuoted(shown)} --salvage FOLDER" copies the valid batches to a new directory`
 }
 
 /** What removes the reason itself; undefined if only the batches can be saved. */
 export function directCureOf(fs: FileSystem, refusal: KafkatsError): string | undefined {
   const { file, hint } = refusal
   if (file?.endsWith(LOG_SUFFIX + SWAP_SUFFIX) && fs.exists(file.slice(0, -SWAP_SUFFIX.length))) {
-    return 'the segments that it was to replace are still there: move all .swap files out of the folder, and try again'
+    return 'the segments that it was to replace are still there: move all .swap files out of the directory, and try again'
   }
   // That of a damaged batch leads to "verify", which leads here.
   return refusal instanceof CorruptBatchError ? undefined : hint
@@ -75,7 +75,7 @@ export function directCureOf(fs: FileSystem, refusal: KafkatsError): string | un
 /**
  * What to do about a `partition.metadata` that is missing.
  *
- * @param shown the partition folder as the user named it
+ * @param shown the partition directory as the user named it
  */
 export function missingTopicIdHint(
   fs: FileSystem,

@@ -25,14 +25,14 @@ import { tryLoading } from './trial.ts'
 import { type FindingReporter, reportDenied } from '../finding.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 
-/** What keeps a broker from starting on a data root, apart from its partitions. */
+/** What keeps a broker from starting on a log directory, apart from its partitions. */
 
 const BOOTSTRAP_NAME = 'bootstrap.checkpoint'
 
 /**
  * Why a broker does not start with a `meta.properties` that can be read; undefined if it does.
  *
- * @param isKraft the metadata is in the data root: brokers that had it in ZooKeeper knew no cluster.id before 2.4
+ * @param isKraft the metadata is in the log directory: brokers that had it in ZooKeeper knew no cluster.id before 2.4
  * Kafka: MetaPropertiesVersion.fromNumber, MetaProperties.Builder, MetaPropertiesEnsemble.verify, KafkaRaftServer.initializeLogDirs
  */
 export function metaProblem(meta: MetaProperties, isKraft: boolean): string | undefined {
@@ -47,7 +47,7 @@ export function metaProblem(meta: MetaProperties, isKraft: boolean): string | un
   return isReservedUuid(id) ? `Invalid reserved directory ID ${directoryId}` : undefined
 }
 
-/** Whether ZooKeeper held the metadata of a data root; false if its `meta.properties` cannot be read. */
+/** Whether ZooKeeper held the metadata of a log directory; false if its `meta.properties` cannot be read. */
 export function isOfZooKeeper(fs: FileSystem, root: string): boolean {
   const path = join(root, META_PROPERTIES_NAME)
   if (!fs.exists(path) || corruptionOf(fs, path, readMetaProperties) !== undefined) return false
@@ -58,7 +58,7 @@ export function hasPartitions(fs: FileSystem, root: string): boolean {
   return fs.list(root).some((name) => parsePartitionFolder(name) !== undefined)
 }
 
-/** What `meta.properties` says of the node that a data root belongs to. */
+/** What `meta.properties` says of the node that a log directory belongs to. */
 export interface Identity {
   readonly clusterId: string
   readonly nodeId: number
@@ -138,8 +138,8 @@ export function checkClusterFiles(
 }
 
 /**
- * Reports partitions that one broker has twice: in two data roots, as `orders-0` and `orders-00`, or as `orders-0` beside
- * the folder that is to take its place.
+ * Reports partitions that one broker has twice: in two log directories, as `orders-0` and `orders-00`, or as `orders-0` beside
+ * the directory that is to take its place.
  *
  * @param folders of live and future replicas that have a topic id; one without is set aside as stray
  * Kafka: LogManager.loadLog, LogManager.recoverAbandonedFutureLogs
@@ -151,7 +151,7 @@ export function checkTwins(folders: readonly string[], reporter: FindingReporter
     if (folder === undefined || folder.suffix === '-delete' || folder.suffix === '-stray') continue
     const { topic, partition, suffix = '' } = folder
     const name = `${topic}-${partition}`
-    // A future replica is in another data root until it takes the place of the current one.
+    // A future replica is in another log directory until it takes the place of the current one.
     const keys =
       suffix === ''
         ? [name, `${name} in ${dirname(path)}`]
@@ -168,7 +168,7 @@ export function checkTwins(folders: readonly string[], reporter: FindingReporter
 }
 
 /**
- * What to do about two topics with one id. Partitions are adopted only into a data root whose metadata log has its topics, or into a new one,
+ * What to do about two topics with one id. Partitions are adopted only into a log directory whose metadata log has its topics, or into a new one,
  * and only if that loses no valid record.
  *
  * @param folders one of each topic
@@ -180,14 +180,14 @@ export function sharedIdHint(fs: FileSystem, folders: readonly string[], topicId
   for (const dir of folders) {
     const right = metadata && rightFolderName(basename(dir), topicId, topicsOf(metadata))
     if (right !== undefined)
-      return `${dir} has records of another topic: if it was renamed, its name was ${right}; if it is a copy, move it out of the data root`
+      return `${dir} has records of another topic: if it was renamed, its name was ${right}; if it is a copy, move it out of the log directory`
   }
   if (folders.some((dir) => losesRecords(fs, dir))) {
     return `one of them is a copy, and valid records follow damage: "kafkats recover ${roots.map(shellQuoted).join(' ')} --salvage FOLDER" copies them, and "adopt" gives each copy an id of its own`
   }
   return roots.length === 1 && fs.exists(join(root, METADATA_FOLDER))
-    ? `one of them is a copy: move its folders out of the data root; "kafkats adopt FOLDER --into ${shellQuoted(root)}" then takes them back with a topic id of their own`
-    : `one of them is a copy: "kafkats adopt ${roots.map(shellQuoted).join(' ')} --into NEW" makes a data root in which each has an id of its own`
+    ? `one of them is a copy: move its directories out of the log directory; "kafkats adopt FOLDER --into ${shellQuoted(root)}" then takes them back with a topic id of their own`
+    : `one of them is a copy: "kafkats adopt ${roots.map(shellQuoted).join(' ')} --into NEW" makes a log directory in which each has an id of its own`
 }
 
 /** Whether recovery would remove valid records of a partition. */

@@ -10,12 +10,12 @@ import { shellQuoted } from '../../text/shell-quoted.ts'
 import type { FindingReporter } from '../finding.ts'
 import { type Identity, idsHint, namedIds } from './data-root.ts'
 
-/** Data roots that are named together can be the log directories of one node, which have the ids of the node in common. */
+/** Log directories that are named together can be the log directories of one node, which have the ids of the node in common. */
 
 /**
  * What the other log directories of a node name.
  *
- * @param roots all data roots that were named; those of other nodes are left out
+ * @param roots all log directories that were named; those of other nodes are left out
  */
 export function idsBeside(
   fs: FileSystem,
@@ -34,7 +34,7 @@ export function commonId<K extends keyof Identity>(
   return others.length === 0 ? id : undefined
 }
 
-/** The data roots that can be of the same node as `root`. */
+/** The log directories that can be of the same node as `root`. */
 export function rootsBeside(
   fs: FileSystem,
   root: string,
@@ -45,7 +45,7 @@ export function rootsBeside(
   )
 }
 
-/** A node has each partition once, and so the metadata log. @param folders the names in each data root */
+/** A node has each partition once, and so the metadata log. @param folders the names in each log directory */
 function areOfOneNode(folders: readonly (readonly string[])[]): boolean {
   const names = folders.flat().filter((name) => parsePartitionFolder(name) !== undefined)
   return new Set(names).size === names.length
@@ -58,7 +58,7 @@ function reindexCommand(words: readonly string[]): string {
 /**
  * How to get a `meta.properties` with which a broker starts.
  *
- * @param roots all data roots that were named
+ * @param roots all log directories that were named
  */
 export function identityHint(fs: FileSystem, root: string, roots: readonly string[]): string {
   const beside = rootsBeside(fs, root, roots)
@@ -73,16 +73,16 @@ export function identityHint(fs: FileSystem, root: string, roots: readonly strin
     : idsHint(fs, root)
 }
 
-/** A data root that was checked, among others of the same broker. */
+/** A log directory that was checked, among others of the same broker. */
 export interface CheckedRoot {
   readonly dir: string
   readonly meta: MetaProperties | undefined
-  /** Names of the partition folders. */
+  /** Names of the partition directories. */
   readonly folders: readonly string[]
 }
 
 /**
- * Compares the data roots that were named together, as the `log.dirs` of one broker. False if they are those of several.
+ * Compares the log directories that were named together, as the `log.dirs` of one broker. False if they are those of several.
  *
  * Kafka: MetaPropertiesEnsemble.verify, KafkaRaftServer.initializeLogDirs
  */

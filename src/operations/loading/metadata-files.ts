@@ -23,7 +23,7 @@ import {
 import { type FindingReporter, FROM_CONTROLLER_HINT, reportMacOsFiles } from '../finding.ts'
 
 /**
- * Checks what a broker reads in the folder of the metadata log before it opens the log: the names of all snapshots, and the
+ * Checks what a broker reads in the directory of the metadata log before it opens the log: the names of all snapshots, and the
  * newest one.
  *
  * Kafka: KafkaMetadataLog.loadSnapshots, .recoverSnapshots; Snapshots.parse
@@ -58,12 +58,12 @@ function checkTopicId(fs: FileSystem, dir: string, reporter: FindingReporter): v
   )
 }
 
-/** The snapshot that a broker loads from the folder of the metadata log. */
+/** The snapshot that a broker loads from the directory of the metadata log. */
 export function newestSnapshot(fs: FileSystem, dir: string): SnapshotFile | undefined {
   return snapshotsIn(fs, dir).at(-1)
 }
 
-/** The whole snapshots in a partition folder, from the oldest. Only that of the metadata log has any. */
+/** The whole snapshots in a partition directory, from the oldest. Only that of the metadata log has any. */
 export function soundSnapshots(fs: FileSystem, dir: string): readonly SnapshotFile[] {
   const isSound = (path: string): boolean => {
     const { failure, hasFooter } = readRecords(fs, path, { checksums: true })
@@ -103,7 +103,7 @@ function checkSnapshot(fs: FileSystem, path: string, reporter: FindingReporter):
       { file: path, position: failure?.position },
       `a broker does not start, because it loads the newest snapshot of the metadata: ${why}`,
       isSpare(fs, dirname(path))
-        ? 'move it out of the folder: the log holds what it had'
+        ? 'move it out of the directory: the log holds what it had'
         : FROM_CONTROLLER_HINT,
     )
   } else if (!hasFooter) {
@@ -126,7 +126,7 @@ export function problemWith(snapshot: MetadataRecords): string | undefined {
 }
 
 /**
- * Checks what a formatted data root begins with; a broker reads it at every start.
+ * Checks what a formatted log directory begins with; a broker reads it at every start.
  *
  * Kafka: BootstrapDirectory.read, BatchFileReader, BootstrapMetadata.fromRecords
  */

@@ -27,7 +27,7 @@ import { type FindingReporter, offsetsAre } from '../finding.ts'
 import { newestSnapshot, problemWith, readRecords } from './metadata-files.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 
-/** What a broker knows when it has loaded the metadata log of a data root. */
+/** What a broker knows when it has loaded the metadata log of a log directory. */
 export interface LoadedMetadata {
   readonly state: MetadataState
   /** By name. */
@@ -159,7 +159,7 @@ export function nodesIn({
   return [...new Set([...voters, ...state.brokers.keys(), ...state.replicaBrokers()])]
 }
 
-/** Finds topic ids in the metadata logs of data roots, each of which it reads once. */
+/** Finds topic ids in the metadata logs of log directories, each of which it reads once. */
 export function topicIdsInLogs(fs: FileSystem): TopicIdSource {
   const logs = new Map<string, LoadedMetadata | undefined>()
   return (root, topic) => {
@@ -173,9 +173,9 @@ export function topicIdsInLogs(fs: FileSystem): TopicIdSource {
 }
 
 /**
- * Reports what keeps a broker from using the metadata log of a data root, and what is missing in it.
+ * Reports what keeps a broker from using the metadata log of a log directory, and what is missing in it.
  *
- * @param nodeId of the data root: a node that is no controller fetches again what it lacks
+ * @param nodeId of the log directory: a node that is no controller fetches again what it lacks
  */
 export function checkMetadataLog(
   { state, voters, gap, failure }: LoadedMetadata,
@@ -211,7 +211,7 @@ export function checkMetadataLog(
 /**
  * What to do about a metadata log that has lost records.
  *
- * @param root the data root as the user named it
+ * @param root the log directory as the user named it
  */
 export function metadataCure(
   root: string,
@@ -221,5 +221,5 @@ export function metadataCure(
   const hasOthers = nodeId === undefined ? voters.length > 1 : voters.some((id) => id !== nodeId)
   return hasOthers
     ? `move ${join(root, METADATA_FOLDER)} away: the node fetches the log again from the other controllers`
-    : `restore ${METADATA_FOLDER} from a backup; without one, "kafkats adopt ${shellQuoted(root)} --into NEW" makes a new data root of the partitions`
+    : `restore ${METADATA_FOLDER} from a backup; without one, "kafkats adopt ${shellQuoted(root)} --into NEW" makes a new log directory of the partitions`
 }

@@ -6,7 +6,7 @@ import { cureOf } from './cure.ts'
 /**
  * The error for a partition that a broker could not load, with what to do about it.
  *
- * @param shown its folder as the user named it
+ * @param shown its directory as the user named it
  * @param consequence what follows from that, such as "nothing was changed"
  */
 export function notLoaded(

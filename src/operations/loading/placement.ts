@@ -9,20 +9,20 @@ import type { FindingReporter } from '../finding.ts'
 import { type LoadedMetadata, topicsOf } from './metadata-log.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 
-/** A data root, as far as its metadata decides which partitions it has. */
+/** A log directory, as far as its metadata decides which partitions it has. */
 export interface PlacedRoot {
   readonly dir: string
   readonly meta: MetaProperties | undefined
-  /** Absent if the metadata log is in another data root, or gone. */
+  /** Absent if the metadata log is in another log directory, or gone. */
   readonly metadata: LoadedMetadata | undefined
-  /** Names of the partition folders. */
+  /** Names of the partition directories. */
   readonly folders: readonly string[]
   /** Where the log of a partition ended, as the checkpoints say; undefined if they do not name it. */
   endOf(partition: string): bigint | undefined
 }
 
 /**
- * Reports a partition folder that a broker sets aside, because the metadata log has another topic id for it, or does not place it on the node.
+ * Reports a partition directory that a broker sets aside, because the metadata log has another topic id for it, or does not place it on the node.
  *
  * @param folder its path and what it says of itself
  * Kafka: LogManager.isStrayReplica
@@ -43,10 +43,10 @@ export function checkStray(
     reporter.report(
       'K24-not-in-metadata',
       { file: join(dir, PARTITION_METADATA_NAME) },
-      `a broker sets the folder aside as stray: its topic id is ${topicId}, and the topic has ${known.topicId} in the metadata log`,
+      `a broker sets the directory aside as stray: its topic id is ${topicId}, and the topic has ${known.topicId} in the metadata log`,
       owner === undefined
         ? `if the records are of this topic, remove the file: "kafkats reindex ${shellQuoted(dir)}" then writes the right one`
-        : `the id is that of topic ${owner}: if the folder was renamed, its name was ${owner}-${partition}`,
+        : `the id is that of topic ${owner}: if the directory was renamed, its name was ${owner}-${partition}`,
     )
     return
   }
@@ -59,13 +59,13 @@ export function checkStray(
   reporter.report(
     'K24-not-in-metadata',
     { file: dir },
-    `a broker sets the folder aside as stray, because the metadata log ${where}`,
-    `to keep its records, "kafkats adopt ${shellQuoted(dir)} --into NEW" makes a data root of it`,
+    `a broker sets the directory aside as stray, because the metadata log ${where}`,
+    `to keep its records, "kafkats adopt ${shellQuoted(dir)} --into NEW" makes a log directory of it`,
   )
 }
 
 /**
- * What to do about a folder that a broker has set aside.
+ * What to do about a directory that a broker has set aside.
  *
  * @param folder its path and what it says of itself
  */
@@ -75,16 +75,16 @@ export function strayHint(
 ): string {
   const right = metadata && rightFolderName(basename(dir), topicId, topicsOf(metadata))
   if (right === undefined) {
-    return `to keep its records, "kafkats adopt ${shellQuoted(dir)} --into NEW" makes a data root of it`
+    return `to keep its records, "kafkats adopt ${shellQuoted(dir)} --into NEW" makes a log directory of it`
   }
   const root = dirname(dir)
   return `its records are of another topic: rename it to ${right}, and "kafkats adopt ${shellQuoted(join(root, right))} --into ${shellQuoted(root)}" takes them back`
 }
 
 /**
- * Reports partitions that the metadata log places in a data root, and that have no folder there: a broker creates them empty.
+ * Reports partitions that the metadata log places in a log directory, and that have no directory there: a broker creates them empty.
  *
- * @param roots all data roots of one broker that are known
+ * @param roots all log directories of one broker that are known
  */
 export function checkPlacement(roots: readonly PlacedRoot[], reporter: FindingReporter): void {
   const { metadata } = roots.find((root) => root.metadata !== undefined) ?? {}
@@ -117,18 +117,18 @@ function reportMissing(
     reporter.report(
       'K25-partition-not-there',
       place,
-      `there is no folder ${partition}: a broker ${next}`,
+      `there is no directory ${partition}: a broker ${next}`,
     )
   } else {
     reporter.report(
       'K26-partition-lost',
       place,
-      `the folder ${partition} is gone, and with it all records below offset ${end}: a broker creates it empty`,
+      `the directory ${partition} is gone, and with it all records below offset ${end}: a broker creates it empty`,
     )
   }
 }
 
-/** The partition that a folder holds: also that of a replica that moves between data roots, but none of one that was set aside. */
+/** The partition that a directory holds: also that of a replica that moves between log directories, but none of one that was set aside. */
 function partitionNames(folder: string): readonly string[] {
   const { topic = '', partition, suffix } = parsePartitionFolder(folder) ?? {}
   const isServed = partition !== undefined && (suffix === undefined || suffix === '-future')

@@ -7,7 +7,7 @@ import {
 } from '../../errors.ts'
 import { osErrorCode } from '../../storage/index.ts'
 
-/** Whether an error means that a folder cannot be loaded, rather than that it is locked or was named wrongly. */
+/** Whether an error means that a directory cannot be loaded, rather than that it is locked or was named wrongly. */
 export function isRefusal(error: unknown): error is KafkatsError {
   if (!(error instanceof KafkatsError)) return false
   if (

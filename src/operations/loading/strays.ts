@@ -2,7 +2,7 @@ import { type FileSystem, isCheckpointedFolder, parsePartitionFolder } from '../
 import { namedIds } from './data-root.ts'
 import { loadMetadata, metadataCure } from './metadata-log.ts'
 
-/** What a broker does with partitions that the metadata log of a data root does not have; undefined if it has all. */
+/** What a broker does with partitions that the metadata log of a log directory does not have; undefined if it has all. */
 export function strayProblem(fs: FileSystem, root: string): string | undefined {
   const metadata = loadMetadata(fs, root)
   if (metadata === undefined || metadata.failure !== undefined) return undefined

@@ -25,7 +25,7 @@ import { fingerprint } from './fingerprint.ts'
 import { heldBySnapshot } from './metadata-files.ts'
 import { isRefusal } from './refusal.ts'
 
-/** What a data root holds about a partition that is about to be loaded. */
+/** What a log directory holds about a partition that is about to be loaded. */
 export interface LoadState {
   /** The broker was stopped in order, so it trusts the logs. */
   readonly cleanShutdown: boolean
@@ -52,7 +52,7 @@ export type LoadTrial =
 
 /**
  * Loads a partition in memory, as a broker does when it starts. Nothing on the disk changes. Undefined if that cannot
- * be tried: the folder is not named like a partition, or somebody is changing it.
+ * be tried: the directory is not named like a partition, or somebody is changing it.
  */
 export function tryLoading(fs: FileSystem, dir: string, state: LoadState): LoadTrial | undefined {
   const path = resolve(dir)

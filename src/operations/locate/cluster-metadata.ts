@@ -13,18 +13,18 @@ export function metadataOf(root: string, fs: FileSystem = diskFileSystem): Reada
   return readReadableMetadata(root, fs)
 }
 
-/** Files of a data root that cannot be read, and that a command that looks at its metadata does without, one sentence each. */
+/** Files of a log directory that cannot be read, and that a command that looks at its metadata does without, one sentence each. */
 export function rootDamageNotes({ dir, shown }: DataRootPath): readonly string[] {
   return [...metadataFileNotes(dir), ...damageNotes([shown])]
 }
 
-/** The data root at a path. Throws InvalidArgumentError for a partition folder or a file. */
+/** The log directory at a path. Throws InvalidArgumentError for a partition directory or a file. */
 export function dataRootAt(path: string, fs: FileSystem = diskFileSystem): DataRootPath {
   const found = resolvePath(path, fs)
   if (found.kind === 'data-root') return found
-  throw new InvalidArgumentError(`${path} is not a data root`, {
+  throw new InvalidArgumentError(`${path} is not a log directory`, {
     file: path,
-    hint: 'name the folder that holds the partition folders',
+    hint: 'name the directory that holds the partition directories',
   })
 }
 

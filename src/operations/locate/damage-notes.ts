@@ -12,7 +12,7 @@ import { shellQuoted } from '../../text/shell-quoted.ts'
 
 /**
  * Files beside the logs that paths refer to and that cannot be read, one sentence each. A command that only looks does
- * without them: checkpoints of the data root, leader epochs, topic ids.
+ * without them: checkpoints of the log directory, leader epochs, topic ids.
  * @throws NotAPartitionError as {@link resolvePath}
  */
 export function damageNotes(
@@ -31,7 +31,7 @@ export function damageNotes(
     if (isNew) roots.add(root)
     const damaged = [
       ...(isNew ? damagedRootFiles(fs, root) : []),
-      // Who reads a folder reports that it may not be listed.
+      // Who reads a directory reports that it may not be listed.
       ...(denial === undefined ? damagedPartitionFiles(fs, dir) : []),
     ]
     return damaged.map(({ file, reason, isCorrupt }) => {

@@ -10,27 +10,27 @@ import { refuseNewStranger } from './foreign-folder.ts'
 import { resolvePath } from './resolve-path.ts'
 
 /**
- * Throws InvalidArgumentError for a path that cannot be a data root: a file, or the folder of one partition, in which a
- * broker would write its files between those of the log. A path that does not exist is a new data root, but not in another one.
+ * Throws InvalidArgumentError for a path that cannot be a log directory: a file, or the directory of one partition, in which a
+ * broker would write its files between those of the log. A path that does not exist is a new log directory, but not in another one.
  */
 export function requireDataRoot(dir: string, fs: FileSystem = diskFileSystem): void {
   refuseNewStranger(fs, dir)
   const stat = fs.stat(dir)
   if (stat?.isFile === true) {
-    throw new InvalidArgumentError(`${dir} is a file, a data root is needed`, {
+    throw new InvalidArgumentError(`${dir} is a file, a log directory is needed`, {
       file: dir,
-      hint: 'give a folder of partition folders, or a new name for an empty one',
+      hint: 'give a directory of partition directories, or a new name for an empty one',
     })
   }
   if (stat === undefined || parsePartitionFolder(basename(resolve(dir))) === undefined) return
   if (!fs.list(dir).some((name) => name.endsWith('.log'))) return
-  throw new InvalidArgumentError(`${dir} is a partition folder, a data root is needed`, {
+  throw new InvalidArgumentError(`${dir} is a partition directory, a log directory is needed`, {
     file: dir,
-    hint: 'give the folder that contains it',
+    hint: 'give the directory that contains it',
   })
 }
 
-/** The folders of the live partitions that a path names: a partition folder, or a data root. Throws NotAPartitionError for a file. */
+/** The directories of the live partitions that a path names: a partition directory, or a log directory. Throws NotAPartitionError for a file. */
 export function partitionsIn(path: string, fs: FileSystem = diskFileSystem): string[] {
   const found = resolvePath(path, fs)
   if (found.kind === 'partition') return [found.shown]

@@ -10,9 +10,9 @@ import { refuseLinkOutOfRoot } from './links.ts'
 import { follow } from './resolve-path.ts'
 
 /**
- * The absolute path of a partition folder to append to, which may not exist yet. Links are followed as by `resolvePath`.
+ * The absolute path of a partition directory to append to, which may not exist yet. Links are followed as by `resolvePath`.
  *
- * Throws InvalidArgumentError for a path that is not named topic-partition or is not a folder, and for a link out of its data
+ * Throws InvalidArgumentError for a path that is not named topic-partition or is not a directory, and for a link out of its data
  * root unless `followLinks` is set.
  */
 export function destinationOf(
@@ -20,10 +20,10 @@ export function destinationOf(
   options: { readonly followLinks: boolean },
   fs: FileSystem = diskFileSystem,
 ): string {
-  const hint = 'give the folder of one partition, such as data/orders-0'
+  const hint = 'give the directory of one partition, such as data/orders-0'
   const found = fs.stat(resolve(path)) === undefined ? undefined : follow(fs, path)
   const dir = found?.absolute ?? resolve(path)
-  if (found?.isFile === true) throw new InvalidArgumentError(`${path} is not a folder`, { hint })
+  if (found?.isFile === true) throw new InvalidArgumentError(`${path} is not a directory`, { hint })
   if (!isPartitionName(dir)) {
     throw new InvalidArgumentError(`${path} is not named topic-partition`, { hint })
   }

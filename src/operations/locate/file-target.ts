@@ -65,10 +65,10 @@ export function dumpTarget(path: string): DumpTarget | undefined {
 }
 
 /**
- * The dumpable files that a path refers to: itself, those in a partition folder, or those of a data root and
- * of its partition folders, in the order of their names.
+ * The dumpable files that a path refers to: itself, those in a partition directory, or those of a log directory and
+ * of its partition directories, in the order of their names.
  *
- * Throws NotAPartitionError for a path that is none of them, and for a file or a folder without anything to dump.
+ * Throws NotAPartitionError for a path that is none of them, and for a file or a directory without anything to dump.
  */
 export function dumpTargets(fs: FileSystem, path: string): DumpTarget[] {
   const found = resolvePath(path, fs)

@@ -3,10 +3,10 @@ import { InvalidArgumentError } from '../../errors.ts'
 import { type FileSystem, isDataRoot, parsePartitionFolder } from '../../storage/index.ts'
 
 /**
- * Refuses a folder in a data root: brokers refuse to start when the data root holds a folder that is not a partition. Inside
- * a partition folder it is allowed.
+ * Refuses a directory in a log directory: brokers refuse to start when the log directory holds a directory that is not a partition. Inside
+ * a partition directory it is allowed.
  *
- * @param option the flag that named the folder, for the hint; none if it was an argument
+ * @param option the flag that named the directory, for the hint; none if it was an argument
  * Throws InvalidArgumentError.
  */
 export function refuseStrangerInDataRoot(fs: FileSystem, folder: string, option?: string): void {
@@ -17,16 +17,16 @@ export function refuseStrangerInDataRoot(fs: FileSystem, folder: string, option?
     if (root === undefined) continue
     if (root === parent && parsePartitionFolder(basename(path)) !== undefined) return
     throw new InvalidArgumentError(
-      `${folder} is in the data root ${root}: brokers refuse to start when it holds a folder that is not a partition`,
+      `${folder} is in the log directory ${root}: brokers refuse to start when it holds a directory that is not a partition`,
       {
         file: folder,
-        hint: `name a folder elsewhere${option === undefined ? '' : ` with ${option}`}`,
+        hint: `name a directory elsewhere${option === undefined ? '' : ` with ${option}`}`,
       },
     )
   }
 }
 
-/** The same for a folder that a command creates if it is missing. */
+/** The same for a directory that a command creates if it is missing. */
 export function refuseNewStranger(fs: FileSystem, folder: string, option?: string): void {
   if (!fs.exists(resolve(folder))) refuseStrangerInDataRoot(fs, folder, option)
 }

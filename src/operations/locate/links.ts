@@ -4,10 +4,10 @@ import { InvalidArgumentError } from '../../errors.ts'
 import { dataRootOf, type FileSystem } from '../../storage/index.ts'
 
 /**
- * Throws InvalidArgumentError for a partition folder of a data root that is a symbolic link out of the root. Reading follows
- * it, as a broker does; a write must be requested, because the folder may belong to another root.
+ * Throws InvalidArgumentError for a partition directory of a log directory that is a symbolic link out of the root. Reading follows
+ * it, as a broker does; a write must be requested, because the directory may belong to another root.
  *
- * @param folder `dir` is absolute, `shown` is the folder as it was given
+ * @param folder `dir` is absolute, `shown` is the directory as it was given
  */
 export function refuseLinkOutOfRoot(
   fs: FileSystem,
@@ -20,7 +20,7 @@ export function refuseLinkOutOfRoot(
   const target = realpathSync(dir)
   if (dirname(target) === realpathSync(root)) return
   throw new InvalidArgumentError(
-    `${shown} is a symbolic link out of the data root ${root}, to ${target}`,
+    `${shown} is a symbolic link out of the log directory ${root}, to ${target}`,
     { file: shown, hint: '--follow-links writes through it' },
   )
 }

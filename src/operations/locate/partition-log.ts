@@ -9,7 +9,7 @@ import {
 } from './resolve-path.ts'
 
 /**
- * The partitions with a log that paths refer to: themselves, that of a file, or all in a data root.
+ * The partitions with a log that paths refer to: themselves, that of a file, or all in a log directory.
  *
  * Throws NotAPartitionError for a path that is none of them, and for a partition without a log that is named by itself.
  */
@@ -26,7 +26,7 @@ export function partitionsOf(
         if (parseFileName(found.name) !== undefined) return [needLog(found.partition)]
         throw new NotAPartitionError(`${path} is not a file of a partition`, {
           file: path,
-          hint: 'name the partition folder',
+          hint: 'name the partition directory',
         })
       case 'data-root':
         return currentPartitions(found).filter(({ hasLog }) => hasLog)
@@ -35,7 +35,7 @@ export function partitionsOf(
 }
 
 /**
- * Opens a partition read-only, with the log start and the high watermark of its data root, and with all producers, however
+ * Opens a partition read-only, with the log start and the high watermark of its log directory, and with all producers, however
  * old. Close it.
  */
 export function openToInspect(partition: PartitionPath, fs: FileSystem = diskFileSystem): Log {

@@ -20,27 +20,27 @@ import {
   type RootState,
 } from '../../storage/index.ts'
 
-/** A partition folder. */
+/** A partition directory. */
 export interface PartitionPath {
   readonly kind: 'partition'
   /** Absolute. */
   readonly dir: string
   /** As it was given, or reached from what was given. */
   readonly shown: string
-  /** Name of the folder, `topic-partition` unless it was renamed. */
+  /** Name of the directory, `topic-partition` unless it was renamed. */
   readonly name: string
   readonly topic: string
-  /** -1 if the folder is not named like a partition. */
+  /** -1 if the directory is not named like a partition. */
   readonly partition: number
-  /** The data root that the folder is in; undefined for a folder outside of any data root. */
+  /** The log directory that the directory is in; undefined for a directory outside of any log directory. */
   readonly root: string | undefined
-  /** It holds a `.log` file, or may hold one. A broker creates an empty log in a folder without one. */
+  /** It holds a `.log` file, or may hold one. A broker creates an empty log in a directory without one. */
   readonly hasLog: boolean
-  /** Why this user may not list the folder; undefined if that is allowed. */
+  /** Why this user may not list the directory; undefined if that is allowed. */
   readonly denial: StorageIoError | undefined
 }
 
-/** A file, of a partition folder or of a data root. Its name may be any. */
+/** A file, of a partition directory or of a log directory. Its name may be any. */
 export interface FilePath {
   readonly kind: 'file'
   /** Absolute. */
@@ -49,32 +49,32 @@ export interface FilePath {
   readonly shown: string
   /** Name of the file. */
   readonly name: string
-  /** The folder it is in. */
+  /** The directory it is in. */
   readonly partition: PartitionPath
 }
 
-/** A data root, or any folder of partition folders. */
+/** A log directory, or any directory of partition directories. */
 export interface DataRootPath {
   readonly kind: 'data-root'
   readonly dir: string
   readonly shown: string
-  /** Its partition folders in the order of {@link byTopicAndNumber}, links to folders among them. */
+  /** Its partition directories in the order of {@link byTopicAndNumber}, links to directories among them. */
   readonly partitions: readonly PartitionPath[]
 }
 
 export type ResolvedPath = PartitionPath | FilePath | DataRootPath
 
 const HINT =
-  'name a partition folder, such as data/orders-0, a file in it, or the folder that holds such folders'
+  'name a partition directory, such as data/orders-0, a file in it, or the directory that holds such directories'
 
 /**
  * What a path on the command line refers to; nothing is opened. This is the only place that decides it.
  *
- * A folder with a `.log` file is a partition, whatever its name. Otherwise a folder with the files of a data root, or with
- * partition folders, is a data root. Otherwise a folder with any file of a partition, or with the name of one, is a partition.
+ * A directory with a `.log` file is a partition, whatever its name. Otherwise a directory with the files of a log directory, or with
+ * partition directories, is a log directory. Otherwise a directory with any file of a partition, or with the name of one, is a partition.
  *
- * Links are followed. A link in a data root is the partition of that name, as it is for a broker. Any other link to a
- * folder in a data root is that folder, so that the state of the root, and its lock, count.
+ * Links are followed. A link in a log directory is the partition of that name, as it is for a broker. Any other link to a
+ * directory in a log directory is that directory, so that the state of the root, and its lock, count.
  *
  * Throws NotAPartitionError for a path that does not exist or is none of the three.
  */
@@ -91,7 +91,7 @@ export function resolvePath(path: string, fs: FileSystem = diskFileSystem): Reso
     if (!names.some((name) => holdsFiles(fs, absolute, name))) {
       if (looksLikePartition || hasFiles) return partitionPath(fs, absolute, shown)
       throw new NotAPartitionError(
-        `${path} is neither a partition nor a data root: it holds no .log file and no partition folder`,
+        `${path} is neither a partition nor a log directory: it holds no .log file and no partition directory`,
         { file: path, hint: HINT },
       )
     }
@@ -102,12 +102,12 @@ export function resolvePath(path: string, fs: FileSystem = diskFileSystem): Reso
   return { kind: 'data-root', dir: absolute, shown, partitions }
 }
 
-/** The partitions of a data root without those that are being deleted, were set aside, or are moving in. */
+/** The partitions of a log directory without those that are being deleted, were set aside, or are moving in. */
 export function currentPartitions({ partitions }: DataRootPath): readonly PartitionPath[] {
   return partitions.filter(({ name }) => parsePartitionFolder(name)?.suffix === undefined)
 }
 
-/** What the data root knows of a partition. A checkpoint that cannot be read counts as missing. */
+/** What the log directory knows of a partition. A checkpoint that cannot be read counts as missing. */
 export function rootStateOf(
   { dir, root }: PartitionPath,
   fs: FileSystem = diskFileSystem,
@@ -139,25 +139,25 @@ export function needLog(partition: PartitionPath): PartitionPath {
   })
 }
 
-/** A file or a folder. */
+/** A file or a directory. */
 interface Found {
   readonly absolute: string
   readonly shown: string
   readonly isFile: boolean
 }
 
-/** The file or folder at a path, links followed. Throws NotAPartitionError. */
+/** The file or directory at a path, links followed. Throws NotAPartitionError. */
 export function follow(fs: FileSystem, path: string): Found {
   const absolute = resolve(path)
   const stat = fs.stat(absolute)
   if (stat === undefined) {
     const log = namedLog(fs, path)
     if (log !== undefined) return { absolute: resolve(log), shown: log, isFile: true }
-    throw missing(path, 'no such file or folder', topicHint(fs, path))
+    throw missing(path, 'no such file or directory', topicHint(fs, path))
   }
   if (stat.isSymbolicLink) return followLink(fs, path, absolute)
   if (stat.isFile || stat.isDirectory) return { absolute, shown: path, isFile: stat.isFile }
-  throw missing(path, 'neither a folder nor a regular file')
+  throw missing(path, 'neither a directory nor a regular file')
 }
 
 /** The `.log` of a segment that is named by its base offset: `orders-0/450`. */
@@ -177,7 +177,7 @@ function followLink(fs: FileSystem, path: string, link: string): Found {
   }
   const stat = fs.stat(real)
   if (stat?.isFile === true) return { absolute: real, shown: real, isFile: true }
-  if (stat?.isDirectory !== true) throw missing(path, 'neither a folder nor a regular file')
+  if (stat?.isDirectory !== true) throw missing(path, 'neither a directory nor a regular file')
   const isNamed = parsePartitionFolder(basename(link)) !== undefined
   const keepsName =
     dataRootOf(fs, link) !== undefined || (isNamed && dataRootOf(fs, real) === undefined)
@@ -190,10 +190,10 @@ function missing(path: string, what: string, hint = HINT): NotAPartitionError {
   return new NotAPartitionError(`${path}: ${what}`, { file: path, hint })
 }
 
-/** A topic has no folder of its own. */
+/** A topic has no directory of its own. */
 function topicHint(fs: FileSystem, path: string): string | undefined {
   if (!fs.exists(`${resolve(path)}-0`)) return undefined
-  return `it is a topic: name the folders of its partitions, ${path}-*`
+  return `it is a topic: name the directories of its partitions, ${path}-*`
 }
 
 function filePath(fs: FileSystem, { absolute, shown }: Found): FilePath {
@@ -219,7 +219,7 @@ function partitionPath(fs: FileSystem, dir: string, shown: string): PartitionPat
   }
 }
 
-/** None in a folder that a broker has just deleted; the error if this user may not list it. */
+/** None in a directory that a broker has just deleted; the error if this user may not list it. */
 function namesIn(fs: FileSystem, dir: string): readonly string[] | StorageIoError {
   try {
     return fs.list(dir)

@@ -53,11 +53,11 @@ export function segmentFiles(
 
 /**
  * The segments that a path refers to, in the order of their offsets: the one that a file belongs to, or that is named by its
- * base offset (`orders-0/450`), or all of a partition folder, or of those in a data root that are not being deleted.
+ * base offset (`orders-0/450`), or all of a partition directory, or of those in a log directory that are not being deleted.
  *
- * Throws NotAPartitionError for a path that is none of them, a folder without segments, and a file of no segment.
+ * Throws NotAPartitionError for a path that is none of them, a directory without segments, and a file of no segment.
  *
- * @param errors takes those of partitions in a data root, and the others are returned; absent to throw them
+ * @param errors takes those of partitions in a log directory, and the others are returned; absent to throw them
  */
 export function findSegments(
   fs: FileSystem,
@@ -74,7 +74,7 @@ export function findSegments(
     }
     throw new NotAPartitionError(`${path} is not a file of a segment`, {
       file: path,
-      hint: 'give a .log, .index, .timeindex or .txnindex that is named by its base offset, or a folder',
+      hint: 'give a .log, .index, .timeindex or .txnindex that is named by its base offset, or a directory',
     })
   }
   const folders = found.kind === 'partition' ? [found] : currentPartitions(found)
@@ -95,7 +95,7 @@ function segmentByOffset(fs: FileSystem, path: string): SegmentFiles | undefined
   if (fs.exists(segment.log) || fs.exists(segment.offsetIndex)) return segment
   throw new NotAPartitionError(`there is no segment ${path}`, {
     file: path,
-    hint: 'give a folder, a file of a segment, or FOLDER/BASE-OFFSET',
+    hint: 'give a directory, a file of a segment, or FOLDER/BASE-OFFSET',
   })
 }
 

@@ -13,8 +13,8 @@ import { metadataOf } from './cluster-metadata.ts'
 export type TopicSettings = (dir: string) => ConfigProperties
 
 /**
- * Looks up what the metadata log of a partition's data root says of its topic, and reads each metadata log once. There is nothing
- * to find for a folder outside of a data root, and if the metadata log is missing or damaged. Settings that decide nothing in a log
+ * Looks up what the metadata log of a partition's log directory says of its topic, and reads each metadata log once. There is nothing
+ * to find for a directory outside of a log directory, and if the metadata log is missing or damaged. Settings that decide nothing in a log
  * are left out.
  */
 export function topicSettings(fs: FileSystem): TopicSettings {

@@ -34,7 +34,7 @@ export async function consume(
   let damage: KafkatsError | undefined
   for (;;) {
     const found = pass.next()
-    // A folder is read without waiting.
+    // A directory is read without waiting.
     const event = found instanceof Promise ? await found : found
     if (event === undefined) return pass.isDone ? 'done' : 'end'
     switch (event.kind) {

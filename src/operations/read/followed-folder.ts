@@ -25,14 +25,14 @@ export interface OpenedPass {
 }
 
 /**
- * Follows a partition folder whatever happens to it: over new segments, after a truncation from the last batch that
- * remains, from the new log start if segments were deleted before they were read, and after the folder was deleted when it is
+ * Follows a partition directory whatever happens to it: over new segments, after a truncation from the last batch that
+ * remains, from the new log start if segments were deleted before they were read, and after the directory was deleted when it is
  * there again.
  */
 export class FollowedFolder implements SourcePass {
   readonly #dir: string
   readonly #open: (startOffset: bigint | undefined) => OpenedPass
-  /** Undefined while there is no folder. */
+  /** Undefined while there is no directory. */
   #pass: SourcePass | undefined
   #newest: NewestSegment | undefined
   #nextOffset: bigint
@@ -64,7 +64,7 @@ export class FollowedFolder implements SourcePass {
     try {
       event = this.#pass.next() as ReadEvent | undefined
     } catch (error) {
-      // A file that became shorter, or is gone. The next refresh opens the folder again, once.
+      // A file that became shorter, or is gone. The next refresh opens the directory again, once.
       if (!(error instanceof StorageIoError) || this.#hasFailed) throw error
       this.#hasFailed = true
       return undefined
@@ -167,7 +167,7 @@ interface NewestSegment {
   readonly file: number
 }
 
-/** The last segment, undefined if the folder has none. */
+/** The last segment, undefined if the directory has none. */
 function newestSegment(dir: string): NewestSegment | undefined {
   try {
     const name = diskFileSystem.list(dir).findLast((each) => each.endsWith(LOG_SUFFIX))

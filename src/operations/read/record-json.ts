@@ -48,7 +48,7 @@ export interface RecordContext {
 /** Tells the records of several partitions apart. */
 export interface PartitionColumns {
   readonly topic: string
-  /** Null for a folder that is not named like a partition; its name is the topic then. */
+  /** Null for a directory that is not named like a partition; its name is the topic then. */
   readonly partition: number | null
 }
 

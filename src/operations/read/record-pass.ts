@@ -30,7 +30,7 @@ export interface Selection extends TimeRange {
 
 /** Names a partition. */
 export interface PartitionName {
-  /** `topic-partition`, or the name of the folder. */
+  /** `topic-partition`, or the name of the directory. */
   readonly name: string
   readonly topic: string
   readonly partition: number
@@ -161,7 +161,7 @@ export class RecordPass {
     return this.#viewed.isCommitted(batch)
   }
 
-  /** Sees what was appended. @param highWatermark of the data root, if it has one */
+  /** Sees what was appended. @param highWatermark of the log directory, if it has one */
   refresh(highWatermark?: bigint): void {
     this.#transactions?.refresh(highWatermark)
   }

@@ -45,7 +45,7 @@ export interface RecordReaderOptions {
 }
 
 /**
- * Reads the records of a partition folder without opening it as a log: nothing is repaired, one segment is open at a
+ * Reads the records of a partition directory without opening it as a log: nothing is repaired, one segment is open at a
  * time, damage is reported and can be passed, and what a writer adds can be followed.
  */
 export class RecordReader {
@@ -57,7 +57,7 @@ export class RecordReader {
   readonly #segment: bigint | undefined
   #logEndOffset: bigint | undefined
 
-  /** Throws NotAPartitionError for a folder without segments. */
+  /** Throws NotAPartitionError for a directory without segments. */
   constructor(dir: string, options: RecordReaderOptions = {}) {
     this.dir = dir
     this.#options = options

@@ -19,7 +19,7 @@ export interface SourceSelection extends Omit<Selection, 'startOffset'> {
   readonly startAt?: bigint | 'earliest' | 'latest' | undefined
 }
 
-/** A partition whose records can be read, in a folder or on a cluster. */
+/** A partition whose records can be read, in a directory or on a cluster. */
 export interface RecordSource extends PartitionName {
   /** Begins to read. Close what it returns. Throws OffsetOutOfRangeError for a start outside the log. */
   open(selection: SourceSelection): SourcePass | Promise<SourcePass>
@@ -29,7 +29,7 @@ export interface RecordSource extends PartitionName {
   readonly sizeInBytes: number | undefined
   /** `open` counts `last` among the selected records; see `openSelected`, which others need for it. */
   readonly selectsLast?: boolean | undefined
-  /** The folder, if it is one. */
+  /** The directory, if it is one. */
   readonly dir?: string | undefined
   /** Base offset of the one segment that is read; undefined for all. */
   readonly segment?: bigint | undefined
@@ -86,7 +86,7 @@ export function sourcesOf(
 
 const MAX_LISTED = 10
 
-/** One partition, those of a data root, or one segment of a partition. */
+/** One partition, those of a log directory, or one segment of a partition. */
 function sourcesOfPath(path: string, threads?: SearchThreads): RecordSource[] {
   const resolved = resolvePath(path)
   switch (resolved.kind) {
@@ -133,7 +133,7 @@ interface SourceFolder {
 }
 
 /**
- * @param continueAt where a reader that follows the folder continues, moved into the log; by default the selection's start
+ * @param continueAt where a reader that follows the directory continues, moved into the log; by default the selection's start
  */
 function openFolder(
   { partition, segment, threads }: SourceFolder,

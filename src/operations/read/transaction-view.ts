@@ -37,7 +37,7 @@ export class TransactionView {
     }
   }
 
-  /** Takes in what was appended; the high watermark is the log end then, or that of the data root. */
+  /** Takes in what was appended; the high watermark is the log end then, or that of the log directory. */
   refresh(highWatermark: bigint | undefined): void {
     this.#observe()
     this.#tracker.raiseHighWatermark(highWatermark ?? this.#walker.nextOffset)

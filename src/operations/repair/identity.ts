@@ -23,13 +23,13 @@ interface GivenIds {
   readonly clusterId?: string | undefined
 }
 
-/** What the metadata log of a data root says of the node. */
+/** What the metadata log of a log directory says of the node. */
 export interface IdentityInLog {
   /** Known if it is the only one of its cluster. */
   readonly nodeId: number | undefined
   /** The log does not hold it. A new one if nobody else has it: neither another node nor another log directory. */
   readonly clusterId: string | undefined
-  /** The id of the data root, if it is of this node. */
+  /** The id of the log directory, if it is of this node. */
   readonly directoryOf: (nodeId: number) => string | undefined
 }
 
@@ -37,22 +37,22 @@ export interface IdentityInLog {
 export interface IdentitySources {
   /** They go before all others. */
   readonly ids?: GivenIds | undefined
-  /** The metadata log of the data root. */
+  /** The metadata log of the log directory. */
   readonly identityOf?: ((root: string) => IdentityInLog | undefined) | undefined
   /** All nodes that the metadata log knows. */
   readonly nodesOf?: ((root: string) => readonly number[]) | undefined
-  /** The data roots that were named together, among them other log directories of the node. */
+  /** The log directories that were named together, among them other log directories of the node. */
   readonly roots?: readonly string[] | undefined
 }
 
-/** The data root of a partition if a broker does not start with its `meta.properties`, or that is to get other ids. */
+/** The log directory of a partition if a broker does not start with its `meta.properties`, or that is to get other ids. */
 export function rootWithoutIdentity(
   { dir }: RepairTarget,
   fs: FileSystem = diskFileSystem,
   given: GivenIds = {},
 ): string | undefined {
   const parent = dirname(dir)
-  // Of a copy there may be the partition folders alone.
+  // Of a copy there may be the partition directories alone.
   const isRoot = isDataRoot(fs, parent) || fs.exists(join(parent, METADATA_FOLDER))
   return isRoot && identityProblem(fs, parent, given) !== undefined ? parent : undefined
 }
@@ -126,7 +126,7 @@ function knownIds(fs: FileSystem, root: string, sources: IdentitySources): Known
 }
 
 /**
- * Refuses ids that were given and contradict what the data root still says.
+ * Refuses ids that were given and contradict what the log directory still says.
  * @throws InvalidArgumentError
  */
 export function ensureIdentity(fs: FileSystem, root: string, sources: IdentitySources): void {
@@ -164,7 +164,7 @@ export function ensureIdentity(fs: FileSystem, root: string, sources: IdentitySo
   }
 }
 
-/** The error for a data root on which a broker does not start after a repair either, because nothing names its ids. */
+/** The error for a log directory on which a broker does not start after a repair either, because nothing names its ids. */
 export function withoutIdentity(
   fs: FileSystem,
   root: string,

@@ -8,7 +8,7 @@ import { loadMetadata, nodesIn } from '../loading/metadata-log.ts'
 import type { IdentityInLog } from './identity.ts'
 
 /**
- * What the metadata log says of the node of a data root; undefined if there is none that can be read.
+ * What the metadata log says of the node of a log directory; undefined if there is none that can be read.
  *
  * @param beside other log directories of the node, of which one may have the metadata log
  */
@@ -35,7 +35,7 @@ function logDirsOf(state: MetadataState, nodeId: number): readonly string[] {
   return state.brokers.get(nodeId)?.logDirs ?? []
 }
 
-/** The log directory of a node in which the log has the partitions of a data root. A new node has none in its only one. */
+/** The log directory of a node in which the log has the partitions of a log directory. A new node has none in its only one. */
 function directoryOf(state: MetadataState, nodeId: number, root: string): string | undefined {
   const directories = logDirsOf(state, nodeId)
   const topics = new Map(Array.from(state.topics.values(), (topic) => [topic.name, topic]))
@@ -48,7 +48,7 @@ function directoryOf(state: MetadataState, nodeId: number, root: string): string
   return placed.find((id) => directories.includes(id)) ?? only
 }
 
-/** The nodes that the metadata log of a data root knows; none if no such log can be read. */
+/** The nodes that the metadata log of a log directory knows; none if no such log can be read. */
 export function nodesFromLog(root: string): readonly number[] {
   const metadata = loadMetadata(diskFileSystem, root)
   return metadata === undefined ? [] : nodesIn(metadata)

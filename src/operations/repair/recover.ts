@@ -8,14 +8,14 @@ import { RepairThreads } from './threads.ts'
 import { withWriter } from './writer-pass.ts'
 
 export interface RecoverOptions extends RepairOptions {
-  /** Offsets below it are trusted; by default the data root's recovery point, else 0. */
+  /** Offsets below it are trusted; by default the log directory's recovery point, else 0. */
   readonly recoveryPoint?: bigint | undefined
 }
 
 /**
  * Does to a partition what a broker does when it starts after a crash, and closes it.
  *
- * Throws, with nothing changed, RepairRefusedError if a broker could not load the folder, LossNotAcceptedError if valid records
+ * Throws, with nothing changed, RepairRefusedError if a broker could not load the directory, LossNotAcceptedError if valid records
  * would go.
  */
 export function recoverPartition(target: RepairTarget, options: RecoverOptions): RepairResult {

@@ -52,7 +52,7 @@ import { shellQuoted } from '../../text/shell-quoted.ts'
 
 /** Options of {@link reindexPartition}. */
 export interface ReindexOptions extends RepairOptions, IdentitySources, TopicIds {
-  /** The data root was named, and not only the partition: its files are rebuilt even if the partition is refused. */
+  /** The log directory was named, and not only the partition: its files are rebuilt even if the partition is refused. */
   readonly isRootNamed?: boolean | undefined
 }
 
@@ -64,13 +64,13 @@ const MAX_DERIVED_BYTES = 0x7fff_ffff
 /**
  * Rebuilds indexes and producer snapshots from the logs, as recovery would if there were none, and replaces those
  * that differ, each as a whole. Of the other files, those that cannot be read are rebuilt too: leader epochs, the topic id,
- * the checkpoints of the data root. No other file is touched.
+ * the checkpoints of the log directory. No other file is touched.
  *
  * A snapshot that does not contradict the log stays: it may have forgotten producers that have expired, and know of
  * batches that compaction or retention has removed since.
  *
  * If recovery would have to cut or change a log, only those other files are rebuilt, because recovery cannot begin without
- * them; if they are all intact, it throws RepairRefusedError, with nothing changed but the files of a data root that was named.
+ * them; if they are all intact, it throws RepairRefusedError, with nothing changed but the files of a log directory that was named.
  */
 export function reindexPartition(target: RepairTarget, options: ReindexOptions): RepairResult {
   let rebuilt: OverlayFileSystem | undefined
@@ -109,7 +109,7 @@ export function reindexPartition(target: RepairTarget, options: ReindexOptions):
   }
 }
 
-/** Rebuilds the files of the data root for a partition that was refused. @returns the refusal, which names them */
+/** Rebuilds the files of the log directory for a partition that was refused. @returns the refusal, which names them */
 function afterRootFiles(
   target: RepairTarget,
   options: ReindexOptions,
@@ -252,7 +252,7 @@ interface Bounds {
   readonly now: bigint
 }
 
-/** Whether a file of the folder may stay although the overlay has another one, or none. */
+/** Whether a file of the directory may stay although the overlay has another one, or none. */
 function staysAsItIs(
   path: string,
   fs: FileSystem,
@@ -292,7 +292,7 @@ function isSnapshotRight(
   const offset = offsetOfFileName(basename(path)) ?? -1n
   const found = readEntries(fs, path)
   if (found === undefined || offset > logEndOffset) return false
-  // One without a segment is not rebuilt; a broker handles it when it loads the folder.
+  // One without a segment is not rebuilt; a broker handles it when it loads the directory.
   if (!overlay.exists(path)) return true
   const expected = readEntries(overlay, path)
   if (expected === undefined) return false
@@ -404,7 +404,7 @@ function replaceDerived(
   }
 }
 
-/** Keeps a file of the data root beside it, or in the folder for backups; brokers ignore files that they do not know. */
+/** Keeps a file of the log directory beside it, or in the directory for backups; brokers ignore files that they do not know. */
 function keepRootFile(fs: FileSystem, path: string, options: RepairOptions): void {
   const { backupDir, now } = options
   const folder = backupDir ?? dirname(path)
@@ -421,12 +421,12 @@ function withoutMetadata(target: RepairTarget, fs: FileSystem): readonly RepairF
   return [
     {
       file: join(target.shown, PARTITION_METADATA_NAME),
-      message: `it stays missing, because nothing names the topic id, and a broker sets the folder aside as stray: ${missingTopicIdHint(fs, target.shown)}`,
+      message: `it stays missing, because nothing names the topic id, and a broker sets the directory aside as stray: ${missingTopicIdHint(fs, target.shown)}`,
     },
   ]
 }
 
-/** A partition without its topic id is no longer its topic's: a broker sets the folder aside. */
+/** A partition without its topic id is no longer its topic's: a broker sets the directory aside. */
 function withoutTopicId(
   { shown }: RepairTarget,
   damage: CorruptCheckpointError,

@@ -39,7 +39,7 @@ interface KeptFile {
  * Puts back what a command took away: every file gets the bytes that it had before, and the backup, which is empty then, is
  * removed. Everything is checked before the first change.
  *
- * Throws InvalidInputError for a folder that is not a complete backup, and RestoreRefusedError if something was written
+ * Throws InvalidInputError for a directory that is not a complete backup, and RestoreRefusedError if something was written
  * to the partition since.
  */
 export function restoreBackup(path: string, options: RepairOptions): RepairResult {
@@ -167,7 +167,7 @@ function readManifest(fs: FileSystem, path: string): BackupManifest {
   const newest = newestBackup(inside.map((name) => join(path, name)))
   const hint =
     newest === undefined
-      ? 'name a folder kafkats-cut-TIME, which a command that cuts leaves in the partition folder'
+      ? 'name a directory kafkats-cut-TIME, which a command that cuts leaves in the partition directory'
       : `the newest backup in it is ${newest}`
   if (!fs.exists(file)) {
     throw new InvalidInputError(`${backupDir} is not a backup: it has no ${BACKUP_MANIFEST_NAME}`, {
@@ -217,7 +217,7 @@ function isCheckpointedOffsets(checkpoints: CheckpointedOffsets): boolean {
   )
 }
 
-/** A file in the folder, and nothing outside of it. */
+/** A file in the directory, and nothing outside of it. */
 function isName(name: unknown): name is string {
   return typeof name === 'string' && name !== '' && !/^\.\.?$|[/\\\0]/.test(name)
 }
@@ -226,14 +226,14 @@ function isSize(size: unknown): size is number {
   return typeof size === 'number' && Number.isSafeInteger(size) && size >= 0
 }
 
-/** The folder that the backup lies in, or that of the manifest if the backup was kept elsewhere. */
+/** The directory that the backup lies in, or that of the manifest if the backup was kept elsewhere. */
 function partitionOf(fs: FileSystem, backupDir: string, { partition }: BackupManifest): string {
   const parent = dirname(backupDir)
   if (fs.list(parent).some((name) => name.endsWith(LOG_SUFFIX))) return parent
   if (fs.stat(partition)?.isDirectory === true) return partition
-  throw new InvalidInputError(`the partition folder ${partition} is gone`, {
+  throw new InvalidInputError(`the partition directory ${partition} is gone`, {
     file: partition,
-    hint: 'create it, or move the backup into the folder of the partition',
+    hint: 'create it, or move the backup into the directory of the partition',
   })
 }
 

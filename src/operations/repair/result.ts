@@ -31,7 +31,7 @@ export interface RepairFinding {
 
 /** The result of `recover`, `reindex` and `truncate` for one partition. */
 export interface RepairResult {
-  /** The folder, as it was given. */
+  /** The directory, as it was given. */
   readonly partition: string
   readonly logStartOffset: bigint
   /** The log end before: that of the last batch in the last segment whose header can be read. */
@@ -49,7 +49,7 @@ export interface RepairResult {
    */
   readonly uncheckedBelow?: bigint
   readonly filesChanged: readonly ChangedFile[]
-  /** The folder that keeps what was removed; null if nothing was removed, or nothing was to be kept. */
+  /** The directory that keeps what was removed; null if nothing was removed, or nothing was to be kept. */
   readonly backup: string | null
   readonly findings: readonly RepairFinding[]
   /** The log is damaged, and only files beside it were rebuilt; a finding says what repairs it. */
@@ -74,7 +74,7 @@ export function takesRecords({
   )
 }
 
-/** A partition folder that a command works on. */
+/** A partition directory that a command works on. */
 export interface RepairTarget {
   /** Absolute. */
   readonly dir: string
@@ -82,12 +82,12 @@ export interface RepairTarget {
   readonly shown: string
 }
 
-/** The human-readable path of a file in or beside the partition folder. */
+/** The human-readable path of a file in or beside the partition directory. */
 export function shownPath(target: RepairTarget, path: string): string {
   return join(target.shown, relative(target.dir, path))
 }
 
-/** Whether a change is one of the partition or its data root, and not only of a writer's lock. */
+/** Whether a change is one of the partition or its log directory, and not only of a writer's lock. */
 export function isReported(target: RepairTarget, { path }: FileChange): boolean {
   const folder = dirname(path)
   if (folder !== target.dir && folder !== dirname(target.dir)) return false

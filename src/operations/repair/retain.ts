@@ -35,7 +35,7 @@ export function retentionSettings(config: ConfigProperties): ConfigProperties {
     throw new InvalidArgumentError(
       "the topic's retention is not known, so nothing may be deleted",
       {
-        hint: 'give it with --config cleanup.policy=…, retention.ms=… or retention.bytes=…; the data root has none for the topic',
+        hint: 'give it with --config cleanup.policy=…, retention.ms=… or retention.bytes=…; the log directory has none for the topic',
       },
     )
   }

@@ -47,7 +47,7 @@ import {
 } from './result.ts'
 import type { RoutineContext } from './routine.ts'
 
-/** Of the files of a data root with an offset for each partition. */
+/** Of the files of a log directory with an offset for each partition. */
 const CHECKPOINT_SUFFIX = '-checkpoint'
 
 /** Options of all commands that repair. */
@@ -59,21 +59,21 @@ export interface RepairOptions {
   readonly dryRun: boolean
   /** Keep what is removed. */
   readonly backup: boolean
-  /** The folder for it, instead of the partition folder. */
+  /** The directory for it, instead of the partition directory. */
   readonly backupDir?: string | undefined
   readonly brokerIsStopped: boolean
   /** Remove valid records too if recovery does, because they follow damage. */
   readonly acceptLoss?: boolean | undefined
   /** The release whose engine is followed; see `LogOptions`. */
   readonly kafkaVersion?: KafkaVersion | undefined
-  /** Work on a partition that is a symbolic link out of its data root. */
+  /** Work on a partition that is a symbolic link out of its log directory. */
   readonly followLinks?: boolean | undefined
   readonly lockProbe?: LockProbe | undefined
   /** Threads that may compute checksums; 1 by default. */
   readonly threads?: number | undefined
 }
 
-/** Options for a dry run over several partitions, each of which finds what the ones before it would leave in the data root. */
+/** Options for a dry run over several partitions, each of which finds what the ones before it would leave in the log directory. */
 export function carryingDryRun<O extends RepairOptions>(options: O): O {
   return options.dryRun ? { ...options, fs: new OverlayFileSystem(options.fs) } : options
 }
@@ -181,7 +181,7 @@ export function runRepair(
   }
 }
 
-/** The next partition of a dry run finds the files of the data root as this one would leave them. */
+/** The next partition of a dry run finds the files of the log directory as this one would leave them. */
 function carryRootChanges(
   target: RepairTarget,
   changes: readonly FileChange[],
@@ -203,7 +203,7 @@ function act(
   plan: {
     readonly changes: readonly FileChange[]
     readonly why: (name: string) => string
-    /** The state of the folder when it was planned. */
+    /** The state of the directory when it was planned. */
     readonly planned: string
   },
 ): string | undefined {
@@ -356,7 +356,7 @@ export function endOfBatches(
   return end
 }
 
-/** A folder is damaged in a way that the command does not repair; nothing was changed. */
+/** A directory is damaged in a way that the command does not repair; nothing was changed. */
 export class RepairRefusedError extends KafkatsError {
   readonly reason: KafkatsError
 

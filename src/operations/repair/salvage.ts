@@ -54,7 +54,7 @@ export interface CorrectedField {
 export interface SalvageResult {
   /** The source, as it was given. */
   readonly partition: string
-  /** The new partition folder. */
+  /** The new partition directory. */
   readonly salvaged: string
   readonly logStartOffset: bigint
   readonly logEndOffset: bigint
@@ -75,7 +75,7 @@ export interface SalvageResult {
  *
  * @param folder absent or empty; it becomes the partition if it is named like one, else contains it
  *
- * Throws InvalidArgumentError for a folder that is not empty.
+ * Throws InvalidArgumentError for a directory that is not empty.
  */
 export function salvagePartition(
   target: RepairTarget,
@@ -89,10 +89,10 @@ export function salvagePartition(
   const root = dataRootOf(fs, resolve(salvaged))
   if (root !== undefined) {
     throw new InvalidArgumentError(
-      `${salvaged} would be in the data root ${root}, on which a broker may be running`,
+      `${salvaged} would be in the log directory ${root}, on which a broker may be running`,
       {
         file: salvaged,
-        hint: 'salvage to a folder elsewhere, and move it there when the broker is stopped',
+        hint: 'salvage to a directory elsewhere, and move it there when the broker is stopped',
       },
     )
   }
@@ -125,15 +125,18 @@ export function salvagePartition(
   }
 }
 
-/** Throws InvalidArgumentError unless the folder is absent or empty. */
+/** Throws InvalidArgumentError unless the directory is absent or empty. */
 export function requireEmpty(fs: FileSystem, folder: string): void {
   const stat = fs.stat(folder)
   if (stat === undefined) return
   if (stat.isDirectory && fs.list(folder).length === 0) return
-  throw new InvalidArgumentError(`${folder} is ${stat.isDirectory ? 'not empty' : 'no folder'}`, {
-    file: folder,
-    hint: 'name a folder that is not there yet, so that nothing is overwritten',
-  })
+  throw new InvalidArgumentError(
+    `${folder} is ${stat.isDirectory ? 'not empty' : 'no directory'}`,
+    {
+      file: folder,
+      hint: 'name a directory that is not there yet, so that nothing is overwritten',
+    },
+  )
 }
 
 /** Base offsets in order; those of which only the index is left, too. */
@@ -147,7 +150,7 @@ function segmentBases(fs: FileSystem, dir: string): readonly bigint[] {
   return [...offsets].sort((a, b) => (a < b ? -1 : 1))
 }
 
-/** The topic's id, so that a broker takes the folder for its own, and what only the metadata log has. */
+/** The topic's id, so that a broker takes the directory for its own, and what only the metadata log has. */
 function copySideFiles(fs: FileSystem, from: string, to: string): void {
   const files = [PARTITION_METADATA_NAME, QUORUM_STATE_NAME].map((name) => join(from, name))
   const snapshots = soundSnapshots(fs, from).map(({ file }) => file)

@@ -26,7 +26,7 @@ import {
 import { shownPath, type RepairFinding, type RepairTarget } from './result.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 
-/** Topic ids from elsewhere, such as the metadata log of the data root. */
+/** Topic ids from elsewhere, such as the metadata log of the log directory. */
 export type TopicIdSource = (root: string | undefined, topic: string) => string | undefined
 
 /** Where the topic id comes from that a damaged `partition.metadata` no longer names. */
@@ -38,9 +38,9 @@ export interface TopicIds {
 }
 
 /**
- * What to do about a `partition.metadata` that cannot be read if nothing in the data root names the topic's id.
+ * What to do about a `partition.metadata` that cannot be read if nothing in the log directory names the topic's id.
  *
- * @param shown the partition folder as the user named it
+ * @param shown the partition directory as the user named it
  */
 export function noTopicIdHint(shown: string): string {
   return `"kafkats reindex ${shellQuoted(shown)} --topic-id ID" rebuilds it; "kafka-topics.sh --describe" shows the id, and if no cluster has the topic, remove the file`
@@ -52,7 +52,7 @@ const MAX_CHECKPOINT_BYTES = 64 * 1024 * 1024
 export type RebuiltSideFiles = Map<string, RepairFinding>
 
 /**
- * Rebuilds, in `overlay`, the checkpoints of the data root that cannot be read. A line that is whole, and names a partition
+ * Rebuilds, in `overlay`, the checkpoints of the log directory that cannot be read. A line that is whole, and names a partition
  * that exists and an offset that it can have, is kept. Recovery points are the exception: they become the log start, so that
  * every batch is checked again. What has no line is 0 for a broker, which finds out itself.
  */
@@ -91,7 +91,7 @@ export function needsTopicId({ dir }: RepairTarget, fs: FileSystem = diskFileSys
   return topicIdProblem(fs, dir) !== undefined
 }
 
-/** What is wrong with the `partition.metadata` of a folder. A copy outside of a data root may do without the file. */
+/** What is wrong with the `partition.metadata` of a directory. A copy outside of a log directory may do without the file. */
 function topicIdProblem(fs: FileSystem, dir: string): string | undefined {
   const path = join(dir, PARTITION_METADATA_NAME)
   if (fs.exists(path)) {
@@ -157,7 +157,7 @@ export function rebuildEpochs(
   })
 }
 
-/** The base offset of the first segment of each partition that checkpoints list, by the name of its folder. */
+/** The base offset of the first segment of each partition that checkpoints list, by the name of its directory. */
 function firstOffsets(fs: FileSystem, root: string): Map<string, bigint> {
   const offsets = new Map<string, bigint>()
   for (const name of fs.list(root)) {
@@ -177,7 +177,7 @@ function firstOffsets(fs: FileSystem, root: string): Map<string, bigint> {
   return offsets
 }
 
-/** The lines of a damaged checkpoint that are whole and can be right, by the name of the partition's folder. */
+/** The lines of a damaged checkpoint that are whole and can be right, by the name of the partition's directory. */
 function wholeLines(
   fs: FileSystem,
   path: string,
@@ -196,7 +196,7 @@ function wholeLines(
   return kept
 }
 
-/** The id of a partition's topic by `topicIdOf`, or that of another partition of it in the same data root. */
+/** The id of a partition's topic by `topicIdOf`, or that of another partition of it in the same log directory. */
 function knownTopicId(
   fs: FileSystem,
   dir: string,
@@ -251,7 +251,7 @@ export function ensureTopicId(
   }
 }
 
-/** Whether something in the data root may name the topic id of a partition, without a look into the metadata log. */
+/** Whether something in the log directory may name the topic id of a partition, without a look into the metadata log. */
 export function mayFindTopicId(fs: FileSystem, dir: string): boolean {
   const topic = parsePartitionFolder(basename(dir))?.topic
   if (topic === undefined) return false
@@ -262,14 +262,14 @@ export function mayFindTopicId(fs: FileSystem, dir: string): boolean {
   return hasMetadataLog || siblingTopicId(fs, dir, topic) !== undefined
 }
 
-/** The one topic id that the other partitions of a topic in the same folder have. */
+/** The one topic id that the other partitions of a topic in the same directory have. */
 function siblingTopicId(fs: FileSystem, dir: string, topic: string): string | undefined {
   const ids = new Set(topicIdsBeside(fs, dir, (other) => other === topic).map(({ id }) => id))
   const [id] = ids
   return ids.size === 1 ? id : undefined
 }
 
-/** The topic ids that can be read of the other partitions in the same folder. */
+/** The topic ids that can be read of the other partitions in the same directory. */
 function topicIdsBeside(
   fs: FileSystem,
   dir: string,

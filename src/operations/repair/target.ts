@@ -13,10 +13,10 @@ import type { RepairTarget } from './result.ts'
 import { needLog, resolvePath, type FilePath, type PartitionPath } from '../locate/resolve-path.ts'
 
 /**
- * The partition folders that a path names: itself, or all in a data root but those that a broker is about to remove. One that
+ * The partition directories that a path names: itself, or all in a log directory but those that a broker is about to remove. One that
  * has lost its logs but has other files of a partition is among them: a broker creates an empty log there.
  *
- * Throws InvalidArgumentError for a file, NotAPartitionError for a path that is neither a partition nor a data root.
+ * Throws InvalidArgumentError for a file, NotAPartitionError for a path that is neither a partition nor a log directory.
  */
 export function repairTargets(
   path: string,
@@ -29,18 +29,21 @@ export function repairTargets(
   )
 }
 
-/** Exactly one partition folder. Throws InvalidArgumentError for a data root, and as {@link repairTargets}. */
+/** Exactly one partition directory. Throws InvalidArgumentError for a log directory, and as {@link repairTargets}. */
 export function repairTarget(path: string, fs: FileSystem = diskFileSystem): RepairTarget {
   const found = resolvePath(path, fs)
   if (found.kind !== 'data-root') return partitionOf(fs, path, found)
-  throw new InvalidArgumentError(`${path} is a data root; this command works on one partition`, {
-    file: path,
-    hint: `name one of its folders, such as ${join(path, 'orders-0')}`,
-  })
+  throw new InvalidArgumentError(
+    `${path} is a log directory; this command works on one partition`,
+    {
+      file: path,
+      hint: `name one of its directories, such as ${join(path, 'orders-0')}`,
+    },
+  )
 }
 
 /**
- * Throws PartitionLockedError if a broker runs in a data root of the partitions, once and before anything is done, instead
+ * Throws PartitionLockedError if a broker runs in a log directory of the partitions, once and before anything is done, instead
  * of once for each of them.
  */
 export function refuseRunningBrokers(
@@ -59,7 +62,7 @@ function partitionOf(fs: FileSystem, path: string, found: PartitionPath | FilePa
   if (found.kind === 'partition') return canRepair(fs, found) ? found : needLog(found)
   throw new InvalidArgumentError(`${path} is a file; this command works on a whole partition`, {
     file: path,
-    hint: 'name the partition folder that it is in',
+    hint: 'name the partition directory that it is in',
   })
 }
 

@@ -122,7 +122,7 @@ function moveStart(
     return [{ file: target.shown, message: `the log already starts at ${log.logStartOffset}` }]
   }
   if (offset > log.logEndOffset) log.deleteRecords(offset) // which refuses it
-  // Without a data root, a log start inside a segment is not stored anywhere.
+  // Without a log directory, a log start inside a segment is not stored anywhere.
   const bases = log.segments.map(({ baseOffset }) => baseOffset)
   const start = bases.findLast((base) => base <= offset) ?? log.logStartOffset
   log.deleteRecords(start)
@@ -131,12 +131,12 @@ function moveStart(
   return [
     {
       file: target.shown,
-      message: `the log starts at ${log.logStartOffset}, with the segment that contains offset ${offset}: a folder outside a data root has no place to keep a later start`,
+      message: `the log starts at ${log.logStartOffset}, with the segment that contains offset ${offset}: a directory outside a log directory has no place to keep a later start`,
     },
   ]
 }
 
-/** The checkpoints of the data root must not contradict what is left of the partition. */
+/** The checkpoints of the log directory must not contradict what is left of the partition. */
 function adjustCheckpoints(fs: FileSystem, root: string, log: Log): void {
   const name = checkpointedName(basename(log.dir))
   const first = log.segments.at(0)?.baseOffset ?? 0n

@@ -48,12 +48,12 @@ export function withWriter<T>(
   return result
 }
 
-/** Gives the log the high watermark of its data root, or its end without one: above it nothing may be removed. */
+/** Gives the log the high watermark of its log directory, or its end without one: above it nothing may be removed. */
 export function restoreHighWatermark(fs: FileSystem, { dir }: RepairTarget, log: Log): void {
   log.updateHighWatermark(readRootState(fs, dir)?.highWatermark ?? log.logEndOffset)
 }
 
-/** The offset of the partition in a checkpoint of the writer's data root. */
+/** The offset of the partition in a checkpoint of the writer's log directory. */
 export function checkpointedOffset(
   fs: FileSystem,
   writer: PartitionWriter,
@@ -66,7 +66,7 @@ export function checkpointedOffset(
     : undefined
 }
 
-/** Writes it, if the partition is in a data root. Only while the writer is open, because its lock keeps others away. */
+/** Writes it, if the partition is in a log directory. Only while the writer is open, because its lock keeps others away. */
 export function writeCheckpointedOffset(
   fs: FileSystem,
   writer: PartitionWriter,

@@ -23,7 +23,7 @@ import { partitionPicture, type PartitionPicture } from './partition.ts'
 import { lastSamples } from './samples.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 
-/** Of a data root this many partitions are drawn: first those with something wrong, then the largest. */
+/** Of a log directory this many partitions are drawn: first those with something wrong, then the largest. */
 const MAX_PICTURES = 30
 
 export interface TopicRow extends TopicSummary {
@@ -36,7 +36,7 @@ export interface Report {
   readonly madeAt: bigint
   readonly verified: VerifyTotals
   readonly found: FoundList
-  /** Of a data root, and undefined for a partition; so are groups. */
+  /** Of a log directory, and undefined for a partition; so are groups. */
   readonly topics: readonly TopicRow[] | undefined
   readonly groups: GroupsOfRoot | undefined
   readonly partitions: readonly PartitionPicture[]
@@ -60,14 +60,14 @@ export interface ReportOptions {
   readonly breathe: () => Promise<void> | undefined
 }
 
-/** Looks at a partition folder or a data root, as info, verify, topics, groups, segments and transactions do. */
+/** Looks at a partition directory or a log directory, as info, verify, topics, groups, segments and transactions do. */
 export async function collectReport(path: string, options: ReportOptions): Promise<Report> {
   const { now, run } = options
   const target = resolvePath(path)
   if (target.kind === 'file') {
     throw new NotAPartitionError(`${path} is a file`, {
       file: path,
-      hint: `"kafkats report ${shellQuoted(target.partition.shown)}" is about its folder`,
+      hint: `"kafkats report ${shellQuoted(target.partition.shown)}" is about its directory`,
     })
   }
   if (target.kind === 'partition') needLog(target)
@@ -135,7 +135,7 @@ async function draw(
   }
 }
 
-/** Those with findings and the largest, in the order of the data root. */
+/** Those with findings and the largest, in the order of the log directory. */
 function toDraw(partitions: readonly PartitionPath[], found: FindingList): PartitionPath[] {
   const ranked = partitions
     .filter(({ hasLog }) => hasLog)

@@ -15,7 +15,7 @@ export interface FoundList {
 
 const none = (): Record<Severity, number> => ({ fatal: 0, error: 0, warning: 0, info: 0 })
 
-/** Keeps the first findings, and counts all by severity and partition folder. */
+/** Keeps the first findings, and counts all by severity and partition directory. */
 export class FindingList implements FoundList {
   readonly counts = none()
   readonly findings: Finding[] = []
@@ -25,7 +25,7 @@ export class FindingList implements FoundList {
     const { severity, file } = finding
     this.counts[severity]++
     if (this.counts[severity] <= MAX_PER_SEVERITY) this.findings.push(finding)
-    // A finding about a folder names the folder itself.
+    // A finding about a directory names the directory itself.
     for (const folder of [basename(dirname(file)), basename(file)]) {
       const counts = this.#byFolder.get(folder) ?? none()
       counts[severity]++
@@ -33,7 +33,7 @@ export class FindingList implements FoundList {
     }
   }
 
-  /** Of a partition folder, by its name. */
+  /** Of a partition directory, by its name. */
   of(folder: string): SeverityCounts {
     return this.#byFolder.get(folder) ?? none()
   }

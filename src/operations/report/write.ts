@@ -18,7 +18,7 @@ export async function writeWhole<T extends { readonly text: string }>(
       hint: '--force overwrites it',
     })
   }
-  // Opened first: a folder that cannot be written to is no reason to wait for the text.
+  // Opened first: a directory that cannot be written to is no reason to wait for the text.
   const file = ExportFile.open(path, { resume: false, force: true, isResumable: false })
   try {
     const made = await make()

@@ -105,7 +105,7 @@ function* offsetRanges(fs: FileSystem, path: string): Generator<OffsetRange, voi
   }
 }
 
-/** A partition folder that is only read, in which the files of each segment have the name that fits its batches. */
+/** A partition directory that is only read, in which the files of each segment have the name that fits its batches. */
 class RightNames extends RenamingFileSystem {
   readonly #dir: string
   /** The name that a file has on the disk, by its right one. */

@@ -75,7 +75,7 @@ export class HeaderCheck {
     })
   }
 
-  /** For a log without its folder. */
+  /** For a log without its directory. */
   static ofLog(fs: FileSystem, path: string, segment: bigint): HeaderCheck {
     return new HeaderCheck(fs, { bases: [segment], logs: [path], snapshots: new Set(), epochs: [] })
   }

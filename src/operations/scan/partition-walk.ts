@@ -89,7 +89,7 @@ export interface PartitionWalkOptions {
 
 const SIZE_BYTES = 4
 
-/** What segments that are only read need of a partition folder. */
+/** What segments that are only read need of a partition directory. */
 export function readOnlyContext(fs: FileSystem, dir: string): SegmentContext {
   return {
     fs: SwapView.over(fs, dir),
@@ -102,7 +102,7 @@ export function readOnlyContext(fs: FileSystem, dir: string): SegmentContext {
 }
 
 /**
- * Walks the batches of a partition folder in offset order, segment by segment with one file open at a time, and continues
+ * Walks the batches of a partition directory in offset order, segment by segment with one file open at a time, and continues
  * after damage. Unlike the engine's reader it finds out whether what it cannot read is a torn tail or damage in the middle.
  * Close it.
  */
@@ -125,7 +125,7 @@ export class PartitionWalk {
   /** The zeros that the file ended with when it was last checked. */
   #zeros: { readonly end: number; readonly event: WalkEvent } | undefined
 
-  /** Throws NotAPartitionError for a folder without segments. */
+  /** Throws NotAPartitionError for a directory without segments. */
   constructor(context: SegmentContext, options: PartitionWalkOptions) {
     this.#context = context
     this.#options = options

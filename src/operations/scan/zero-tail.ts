@@ -15,7 +15,7 @@ export function endsInZeros(fs: FileSystem, file: OpenFile, position: number): b
   return isZero(file, position, file.size()) && isLastSegment(fs, file.path)
 }
 
-/** Whether no segment in the folder of a log begins above it. */
+/** Whether no segment in the directory of a log begins above it. */
 export function isLastSegment(fs: FileSystem, path: string): boolean {
   const own = offsetOfFileName(basename(path))
   return fs.list(dirname(path)).every((name) => {

@@ -58,7 +58,7 @@ export interface StreamSelection {
  * Plans to send a partition's batches as they are, from the one that holds an offset to the log end. Only headers are
  * read, and only some at the start and at the end of each segment: their reader checks the checksums.
  *
- * Throws NotAPartitionError for a folder without segments, OffsetOutOfRangeError for a start outside log start .. log end.
+ * Throws NotAPartitionError for a directory without segments, OffsetOutOfRangeError for a start outside log start .. log end.
  */
 export function planStream(
   partition: PartitionPath,
@@ -109,7 +109,7 @@ export function planStream(
 /**
  * The partition that a path names, and the base offset of the one segment if it is a `.log` file.
  *
- * Throws InvalidArgumentError for a data root, NotAPartitionError for a path that holds no batches.
+ * Throws InvalidArgumentError for a log directory, NotAPartitionError for a path that holds no batches.
  */
 export function streamTargetOf(
   path: string,
@@ -122,9 +122,12 @@ export function streamTargetOf(
     case 'file':
       return { partition: found.partition, segment: segmentOf(found) }
     case 'data-root':
-      throw new InvalidArgumentError(`${path} is a data root; stream needs one partition folder`, {
-        file: path,
-      })
+      throw new InvalidArgumentError(
+        `${path} is a log directory; stream needs one partition directory`,
+        {
+          file: path,
+        },
+      )
   }
 }
 

@@ -19,7 +19,7 @@ export interface EpochRange {
  * The leader epochs of a log, in order. The checkpoint may hold too many entries, because it is written before the
  * records that it describes, and after others are removed: as in a broker, entries outside the log are left out.
  *
- * @param dir the partition folder. Its checkpoint is read here: a log that is only read does without a damaged one
+ * @param dir the partition directory. Its checkpoint is read here: a log that is only read does without a damaged one
  * @throws CorruptCheckpointError
  */
 export function epochsOf(

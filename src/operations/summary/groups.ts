@@ -80,7 +80,7 @@ export interface GroupsOfRoot {
 }
 
 /**
- * The groups of a data root, from `__consumer_offsets` and `__share_group_state` alone, with the lag against the logs beside them.
+ * The groups of a log directory, from `__consumer_offsets` and `__share_group_state` alone, with the lag against the logs beside them.
  * @param now in milliseconds, for offsets that expire
  */
 export function groupsOf(root: DataRootPath, now: bigint): GroupsOfRoot {

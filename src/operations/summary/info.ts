@@ -148,7 +148,7 @@ function partitionInfo(partition: PartitionPath, fs: FileSystem): PathInfo {
   const isBeingWritten = hasLiveWriter(fs, dir, root)
   const facts: Record<string, Fact> = { topic, partition: partition.partition, isBeingWritten }
   const problems: string[] = []
-  if (!partition.hasLog) problems.push('the folder has no .log file')
+  if (!partition.hasLog) problems.push('the directory has no .log file')
   else {
     const isClosed =
       root === undefined ? wasClosedCleanly(fs, dir) : fs.exists(join(root, CLEAN_SHUTDOWN_NAME))
@@ -217,7 +217,7 @@ function fileInfo(file: FilePath, fs: FileSystem): PathInfo {
   if (target === undefined) {
     throw new NotAPartitionError(`${shown} is not a file of Kafka's`, {
       file: shown,
-      hint: `"kafkats info ${shellQuoted(dirname(shown))}" looks at its folder`,
+      hint: `"kafkats info ${shellQuoted(dirname(shown))}" looks at its directory`,
     })
   }
   const { kind, baseOffset } = target

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { diskFileSystem, type FileSystem, LOG_SUFFIX } from '../../storage/index.ts'
 
-/** Bytes of all `.log` files in a partition folder. */
+/** Bytes of all `.log` files in a partition directory. */
 export function logBytesIn(dir: string, fs: FileSystem = diskFileSystem): number {
   return fs
     .list(dir)

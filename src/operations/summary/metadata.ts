@@ -15,7 +15,7 @@ import {
 } from '../../storage/index.ts'
 import type { DataRootPath } from '../locate/resolve-path.ts'
 
-/** The metadata of a cluster, from a data root or from its controllers. */
+/** The metadata of a cluster, from a log directory or from its controllers. */
 export interface ClusterMetadata {
   /** Null if the root does not say. */
   readonly clusterId: string | null
@@ -101,7 +101,7 @@ function withoutMetadata(dir: string, fs: FileSystem): InvalidArgumentError {
 
 const ASK_CONTROLLERS =
   '"kafkats metadata --bootstrap-controller HOST:PORT" asks the controllers of a running cluster'
-const LIST_TOPICS = '"kafkats topics" lists the topics of the folder'
+const LIST_TOPICS = '"kafkats topics" lists the topics of the directory'
 
 /** @param options.internal lists the topics that Kafka keeps for itself too */
 export function summaryOfMetadata(

@@ -67,7 +67,7 @@ export interface ReplicaDiff {
   readonly moreDamage: number
 }
 
-/** A partition of two data roots. */
+/** A partition of two log directories. */
 export type PartitionDiff =
   | (ReplicaDiff & { readonly partition: string })
   | { readonly partition: string; readonly onlyIn: 'a' | 'b' }

@@ -1,14 +1,14 @@
 import { currentPartitions, type DataRootPath, type PartitionPath } from '../locate/resolve-path.ts'
 
-/** The replicas of a partition in two data roots. */
+/** The replicas of a partition in two log directories. */
 export interface ReplicaPair {
-  /** Of the folder, `topic-partition`. */
+  /** Of the directory, `topic-partition`. */
   readonly name: string
   readonly a: PartitionPath | undefined
   readonly b: PartitionPath | undefined
 }
 
-/** Every partition that one of the data roots has, those that only B has at the end. */
+/** Every partition that one of the log directories has, those that only B has at the end. */
 export function replicaPairs(a: DataRootPath, b: DataRootPath): readonly ReplicaPair[] {
   const [inA, inB] = [a, b].map(
     (root) =>

@@ -56,7 +56,7 @@ interface Totals {
 }
 
 /**
- * A row for each topic with partitions in a data root, by name. Yields how many bytes of logs it has passed.
+ * A row for each topic with partitions in a log directory, by name. Yields how many bytes of logs it has passed.
  * @param options.count reads the headers of all batches to count records; otherwise logs are only opened
  * @param options.internal lists the topics that Kafka keeps for itself too
  * @param options.onRecords is called with the greatest time of each batch that is counted, and how many records count

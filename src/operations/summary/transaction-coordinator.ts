@@ -17,7 +17,7 @@ export interface CoordinatorView {
 }
 
 /**
- * Looks up producers in the partitions of `__transaction_state` that the data root has. A producer that is in none of them may be
+ * Looks up producers in the partitions of `__transaction_state` that the log directory has. A producer that is in none of them may be
  * another broker's; undefined if the root has none that can be read.
  */
 export function coordinatorViews(

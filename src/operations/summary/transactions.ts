@@ -13,7 +13,7 @@ export interface OpenTransaction {
   readonly firstOffset: bigint
   /** When its producer wrote last, in milliseconds. */
   readonly lastTimestamp: bigint
-  /** What the data root's `__transaction_state` says of the producer; null if it says nothing. */
+  /** What the log directory's `__transaction_state` says of the producer; null if it says nothing. */
   readonly coordinator: CoordinatorView | null
 }
 

@@ -18,7 +18,7 @@ import {
 } from '../../storage/index.ts'
 import type { FindingReporter } from '../finding.ts'
 
-/** Not part of a log: a KRaft quorum's own file, and what kafkats puts into a partition folder. */
+/** Not part of a log: a KRaft quorum's own file, and what kafkats puts into a partition directory. */
 const KNOWN_NAMES = new Set(['quorum-state', '.lock'])
 const KEPT_FOLDERS = /^kafkats-cut-/
 
@@ -34,15 +34,15 @@ export interface SegmentFiles {
   readonly hasTxnIndex: boolean
 }
 
-/** What a partition folder holds, as paths. */
+/** What a partition directory holds, as paths. */
 export interface PartitionFiles {
   /** By base offset. */
   readonly segments: readonly SegmentFiles[]
   /** Offsets of the snapshots, rising. */
   readonly snapshots: readonly bigint[]
-  /** A name or more that Kafka writes into a partition folder. */
+  /** A name or more that Kafka writes into a partition directory. */
   readonly isPartition: boolean
-  /** The folder has nothing but another of its name with the files that belong here, as a copy into a folder that exists leaves it. */
+  /** The directory has nothing but another of its name with the files that belong here, as a copy into a directory that exists leaves it. */
   readonly isTooDeep: boolean
   /** How many files of macOS keep a broker from loading the partition: a copy has one beside each file. */
   readonly macOsFiles: number
@@ -50,7 +50,7 @@ export interface PartitionFiles {
 
 const INDEX_KINDS: readonly PartitionFileKind[] = ['offset-index', 'time-index', 'txn-index']
 
-/** Sorts the files of a partition folder and reports what does not belong there. It opens only a log before an index without one. */
+/** Sorts the files of a partition directory and reports what does not belong there. It opens only a log before an index without one. */
 export function listPartition(
   fileSystem: FileSystem,
   dir: string,
@@ -142,7 +142,7 @@ function holdsLog(fileSystem: FileSystem, dir: string): boolean {
   return fileSystem.list(dir).some((name) => parseFileName(name)?.kind === 'log')
 }
 
-/** False also for the empty log that a broker creates in a folder without one. */
+/** False also for the empty log that a broker creates in a directory without one. */
 function hasRecords(fileSystem: FileSystem, dir: string, logs: ReadonlySet<bigint>): boolean {
   return [...logs].some((base) => fileSystem.stat(join(dir, logFileName(base)))?.size !== 0)
 }
@@ -152,7 +152,7 @@ function reportTooDeep(dir: string, below: string, reporter: FindingReporter): v
   reporter.report(
     'N9-folder-too-deep',
     { file: dir },
-    `the files of the partition are one folder too deep, in ${below}: a broker does not find them`,
+    `the files of the partition are one directory too deep, in ${below}: a broker does not find them`,
     `move them up, before a broker starts:\nmv ${from}/* ${to} && rmdir ${from}`,
   )
 }
@@ -212,7 +212,7 @@ function reportUnknown(
     reporter.report(
       'N5-unknown-file',
       { file: path },
-      'Kafka writes no such name into a partition folder',
+      'Kafka writes no such name into a partition directory',
     )
   }
 }

@@ -19,11 +19,11 @@ import { verifySegment } from './segment.ts'
 import { verifySnapshot } from './snapshot.ts'
 import { isBeforeProducers } from './writer-era.ts'
 
-/** One partition folder as a unit of work, as plain data. */
+/** One partition directory as a unit of work, as plain data. */
 export interface PartitionTask {
   readonly dir: string
   readonly deep: boolean
-  /** What the data root holds about it; undefined if it is in none. */
+  /** What the log directory holds about it; undefined if it is in none. */
   readonly root: PartitionInRoot | undefined
   /** False: do not find out what a broker makes of a damaged partition. */
   readonly load?: boolean | undefined
@@ -46,7 +46,7 @@ export interface OffsetGap {
 
 /** What a partition amounts to, as plain data. */
 export interface PartitionReport {
-  /** Name of the folder. */
+  /** Name of the directory. */
   readonly partition: string
   readonly segments: number
   /** Of its logs. */
@@ -86,7 +86,7 @@ export interface SegmentsAhead {
 }
 
 /**
- * Checks a partition folder: the log batch by batch, and everything else against it. Findings come as they are found.
+ * Checks a partition directory: the log batch by batch, and everything else against it. Findings come as they are found.
  * Yields the bytes of the log that are done, every 8 MiB, after each segment, and while `ahead` is after.
  */
 export function* verifyPartition(

@@ -44,7 +44,7 @@ import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 
 const CLEAN_SHUTDOWN_NAME = '.kafka_cleanshutdown'
-/** The folders of a data root that a broker does not take for partitions; it removes the marker first. Kafka: LogManager.loadLogs */
+/** The directories of a log directory that a broker does not take for partitions; it removes the marker first. Kafka: LogManager.loadLogs */
 const OWN_FOLDERS = ['remote-log-index-cache', CLEAN_SHUTDOWN_NAME]
 
 export const ROOT_FILE_NAMES: readonly string[] = [
@@ -55,16 +55,16 @@ export const ROOT_FILE_NAMES: readonly string[] = [
   CLEANER_OFFSET_CHECKPOINT_NAME,
 ]
 
-/** The data root's own files, read once; what is wrong with them is reported then. */
+/** The log directory's own files, read once; what is wrong with them is reported then. */
 export class RootFiles implements PlacedRoot {
   readonly dir: string
   readonly wasClosed: boolean
   readonly meta: MetaProperties | undefined
-  /** It has the files of a broker, and is not only a folder of copied partitions. */
+  /** It has the files of a broker, and is not only a directory of copied partitions. */
   readonly isBrokers: boolean
-  /** Names of the partition folders, when they have been listed. */
+  /** Names of the partition directories, when they have been listed. */
   folders: readonly string[] = []
-  /** Paths of the partition folders with a topic id that were checked. */
+  /** Paths of the partition directories with a topic id that were checked. */
   readonly replicas: string[] = []
   readonly #fileSystem: FileSystem
   readonly #reporter: FindingReporter
@@ -81,7 +81,7 @@ export class RootFiles implements PlacedRoot {
   #metadata: { readonly log: LoadedMetadata | undefined } | undefined
   #isForeign: boolean | undefined
 
-  /** @param named all data roots that were named */
+  /** @param named all log directories that were named */
   constructor(
     fileSystem: FileSystem,
     dir: string,
@@ -129,7 +129,7 @@ export class RootFiles implements PlacedRoot {
         this.#reporter.report(
           'K6-format',
           { file: path },
-          `a broker takes the data root offline (Malformed line in checkpoint file): ${error.message}`,
+          `a broker takes the log directory offline (Malformed line in checkpoint file): ${error.message}`,
         )
       }
       return new Map()
@@ -176,7 +176,7 @@ export class RootFiles implements PlacedRoot {
     }
   }
 
-  /** Names of the partition folders; folders that should not be there are reported. */
+  /** Names of the partition directories; directories that should not be there are reported. */
   partitions(): readonly string[] {
     const names: string[] = []
     for (const name of this.#fileSystem.list(this.dir)) {
@@ -213,7 +213,7 @@ export class RootFiles implements PlacedRoot {
       this.#reporter.report('K13-set-aside', { file: dir }, ASIDE[aside], hint)
       return
     }
-    // All that it lacks is in the folder below.
+    // All that it lacks is in the directory below.
     if (report.isTooDeep) return
     this.#checkGap(report)
     this.#checkAge(report)
@@ -323,7 +323,7 @@ export class RootFiles implements PlacedRoot {
     )
   }
 
-  /** Read when it is needed; absent if the log is not in this data root. */
+  /** Read when it is needed; absent if the log is not in this log directory. */
   get metadata(): LoadedMetadata | undefined {
     this.#metadata ??= { log: readableMetadata(this.#fileSystem, this.dir) }
     return this.#metadata.log
@@ -376,7 +376,7 @@ export class RootFiles implements PlacedRoot {
     this.#reporter.report(
       'K8-metadata-missing',
       { file: path },
-      'the partition has no topic id: a broker sets such a folder aside as stray',
+      'the partition has no topic id: a broker sets such a directory aside as stray',
       instead.reindex ??
         missingTopicIdHint(
           this.#fileSystem,
@@ -404,7 +404,7 @@ export class RootFiles implements PlacedRoot {
       this.#reporter.report(
         'K9-not-clean',
         { file: join(this.dir, partition), offset: logEndOffset },
-        `the data root says that it was closed in order, but ${what}`,
+        `the log directory says that it was closed in order, but ${what}`,
         report.instead.recover ?? RECOVER.hint,
       )
     }
@@ -426,12 +426,12 @@ export class RootFiles implements PlacedRoot {
       for (const [partition, offset] of offsets) {
         if (names.has(partition) || this.#isPlaced(partition)) continue
         const place = { file: join(this.dir, name), offset }
-        this.#reporter.report('K6-unknown-partition', place, `there is no folder ${partition}`)
+        this.#reporter.report('K6-unknown-partition', place, `there is no directory ${partition}`)
       }
     }
   }
 
-  /** Whether the metadata log has a partition on this node: then more is said of it than that its folder is missing. */
+  /** Whether the metadata log has a partition on this node: then more is said of it than that its directory is missing. */
   #isPlaced(name: string): boolean {
     const { nodeId } = this.meta ?? {}
     if (this.metadata?.failure !== undefined) return false
@@ -472,17 +472,17 @@ export class RootFiles implements PlacedRoot {
 type Aside = '-delete' | '-stray'
 
 const ASIDE: Readonly<Record<Aside, string>> = {
-  '-delete': 'the partition was deleted; the next start of a broker removes the folder',
+  '-delete': 'the partition was deleted; the next start of a broker removes the directory',
   '-stray': 'a broker set the partition aside, because its cluster did not know it',
 }
 
-/** The suffix of a folder that is no longer a replica. */
+/** The suffix of a directory that is no longer a replica. */
 function setAside(partition: string): Aside | undefined {
   const suffix = parsePartitionFolder(partition)?.suffix
   return suffix === '-delete' || suffix === '-stray' ? suffix : undefined
 }
 
-/** The name that a folder has in the checkpoints: a replica that moves between roots has that of its partition. */
+/** The name that a directory has in the checkpoints: a replica that moves between roots has that of its partition. */
 function checkpointName(partition: string): string {
   const folder = parsePartitionFolder(partition)
   return folder?.suffix === '-future' ? `${folder.topic}-${folder.partition}` : partition

@@ -56,8 +56,8 @@ export interface VerifyOptions {
 }
 
 /**
- * Checks partition folders, single files and data roots, and changes nothing: files are opened for reading and links in
- * the folders are not followed. Yields the bytes of logs that are done.
+ * Checks partition directories, single files and log directories, and changes nothing: files are opened for reading and links in
+ * the directories are not followed. Yields the bytes of logs that are done.
  * @throws NotAPartitionError for a path that is none of these, StorageIoError if it cannot be read
  */
 export function* verify(
@@ -72,7 +72,7 @@ export function* verify(
   return run.totals
 }
 
-/** Whether `verify` finds an error or a warning in the files of a partition folder. */
+/** Whether `verify` finds an error or a warning in the files of a partition directory. */
 export function isDamagedPartition(fileSystem: FileSystem, dir: string): boolean {
   let isDamaged = false
   const walk = verify([dir], {
@@ -80,7 +80,7 @@ export function isDamagedPartition(fileSystem: FileSystem, dir: string): boolean
     deep: false,
     load: false,
     onFinding: ({ severity, file, code }) => {
-      // Findings of the data root's files are others' too, and what the metadata says of a partition is no damage of it.
+      // Findings of the log directory's files are others' too, and what the metadata says of a partition is no damage of it.
       if (code === 'K24-not-in-metadata') return
       isDamaged ||= isAtLeast(severity, 'warning') && (file === dir || file.startsWith(dir + sep))
     },
@@ -90,9 +90,9 @@ export function isDamagedPartition(fileSystem: FileSystem, dir: string): boolean
 }
 
 /**
- * Why a broker does not start on a data root, apart from its partitions and the checkpoints that they need.
+ * Why a broker does not start on a log directory, apart from its partitions and the checkpoints that they need.
  *
- * @param named all data roots that were named
+ * @param named all log directories that were named
  */
 export function startProblems(
   fileSystem: FileSystem,
@@ -115,12 +115,12 @@ const MAX_ATTEMPTS = 5
 class VerifyRun {
   readonly #options: VerifyOptions
   readonly #reporter: FindingReporter
-  /** All data roots that were named. */
+  /** All log directories that were named. */
   readonly #named: readonly string[]
   readonly #roots: RootFiles[] = []
-  /** Topic id by topic, and the folder that has it. */
+  /** Topic id by topic, and the directory that has it. */
   readonly #topicIds = new Map<string, { readonly id: string; readonly dir: string }>()
-  /** Topic by topic id, and the folder that has it. */
+  /** Topic by topic id, and the directory that has it. */
   readonly #topics = new Map<string, { readonly topic: string; readonly dir: string }>()
   readonly #totals = { partitions: 0, segments: 0, bytes: 0, batches: 0, records: 0 }
   #doneBytes = 0
@@ -280,12 +280,12 @@ class VerifyRun {
         'K8-topic-ids-differ',
         { file: join(dir, 'partition.metadata') },
         `topic id ${topicId} differs from ${known.id} in ${known.dir}`,
-        'one of the folders is of another topic of the same name',
+        'one of the directories is of another topic of the same name',
       )
     }
   }
 
-  /** One file: a log by itself, any other against the folder it is in. */
+  /** One file: a log by itself, any other against the directory it is in. */
   *#file(dir: string, name: string): Generator<number, void, void> {
     const { fileSystem, onFinding } = this.#options
     const path = join(dir, name)
@@ -305,7 +305,7 @@ class VerifyRun {
     if (parsed === undefined) {
       throw new NotAPartitionError(`${path} is not part of a Kafka log`, {
         file: path,
-        hint: 'name a .log, an index, a snapshot or a checkpoint file, or a folder of them',
+        hint: 'name a .log, an index, a snapshot or a checkpoint file, or a directory of them',
       })
     }
     const { kind, baseOffset } = parsed
@@ -356,7 +356,7 @@ class VerifyRun {
     reporter.flush()
   }
 
-  /** What several data roots of one broker must have in common, and what not. */
+  /** What several log directories of one broker must have in common, and what not. */
   compareRoots(): void {
     const isOneBroker = compareRoots(this.#roots, this.#reporter)
     const groups = this.#roots.map(({ replicas }) => replicas)

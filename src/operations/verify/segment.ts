@@ -28,7 +28,7 @@ export interface SegmentTask {
   readonly nextBaseOffset: bigint | undefined
   /** First offset after the segments before; undefined if they have none. */
   readonly expectedOffset: bigint | undefined
-  /** The data root is marked as closed in order. */
+  /** The log directory is marked as closed in order. */
   readonly wasClosed: boolean
   /** Its writer knew no time indexes. */
   readonly mayLackTimeIndex: boolean

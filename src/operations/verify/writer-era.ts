@@ -9,15 +9,15 @@ import {
 import type { PartitionFiles } from './folder.ts'
 
 /**
- * Releases of Kafka that wrote folders with less in them than today's, and how to recognize them. docs/formats/releases.md
+ * Releases of Kafka that wrote directories with less in them than today's, and how to recognize them. docs/formats/releases.md
  * has the table; what single files look like is with the check of each file.
  */
 
 export const BEFORE_0_11 = '0.10 or older'
 
 /**
- * The releases that can have written a data root last, if ZooKeeper held its metadata; undefined for a root of KRaft, and
- * for a folder without `meta.properties`.
+ * The releases that can have written a log directory last, if ZooKeeper held its metadata; undefined for a root of KRaft, and
+ * for a directory without `meta.properties`.
  */
 export function zooKeeperReleases(
   fileSystem: FileSystem,

@@ -164,7 +164,7 @@ function closingLines({
       lines.push(`${records} ${recordsRemoved === 1 ? 'was' : 'were'} removed, because ${why}.`)
     if (backup !== null) {
       lines.push(`What was removed is kept in ${backup}`)
-      lines.push('"kafkats restore" with that folder puts it back.')
+      lines.push('"kafkats restore" with that directory puts it back.')
     }
   }
   return lines

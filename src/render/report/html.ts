@@ -18,7 +18,7 @@ const ENTITIES: Readonly<Record<string, string>> = {
 }
 
 /**
- * HTML in which everything that is put in is escaped, unless it is HTML itself: names from a folder can hold anything.
+ * HTML in which everything that is put in is escaped, unless it is HTML itself: names from a directory can hold anything.
  * Characters that cannot be seen, or turn the direction of writing, become escapes.
  */
 export function markup(parts: TemplateStringsArray, ...values: readonly Content[]): Html {

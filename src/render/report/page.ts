@@ -11,7 +11,7 @@ import { STYLE } from './style.ts'
 import { groupsSection, table, topicsSection } from './tables.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 
-/** Nothing may be loaded or run, whatever a name in the folder says. */
+/** Nothing may be loaded or run, whatever a name in the directory says. */
 const POLICY = "default-src 'none'; style-src 'unsafe-inline'"
 /** Partitions whose pictures can be seen without opening them. */
 const OPEN_PICTURES = 4
@@ -24,7 +24,7 @@ const SEVERITIES = ['fatal', 'error', 'warning', 'info'] as const
 /** A report as one HTML page that needs no other file, no network and no script. */
 export function reportPage(report: Report, program: string): string {
   const { info, verified, found, madeAt } = report
-  const kind = info.kind === 'data-root' ? 'Data root' : 'Partition'
+  const kind = info.kind === 'data-root' ? 'Log directory' : 'Partition'
   const { words, severity, counted } = verdictOf(found.counts)
   const topics = topicsSection(report)
   const groups = groupsSection(report)

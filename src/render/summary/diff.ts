@@ -34,7 +34,7 @@ export function diffText(diff: ReplicaDiff): string {
   return `${lines.join('\n')}\n`
 }
 
-/** A line for each partition of two data roots that differs or is damaged, then how many are the same. */
+/** A line for each partition of two log directories that differs or is damaged, then how many are the same. */
 export function rootDiffText(
   results: readonly PartitionDiff[],
   options: { readonly width?: number; readonly color?: boolean } = {},

@@ -87,7 +87,7 @@ export const PROBLEMS: Readonly<Record<NonNullable<GroupOffset['problem']>, stri
   orphaned: 'of partitions that no longer exist',
   expired: 'past offsets.retention.minutes, by default 7 days: a broker removes them',
   'deleted-records': 'below the log start: the records after them were deleted',
-  elsewhere: 'of partitions that are not in this folder: the lag there is not known',
+  elsewhere: 'of partitions that are not in this directory: the lag there is not known',
   'only-markers': 'followed by transaction markers alone: no record is left to read',
   'only-aborted':
     'followed by aborted records alone, which consumers of committed records do not get',

@@ -5,7 +5,7 @@ import { verdictOf } from '../findings-text.ts'
 import { wrap } from '../wrap.ts'
 
 const KINDS: Readonly<Record<PathInfo['kind'], string>> = {
-  'data-root': 'a data root',
+  'data-root': 'a log directory',
   partition: 'a partition',
   file: 'a file',
 }

@@ -65,7 +65,7 @@ export function transactionsText(
 const HANGING = `No marker will come for a transaction that hangs: its coordinator has ended
 it, or never knew this partition. kafka-transactions.sh abort ends it on a
 running cluster, "kafkats append --transactional --producer-id N --abort" in a
-folder.`
+directory.`
 
 function coordinatorText({ coordinator }: OpenTransaction): string {
   if (coordinator === null) return 'not here'

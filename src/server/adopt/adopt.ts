@@ -83,12 +83,12 @@ interface PlannedTopic extends AdoptedTopic {
 }
 
 /**
- * Copies partitions into a data root, which is created if it is missing, and makes topics of them: with ids, leader epochs
+ * Copies partitions into a log directory, which is created if it is missing, and makes topics of them: with ids, leader epochs
  * above those in the logs, checkpoints, and producer ids that are not given out again. The sources are only read. A root
  * of ZooKeeper's time, or of a node of a larger cluster, becomes one of its own like this.
  *
  * Retention is off for the adopted topics, because old records would be deleted at once.
- * @param dirs partition folders
+ * @param dirs partition directories
  * @throws LossNotAcceptedError if valid records would go, and KafkatsError for a root that cannot be written to, or that has
  * one of the partitions; nothing is changed
  */
@@ -158,7 +158,7 @@ export function adopt(dirs: readonly string[], root: string, options: AdoptOptio
   }
 }
 
-/** @throws InvalidArgumentError for a folder whose records would get into another topic */
+/** @throws InvalidArgumentError for a directory whose records would get into another topic */
 function ensureOwnTopic(
   { dir, topic, topicId, from }: Source,
   root: string,
@@ -244,7 +244,7 @@ function planTopics(
 
 /**
  * How many partitions a topic had in its cluster, of which a node may have held only some: keys must stay in their partitions. Who takes
- * only some of those in a folder gets no more. 0 if it is not known.
+ * only some of those in a directory gets no more. 0 if it is not known.
  */
 function partitionsBefore(topic: string, sources: readonly Source[]): number {
   const [first] = sources
@@ -278,7 +278,7 @@ function ensureRoom(root: string, hasMetadata: boolean, sources: readonly Source
   if (!hasMetadata && folders.length > 0) {
     throw new InvalidArgumentError(`${root} has partitions without metadata`, {
       file: root,
-      hint: `adopt all into a new data root: "kafkats adopt ${shellQuoted(root)} FOLDER --into NEW"`,
+      hint: `adopt all into a new log directory: "kafkats adopt ${shellQuoted(root)} FOLDER --into NEW"`,
     })
   }
   for (const { name } of sources) {
@@ -290,7 +290,7 @@ function ensureRoom(root: string, hasMetadata: boolean, sources: readonly Source
     if (!hasRecords) continue
     throw new InvalidArgumentError(`${root} has records of ${name} already`, {
       file: dir,
-      hint: 'move that folder out of the root first, or adopt into a new one',
+      hint: 'move that directory out of the root first, or adopt into a new one',
     })
   }
 }

@@ -22,14 +22,14 @@ interface CopyOptions {
 }
 
 /**
- * Copies the files of a partition, durably and with their times, and gives the copy a topic id. Until it is whole its folder
+ * Copies the files of a partition, durably and with their times, and gives the copy a topic id. Until it is whole its directory
  * has the name of a stray one, which every broker leaves alone.
  */
 export function copyPartition(from: string, to: string, options: CopyOptions): void {
   renameSync(copyAside(from, to, options), to)
 }
 
-/** Copies a partition into a folder beside `to` that every broker leaves alone. @returns its path */
+/** Copies a partition into a directory beside `to` that every broker leaves alone. @returns its path */
 export function copyAside(from: string, to: string, options: CopyOptions): string {
   const { fromSegment = 0n } = options
   const aside = join(dirname(to), asideName(basename(to), randomUuid(), STRAY_FOLDER_SUFFIX))
@@ -74,7 +74,7 @@ function copyFile(from: string, to: string): void {
   diskFileSystem.setModified(to, statSync(from).mtimeMs)
 }
 
-/** False if the two folders are on different file systems, or theirs has no links. */
+/** False if the two directories are on different file systems, or theirs has no links. */
 function tryLink(from: string, to: string): boolean {
   try {
     linkSync(from, to)

@@ -21,7 +21,7 @@ import {
   type TopicPartition,
 } from '../../storage/index.ts'
 
-/** The checkpoints of a data root that name partitions. */
+/** The checkpoints of a log directory that name partitions. */
 export const CHECKPOINTS = [
   RECOVERY_POINT_CHECKPOINT_NAME,
   LOG_START_OFFSET_CHECKPOINT_NAME,
@@ -29,17 +29,17 @@ export const CHECKPOINTS = [
   CLEANER_OFFSET_CHECKPOINT_NAME,
 ] as const
 
-/** A partition folder that is to be brought into another data root. */
+/** A partition directory that is to be brought into another log directory. */
 export interface Source extends TopicPartition {
   readonly dir: string
   /** `topic-partition` */
   readonly name: string
-  /** From its folder, else from the metadata of its root. */
+  /** From its directory, else from the metadata of its root. */
   readonly topicId: string | undefined
   readonly from: SourceRoot
 }
 
-/** The folder around it, as far as it is a data root. */
+/** The directory around it, as far as it is a log directory. */
 export interface SourceRoot {
   /** All its logs were closed in order. */
   readonly wasClosed: boolean
@@ -51,10 +51,10 @@ export interface SourceRoot {
 }
 
 /**
- * What the partition folders to be adopted are; the metadata log among them is left out. Nothing is changed.
+ * What the partition directories to be adopted are; the metadata log among them is left out. Nothing is changed.
  * @param onNote receives what is damaged of the metadata around them, and done without
- * @throws InvalidArgumentError for a folder that is not a live partition, or a partition that is named twice
- * @throws PartitionLockedError if a broker runs on a folder's root
+ * @throws InvalidArgumentError for a directory that is not a live partition, or a partition that is named twice
+ * @throws PartitionLockedError if a broker runs on a directory's root
  */
 export function sourcesOf(
   dirs: readonly string[],
@@ -70,7 +70,7 @@ export function sourcesOf(
     if (folder === undefined || !isWhole || !isValidTopicName(folder.topic)) {
       throw new InvalidArgumentError(`${dir} is not named like a partition`, {
         file: dir,
-        hint: 'name a folder such as data/orders-0, or the folder that holds such folders',
+        hint: 'name a directory such as data/orders-0, or the directory that holds such directories',
       })
     }
     const { topic, partition } = folder

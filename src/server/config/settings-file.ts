@@ -113,8 +113,11 @@ export function withServerProperties(given: BrokerSettings, file: string): Broke
 
 function refuseSeveral(logDirs: readonly string[], file: string): never {
   throw new InvalidArgumentError(
-    `log.dirs has ${logDirs.length} folders, and a node of its own serves one`,
-    { file, hint: 'a new node needs only one of them; the folders of an old one belong together' },
+    `log.dirs has ${logDirs.length} directories, and a node of its own serves one`,
+    {
+      file,
+      hint: 'a new node needs only one of them; the directories of an old one belong together',
+    },
   )
 }
 

@@ -25,7 +25,7 @@ const EARLIER_OFFSET_VERSION = 3
 const OFFSET_VERSION_WITH_EXPIRY = 1
 export const GROUP_VERSION = 3
 
-/** @param level of metadata.version of the folder */
+/** @param level of metadata.version of the directory */
 export function offsetRecord(
   key: OffsetKey,
   committed: CommittedOffset,

@@ -11,7 +11,7 @@ import { partitionKey } from '../replicas/partition.ts'
 import type { BrokerServices } from './broker-services.ts'
 import { int32Key } from '../../collections/safe-key.ts'
 
-/** Longest name of a folder, with the suffix that a partition has while it moves. */
+/** Longest name of a directory, with the suffix that a partition has while it moves. */
 const MAX_FOLDER_NAME = 255
 const FUTURE_SUFFIX = `.${'0'.repeat(32)}-future`
 

@@ -16,7 +16,7 @@ import { RESOURCE_TYPES, type MetadataState } from '../../internal-topics/metada
 /** The node that records are about: the only one, which holds every replica. */
 export interface OwnNode {
   readonly nodeId: number
-  /** `directory.id` of its data root. */
+  /** `directory.id` of its log directory. */
   readonly directoryId: string
   /** Of its registration. */
   readonly brokerEpoch: bigint

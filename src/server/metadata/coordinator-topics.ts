@@ -13,7 +13,7 @@ const MAX_COUNT = 10_000
 const KEYS = 100
 
 /**
- * How many partitions a topic has of which a folder may hold only some, as that of one node of a larger cluster. The coordinators
+ * How many partitions a topic has of which a directory may hold only some, as that of one node of a larger cluster. The coordinators
  * find a group by its name and this number, and the names that the partitions hold tell it. Of other topics, and without a
  * name, nothing is known but the greatest partition.
  */

@@ -24,14 +24,14 @@ import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 
 /** Kafka: server-common/ProducerIdsBlock.PRODUCER_ID_BLOCK_SIZE */
 const PRODUCER_ID_BLOCK = 1000n
-/** A partition number beyond it is taken for the name of a folder that is not a partition. */
+/** A partition number beyond it is taken for the name of a directory that is not a partition. */
 const MAX_PARTITION = 99_999
 
-/** A topic as its folders describe it. */
+/** A topic as its directories describe it. */
 export interface FolderTopic {
   readonly name: string
   readonly topicId: string
-  /** The latest epoch of each partition's log, −1 for none; 0 … the greatest number that has a folder. */
+  /** The latest epoch of each partition's log, −1 for none; 0 … the greatest number that has a directory. */
   readonly leaderEpochs: readonly number[]
   /** See {@link carefulConfig}. */
   readonly configs: ConfigValues
@@ -50,7 +50,7 @@ export function carefulConfig(topic: string, wasCleaned: boolean): ConfigValues 
       ])
 }
 
-/** What the partition folders of a data root hold of the metadata that a missing metadata log lacks. */
+/** What the partition directories of a log directory hold of the metadata that a missing metadata log lacks. */
 export interface FolderTopics {
   readonly topics: readonly FolderTopic[]
   /** Above every producer id in their logs, at the start of a block. */
@@ -58,7 +58,7 @@ export interface FolderTopics {
 }
 
 /**
- * The topics of the partition folders, for a root without a metadata log; changes nothing. Where folders contradict each
+ * The topics of the partition directories, for a root without a metadata log; changes nothing. Where directories contradict each
  * other, the first one counts: a mount serves what it can.
  */
 export function imageOfFolders(logs: LogManager, nodeId = 1): MetadataImage {
@@ -76,9 +76,9 @@ export function imageOfFolders(logs: LogManager, nodeId = 1): MetadataImage {
 }
 
 /**
- * Makes topics of partition folders that no metadata log knows. A folder without an id gets that of its topic, because a
- * broker sets folders aside whose id is not the topic's.
- * @throws InvalidArgumentError for folders that contradict each other
+ * Makes topics of partition directories that no metadata log knows. A directory without an id gets that of its topic, because a
+ * broker sets directories aside whose id is not the topic's.
+ * @throws InvalidArgumentError for directories that contradict each other
  */
 export function adoptFolders(logs: LogManager, fs: FileSystem = diskFileSystem): FolderTopics {
   const topics: FolderTopic[] = []
@@ -86,7 +86,7 @@ export function adoptFolders(logs: LogManager, fs: FileSystem = diskFileSystem):
   for (const { name, topicId = randomUuid(), leaderEpochs, withoutId } of topicsIn(logs).values()) {
     ensureTopicName(logs.root, name, leaderEpochs.length)
     for (const dir of withoutId) {
-      // Its partition is offline: nothing is written outside of the data root.
+      // Its partition is offline: nothing is written outside of the log directory.
       if (fs.stat(dir)?.isSymbolicLink === true) continue
       writePartitionMetadata(fs, join(dir, PARTITION_METADATA_NAME), { version: 0, topicId })
     }
@@ -100,12 +100,12 @@ interface FoundTopic {
   readonly name: string
   topicId: string | undefined
   readonly leaderEpochs: number[]
-  /** Folders without an id. */
+  /** Directories without an id. */
   readonly withoutId: string[]
 }
 
 /**
- * Checks that the partition folders of a root can become topics, by their names and ids alone; changes nothing.
+ * Checks that the partition directories of a root can become topics, by their names and ids alone; changes nothing.
  * @throws CorruptCheckpointError for two topics with one id, InvalidArgumentError as {@link adoptFolders}
  */
 export function ensureAdoptable(fs: FileSystem, root: string): void {
@@ -132,7 +132,7 @@ export function ensureAdoptable(fs: FileSystem, root: string): void {
         `the topics ${other} and ${name} have the same id ${topicId}: ${folders.get(other)} and ${folders.get(name)}`,
         {
           file: root,
-          hint: `if one is a copy, remove ${PARTITION_METADATA_NAME} from its folders: it then gets a new id`,
+          hint: `if one is a copy, remove ${PARTITION_METADATA_NAME} from its directories: it then gets a new id`,
         },
       )
     }
@@ -144,7 +144,7 @@ function ensureTopicName(root: string, name: string, partitions: number): void {
   if (isValidTopicName(name)) return
   throw new InvalidArgumentError(`${JSON.stringify(name)} is not a valid topic name`, {
     file: join(root, `${name}-${partitions - 1}`),
-    hint: 'move the folder out of the data root',
+    hint: 'move the directory out of the log directory',
   })
 }
 
@@ -156,11 +156,11 @@ function topicIdOf(fs: FileSystem, dir: string): string | undefined {
   }
   throw new CorruptCheckpointError(`${PARTITION_METADATA_NAME} cannot be read: ${damage}`, {
     file: path,
-    hint: 'remove the file: its partition gets the id of the topic, or a new one; --read-only serves the folder as it is',
+    hint: 'remove the file: its partition gets the id of the topic, or a new one; --read-only serves the directory as it is',
   })
 }
 
-/** Collects partition folders by topic. */
+/** Collects partition directories by topic. */
 class FoundTopics {
   readonly byName = new Map<string, FoundTopic>()
   readonly #root: string
@@ -171,14 +171,14 @@ class FoundTopics {
     this.#contradictions = contradictions
   }
 
-  /** @throws InvalidArgumentError for a folder whose id is not that of the topic's other folders */
+  /** @throws InvalidArgumentError for a directory whose id is not that of the topic's other directories */
   add(name: string, partition: number, topicId: string | undefined, log: Log | undefined): void {
     const dir = join(this.#root, partitionFolderName(name, partition))
     if (partition > MAX_PARTITION) {
       if (this.#contradictions === 'first') return
       throw new InvalidArgumentError(
         `${dir} would give topic ${name} more than ${MAX_PARTITION} partitions`,
-        { file: dir, hint: 'move the folder out of the data root' },
+        { file: dir, hint: 'move the directory out of the log directory' },
       )
     }
     const topic = this.byName.get(name) ?? { name, topicId, leaderEpochs: [], withoutId: [] }
@@ -187,8 +187,8 @@ class FoundTopics {
     else if (topic.topicId === undefined) topic.topicId = topicId
     else if (topic.topicId !== topicId && this.#contradictions === 'refused') {
       throw new InvalidArgumentError(
-        `${dir} belongs to topic id ${topicId}, other folders of ${name} to ${topic.topicId}`,
-        { file: dir, hint: 'keep the folders of one of the two topics' },
+        `${dir} belongs to topic id ${topicId}, other directories of ${name} to ${topic.topicId}`,
+        { file: dir, hint: 'keep the directories of one of the two topics' },
       )
     }
     while (topic.leaderEpochs.length <= partition) topic.leaderEpochs.push(-1)

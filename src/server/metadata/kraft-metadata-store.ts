@@ -60,9 +60,9 @@ export interface KraftMetadataStoreOptions extends MetadataPlanOptions {
   readonly now?: (() => bigint) | undefined
   /** The opening is tried in memory: the image is that of the log as it was found. */
   readonly isTrial?: boolean | undefined
-  /** Asked for the topics that a folder without metadata begins with. */
+  /** Asked for the topics that a directory without metadata begins with. */
   readonly folders?: (() => FolderTopics) | undefined
-  /** Of the metadata log's folder. */
+  /** Of the metadata log's directory. */
   readonly lock?: LogOptions['lock']
 }
 
@@ -76,8 +76,8 @@ type Syncs = 'at once' | 'aside'
 
 /**
  * Keeps the metadata of a cluster of one node in a KRaft metadata log: a Kafka of the same node id that is started on the
- * folder afterwards has the same topics, and the other way round. Each opening starts a new epoch of the log and gives
- * every partition a new leader epoch. The caller has the data root's lock.
+ * directory afterwards has the same topics, and the other way round. Each opening starts a new epoch of the log and gives
+ * every partition a new leader epoch. The caller has the log directory's lock.
  *
  * Kafka: raft/KafkaRaftClient.java, controller/QuorumController.java
  */
@@ -114,8 +114,8 @@ export class KraftMetadataStore implements FallibleStore {
   }
 
   /**
-   * Opens the metadata log of an existing data root. A folder without one gets one, with the topics of its partition
-   * folders if {@link KraftMetadataStoreOptions.folders} returns any.
+   * Opens the metadata log of an existing log directory. A directory without one gets one, with the topics of its partition
+   * directories if {@link KraftMetadataStoreOptions.folders} returns any.
    * @throws KafkatsError as {@link planMetadata}, before anything is changed
    */
   static open(root: string, options: KraftMetadataStoreOptions = {}): KraftMetadataStore {
@@ -135,7 +135,7 @@ export class KraftMetadataStore implements FallibleStore {
       known,
     })
     const state = found?.state ?? new MetadataState()
-    // In the order of kafka-storage: a folder with meta.properties counts as formatted.
+    // In the order of kafka-storage: a directory with meta.properties counts as formatted.
     if (bootstrap !== undefined) writeBootstrap(fs, root, bootstrap, now())
     if (writesIdentity) {
       writeMetaProperties(fs, join(root, META_PROPERTIES_NAME), identity, Number(now()))
@@ -426,7 +426,7 @@ export class KraftMetadataStore implements FallibleStore {
     }
   }
 
-  /** Asks first: a batch that is refused after it went into a moved folder would count when that is back. */
+  /** Asks first: a batch that is refused after it went into a moved directory would count when that is back. */
   #appendInPlace(batch: Buffer): void {
     this.#log.ensureInPlace()
     this.#log.appendAsFollower(batch)
@@ -492,7 +492,7 @@ function* openLog(
     aside: { run: (job) => job(), onFailure: () => undefined },
   })
   try {
-    // The names of a new log and its folder must be as durable as the entry for it in `quorum-state`.
+    // The names of a new log and its directory must be as durable as the entry for it in `quorum-state`.
     fs.syncDirectory(dir)
     fs.syncDirectory(root)
     const end = found?.endOffset ?? 0n

@@ -16,11 +16,11 @@ import type {
 /** What a mount has to do without in the metadata, one sentence each. */
 export function damagedMetadataNotes({ notes, error }: ReadableMetadata): readonly string[] {
   if (error === undefined) return notes
-  const why = `the metadata log cannot be read, so topics come from the folders, with the default settings: ${error.message}`
+  const why = `the metadata log cannot be read, so topics come from the directories, with the default settings: ${error.message}`
   return [...notes, why]
 }
 
-/** What an operator should know of the metadata of a folder, one sentence each. */
+/** What an operator should know of the metadata of a directory, one sentence each. */
 export function metadataNotes(root: string, found: FoundMetadata | undefined): readonly string[] {
   if (found !== undefined) {
     const { newerRecords, accessControlEntries: entries } = found
@@ -34,7 +34,7 @@ export function metadataNotes(root: string, found: FoundMetadata | undefined): r
     !diskFileSystem.exists(path) || damageOf(diskFileSystem, path, readMetaProperties) !== undefined
   if (isUnknown || readMetaProperties(diskFileSystem, path).version > 0) return []
   return [
-    'the folder belongs to a Kafka with ZooKeeper, which kept the metadata: settings of topics and of the broker, users, quotas and ACLs are unknown, and defaults are used',
+    'the directory belongs to a Kafka with ZooKeeper, which kept the metadata: settings of topics and of the broker, users, quotas and ACLs are unknown, and defaults are used',
   ]
 }
 

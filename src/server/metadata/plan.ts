@@ -24,14 +24,14 @@ import {
 const UNNAMED_LEVEL = 1
 const REBUILD = '"kafkats reindex" writes it again from the metadata log'
 
-/** Which node of which cluster a data root belongs to. */
+/** Which node of which cluster a log directory belongs to. */
 export interface Identity {
   readonly clusterId: string
   readonly nodeId: number
   readonly directoryId: string
 }
 
-/** What a writable opening of a data root's metadata finds and decides. */
+/** What a writable opening of a log directory's metadata finds and decides. */
 export interface MetadataPlan {
   /** Undefined without a metadata log. */
   readonly found: MetadataLog | undefined
@@ -48,16 +48,16 @@ export interface MetadataPlanOptions {
   readonly fs?: FileSystem | undefined
   /** What `readMetadataLog` has returned for the root, which has not changed since. An opening that is no trial uses it up. */
   readonly known?: { readonly log: MetadataLog | undefined } | undefined
-  /** Of a new folder, 1 by default; another folder must belong to it. */
+  /** Of a new directory, 1 by default; another directory must belong to it. */
   readonly nodeId?: number | undefined
-  /** Of a new folder; a random one by default. */
+  /** Of a new directory; a random one by default. */
   readonly clusterId?: string | undefined
-  /** The level of metadata.version of a new folder; default: the newest. */
+  /** The level of metadata.version of a new directory; default: the newest. */
   readonly level?: number | undefined
 }
 
 /**
- * Makes every check that a writable opening needs, and changes nothing: a folder that is refused keeps every byte.
+ * Makes every check that a writable opening needs, and changes nothing: a directory that is refused keeps every byte.
  * @throws KafkatsError for metadata that is damaged, of a newer Kafka, of a cluster with ZooKeeper or of several nodes
  */
 export function planMetadata(root: string, options: MetadataPlanOptions = {}): MetadataPlan {
@@ -74,7 +74,7 @@ export function planMetadata(root: string, options: MetadataPlanOptions = {}): M
   if (options.level !== undefined && options.level !== level) {
     throw new InvalidArgumentError(
       `${root} has ${METADATA_VERSION_FEATURE} ${level} already, not ${options.level}`,
-      { file: root, hint: 'the release of a folder is chosen once, when it is new' },
+      { file: root, hint: 'the release of a directory is chosen once, when it is new' },
     )
   }
   if (bootstrap !== undefined) ensureAdoptable(fs, root)
@@ -122,7 +122,7 @@ function identityOf(
       `${root} belongs to node ${nodeId}, not to node ${options.nodeId}`,
       {
         file: path,
-        hint: 'choose the folder and the node id that belong together, or a new folder',
+        hint: 'choose the directory and the node id that belong together, or a new directory',
       },
     )
   }
@@ -137,8 +137,8 @@ function identityOf(
       file: path,
       hint:
         version === 0
-          ? 'the folder belongs to a Kafka with ZooKeeper; --read-only serves it as it is, --adopt DIR makes a new root of its partitions'
-          : 'version 1 is known (Kafka 2.8 to 4.4); --read-only serves the folder as it is',
+          ? 'the directory belongs to a Kafka with ZooKeeper; --read-only serves it as it is, --adopt DIR makes a new root of its partitions'
+          : 'version 1 is known (Kafka 2.8 to 4.4); --read-only serves the directory as it is',
     })
   }
   return {
@@ -158,7 +158,7 @@ function ensureSingleNode({ dir, voters, state }: MetadataLog, nodeId: number): 
       : `partitions have replicas on the brokers ${brokers.join(', ')}, this is node ${nodeId}`,
     {
       file: dir,
-      hint: 'only a cluster of one node can be written to; --read-only serves the folder as it is, --adopt DIR makes a new root of its partitions',
+      hint: 'only a cluster of one node can be written to; --read-only serves the directory as it is, --adopt DIR makes a new root of its partitions',
     },
   )
 }

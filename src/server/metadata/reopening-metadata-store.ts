@@ -31,9 +31,9 @@ export interface FallibleStore extends Omit<MetadataStore, 'change'> {
 }
 
 export interface StoreOpening {
-  /** @param isFirst nothing has changed since the start read the folder */
+  /** @param isFirst nothing has changed since the start read the directory */
   readonly open: (isFirst: boolean) => Steps<FallibleStore>
-  /** Whether the log's folder exists: without it, opening the log again would begin another cluster. */
+  /** Whether the log's directory exists: without it, opening the log again would begin another cluster. */
   readonly isThere: () => boolean
 }
 
@@ -88,7 +88,7 @@ export class ReopeningMetadataStore implements MetadataStore {
 
   /**
    * @param opening how to open the log
-   * @param found what was read of it; undefined if the folder has none yet
+   * @param found what was read of it; undefined if the directory has none yet
    * @throws what `open` throws, unless the disk refused it and there is metadata to serve
    */
   static open(opening: StoreOpening, found: MetadataImage | undefined): ReopeningMetadataStore {
@@ -184,7 +184,7 @@ export class ReopeningMetadataStore implements MetadataStore {
     if (this.#isClosed) throw new StorageIoError('the metadata log is closed')
     if (this.#store?.isOpen === true) return this.#store
     if (!this.#isThere())
-      throw new StorageIoError('the folder of the metadata log is gone or was replaced')
+      throw new StorageIoError('the directory of the metadata log is gone or was replaced')
     if (this.#store !== undefined) {
       this.#displaced ??= this.#store.displaced
       yield* this.#displaced?.ensureBack() ?? []

@@ -17,8 +17,8 @@ export interface MetadataSnapshotsOptions {
   /** `metadata.log.max.record.bytes.between.snapshots` */
   readonly bytesBetween: number
   /**
-   * Ends when the topics that are deleted by now have no folders, not even after a power loss. A snapshot does not say what was
-   * deleted, so a start would take such folders for lost data.
+   * Ends when the topics that are deleted by now have no directories, not even after a power loss. A snapshot does not say what was
+   * deleted, so a start would take such directories for lost data.
    */
   readonly finishDeletions: () => Steps<void>
 }
@@ -46,7 +46,7 @@ export class MetadataSnapshots {
     return this.#taking
   }
 
-  /** Gives up a snapshot that is being written. Resolves when nothing changes the folder any more. */
+  /** Gives up a snapshot that is being written. Resolves when nothing changes the directory any more. */
   async close(): Promise<void> {
     this.#isClosed = true
     await this.#worker?.terminate()

@@ -22,7 +22,7 @@ import { batched } from './write.ts'
 export const KEPT_SNAPSHOTS = 2
 
 /**
- * Writes a snapshot of the metadata log of a data root, durably, and removes the snapshots before the last two. It reads the files, so
+ * Writes a snapshot of the metadata log of a log directory, durably, and removes the snapshots before the last two. It reads the files, so
  * the log may be appended to meanwhile. A crash leaves the whole snapshot, or a `.part` that nobody reads.
  *
  * Kafka: image/publisher/SnapshotEmitter.java, snapshot/FileRawSnapshotWriter.java

@@ -2,7 +2,7 @@ import { createServer } from 'node:net'
 import type { Endpoint } from './listener.ts'
 
 /**
- * Resolves if the address can be listened on. It is free again then: a broker that has a folder to open takes it only when
+ * Resolves if the address can be listened on. It is free again then: a broker that has a directory to open takes it only when
  * it can answer.
  * @throws the system's error of `listen`
  */

@@ -19,7 +19,7 @@ export interface Partition {
   readonly isFollowed?: boolean | undefined
 }
 
-/** `topic-partition`: the folder's name, and what delayed operations wait on. */
+/** `topic-partition`: the directory's name, and what delayed operations wait on. */
 export function partitionKey(topic: string, partition: number): string {
   return `${topic}-${partition}`
 }

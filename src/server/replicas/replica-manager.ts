@@ -126,7 +126,7 @@ export class ReplicaManager {
   readonly #partitions = new Map<string, Partition>()
   readonly #preparation = new PreparationThread()
   readonly #waiting = new AppendBudget()
-  /** Logs whose folders were found in place in this turn of the event loop. */
+  /** Logs whose directories were found in place in this turn of the event loop. */
   readonly #inPlace = new Set<Log>()
   /** Partitions whose last append failed on disk. */
   readonly #unwritable = new Set<string>()

@@ -4,12 +4,12 @@ import { join } from 'node:path'
 import { diskFileSystem, leaveToFolderOwner } from '../../storage/index.ts'
 import { isSystemError } from '../../platform/system-errors.ts'
 
-/** In the data root, where Kafka ignores files that it does not know. */
+/** In the log directory, where Kafka ignores files that it does not know. */
 export const SALT_SECRET_NAME = 'kafkats-salts.secret'
 const SECRET_BYTES = 32
 
 /**
- * The secret from which the salts of names without a verifier are derived. It is kept in the data root, because a salt that changed
+ * The secret from which the salts of names without a verifier are derived. It is kept in the log directory, because a salt that changed
  * at a restart would show that the name has no verifier. If the root cannot be written, it lasts as long as the process.
  */
 export function saltSecret(root: string, { readOnly }: { readonly readOnly: boolean }): Buffer {

@@ -5,7 +5,7 @@ import { diskFileSystem, keepCuts } from '../../storage/index.ts'
 import type { StrayFolder } from '../topics/folders.ts'
 import type { LogLoss, LogBehindCheckpoint } from './plan.ts'
 
-/** The folder of a copy, its manifest, and the last block of each file. */
+/** The directory of a copy, its manifest, and the last block of each file. */
 const BYTES_BESIDE_A_COPY = 16 * 1024
 
 /**
@@ -36,8 +36,8 @@ function noRoom(file: string, why: string, cause?: unknown): StorageIoError {
 }
 
 /**
- * Keeps what a start is about to take from logs, as `recover` does: under `kafkats-cut-<time>` in the partition's folder.
- * @returns the folders by the name of the partition; zeros are not kept
+ * Keeps what a start is about to take from logs, as `recover` does: under `kafkats-cut-<time>` in the partition's directory.
+ * @returns the directories by the name of the partition; zeros are not kept
  * @throws StorageIoError if the disk does not take them
  */
 export function keepLosses(root: string, losses: readonly LogLoss[]): ReadonlyMap<string, string> {
@@ -57,7 +57,7 @@ export function keepLosses(root: string, losses: readonly LogLoss[]): ReadonlyMa
   return kept
 }
 
-/** What a log lost, for its operator. @param backup the folder that keeps it */
+/** What a log lost, for its operator. @param backup the directory that keeps it */
 export function lossText(loss: LogLoss, backup: string | undefined): string {
   const { name, records, logEndOffset, endOffsetBefore, findings } = loss
   const intact = `${records} intact ${records === 1 ? 'record' : 'records'}`
@@ -85,11 +85,11 @@ export function shortenedText({
 }: LogBehindCheckpoint): string {
   const before = `its checkpoint says that it ended at offset ${endOffsetBefore}`
   return logEndOffset === undefined
-    ? `${name} begins empty: its folder was missing, and ${before}`
+    ? `${name} begins empty: its directory was missing, and ${before}`
     : `${name} ends at offset ${logEndOffset}, but ${before}: a segment may be missing`
 }
 
-/** Where a folder went that no topic claims, for its operator. */
+/** Where a directory went that no topic claims, for its operator. */
 export function strayText({ name, aside, why, logStartOffset, logEndOffset }: StrayFolder): string {
   const offsets =
     logEndOffset > logStartOffset ? `offsets ${logStartOffset} to ${logEndOffset - 1n}` : 'empty'

@@ -7,7 +7,7 @@ import {
 import { ensureRoomFor, keepLosses } from './keep.ts'
 import type { StartPlan } from './plan.ts'
 
-/** Another process wrote to the folder after the start was planned. */
+/** Another process wrote to the directory after the start was planned. */
 export class FolderChangedError extends PartitionLockedError {}
 
 export interface PlannedOpening {
@@ -17,7 +17,7 @@ export interface PlannedOpening {
 }
 
 /**
- * Locks a data root and opens its logs as planned.
+ * Locks a log directory and opens its logs as planned.
  * @param options.disk what the plan has read from
  * @throws FolderChangedError if the plan no longer fits: nothing was changed
  */
@@ -32,7 +32,7 @@ export function openPlanned(
 ): PlannedOpening {
   const { disk, backup } = options
   const losses = backup ? plan.losses : []
-  // While the folder is as it was: a refusal after the lock was taken could not leave it so.
+  // While the directory is as it was: a refusal after the lock was taken could not leave it so.
   ensureRoomFor(root, losses)
   let kept: ReadonlyMap<string, string> = new Map()
   const onLocked = (): void => {

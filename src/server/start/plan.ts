@@ -55,11 +55,11 @@ export interface LogLoss extends LostRecords {
   readonly cuts: readonly FileChange[]
 }
 
-/** A log that had more records when the checkpoints were written than there are now, and nothing in its folder says why. */
+/** A log that had more records when the checkpoints were written than there are now, and nothing in its directory says why. */
 export interface LogBehindCheckpoint {
   /** `topic-partition` */
   readonly name: string
-  /** Undefined if the whole folder is gone. */
+  /** Undefined if the whole directory is gone. */
   readonly logEndOffset: bigint | undefined
   readonly endOffsetBefore: bigint
 }
@@ -76,7 +76,7 @@ export interface StartPlan {
   readonly offline: ReadonlyMap<string, OfflineLog>
   /** Logs without anything to repair, which can be opened later. */
   readonly waiting: LogManager['waiting']
-  /** The logs themselves, if the root was closed cleanly and nothing in their folders would change. Not locked yet. */
+  /** The logs themselves, if the root was closed cleanly and nothing in their directories would change. Not locked yet. */
   readonly opened?: LogManager | undefined
 }
 
@@ -86,19 +86,19 @@ export interface StartPlanOptions {
   readonly metadataLog: MetadataLog | undefined
   /** How the logs will be opened. */
   readonly logs: LogManagerOptions
-  /** Of metadata.version of a new folder. */
+  /** Of metadata.version of a new directory. */
   readonly level: number | undefined
-  /** `node.id` of a new folder. */
+  /** `node.id` of a new directory. */
   readonly nodeId?: number | undefined
   readonly topics: Readonly<Record<string, FirstTopic>>
   /** Start even if more is lost than kept. */
   readonly acceptLoss: boolean
-  /** What the plan reads from: it knows later whether the folder is still the same. */
+  /** What the plan reads from: it knows later whether the directory is still the same. */
   readonly disk: UntouchedFileSystem
 }
 
 /**
- * Starts in memory, over the data root as it is. So every reason to refuse the folder is found before anything of it
+ * Starts in memory, over the log directory as it is. So every reason to refuse the directory is found before anything of it
  * changes, and what the start takes away is known before it is gone.
  * @throws LossNotAcceptedError if that is more than what stays, and what a start throws
  */
@@ -183,7 +183,7 @@ function ensureOwnMetadata(
     `${root} is node ${identity.nodeId} of a cluster, or has lost its metadata log`,
     {
       file: join(root, META_PROPERTIES_NAME),
-      hint: `--bootstrap-controller joins the cluster, and --read-only serves the folder as it is; "kafkats adopt ${shellQuoted(root)} --into NEW" copies the partitions to a data root of their own, and --accept-loss makes one of this, which cannot go back`,
+      hint: `--bootstrap-controller joins the cluster, and --read-only serves the directory as it is; "kafkats adopt ${shellQuoted(root)} --into NEW" copies the partitions to a log directory of their own, and --accept-loss makes one of this, which cannot go back`,
     },
   )
 }
@@ -229,7 +229,7 @@ function shortenedLogs(logs: LogManager, ends: ReadonlyMap<string, bigint>): Log
   })
 }
 
-/** What the start does once the logs are open: the metadata log, the folders without a topic and the first topics. */
+/** What the start does once the logs are open: the metadata log, the directories without a topic and the first topics. */
 function planTopics(
   logs: LogManager,
   fs: OverlayFileSystem,
@@ -333,7 +333,7 @@ function ensureMoreIsKept(
   const first = losses[0]?.findings[0]
   const cure =
     aside > removed
-      ? `"kafkats adopt ${shellQuoted(logs.root)} --into NEW" copies the partitions to a data root that knows them`
+      ? `"kafkats adopt ${shellQuoted(logs.root)} --into NEW" copies the partitions to a log directory that knows them`
       : `"kafkats recover ${shellQuoted(logs.root)} --salvage FOLDER" copies what can be read, and "kafkats serve FOLDER --read-only" gives it to clients`
   throw new LossNotAcceptedError(
     `nothing was changed, because more would be lost than kept: ${parts.join(', ')}`,

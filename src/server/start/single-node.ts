@@ -61,7 +61,7 @@ import { DEFAULT_HOST, DEFAULT_PORT, listen } from '../listen.ts'
 
 const UNKNOWN_TOPICS =
   'the settings of the topics are unknown, so retention is off for them, and only compaction was recognized'
-/** To start over a folder that others write to. */
+/** To start over a directory that others write to. */
 const MAX_ATTEMPTS = 3
 
 /** See `Broker.start`. */
@@ -120,7 +120,7 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
     producerIdExpirationMs: () => BigInt(config.number('producer.id.expiration.ms')),
     onLateFailure: (name, failure) => onLateFailure?.(name, failure),
   }
-  // Refuses a folder before anything of it changes.
+  // Refuses a directory before anything of it changes.
   const plan = readOnly
     ? undefined
     : planStart(options.dir, {
@@ -307,7 +307,7 @@ function freeBytesOf(dir: string): number | undefined {
   }
 }
 
-/** Whether the folder of the metadata log is there, and not that of another root at the same path. */
+/** Whether the directory of the metadata log is there, and not that of another root at the same path. */
 function whileOwn(root: string): () => boolean {
   const inode = folderInode(root)
   return () => folderInode(root) === inode && diskFileSystem.exists(join(root, METADATA_FOLDER))

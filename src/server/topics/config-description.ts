@@ -43,7 +43,7 @@ export interface ConfigDescription extends ConfigSynonym {
   readonly documentation: string | null
 }
 
-/** Settings of the broker that come from other options: its id, its folder, its address. */
+/** Settings of the broker that come from other options: its id, its directory, its address. */
 export type BrokerFacts = ReadonlyMap<string, string>
 
 const UNKNOWN_TYPE = 0

@@ -3,7 +3,7 @@ import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
 import { StorageIoError } from '../../errors.ts'
 import type { BrokerLogs, TopicPartition } from '../../storage/index.ts'
 
-/** A partition folder that was set aside, because no topic claims it. */
+/** A partition directory that was set aside, because no topic claims it. */
 export interface StrayFolder {
   /** What it was called. */
   readonly name: string
@@ -17,9 +17,9 @@ export interface StrayFolder {
 }
 
 /**
- * Makes the folders of a data root those of its topics, and finishes what a crash interrupted between the metadata and the
- * folders: creates missing folders, writes missing topic ids, and renames folders that belong to no topic.
- * @returns the renamed folders
+ * Makes the directories of a log directory those of its topics, and finishes what a crash interrupted between the metadata and the
+ * directories: creates missing directories, writes missing topic ids, and renames directories that belong to no topic.
+ * @returns the renamed directories
  */
 export function reconcileFolders(
   topics: ReadonlyMap<string, TopicImage>,
@@ -49,7 +49,7 @@ export function reconcileFolders(
     }
   }
   for (const topic of topics.values()) {
-    // The metadata log has its folder. Such a topic can only be deleted.
+    // The metadata log has its directory. Such a topic can only be deleted.
     if (topic.name === METADATA_TOPIC) continue
     for (const partition of topic.partitions.keys()) {
       const wanted = { topic: topic.name, partition }
@@ -60,7 +60,7 @@ export function reconcileFolders(
 }
 
 /**
- * Before a partition is made. A folder that was offline at the start has not been set aside then, whatever topic it belongs to.
+ * Before a partition is made. A directory that was offline at the start has not been set aside then, whatever topic it belongs to.
  * @returns false if the partition has its own log already
  */
 export function makeWayFor(logs: BrokerLogs, partition: TopicPartition, topicId: string): boolean {
@@ -70,7 +70,7 @@ export function makeWayFor(logs: BrokerLogs, partition: TopicPartition, topicId:
   return true
 }
 
-/** Whether the partition has no folder yet. */
+/** Whether the partition has no directory yet. */
 export function isMissing(logs: BrokerLogs, { topic, partition }: TopicPartition): boolean {
   const key = `${topic}-${partition}`
   return !logs.logs.has(key) && !logs.offline.has(key)

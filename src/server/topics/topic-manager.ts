@@ -61,7 +61,7 @@ export class TopicManager {
   readonly #deletions = new Map<string, Generator<void, void, void>>()
   /** Held while a topic of the coordinators is made. */
   readonly #creations = new Map<InternalTopic, Lock>()
-  /** Ids of topics with partitions whose folders could not be made. */
+  /** Ids of topics with partitions whose directories could not be made. */
   readonly #lackingLogs = new Set<string>()
   /** Called for each deleted topic; does its work in steps. */
   onDelete: (topic: TopicImage) => Iterable<void> = () => []
@@ -81,7 +81,7 @@ export class TopicManager {
     this.#names = new MetricNames(options.metadata.image.topics.keys())
   }
 
-  /** The caller has checked that the name is valid and free. Returns when the folders exist. */
+  /** The caller has checked that the name is valid and free. Returns when the directories exist. */
   create(name: string, partitionCount: number, configs: ConfigValues): TopicImage {
     const topic = inOneGo(this.createInSteps(newTopic(name, partitionCount, configs), 'at once'))
     if (topic === undefined) throw new InvalidArgumentError(`there is a topic ${name} already`)
@@ -223,7 +223,7 @@ export class TopicManager {
   }
 
   /**
-   * The topic is deleted with its metadata, which comes first; a folder that cannot be renamed is an error, and stray at the
+   * The topic is deleted with its metadata, which comes first; a directory that cannot be renamed is an error, and stray at the
    * next start. So is one whose new name a power loss takes: `syncRoot` of the logs makes the names durable.
    * @returns false if it was deleted by somebody else
    */
@@ -276,7 +276,7 @@ export class TopicManager {
     yield* this.#deletions.get(name) ?? []
   }
 
-  /** Ends when the topics that are deleted by now have lost their folders durably. */
+  /** Ends when the topics that are deleted by now have lost their directories durably. */
   *finishDeletions(): Steps<void> {
     for (const name of [...this.#deletions.keys()]) yield* this.#finishDeletion(name)
     yield* resultOf(this.#logs.syncRoot())
@@ -305,13 +305,13 @@ export class TopicManager {
     }
   }
 
-  /** Removes the folders of deleted partitions before their time, once their new names are durable. */
+  /** Removes the directories of deleted partitions before their time, once their new names are durable. */
   *#freeSpace(durability: Durability): Steps<void> {
     if (durability !== 'at once') yield* resultOf(this.#logs.syncRoot())
     try {
       yield* this.#logs.removeAllDeleted()
     } catch (error) {
-      // The background tries that folder again, and reports it.
+      // The background tries that directory again, and reports it.
       if (!(error instanceof StorageIoError)) throw error
     }
   }
@@ -371,7 +371,7 @@ export class TopicManager {
     return isMissing(this.#logs, { topic, partition }) && !this.#lackingLogs.has(topicId)
   }
 
-  /** Makes the logs of partitions that a failing disk has left without folders, as far as it takes them now. */
+  /** Makes the logs of partitions that a failing disk has left without directories, as far as it takes them now. */
   *makeLackingLogs(): Steps<void> {
     for (const topicId of this.#lackingLogs) {
       const topic = this.#metadata.image.topicsById.get(topicId)

@@ -22,7 +22,7 @@ export interface DamagedFile {
 
 type Reader = (fs: FileSystem, path: string) => unknown
 
-/** The files of a data root that hold an offset for each partition. */
+/** The files of a log directory that hold an offset for each partition. */
 export const ROOT_CHECKPOINTS = [
   RECOVERY_POINT_CHECKPOINT_NAME,
   LOG_START_OFFSET_CHECKPOINT_NAME,
@@ -37,7 +37,7 @@ export function damageOf(fs: FileSystem, path: string, read: Reader): string | u
 
 /**
  * Why the contents of a file cannot be read; undefined for one that can, or that is missing. For who would write it again.
- * @throws StorageIoError if the disk refuses to read it, or it is a folder
+ * @throws StorageIoError if the disk refuses to read it, or it is a directory
  */
 export function corruptionOf(fs: FileSystem, path: string, read: Reader): string | undefined {
   const failure = failureOf(fs, path, read)
@@ -59,7 +59,7 @@ function failureOf(
   }
 }
 
-/** The id in the `partition.metadata` of a partition folder; undefined if that is missing or cannot be read. */
+/** The id in the `partition.metadata` of a partition directory; undefined if that is missing or cannot be read. */
 export function topicIdIn(fs: FileSystem, dir: string): string | undefined {
   let topicId: string | undefined
   failureOf(fs, join(dir, PARTITION_METADATA_NAME), (...file) => {

@@ -25,7 +25,7 @@ export const REPLICATION_OFFSET_CHECKPOINT_NAME = 'replication-offset-checkpoint
 export const CLEANER_OFFSET_CHECKPOINT_NAME = 'cleaner-offset-checkpoint'
 
 /**
- * Offsets by `topic-partition` (the name of the partition's folder), in the order of the file.
+ * Offsets by `topic-partition` (the name of the partition's directory), in the order of the file.
  * @throws CorruptCheckpointError when the file does not have its format
  * @throws StorageIoError when there is no such file
  */

@@ -103,7 +103,7 @@ export class DescriptorPool extends ForwardingFileSystem {
 
   /** Gives up a log. If it has thousands of files, most descriptors are closed in later turns, or when they are needed. */
   closeInTurns(work: () => void): void {
-    // Windows renames no folder with open files.
+    // Windows renames no directory with open files.
     if (process.platform !== 'win32') this.#closesLeft = CLOSED_AT_ONCE
     try {
       work()
@@ -194,7 +194,7 @@ export class DescriptorPool extends ForwardingFileSystem {
     }
   }
 
-  /** Whether a sync of the file or folder is left out. One that will replace another is synced: a reader could find it empty. */
+  /** Whether a sync of the file or directory is left out. One that will replace another is synced: a reader could find it empty. */
   leavesSync(path: string): boolean {
     if (!this.#isSyncedLater || path.endsWith(TMP_SUFFIX)) return false
     if (++this.#syncs <= SYNCED_AT_ONCE) return false
@@ -370,7 +370,7 @@ class PooledFile implements OpenFile {
       file.close()
       throw new StorageIoError(`another file has taken the place of ${path}`, {
         file: path,
-        hint: 'Something else changes the folder: stop it, then restart.',
+        hint: 'Something else changes the directory: stop it, then restart.',
       })
     }
     this.#file = file

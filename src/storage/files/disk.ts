@@ -188,7 +188,7 @@ const FLAGS: Readonly<Record<OpenMode, number>> = {
 }
 
 function kindOf(stats: fs.Stats): string {
-  if (stats.isDirectory()) return 'a folder'
+  if (stats.isDirectory()) return 'a directory'
   if (stats.isSymbolicLink()) return 'a symbolic link'
   if (stats.isFIFO()) return 'a FIFO'
   if (stats.isSocket()) return 'a socket'
@@ -248,7 +248,7 @@ function open(path: string, mode: OpenMode): DiskFile {
   })
 }
 
-/** Creates a folder and its parents. */
+/** Creates a directory and its parents. */
 function makeDirectory(dir: string): void {
   try {
     fs.mkdirSync(dir)
@@ -319,7 +319,7 @@ export const diskFileSystem: FileSystem = {
   entries: (dir) => attempt('list', dir, () => entries(dir)),
 
   makeDirectory(dir) {
-    attempt('create folder', dir, () => {
+    attempt('create directory', dir, () => {
       makeDirectory(dir)
     })
   },
@@ -333,7 +333,7 @@ export const diskFileSystem: FileSystem = {
   },
 
   removeDirectory(dir) {
-    attempt('remove folder', dir, () => unlessMissing(() => fs.rmdirSync(dir)))
+    attempt('remove directory', dir, () => unlessMissing(() => fs.rmdirSync(dir)))
   },
 
   link(from, to) {
@@ -354,8 +354,8 @@ export const diskFileSystem: FileSystem = {
   },
 
   syncDirectory(dir) {
-    if (process.platform === 'win32') return // Windows cannot open a folder for this; Kafka leaves it out, too
-    attempt('sync folder', dir, () => {
+    if (process.platform === 'win32') return // Windows cannot open a directory for this; Kafka leaves it out, too
+    attempt('sync directory', dir, () => {
       const fd = fs.openSync(dir, O_RDONLY)
       try {
         fs.fsyncSync(fd)
@@ -368,7 +368,7 @@ export const diskFileSystem: FileSystem = {
   async syncDirectoryAside(dir) {
     if (process.platform === 'win32') return
     try {
-      // At once: the folder may be renamed before a thread has time for it.
+      // At once: the directory may be renamed before a thread has time for it.
       const fd = fs.openSync(dir, O_RDONLY)
       try {
         await fsync(fd)
@@ -376,7 +376,7 @@ export const diskFileSystem: FileSystem = {
         fs.closeSync(fd)
       }
     } catch (error) {
-      throw storageIoError('sync folder', dir, error)
+      throw storageIoError('sync directory', dir, error)
     }
   },
 

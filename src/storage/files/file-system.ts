@@ -13,7 +13,7 @@ import type { Writer } from './writer.ts'
  */
 export interface FileSystem {
   /**
-   * Opens a regular file; anything else (folder, FIFO, device, socket) is refused, a symbolic link too.
+   * Opens a regular file; anything else (directory, FIFO, device, socket) is refused, a symbolic link too.
    * The caller closes it.
    *
    *   read         never creates, never changes
@@ -27,32 +27,32 @@ export interface FileSystem {
   stat(path: string): FileStat | undefined
   /** The whole file; one of more than `maxBytes` is refused before anything is allocated. */
   readFile(path: string, maxBytes: number): Buffer
-  /** Names in a folder, sorted by code unit; `.` and `..` are left out. @param enough any so many will do; there may be more */
+  /** Names in a directory, sorted by code unit; `.` and `..` are left out. @param enough any so many will do; there may be more */
   list(dir: string, enough?: number): string[]
   /** The same, and what each is; undefined if that takes a call for each. */
   readonly entries?: ((dir: string) => FolderEntries | undefined) | undefined
-  /** Creates a folder and its parents; an existing one is not an error. */
+  /** Creates a directory and its parents; an existing one is not an error. */
   makeDirectory(dir: string): void
   /** Atomic on one file system; replaces a file at `to`. */
   rename(from: string, to: string): void
   /** Removes a file; a missing one is not an error. */
   remove(path: string): void
-  /** Removes an empty folder; a missing one is not an error. */
+  /** Removes an empty directory; a missing one is not an error. */
   removeDirectory(dir: string): void
   /** A second name for the file; an existing `to` is an error. */
   link(from: string, to: string): void
   /** Copies a regular file, sharing blocks if the file system can; an existing `to` is an error. */
   copy(from: string, to: string): void
   setModified(path: string, mtimeMs: number): void
-  /** Makes the names in a folder durable: what was created, renamed or removed there. */
+  /** Makes the names in a directory durable: what was created, renamed or removed there. */
   syncDirectory(dir: string): void
   /** {@link syncDirectory} in another thread; undefined if it cannot. */
   syncDirectoryAside?(dir: string): Promise<void> | undefined
-  /** Opens the disk that holds a file or folder; undefined if the system cannot sync a whole disk and tell of failures. */
+  /** Opens the disk that holds a file or directory; undefined if the system cannot sync a whole disk and tell of failures. */
   readonly openDisk?: ((path: string) => OpenDisk | undefined) | undefined
 }
 
-/** A regular file, a folder, or what only {@link FileSystem.stat} tells, such as a link. */
+/** A regular file, a directory, or what only {@link FileSystem.stat} tells, such as a link. */
 export type EntryKind = 'file' | 'folder' | 'other'
 
 /** By name. */
@@ -134,7 +134,7 @@ export interface OpenFile {
 
 /**
  * Replaces a small file so that a crash leaves the old content or the new, never a mixture: writes `<path>.tmp`,
- * makes it durable, renames it over the target and makes the folder durable.
+ * makes it durable, renames it over the target and makes the directory durable.
  * A failure before the rename leaves the target as it was, and perhaps a `.tmp` file, which loaders ignore.
  *
  * Kafka: server/common/CheckpointFile.java
@@ -208,14 +208,14 @@ export async function syncAside(file: OpenFile): Promise<void> {
   else await file.syncAhead()
 }
 
-/** Syncs a folder, in another thread if the file system can. */
+/** Syncs a directory, in another thread if the file system can. */
 export async function syncFolderAside(fileSystem: FileSystem, dir: string): Promise<void> {
   const synced = fileSystem.syncDirectoryAside?.(dir)
   if (synced === undefined) fileSystem.syncDirectory(dir)
   await synced
 }
 
-/** Gives a file or folder the time of its last change again. Only its owner may: for others the time stays new. */
+/** Gives a file or directory the time of its last change again. Only its owner may: for others the time stays new. */
 export function restoreModified(fileSystem: FileSystem, path: string, mtimeMs: number): void {
   try {
     fileSystem.setModified(path, mtimeMs)
@@ -246,7 +246,7 @@ export function entriesOf(fs: FileSystem, dir: string): FolderEntries {
   return fs.entries?.(dir) ?? new Map(fs.list(dir).map((name) => [name, 'other']))
 }
 
-/** Whether there is a folder at the path, or a link to one. */
+/** Whether there is a directory at the path, or a link to one. */
 export function isFolder(fs: FileSystem, path: string): boolean {
   const stat = fs.stat(path)
   if (stat?.isSymbolicLink !== true) return stat?.isDirectory === true

@@ -1,6 +1,6 @@
 import { MAX_INT32, MAX_INT64 } from '../../bytes/limits.ts'
 /**
- * Names of the files in a partition folder, and of the folder itself.
+ * Names of the files in a partition directory, and of the directory itself.
  *
  *   00000000000000000042.log          batches; the number is the base offset, 20 digits
  *   00000000000000000042.index        offset index
@@ -109,7 +109,7 @@ export function offsetOfFileName(name: string): bigint | undefined {
   return BigInt.asIntN(64, offset) === offset ? offset : undefined
 }
 
-/** What a file of a partition folder is by its name; undefined for a name that Kafka does not write there. */
+/** What a file of a partition directory is by its name; undefined for a name that Kafka does not write there. */
 export function parseFileName(name: string): PartitionFileName | undefined {
   const parts =
     /^(?<stem>.+?)(?<suffix>\.deleted|\.cleaned|\.swap|\.tmp|\.part)?$/.exec(name)?.groups ?? {}
@@ -138,17 +138,17 @@ export type FolderSuffix = '-delete' | '-stray' | '-future'
 export interface PartitionFolder {
   readonly topic: string
   readonly partition: number
-  /** What is to become of the folder; absent for a live replica. */
+  /** What is to become of the directory; absent for a live replica. */
   readonly suffix?: FolderSuffix
 }
 
 /**
- * Topic and partition of a folder name, split at the last `-`; undefined when Kafka would not take it for a partition.
+ * Topic and partition of a directory name, split at the last `-`; undefined when Kafka would not take it for a partition.
  * The topic may be cut (-delete, -stray) and is not checked: see {@link isValidTopicName}.
  */
 export function parsePartitionFolder(name: string): PartitionFolder | undefined {
   const suffix = /-(?:delete|stray|future)$/.exec(name)?.[0] as FolderSuffix | undefined
-  // A topic may be called "to-delete", but then its folder is "to-delete-0".
+  // A topic may be called "to-delete", but then its directory is "to-delete-0".
   if (suffix !== undefined && !/^\S+-\S+\.\S+-(?:delete|stray|future)$/.test(name)) return undefined
   const bare = suffix === undefined ? name : name.slice(0, name.lastIndexOf('.'))
   const dash = bare.lastIndexOf('-')
@@ -160,41 +160,41 @@ export function parsePartitionFolder(name: string): PartitionFolder | undefined 
   return suffix === undefined ? { topic, partition } : { topic, partition, suffix }
 }
 
-/** Whether a folder is that of a live replica: named `topic-partition`, without `-delete`, `-stray` or `-future`. */
+/** Whether a directory is that of a live replica: named `topic-partition`, without `-delete`, `-stray` or `-future`. */
 export function isLivePartitionFolder(name: string): boolean {
   const folder = parsePartitionFolder(name)
   return folder !== undefined && folder.suffix === undefined
 }
 
 /**
- * Whether the checkpoints of a data root have a line for the partition of a folder: it is a live replica, and not the
+ * Whether the checkpoints of a log directory have a line for the partition of a directory: it is a live replica, and not the
  * metadata log, which Kafka's log manager does not know.
  */
 export function isCheckpointedFolder(name: string): boolean {
   return isLivePartitionFolder(name) && parsePartitionFolder(name)?.topic !== '__cluster_metadata'
 }
 
-/** How checkpoints name the partition of a folder: as a number, though a folder may be called `orders-00`. */
+/** How checkpoints name the partition of a directory: as a number, though a directory may be called `orders-00`. */
 export function checkpointedName(folder: string): string {
   const found = parsePartitionFolder(folder)
   if (found?.suffix !== undefined || found === undefined) return folder
   return partitionFolderName(found.topic, found.partition)
 }
 
-/** The folder of a live replica. */
+/** The directory of a live replica. */
 export function partitionFolderName(topic: string, partition: number): string {
   return `${topic}-${partition}`
 }
 
 /**
- * What a partition folder is called when it is no longer served.
+ * What a partition directory is called when it is no longer served.
  *
  * @param id as of a topic, so that the name is new
  * Kafka: UnifiedLog.logDirNameWithSuffixCappedLength
  */
 export function asideName(name: string, id: string, folderSuffix: FolderSuffix): string {
   const suffix = `.${Buffer.from(id, 'base64url').toString('hex')}${folderSuffix}`
-  // The topic is cut, never what follows it: without its number no broker takes the folder.
+  // The topic is cut, never what follows it: without its number no broker takes the directory.
   const numberAt = name.lastIndexOf('-')
   const rest = `${name.slice(numberAt)}${suffix}`
   return `${name.slice(0, Math.min(numberAt, MAX_FOLDER_NAME_LENGTH - rest.length))}${rest}`

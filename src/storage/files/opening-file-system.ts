@@ -12,13 +12,13 @@ import { ForwardingFileSystem } from './forwarding.ts'
 
 /**
  * Another file system during the opening of a log. It remembers every file that it opens, so that an opening that fails
- * leaves none of them open, wherever it failed. And it asks for the folder and each file once, until something is changed: the
- * steps of an opening ask for the same again and again, and nobody else changes the folder meanwhile. A file that is made or removed,
- * as each recovery does with a snapshot, does not make it list the folder again.
+ * leaves none of them open, wherever it failed. And it asks for the directory and each file once, until something is changed: the
+ * steps of an opening ask for the same again and again, and nobody else changes the directory meanwhile. A file that is made or removed,
+ * as each recovery does with a snapshot, does not make it list the directory again.
  */
 export class OpeningFileSystem extends ForwardingFileSystem {
   readonly #dir: string
-  /** Of the paths of files in the folder. */
+  /** Of the paths of files in the directory. */
   readonly #prefix: string
   /** Undefined once the opening has succeeded. */
   #files: OpenFile[] | undefined = []
@@ -28,7 +28,7 @@ export class OpeningFileSystem extends ForwardingFileSystem {
   /** Files that were opened for writing: their sizes change without a call here. */
   readonly #writable = new Set<string>()
 
-  /** @param dir the folder of the log */
+  /** @param dir the directory of the log */
   constructor(below: FileSystem, dir: string) {
     super(below)
     this.#dir = dir
@@ -70,7 +70,7 @@ export class OpeningFileSystem extends ForwardingFileSystem {
     return this.#names()
   }
 
-  /** Undefined for a path that is not in the folder. */
+  /** Undefined for a path that is not in the directory. */
   #nameOf(path: string): string | undefined {
     if (!path.startsWith(this.#prefix)) return undefined
     const name = path.slice(this.#prefix.length)
@@ -95,7 +95,7 @@ export class OpeningFileSystem extends ForwardingFileSystem {
   override stat(path: string): FileStat | undefined {
     if (this.#files === undefined) return super.stat(path)
     const name = this.#nameOf(path)
-    // What is missing in the folder costs no call.
+    // What is missing in the directory costs no call.
     if (name !== undefined && !this.#names().has(name)) return undefined
     if (this.#writable.has(path)) return super.stat(path)
     if (!this.#examined.has(path)) {
@@ -171,7 +171,7 @@ export class OpeningFileSystem extends ForwardingFileSystem {
   }
 }
 
-/** A regular file in a folder that was listed. The disk is asked for the rest when somebody wants to know. */
+/** A regular file in a directory that was listed. The disk is asked for the rest when somebody wants to know. */
 class ListedFile implements FileStat {
   readonly isFile = true
   readonly isDirectory = false

@@ -27,7 +27,7 @@ export interface FileChange {
 const PAGE_BYTES = 4096
 const COMPARE_BYTES = 64 * 1024
 
-/** What a name refers to: a file's bytes, or a folder. */
+/** What a name refers to: a file's bytes, or a directory. */
 interface Node {
   readonly isDirectory: boolean
   /** The file below that bytes come from; undefined for a new one. */
@@ -50,9 +50,9 @@ export class OverlayFileSystem implements FileSystem {
   readonly #below: FileSystem
   /** By absolute path; undefined for what is gone. */
   readonly #names = new Map<string, Node | undefined>()
-  /** The same names by their folder. */
+  /** The same names by their directory. */
   readonly #folders = new Map<string, Set<string>>()
-  /** Folders that were listed: recovery lists a folder again for each of its segments. */
+  /** Directories that were listed: recovery lists a directory again for each of its segments. */
   readonly #listings = new Map<string, string[]>()
   /** Nodes of files below, by the name they have there. */
   readonly #originals = new Map<string, Node>()
@@ -68,7 +68,7 @@ export class OverlayFileSystem implements FileSystem {
     this.#folders.set(folder, names.add(basename(path)))
     const listing = this.#listings.get(folder)
     if (listing !== undefined) updateSorted(listing, basename(path), node !== undefined)
-    // What was listed of an earlier folder of this name is gone with it.
+    // What was listed of an earlier directory of this name is gone with it.
     this.#listings.delete(path)
   }
 
@@ -179,7 +179,7 @@ export class OverlayFileSystem implements FileSystem {
     return this.stat(path) !== undefined
   }
 
-  /** A folder, or a link to one, which the system below follows if a slash is at the end. */
+  /** A directory, or a link to one, which the system below follows if a slash is at the end. */
   #isFolder(path: string): boolean {
     const stat = this.stat(path)
     return (
@@ -220,7 +220,7 @@ export class OverlayFileSystem implements FileSystem {
     const absolute = resolve(dir)
     if (this.#isFolder(absolute)) return
     const there = this.stat(absolute)
-    if (there !== undefined) throw refusal('create folder', dir, 'EEXIST')
+    if (there !== undefined) throw refusal('create directory', dir, 'EEXIST')
     this.makeDirectory(dirname(absolute))
     this.#put(absolute, newNode({ isDirectory: true }))
   }
@@ -253,7 +253,7 @@ export class OverlayFileSystem implements FileSystem {
 
   removeDirectory(dir: string): void {
     if (!this.exists(dir)) return
-    if (this.list(dir).length > 0) throw refusal('remove folder', dir, 'ENOTEMPTY')
+    if (this.list(dir).length > 0) throw refusal('remove directory', dir, 'ENOTEMPTY')
     this.#put(resolve(dir), undefined)
   }
 
@@ -279,7 +279,7 @@ export class OverlayFileSystem implements FileSystem {
   }
 
   syncDirectory(dir: string): void {
-    if (!this.exists(dir)) throw refusal('sync folder', dir, 'ENOENT')
+    if (!this.exists(dir)) throw refusal('sync directory', dir, 'ENOENT')
   }
 }
 

@@ -3,7 +3,7 @@ import type { FileSystem } from './file-system.ts'
 
 const NAMES_PER_STEP = 1000
 
-/** Removes a folder with everything in it; what a symbolic link leads to stays. */
+/** Removes a directory with everything in it; what a symbolic link leads to stays. */
 export function removeTree(fs: FileSystem, dir: string): void {
   const steps = removeTreeInSteps(fs, dir)
   while (steps.next().done !== true);

@@ -1,7 +1,7 @@
 import type { FileSystem } from './file-system.ts'
 import { LOG_SUFFIX, offsetOfFileName } from './names.ts'
 
-/** Base offsets of the segments in a partition folder, in order. */
+/** Base offsets of the segments in a partition directory, in order. */
 export function segmentBases(fs: FileSystem, dir: string): readonly bigint[] {
   return fs
     .list(dir)

@@ -5,7 +5,7 @@ const PROBE_NAME = '.space.tmp'
 /** More than what the recovery of a log writes. */
 const PROBE_BYTES = 256 * 1024
 
-/** Whether a file in the folder can be written, and has space: writes one and removes it. */
+/** Whether a file in the directory can be written, and has space: writes one and removes it. */
 export function takesData(fs: FileSystem, dir: string): boolean {
   const path = join(dir, PROBE_NAME)
   try {

@@ -17,7 +17,7 @@ import { Line } from './line.ts'
 /** A coordinator may append while a segment is synced for its roll. After so many syncs the roll itself does the rest. */
 const SYNCS_BEFORE_ROLL = 3
 
-/** The recovery point of a log in the checkpoint of its data root. */
+/** The recovery point of a log in the checkpoint of its log directory. */
 export interface RootCheckpoint {
   /** Told that a snapshot is durable, and that the recovery point has reached its segment. */
   onSnapshot(producerCount: number): void

@@ -10,7 +10,7 @@ const SHARED = ['', '__consumer_offsets', '__transaction_state']
 type Waiting = Map<string, (() => void)[]>
 
 /**
- * The jobs of a data root that wait for the disk in other threads. Few run at once, which bounds their descriptors, and topics take
+ * The jobs of a log directory that wait for the disk in other threads. Few run at once, which bounds their descriptors, and topics take
  * turns: thousands of partitions of one do not keep another waiting. Every second turn is for the root and the coordinators, if they wait.
  */
 export class DiskQueue {

@@ -32,7 +32,7 @@ const SYSTEM: LockProbe = {
 }
 
 /**
- * What `.lock` in a data root shows:
+ * What `.lock` in a log directory shows:
  *
  *   free      nothing writes there
  *   held      a process holds an OS lock on it: a broker runs
@@ -41,7 +41,7 @@ const SYSTEM: LockProbe = {
  */
 export type RootLockState = 'free' | 'held' | 'unknown'
 
-/** Examines a data root's `.lock`; changes nothing. */
+/** Examines a log directory's `.lock`; changes nothing. */
 export function rootLockState(
   fs: FileSystem,
   root: string,
@@ -57,7 +57,7 @@ export function rootLockState(
 }
 
 /**
- * Throws PartitionLockedError if a broker writes in a data root, or might.
+ * Throws PartitionLockedError if a broker writes in a log directory, or might.
  * @param options.brokerIsStopped the user has seen to it: only an OS lock is believed more
  */
 export function ensureNoBroker(
@@ -112,7 +112,7 @@ function tryLock(
 }
 
 /**
- * Takes the OS lock on a data root's `.lock`, which exists, so that no broker starts before the file is closed.
+ * Takes the OS lock on a log directory's `.lock`, which exists, so that no broker starts before the file is closed.
  * Throws PartitionLockedError if a broker was faster; if the system has no such call, the file alone has to do.
  */
 export function holdRootLock(fs: FileSystem, root: string, probe: LockProbe = SYSTEM): OpenFile {
@@ -141,7 +141,7 @@ export function holdEmptyRootLock(
   return undefined
 }
 
-/** Whether a process is writing to a partition folder: a running kafkats, or the broker of its data root. */
+/** Whether a process is writing to a partition directory: a running kafkats, or the broker of its log directory. */
 export function hasLiveWriter(
   fs: FileSystem,
   dir: string,

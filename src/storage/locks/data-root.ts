@@ -10,7 +10,7 @@ import {
   readOffsetCheckpoint,
 } from '../checkpoints/offset-checkpoint.ts'
 
-/** Its existence in a data root means that every log there was closed. */
+/** Its existence in a log directory means that every log there was closed. */
 export const CLEAN_SHUTDOWN_NAME = '.kafka_cleanshutdown'
 /** A broker holds an OS lock on it while it runs, and removes it when it stops orderly. */
 export const ROOT_LOCK_NAME = '.lock'
@@ -24,9 +24,9 @@ const MARKS_OF_A_ROOT = [
   CLEAN_SHUTDOWN_NAME,
 ]
 
-/** What a data root records about one of its partitions; undefined if it records nothing. */
+/** What a log directory records about one of its partitions; undefined if it records nothing. */
 export interface RootState {
-  /** The data root, absolute. */
+  /** The log directory, absolute. */
   readonly root: string
   readonly recoveryPoint: bigint | undefined
   readonly logStartOffset: bigint | undefined
@@ -35,21 +35,21 @@ export interface RootState {
   readonly cleanShutdown: boolean
 }
 
-/** Whether a folder is an entry of a broker's `log.dirs`: it holds `meta.properties`, a checkpoint or a clean marker. */
+/** Whether a directory is an entry of a broker's `log.dirs`: it holds `meta.properties`, a checkpoint or a clean marker. */
 export function isDataRoot(fs: FileSystem, dir: string): boolean {
   return MARKS_OF_A_ROOT.some((name) => fs.exists(join(dir, name)))
 }
 
-/** The data root of a partition folder, which need not exist; undefined for a folder outside of any data root. */
+/** The log directory of a partition directory, which need not exist; undefined for a directory outside of any log directory. */
 export function dataRootOf(fs: FileSystem, partitionDir: string): string | undefined {
   const parent = dirname(resolve(partitionDir))
   return isDataRoot(fs, parent) ? parent : undefined
 }
 
 /**
- * Reads what the data root of a partition folder knows about it; changes nothing.
+ * Reads what the log directory of a partition directory knows about it; changes nothing.
  * @param read gives the offsets of a checkpoint; for those who can do without a damaged one
- * @returns undefined for a folder that is in no data root
+ * @returns undefined for a directory that is in no log directory
  * @throws CorruptCheckpointError for a checkpoint that cannot be read
  */
 export function readRootState(

@@ -6,7 +6,7 @@ import { osErrorCode } from '../files/io-errors.ts'
 import type { FileSystem, OpenFile } from '../files/file-system.ts'
 import { isOnLocalDisk, isPosixLocked, lockOnLocalDisk, tryPosixLock } from './posix-lock.ts'
 
-/** The file in a partition folder that names its writer. A broker does not read it. */
+/** The file in a partition directory that names its writer. A broker does not read it. */
 export const PARTITION_LOCK_NAME = '.lock'
 const MAX_LOCK_BYTES = 4096
 /** A dead lock that was put aside; if it remains, it shows, as the lock itself does, that the log was not closed. */
@@ -14,7 +14,7 @@ const ASIDE_NAME = /^\.lock\.\d+\.tmp$/
 /** A lock that was being written when its writer died. */
 const NEW_NAME = /^\.lock\.\d+\.new$/
 
-/** Locks that this process has given up, and that still name it, because the disk did not let it empty them, or their folder was away. */
+/** Locks that this process has given up, and that still name it, because the disk did not let it empty them, or their directory was away. */
 const stuckPaths = new Set<string>()
 
 /** A process as a lock names it. */
@@ -47,7 +47,7 @@ interface WrittenLock {
 }
 
 /**
- * Keeps a second writer out of a partition folder. The lock of a writer that died is taken over, which shows that the
+ * Keeps a second writer out of a partition directory. The lock of a writer that died is taken over, which shows that the
  * log was not closed.
  */
 export class PartitionLock {
@@ -73,7 +73,7 @@ export class PartitionLock {
     this.tookOver = tookOver
   }
 
-  /** Throws PartitionLockedError if another writer has the folder. */
+  /** Throws PartitionLockedError if another writer has the directory. */
   static acquire(fs: FileSystem, dir: string, options: AcquireOptions = {}): PartitionLock {
     const path = join(dir, PARTITION_LOCK_NAME)
     const owner = options.owner ?? thisProcess()
@@ -81,7 +81,7 @@ export class PartitionLock {
       stuckPaths.has(path) && isSameProcess(holder, owner)
         ? false
         : (options.isAlive?.(holder) ?? isOwnerAlive(holder, path))
-    // Before anything is written: a folder that is refused stays as it is.
+    // Before anything is written: a directory that is refused stays as it is.
     const existing = lockAt(fs, path)
     if (existing !== undefined) ensureDead(dir, path, existing, isAlive)
     let written = writeLock(fs, path, owner)
@@ -150,7 +150,7 @@ export class PartitionLock {
 
   #empty(): void {
     if (!this.#isOurs()) {
-      // Its folder may have been moved, and come back with it.
+      // Its directory may have been moved, and come back with it.
       stuckPaths.add(this.#path)
       return
     }

@@ -20,7 +20,7 @@ const LOCAL_TYPES = Object.values({
 
 /**
  * Tries to lock the whole file that `fd` is open on (for writing). That conflicts with the lock that a broker holds on
- * the `.lock` of its data root, a POSIX record lock, which the JDK takes with fcntl(2). It lasts until `fd` is closed. Without
+ * the `.lock` of its log directory, a POSIX record lock, which the JDK takes with fcntl(2). It lasts until `fd` is closed. Without
  * F_OFD_SETLK it ends when this process closes any descriptor of the file.
  * @returns `held`: somebody else has it. `unavailable`: the call cannot be made here.
  */

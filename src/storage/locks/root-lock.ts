@@ -11,7 +11,7 @@ import type { FileSystem, OpenFile } from '../files/file-system.ts'
 import { isOutOfSpace } from '../files/io-errors.ts'
 import { PartitionLock } from './partition-lock.ts'
 
-/** The `.lock` of a data root, taken from other writers by its content and from brokers by an OS lock. */
+/** The `.lock` of a log directory, taken from other writers by its content and from brokers by an OS lock. */
 export class RootLock {
   /** Removes the lock file. */
   readonly #remove: () => void
@@ -58,7 +58,7 @@ export class RootLock {
   }
 }
 
-/** @throws PartitionLockedError if a broker or another writer has the data root */
+/** @throws PartitionLockedError if a broker or another writer has the log directory */
 export function lockDataRoot(
   fs: FileSystem,
   root: string,

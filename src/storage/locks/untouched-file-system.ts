@@ -10,7 +10,7 @@ import {
 import { ForwardingFile, ForwardingFileSystem } from '../files/forwarding.ts'
 import { PARTITION_LOCK_NAME } from './partition-lock.ts'
 
-/** Something would have been changed that may not be changed yet. No KafkatsError: it says nothing about the folder. */
+/** Something would have been changed that may not be changed yet. No KafkatsError: it says nothing about the directory. */
 export class ChangeRefused extends Error {
   constructor(path: string) {
     super(`${path} may not be changed yet`)
@@ -21,14 +21,14 @@ const ABSENT = 'absent'
 const FOLDER = 'folder'
 
 /**
- * Another file system before its data root is locked: it can be read, and every change throws {@link ChangeRefused}. It
+ * Another file system before its log directory is locked: it can be read, and every change throws {@link ChangeRefused}. It
  * remembers what it showed, so that {@link firstChange} finds what others wrote before the lock was taken. Locks are left
  * out. From {@link allowChanges} on every call is passed on.
  */
 export class UntouchedFileSystem extends ForwardingFileSystem {
   /** What paths showed when they were first looked at. */
   readonly #seen = new Map<string, string>()
-  /** The names in folders. */
+  /** The names in directories. */
   readonly #listed = new Map<string, string>()
   /** The same with what each is. */
   readonly #entries = new Map<string, FolderEntries>()
@@ -56,7 +56,7 @@ export class UntouchedFileSystem extends ForwardingFileSystem {
   firstChange(): string | undefined {
     for (const [path, before] of this.#seen) {
       const now = shown(this.below.stat(path))
-      // The lock of a new data root is in a folder that was made for it.
+      // The lock of a new log directory is in a directory that was made for it.
       const isNewFolder = before === ABSENT && now === FOLDER && this.#namesIn(path) === ''
       if (now !== before && !isNewFolder) return path
     }

@@ -47,7 +47,7 @@ export class DisplacedSegments {
     return new DisplacedSegments(fs, log, cutBytes)
   }
 
-  /** @throws StorageIoError if one is missing or shorter than it was, or if they are copies and their folder has grown since the last call */
+  /** @throws StorageIoError if one is missing or shorter than it was, or if they are copies and their directory has grown since the last call */
   *ensureBack(): Steps<void> {
     let isCopy = false
     for (const { path, bytes, inode } of this.#files) {

@@ -51,7 +51,7 @@ import {
 import { abortedTxnAt, type AbortedTxn } from '../segments/txn-index.ts'
 
 /**
- * A partition: the folder `topic-partition` with its segments, producer state and leader epochs. It always holds
+ * A partition: the directory `topic-partition` with its segments, producer state and leader epochs. It always holds
  *
  *   logStartOffset <= lastStableOffset <= highWatermark <= logEndOffset
  *
@@ -64,11 +64,11 @@ export class Log {
   readonly dir: string
   readonly topic: string
   readonly partition: number
-  /** What opening the folder changed, and why. */
+  /** What opening the directory changed, and why. */
   readonly loadFindings: readonly LoadFinding[]
   /** From `partition.metadata`. */
   readonly topicId: string | undefined
-  /** Of the folder. */
+  /** Of the directory. */
   readonly #name: string
   readonly #maxDecompressedBytes: number | undefined
   readonly #state: LogState
@@ -88,7 +88,7 @@ export class Log {
   }
 
   /**
-   * Opens a partition folder, named `topic-partition`; if it was not closed, it is repaired as a broker would do, see
+   * Opens a partition directory, named `topic-partition`; if it was not closed, it is repaired as a broker would do, see
    * {@link loadFindings}. Close the log, or the next opening has to recover it.
    *
    * Throws NotAPartitionError, PartitionLockedError, StorageIoError, and CorruptCheckpointError for a
@@ -220,7 +220,7 @@ export class Log {
   }
 
   /**
-   * Refuses to use a log whose folder was removed, moved or replaced, or whose last segment was cut: what is appended then is
+   * Refuses to use a log whose directory was removed, moved or replaced, or whose last segment was cut: what is appended then is
    * nowhere. Whoever promises others to keep their records calls it before the promise.
    * @throws StorageIoError and leaves the log unusable
    */

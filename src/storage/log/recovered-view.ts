@@ -51,7 +51,7 @@ function keepsRecordsInPlace({ path, sizeBefore, sizeAfter, keptBytes }: FileCha
   return !path.endsWith(LOG_SUFFIX) || (sizeBefore !== undefined && sizeAfter === keptBytes)
 }
 
-/** Spares a recovery the status of each of thousands of files. It never puts a folder in the place of one. */
+/** Spares a recovery the status of each of thousands of files. It never puts a directory in the place of one. */
 class ListedOverlay extends OverlayFileSystem {
   readonly #disk: FileSystem
 

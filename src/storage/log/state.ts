@@ -292,7 +292,7 @@ export class LogState {
       `${dir} was removed, moved or replaced, or its last segment cut, while the log was open`,
       {
         file: dir,
-        hint: 'put the folder back, restart to continue with what is there, or delete the topic',
+        hint: 'put the directory back, restart to continue with what is there, or delete the topic',
       },
     )
   }

@@ -25,8 +25,8 @@ const NAMED_BY_OFFSET = [
 ]
 
 /**
- * The first file of a folder with one of Kafka's suffixes that is not named by an offset, such as `copy.index` or
- * `partition.metadata.swap`, as the error that stops Kafka's loader there; undefined if the folder has none. A broker exits at it.
+ * The first file of a directory with one of Kafka's suffixes that is not named by an offset, such as `copy.index` or
+ * `partition.metadata.swap`, as the error that stops Kafka's loader there; undefined if the directory has none. A broker exits at it.
  *
  * Kafka: LogLoader.removeTempFilesAndCollectSwapFiles, LogLoader.loadSegmentFiles, ProducerStateManager.listSnapshotFiles
  */
@@ -38,7 +38,7 @@ export function foreignName(fs: FileSystem, dir: string): NotAPartitionError | u
     if (fs.stat(file)?.isFile !== true) continue
     const hint = isOfMacOs(name)
       ? removeMacOsFilesHint(dir)
-      : 'move the file out of the folder, and try again'
+      : 'move the file out of the directory, and try again'
     return new NotAPartitionError(reason, { file, hint })
   }
   return undefined
@@ -49,7 +49,7 @@ export function isOfMacOs(name: string): boolean {
   return name.startsWith('._')
 }
 
-/** How to remove them all. @param dir a partition folder, or a data root */
+/** How to remove them all. @param dir a partition directory, or a log directory */
 export function removeMacOsFilesHint(dir: string): string {
   return `remove what macOS has added:\nfind ${shellQuoted(dir)} -name '._*' -type f -delete`
 }

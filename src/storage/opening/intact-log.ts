@@ -12,7 +12,7 @@ const MAX_BATCHES = 3000
 const MAX_SEGMENTS = 10
 
 export interface UnflushedLog {
-  /** Names of the files in the folder. */
+  /** Names of the files in the directory. */
   readonly names: readonly string[]
   /** Segments that end below it are trusted, as recovery trusts them. */
   readonly recoveryPoint: bigint

@@ -66,7 +66,7 @@ export interface LoadedOffsets {
 }
 
 /**
- * Opens the segments of a partition folder, finishes or undoes what was interrupted, and after an unclean stop checks
+ * Opens the segments of a partition directory, finishes or undoes what was interrupted, and after an unclean stop checks
  * and repairs everything from the recovery point on.
  *
  * Kafka: storage/internals/log/LogLoader.java
@@ -144,7 +144,7 @@ export class LogLoader {
     this.#report(path, why, size)
   }
 
-  /** Names of the regular files of a log that are in the folder now, sorted; those that end in one of `suffixes`. */
+  /** Names of the regular files of a log that are in the directory now, sorted; those that end in one of `suffixes`. */
   #files(suffixes: readonly string[] = ['']): readonly string[] {
     const { fs, dir } = this.#params.context
     const entries = entriesOf(fs, dir)

@@ -33,7 +33,7 @@ import { wasClosedCleanly } from './shutdown-state.ts'
 import { SwapView } from './swap-view.ts'
 import { SoundLogs } from '../segments/sound-logs.ts'
 
-/** The parts of a log whose folder is open. */
+/** The parts of a log whose directory is open. */
 export interface OpenedLog {
   readonly context: SegmentContext
   readonly segments: LogSegments
@@ -54,7 +54,7 @@ export interface OpenedLog {
   readonly isAsClosed: boolean
 }
 
-/** Opens a partition folder for {@link Log}; see `Log.open`. If that fails, no file stays open. */
+/** Opens a partition directory for {@link Log}; see `Log.open`. If that fails, no file stays open. */
 export function* openLog(dir: string, options: LogOptions): Steps<OpenedLog> {
   const fs = new OpeningFileSystem(options.fs ?? diskFileSystem, dir)
   try {
@@ -85,7 +85,7 @@ function* open(fs: FileSystem, dir: string, options: LogOptions): Steps<OpenedLo
   if (!readOnly && parsePartitionFolder(basename(dir)) === undefined) {
     throw new NotAPartitionError(`${dir} is not named like a partition`, {
       file: dir,
-      hint: 'a partition folder is named topic-number, such as orders-0',
+      hint: 'a partition directory is named topic-number, such as orders-0',
     })
   }
   const stat = fs.stat(dir)
@@ -122,7 +122,7 @@ function newProducerState(
 
 function* openForWriting(context: SegmentContext, options: LogOptions): Steps<OpenedLog> {
   const { fs, dir } = context
-  // One that is there is that of a writer who did not know of the data root, or a dead one's.
+  // One that is there is that of a writer who did not know of the log directory, or a dead one's.
   const needsLock = options.rootIsLocked !== true || fs.exists(pathIn(dir, PARTITION_LOCK_NAME))
   const lock = needsLock ? PartitionLock.acquire(fs, dir, options.lock) : undefined
   const segments = new LogSegments()
@@ -187,7 +187,7 @@ function initializeTopicId(
     const { topicId } = readPartitionMetadata(fs, path)
     if (wanted !== undefined && wanted !== topicId) {
       throw new InvalidArgumentError(
-        `topic id ${wanted} was given, the folder belongs to topic id ${topicId}`,
+        `topic id ${wanted} was given, the directory belongs to topic id ${topicId}`,
         { file: path },
       )
     }
@@ -219,7 +219,7 @@ function openReadOnly(given: SegmentContext, options: LogOptions): OpenedLog {
   if (first === undefined || last === undefined) {
     throw new NotAPartitionError(`${dir} holds no .log file`, {
       file: dir,
-      hint: 'name the folder of a partition, such as …/orders-0',
+      hint: 'name the directory of a partition, such as …/orders-0',
     })
   }
   last.leaveOutZeroTail()
@@ -250,7 +250,7 @@ function ensureOwnTxnIndex(fs: FileSystem, { file, logPath }: LogSegment, path: 
     return
   throw new StorageIoError(`${path} was removed or replaced since the log was opened`, {
     file: path,
-    hint: 'a broker changes the folder: start again, or read a copy',
+    hint: 'a broker changes the directory: start again, or read a copy',
   })
 }
 

@@ -18,9 +18,9 @@ export interface LogOptions {
   readonly config?: ConfigProperties | LogConfig | undefined
   /** Nothing is written, created or repaired; the lock is not taken. */
   readonly readOnly?: boolean | undefined
-  /** Makes the folder if it does not exist; true by default. */
+  /** Makes the directory if it does not exist; true by default. */
   readonly create?: boolean | undefined
-  /** Whether the last writer closed the log; found out from the folder by default. */
+  /** Whether the last writer closed the log; found out from the directory by default. */
   readonly cleanShutdown?: boolean | undefined
   /** Offsets below it are known to be on disk: recovery begins there. 0 by default. */
   readonly recoveryPoint?: bigint | undefined
@@ -38,15 +38,15 @@ export interface LogOptions {
   /** Refuse batches that decompress to more; 128 MiB by default. */
   readonly maxDecompressedBytes?: number | undefined
   readonly fs?: FileSystem | undefined
-  /** For who opens a folder more than once: checksums that were right the last time are not computed again. */
+  /** For who opens a directory more than once: checksums that were right the last time are not computed again. */
   readonly soundLogs?: SoundLogs | undefined
   /** For a log that was checked before: throw LossNotAcceptedError rather than cut it or remove segments. */
   readonly refusesLoss?: boolean | undefined
   /** Who this writer is, and whether the one that a lock names still runs; of this machine's processes by default. */
   readonly lock?: LockOptions | undefined
-  /** Called when no other writer can have the folder, before any file of the log changes. */
+  /** Called when no other writer can have the directory, before any file of the log changes. */
   readonly beforeLoad?: (() => void) | undefined
-  /** The caller holds the lock of the data root, which keeps other writers out: the folder needs none of its own. */
+  /** The caller holds the lock of the log directory, which keeps other writers out: the directory needs none of its own. */
   readonly rootIsLocked?: boolean | undefined
   /** For a broker: other threads wait for the disk wherever the caller need not. */
   readonly aside?: AsideOptions | undefined

@@ -12,9 +12,9 @@ import { isZeroBytes } from '../files/zeros.ts'
 import { OFFSET_INDEX_ENTRY_BYTES, OffsetIndex } from '../segments/offset-index.ts'
 
 /**
- * Whether a partition folder outside of a data root looks closed: every offset index is trimmed, the last segment ends with
+ * Whether a partition directory outside of a log directory looks closed: every offset index is trimmed, the last segment ends with
  * a complete batch, and if there is data a producer snapshot covers all of it. A writer that dies leaves at
- * least one of these otherwise; a broker's data root has a separate file for it.
+ * least one of these otherwise; a broker's log directory has a separate file for it.
  */
 export function wasClosedCleanly(fs: FileSystem, dir: string): boolean {
   const names = fs.list(dir)

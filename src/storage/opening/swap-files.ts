@@ -8,7 +8,7 @@ export interface OffsetRange {
 }
 
 /**
- * The `.swap` files among the names of a folder that a start puts in their place. The others belong to a compaction that did
+ * The `.swap` files among the names of a directory that a start puts in their place. The others belong to a compaction that did
  * not finish: a `.cleaned` file of it begins at their offset or below.
  */
 export function finishedSwaps(names: readonly string[]): readonly string[] {

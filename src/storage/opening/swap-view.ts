@@ -6,7 +6,7 @@ import { LOG_SUFFIX, offsetOfFileName, SWAP_SUFFIX } from '../files/names.ts'
 import { finishedSwaps, offsetsOfSwaps } from './swap-files.ts'
 
 /**
- * A partition folder that is only read, with its segments as the next start makes them. A crash in the middle of a compaction
+ * A partition directory that is only read, with its segments as the next start makes them. A crash in the middle of a compaction
  * can leave records in finished `.swap` files alone. Here these have their later names, and what they replace is gone.
  */
 export class SwapView extends RenamingFileSystem {
@@ -53,7 +53,7 @@ export class SwapView extends RenamingFileSystem {
   override list(dir: string): string[] {
     const names = this.below.list(dir)
     const finished = names.filter((name) => this.#finished.has(name))
-    // Another folder, or a start has put them in place.
+    // Another directory, or a start has put them in place.
     if (resolve(dir) !== this.#dir || finished.length === 0) return names
     const others = names.filter((name) => !this.#finished.has(name) && !this.#replaced.has(name))
     return [...new Set([...others, ...finished.map(plainName)])].sort()

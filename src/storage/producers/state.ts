@@ -65,7 +65,7 @@ export class ProducerState {
   #mapEndOffset = 0n
   #lastSnapshotOffset = 0n
 
-  /** @param before a state that knows all snapshots of the folder, and is of no use afterwards; it saves a listing */
+  /** @param before a state that knows all snapshots of the directory, and is of no use afterwards; it saves a listing */
   constructor(options: ProducerStateOptions, before?: ProducerState) {
     this.#options = options
     this.#snapshots = before === undefined ? this.#listSnapshots() : before.#snapshots
@@ -387,7 +387,7 @@ export class ProducerState {
     yield* this.#loadNewestSnapshot(logStartOffset)
   }
 
-  /** An empty state of the same folder, which changes no file. */
+  /** An empty state of the same directory, which changes no file. */
   draft(): ProducerState {
     return new ProducerState({ ...this.#options, readOnly: true })
   }

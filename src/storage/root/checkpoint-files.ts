@@ -26,7 +26,7 @@ export function readRootCheckpoint(
 
 /** Before the first change of a log in a locked root: a crash from here on must be one for the next opening. */
 export function markOpen(fs: FileSystem, root: string): void {
-  // Writers of single partitions know a data root by its checkpoints, and then respect its lock.
+  // Writers of single partitions know a log directory by its checkpoints, and then respect its lock.
   if (!isDataRoot(fs, root)) {
     writeOffsetCheckpoint(fs, join(root, RECOVERY_POINT_CHECKPOINT_NAME), new Map())
   }

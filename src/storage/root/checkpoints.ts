@@ -26,7 +26,7 @@ const MAX_PRODUCERS = 250_000
 type Checkpoint = readonly [name: string, offsets: Map<string, bigint>]
 
 /**
- * Recovery points, log starts and high watermarks of all logs of a data root. Those that are written from time to time leave waiting for
+ * Recovery points, log starts and high watermarks of all logs of a log directory. Those that are written from time to time leave waiting for
  * the disk to other threads; what has to be written at once takes their place.
  */
 export class Checkpoints {

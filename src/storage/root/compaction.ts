@@ -32,7 +32,7 @@ interface Candidate {
 type WriteCheckpoints = (kind: 'recovery' | 'cleaner', canWait: boolean) => Steps<void>
 
 /**
- * Which logs of a data root are compacted next, and how far each is.
+ * Which logs of a log directory are compacted next, and how far each is.
  *
  * Kafka: storage/internals/log/LogCleanerManager.java
  */

@@ -7,12 +7,12 @@ import { removeTreeInSteps } from '../files/remove-tree.ts'
 import { forAllInSteps } from '../segments/for-all.ts'
 import type { Steps } from '../segments/in-one-go.ts'
 
-/** When a folder is tried again that could not be removed. */
+/** When a directory is tried again that could not be removed. */
 const REMOVE_AGAIN_MS = 60_000n
 /** Clients choose the delay. Above this number the oldest go before their time. */
 const MAX_WAITING = 10_000
 
-/** The folders of deleted partitions in a data root, which are removed some time later. */
+/** The directories of deleted partitions in a log directory, which are removed some time later. */
 export class DeletedFolders {
   readonly #fs: DescriptorPool
   readonly #root: string
@@ -31,14 +31,14 @@ export class DeletedFolders {
     this.#dueAt.set(name, dueAt)
   }
 
-  /** Renames the folder of a partition, and {@link add}s it. If that fails, it is tried again when it is due. */
+  /** Renames the directory of a partition, and {@link add}s it. If that fails, it is tried again when it is due. */
   putAside(name: string, dueAt: bigint): void {
     this.#unmoved.add(name)
     this.add(name, dueAt)
     this.freeName(name)
   }
 
-  /** Renames the folder of a deleted partition, if {@link putAside} could not. */
+  /** Renames the directory of a deleted partition, if {@link putAside} could not. */
   freeName(name: string): void {
     if (!this.#unmoved.has(name)) return
     if (this.#fs.exists(join(this.#root, name))) {
@@ -49,7 +49,7 @@ export class DeletedFolders {
     this.#unmoved.delete(name)
   }
 
-  /** Removes the folders whose time has come, with a step for each file. */
+  /** Removes the directories whose time has come, with a step for each file. */
   *removeDue(now: bigint): Steps<void> {
     for (const [name, dueAt] of this.#dueAt) {
       if (dueAt <= now || this.#dueAt.size > this.#mostWaiting) yield* this.#remove(name, now)
@@ -79,7 +79,7 @@ export class DeletedFolders {
   }
 }
 
-/** Renames the folder of a partition that is served no more. @returns its new name, which is not yet durable */
+/** Renames the directory of a partition that is served no more. @returns its new name, which is not yet durable */
 export function putAside(
   fs: FileSystem,
   root: string,

@@ -19,7 +19,7 @@ import type {
 } from './managed-log.ts'
 import { LogManager } from './log-manager.ts'
 
-/** What a broker does with its logs, whether they are in one data root or in several. */
+/** What a broker does with its logs, whether they are in one log directory or in several. */
 export type BrokerLogs = Pick<
   LogManager,
   | 'checkpoint'
@@ -58,7 +58,7 @@ const FOR_FILES = 3 / 4
 /** Of the logs of a root that has failed. */
 const OFFLINE_AT_ONCE = 100
 
-/** A data root and the id in its `meta.properties`. */
+/** A log directory and the id in its `meta.properties`. */
 export interface IdentifiedRoot {
   readonly path: string
   readonly directoryId: string
@@ -71,7 +71,7 @@ interface Directory {
 }
 
 /**
- * The data roots of a broker, each with a {@link LogManager} of its own. A partition is in one of them. If one fails, its
+ * The log directories of a broker, each with a {@link LogManager} of its own. A partition is in one of them. If one fails, its
  * partitions are offline, and the others are served.
  *
  * Kafka: core/log/LogManager.scala, liveLogDirs
@@ -223,7 +223,7 @@ export class LogDirectories implements BrokerLogs {
     await Promise.all(this.#online.map(({ logs }) => logs.syncRoot()))
   }
 
-  /** Forgets offline logs that have a partition's name and belong to an earlier topic. Their folders stay as they are. */
+  /** Forgets offline logs that have a partition's name and belong to an earlier topic. Their directories stay as they are. */
   forgetNamesakes({ topic, partition, topicId }: IdentifiedPartition): void {
     for (const { logs } of this.#all) {
       const found = logs.offline.get(partitionFolderName(topic, partition))
@@ -343,8 +343,8 @@ function ensureApart(managers: readonly LogManager[]): void {
         file: root,
         hint:
           empty !== undefined
-            ? `move ${empty.dir} out of the data root: it has no records`
-            : 'move one of the folders out of the data root: the other replicas have what it lacks',
+            ? `move ${empty.dir} out of the log directory: it has no records`
+            : 'move one of the directories out of the log directory: the other replicas have what it lacks',
       })
     }
   }

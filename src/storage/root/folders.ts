@@ -6,7 +6,7 @@ import { pathIn } from '../files/path-in.ts'
 /** Log directories that belong to the broker, not to a topic. */
 const OWN_TOPICS: readonly string[] = ['__cluster_metadata']
 
-/** A partition folder of a data root. */
+/** A partition directory of a log directory. */
 export interface RootFolder extends PartitionFolder {
   readonly name: string
   /** Why it is left alone: it is a link. */
@@ -14,8 +14,8 @@ export interface RootFolder extends PartitionFolder {
 }
 
 /**
- * The folders of a data root that a broker's log manager takes for partitions, sorted by name.
- * @param followsLinks nothing will be written, so a link to a folder is that folder, as it is for a broker
+ * The directories of a log directory that a broker's log manager takes for partitions, sorted by name.
+ * @param followsLinks nothing will be written, so a link to a directory is that directory, as it is for a broker
  */
 export function* rootFolders(
   fs: FileSystem,
@@ -44,6 +44,6 @@ export function* rootFolders(
 function linkError(dir: string): NotAPartitionError {
   return new NotAPartitionError(`${dir} is a symbolic link, which is not followed`, {
     file: dir,
-    hint: 'move the folder that it leads to here, because a log must not change outside of its data root; --read-only follows the link',
+    hint: 'move the directory that it leads to here, because a log must not change outside of its log directory; --read-only follows the link',
   })
 }

@@ -56,7 +56,7 @@ const OPENED_AT_ONCE = 100
 type PooledOptions = LogManagerOptions & { readonly fs: DescriptorPool }
 
 /**
- * All logs of a data root, which is locked while they are open. What a crash leaves is recovered at the opening; a clean
+ * All logs of a log directory, which is locked while they are open. What a crash leaves is recovered at the opening; a clean
  * close leaves the checkpoints and the marker by which a broker, or the next opening, skips that.
  *
  * Kafka: storage/internals/log/LogManager.java (core/log/LogManager.scala)
@@ -112,9 +112,9 @@ export class LogManager {
   }
 
   /**
-   * Opens every partition folder of a data root, which is created if it does not exist. Logs that cannot be opened are
+   * Opens every partition directory of a log directory, which is created if it does not exist. Logs that cannot be opened are
    * {@link offline}.
-   * @throws PartitionLockedError if a broker or another writer has the data root
+   * @throws PartitionLockedError if a broker or another writer has the log directory
    */
   static open(root: string, options: LogManagerOptions): LogManager {
     const fs = options.fs ?? diskFileSystem
@@ -241,7 +241,7 @@ export class LogManager {
   }
 
   /**
-   * Makes the folder of a new partition.
+   * Makes the directory of a new partition.
    * @param topicId 22 characters of base64url, written to `partition.metadata`; with `aside` by the end of `Log.pending`
    * @throws InvalidArgumentError if the partition exists already
    */
@@ -272,8 +272,8 @@ export class LogManager {
   }
 
   /**
-   * Closes partitions and puts their folders aside as `…-delete`; {@link removeDeleted} takes them away later, so that a
-   * crash in between leaves folders that every broker knows how to finish. Throws the first failure when all had their turn.
+   * Closes partitions and puts their directories aside as `…-delete`; {@link removeDeleted} takes them away later, so that a
+   * crash in between leaves directories that every broker knows how to finish. Throws the first failure when all had their turn.
    * @param options.sync false leaves it to {@link syncRoot} to make the new names durable
    */
   delete(partitions: readonly TopicPartition[], { sync = true } = {}): void {
@@ -289,7 +289,7 @@ export class LogManager {
     return this.#disk.run('', () => syncFolderAside(this.#fs, this.root))
   }
 
-  /** @returns false if there is no folder */
+  /** @returns false if there is no directory */
   #delete(partition: TopicPartition): boolean {
     const name = partitionFolderName(partition.topic, partition.partition)
     const isKnown = this.logs.has(name) || this.#offline.has(name)
@@ -303,9 +303,9 @@ export class LogManager {
   }
 
   /**
-   * Closes a partition that no topic claims and puts its folder aside as `…-stray`, as a broker does: it is served no more,
+   * Closes a partition that no topic claims and puts its directory aside as `…-stray`, as a broker does: it is served no more,
    * and stays until the user removes it.
-   * @returns the folder's new name
+   * @returns the directory's new name
    */
   setStray(partition: TopicPartition): string {
     this.forget(partition)
@@ -315,7 +315,7 @@ export class LogManager {
     return aside
   }
 
-  /** Writes the id of its topic into the folder of a partition that has none. */
+  /** Writes the id of its topic into the directory of a partition that has none. */
   setTopicId({ log }: ManagedLog, topicId: string): void {
     writePartitionMetadata(this.#fs, join(log.dir, PARTITION_METADATA_NAME), {
       version: 0,
@@ -323,7 +323,7 @@ export class LogManager {
     })
   }
 
-  /** Closes a partition and knows nothing of it any more. Its folder stays. */
+  /** Closes a partition and knows nothing of it any more. Its directory stays. */
   forget({ topic, partition }: TopicPartition): void {
     const name = partitionFolderName(topic, partition)
     this.#fs.closeInTurns(() => this.#logs.get(name)?.log.abandon())
@@ -399,7 +399,7 @@ export class LogManager {
 
   /**
    * Flushes and closes every log, writes the checkpoints and then the marker of a clean stop; after a failure without
-   * the marker, so that the next opening recovers. The data root is free afterwards in any case.
+   * the marker, so that the next opening recovers. The log directory is free afterwards in any case.
    * @param options.brokerEpoch for the marker: a controller that knows the same one takes the stop for a clean one
    */
   close(options: { readonly brokerEpoch?: bigint | undefined } = {}): void {
@@ -435,7 +435,7 @@ export class LogManager {
     this.#lock?.release()
   }
 
-  /** @param ahead reads the folders of logs that may wait if there are more than `openedAtOnce`; undefined if none may */
+  /** @param ahead reads the directories of logs that may wait if there are more than `openedAtOnce`; undefined if none may */
   #openAll(ahead?: FileSystem, openedAtOnce = OPENED_AT_ONCE): void {
     const { readOnly = false, knownOffline, knownWaiting } = this.#options
     const folders = [...rootFolders(this.#fs, this.root, readOnly)]

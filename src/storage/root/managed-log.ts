@@ -9,20 +9,20 @@ export interface TopicPartition {
   readonly partition: number
 }
 
-/** A partition, and the topic that its folder belongs to. */
+/** A partition, and the topic that its directory belongs to. */
 export interface IdentifiedPartition extends TopicPartition {
   /** From `partition.metadata`; undefined if there is none. */
   readonly topicId: string | undefined
 }
 
-/** A served partition: its log, and what its folder records about its topic. */
+/** A served partition: its log, and what its directory records about its topic. */
 export interface ManagedLog extends IdentifiedPartition {
   readonly log: Log
   /** Why the log is open for reading only in a root that is written to, such as a full disk. */
   readonly writeFailure?: unknown
 }
 
-/** A partition folder whose log could not be opened. The others are not concerned. */
+/** A partition directory whose log could not be opened. The others are not concerned. */
 export interface OfflineLog extends TopicPartition {
   readonly dir: string
   /** Known if the log was open, or only lacks space. */
@@ -34,11 +34,11 @@ export interface OfflineLog extends TopicPartition {
 export interface Creation {
   /** With `syncsAside`: other threads wait for the disk, and leave the log unusable if it fails. */
   readonly aside?: boolean | undefined
-  /** Of the data root to use; one that is unknown or has failed stands for the root with the fewest partitions. */
+  /** Of the log directory to use; one that is unknown or has failed stands for the root with the fewest partitions. */
   readonly directoryId?: string | undefined
 }
 
-/** A data root of a broker. */
+/** A log directory of a broker. */
 export interface LogDirectory {
   readonly path: string
   /** By `topic-partition`. */
@@ -66,9 +66,9 @@ export interface LogManagerOptions {
   readonly fs?: FileSystem | undefined
   readonly now?: (() => bigint) | undefined
   readonly lockProbe?: LockProbe | undefined
-  /** No broker runs on the data root: the caller has made sure. */
+  /** No broker runs on the log directory: the caller has made sure. */
   readonly brokerIsStopped?: boolean | undefined
-  /** Called when the data root is locked, before anything else of it changes. */
+  /** Called when the log directory is locked, before anything else of it changes. */
   readonly onLocked?: (() => void) | undefined
   /** What is known of the logs since they were opened in memory a moment ago. */
   readonly soundLogs?: SoundLogs | undefined
@@ -76,7 +76,7 @@ export interface LogManagerOptions {
   readonly knownOffline?: ReadonlyMap<string, OfflineLog> | undefined
   /** Logs of {@link LogManager.waiting} a moment ago, in memory: they wait again. */
   readonly knownWaiting?: ReadonlyMap<string, IdentifiedPartition> | undefined
-  /** Reads the folders of a large data root, in which logs without anything to repair may wait to be opened. */
+  /** Reads the directories of a large log directory, in which logs without anything to repair may wait to be opened. */
   readonly ahead?: FileSystem | undefined
   /**
    * Called for a log that is opened after the others, if it cannot be opened, or only be read. The others' failures are in

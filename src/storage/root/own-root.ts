@@ -8,12 +8,12 @@ import { descriptorShares } from '../files/open-file-limit.ts'
 /** How long a look holds. No other broker starts in that time. */
 const LOOK_MS = 10
 
-/** Identifies the folder that a path leads to, also by a link; undefined if there is none. */
+/** Identifies the directory that a path leads to, also by a link; undefined if there is none. */
 export function folderInode(path: string): number | undefined {
   return diskFileSystem.stat(`${path}/.`)?.inode
 }
 
-/** The file system of the logs of a data root. */
+/** The file system of the logs of a log directory. */
 export function poolOf(
   fs: FileSystem,
   root: string,
@@ -23,7 +23,7 @@ export function poolOf(
 }
 
 /**
- * Refuses changes while a data root is not the folder that it was at the start. The lock has gone with that folder, so the same
+ * Refuses changes while a log directory is not the directory that it was at the start. The lock has gone with that directory, so the same
  * paths may be another broker's files.
  */
 class OwnRoot extends ForwardingFileSystem {
@@ -85,7 +85,7 @@ class OwnRoot extends ForwardingFileSystem {
     if (folderInode(file) !== this.#inode) {
       throw new StorageIoError(`${file} was removed, moved or replaced while it was open`, {
         file,
-        hint: 'move the folder back, or restart to continue with what is there',
+        hint: 'move the directory back, or restart to continue with what is there',
       })
     }
     this.#seenMs = now

@@ -71,7 +71,7 @@ export class Retries {
   }
 }
 
-/** The logs of a data root, some of which may have failed. */
+/** The logs of a log directory, some of which may have failed. */
 export interface ReopenedLogs {
   readonly root: string
   readonly fs: FileSystem

@@ -17,7 +17,7 @@ import { readRootCheckpoint } from './checkpoint-files.ts'
 
 type Offsets = Map<string, bigint>
 
-/** What a data root tells of its logs before they are opened. Offsets are by `topic-partition`. */
+/** What a log directory tells of its logs before they are opened. Offsets are by `topic-partition`. */
 export class StateBefore {
   /** The last writer had closed every log. */
   readonly wasClean: boolean

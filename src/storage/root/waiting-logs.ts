@@ -38,7 +38,7 @@ export interface LeftLog {
   readonly soundLogs?: UnflushedLog['soundLogs']
 }
 
-/** Logs of a data root that lose nothing when they are opened, and wait for that; by `topic-partition`. */
+/** Logs of a log directory that lose nothing when they are opened, and wait for that; by `topic-partition`. */
 export class WaitingLogs extends Map<string, IdentifiedPartition> {
   /**
    * Adds a log if opening it takes no record away.
@@ -134,7 +134,7 @@ function needsWalk(
 const STEM = /^\d{20}$/
 const LAST_STEM = offsetInFileName(MAX_INT64)
 
-/** Whether a partition folder has just the files of a log without aborted transactions, of which nothing was being removed. */
+/** Whether a partition directory has just the files of a log without aborted transactions, of which nothing was being removed. */
 function looksClosed(names: readonly string[]): boolean {
   const all = new Set(names)
   if (!all.delete(LEADER_EPOCH_CHECKPOINT_NAME) || !all.delete(PARTITION_METADATA_NAME))

@@ -10,7 +10,7 @@ const COUNT_MS = 1000
 const MAX_EXCESS = 1.25
 
 /**
- * Returns `LogOptions.isCrowded` for each log of a data root, by its `topic-partition`. With `segment.ms=1` each batch begins a segment; Kafka
+ * Returns `LogOptions.isCrowded` for each log of a log directory, by its `topic-partition`. With `segment.ms=1` each batch begins a segment; Kafka
  * ends when it cannot map more index files.
  * @param tell called for the first log that is crowded, with what the operator should know
  * @param most segments of all logs together; above it, those with more than their share are crowded

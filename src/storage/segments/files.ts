@@ -29,7 +29,7 @@ export function deleteSegments(segments: LogSegments, doomed: readonly LogSegmen
 /**
  * Puts `created` (files ending in `.cleaned`) in the place of `replaced`, so that a crash at any step leaves either all
  * of the old or all of the new: `.cleaned` becomes `.swap` from the last segment to the first, the old files become
- * `.deleted`, `.swap` loses its suffix, the folder is flushed. One of `replaced` that is not in the log, as while it is
+ * `.deleted`, `.swap` loses its suffix, the directory is flushed. One of `replaced` that is not in the log, as while it is
  * being loaded, keeps its files, as in Kafka.
  * @param syncsFolder false leaves that to the caller
  * @returns segments whose base is no longer in the log

@@ -466,7 +466,7 @@ export abstract class IndexFile {
     this.#probes.clear()
   }
 
-  /** Sets the path of the file after the folder was renamed. */
+  /** Sets the path of the file after the directory was renamed. */
   updatePath(path: string): void {
     this.#path = path
   }

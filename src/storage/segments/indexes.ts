@@ -154,7 +154,7 @@ export class SegmentIndexes {
     this.time.reserve(segmentIndexBytes)
   }
 
-  /** Whether the time index need not be opened: it has the size of one that was closed. A folder that is new gets both files. */
+  /** Whether the time index need not be opened: it has the size of one that was closed. A directory that is new gets both files. */
   #hasUsualTimeIndex(): boolean {
     const size = this.#context.fs.stat(this.#path(timeIndexFileName))?.size
     if (size === undefined || size % TIME_INDEX_ENTRY_BYTES !== 0) return false

@@ -171,7 +171,7 @@ export class LocalLog {
   }
 
   /**
-   * fsync of the segments with data in recoveryPoint .. `offset` (excluded, unless `inclusive`), and of the folder if
+   * fsync of the segments with data in recoveryPoint .. `offset` (excluded, unless `inclusive`), and of the directory if
    * one of them is new; then `offset` is the recovery point.
    */
   flushUpTo(offset: bigint, inclusive = false): void {

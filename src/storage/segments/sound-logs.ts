@@ -35,7 +35,7 @@ export interface PlainLog {
 export type HeaderSource = (path: string, size: number) => SoundHeaders | undefined
 
 /**
- * What is known of logs that recovery walks more than once, by a caller that opens a folder and knows that nothing else writes to
+ * What is known of logs that recovery walks more than once, by a caller that opens a directory and knows that nothing else writes to
  * it meanwhile: how far the checksums are right, and the headers as far as they fit into memory. Recovery then decides
  * everything again, but does not read the batches a second time.
  */

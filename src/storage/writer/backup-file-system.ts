@@ -10,7 +10,7 @@ import type { FileChange } from '../files/overlay-file-system.ts'
 import { PARTITION_LOCK_NAME } from '../locks/partition-lock.ts'
 
 /**
- * `manifest.json` in a backup folder: what was taken away, for putting it back by hand or by program.
+ * `manifest.json` in a backup directory: what was taken away, for putting it back by hand or by program.
  *
  * A file is put back by cutting it at the least `from` (creating it if it is gone) and writing its pieces there, or
  * zeros; one with `sizeBefore` null was new and is removed.
@@ -19,7 +19,7 @@ export interface BackupManifest {
   readonly version: 1
   /** What was run, such as `recover`. */
   readonly command: string
-  /** The partition folder. */
+  /** The partition directory. */
   readonly partition: string
   readonly time: string
   /** The last segment as the command left it: if it differs, something was written since. Null if there was none. */
@@ -29,19 +29,19 @@ export interface BackupManifest {
 }
 
 /**
- * What checkpoints of the data root said of the partition, by their names: an offset, or null if there was no line. Only
+ * What checkpoints of the log directory said of the partition, by their names: an offset, or null if there was no line. Only
  * those that the command changes.
  */
 export type CheckpointedOffsets = Readonly<Record<string, string | null>>
 
 export interface BackupEntry {
-  /** Name in the partition folder. */
+  /** Name in the partition directory. */
   readonly file: string
   readonly sizeBefore: number | null
   /** First byte that was taken away or overwritten. */
   readonly from: number
   readonly bytes: number
-  /** Name in the backup folder; null if nothing had to be kept. */
+  /** Name in the backup directory; null if nothing had to be kept. */
   readonly kept: string | null
   /** All these bytes are zeros, so they are not kept. */
   readonly zeros?: true
@@ -56,9 +56,9 @@ const COPY_BYTES = 1024 * 1024
 const KEPT_WHOLE_BYTES = 64 * 1024
 
 export interface BackupOptions {
-  /** The partition folder; what lies elsewhere is not kept. */
+  /** The partition directory; what lies elsewhere is not kept. */
   readonly partitionDir: string
-  /** The backup folder. It is created when there is something to keep. */
+  /** The backup directory. It is created when there is something to keep. */
   readonly backupDir: string
   readonly command: string
   /** Milliseconds since 1970. */
@@ -76,7 +76,7 @@ interface Kept {
 }
 
 /**
- * A file system that keeps what is taken away from a partition folder: bytes that are cut off or overwritten, files that
+ * A file system that keeps what is taken away from a partition directory: bytes that are cut off or overwritten, files that
  * are removed or replaced. What is known beforehand is kept by {@link keepAhead}, so that a full disk is noticed
  * before anything was changed; everything else the moment before it happens. {@link finish} writes the manifest.
  *
@@ -129,7 +129,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
     this.#isComplete = true
   }
 
-  /** Removes the backup folder again, for when nothing was changed after all. */
+  /** Removes the backup directory again, for when nothing was changed after all. */
   discard(): void {
     if (!this.#folderIsThere) return
     const { backupDir } = this.#options
@@ -141,7 +141,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
 
   /**
    * Ends it: what turned out to be the same as before is dropped, and the manifest lists the rest.
-   * @returns the backup folder; undefined if nothing had to be kept
+   * @returns the backup directory; undefined if nothing had to be kept
    */
   finish(): string | undefined {
     if (!this.#isComplete) this.#dropUnchanged()
@@ -394,7 +394,7 @@ function isoTime(ms: bigint): string {
 }
 
 /**
- * A name for the folder of a backup, `kafkats-cut-20260101T000000Z`, that is not taken in `parent`.
+ * A name for the directory of a backup, `kafkats-cut-20260101T000000Z`, that is not taken in `parent`.
  * @param now milliseconds since 1970
  */
 export function backupFolderIn(fs: FileSystem, parent: string, now: bigint): string {

@@ -79,8 +79,8 @@ function lostByCompaction(
  * Refuses to open a log for writing if recovery would remove valid records, because they follow damage, and the user has not
  * accepted that. Call it before anything is changed.
  *
- * @param logs a partition folder, and how many valid records it would lose
- * @param hintOf what to do about the folders that would lose some
+ * @param logs a partition directory, and how many valid records it would lose
+ * @param hintOf what to do about the directories that would lose some
  * Throws LossNotAcceptedError.
  */
 export function ensureLossAccepted(

@@ -13,7 +13,7 @@ import { shellQuoted } from '../../text/shell-quoted.ts'
 
 /** What opening a log has cut. */
 export interface OpeningCut {
-  /** Keeps the bytes: `kafkats-cut-<time>` in the folder of the partition. */
+  /** Keeps the bytes: `kafkats-cut-<time>` in the directory of the partition. */
   readonly backup: string
   readonly validRecords: number
 }
@@ -22,7 +22,7 @@ export interface OpeningPlan {
   /** Keeps the bytes that opening cuts from logs. Undefined if there are none. */
   readonly keep: () => OpeningCut | undefined
   /**
-   * Puts the folder back after the log was opened and closed, and nothing was appended. Undefined if that would bring back
+   * Puts the directory back after the log was opened and closed, and nothing was appended. Undefined if that would bring back
    * what had to be repaired.
    */
   readonly restore: (() => void) | undefined
@@ -34,7 +34,7 @@ export interface OpeningPlan {
  * Throws CorruptBatchError if nothing would be left of files with contents, because they are hardly logs;
  * CorruptIndexError if a closed log would be written over, because its index hides its records; LossNotAcceptedError if valid
  * records would go; and what {@link Log.open} throws.
- * @returns undefined if the folder does not exist
+ * @returns undefined if the directory does not exist
  */
 export function planOpening(
   fs: FileSystem,
@@ -107,8 +107,8 @@ function restoring(fs: FileSystem, dir: string, plan: OverlayFileSystem): () => 
 }
 
 /**
- * Keeps the bytes that logs of a partition are about to lose, under `kafkats-cut-<time>` in its folder.
- * @returns the backup folder; undefined if there is nothing to keep
+ * Keeps the bytes that logs of a partition are about to lose, under `kafkats-cut-<time>` in its directory.
+ * @returns the backup directory; undefined if there is nothing to keep
  */
 export function keepCuts(
   fs: FileSystem,

@@ -12,17 +12,17 @@ import { type OpeningCut, type OpeningPlan, planOpening } from './opening-backup
 import { RootSession } from './root-session.ts'
 
 export interface PartitionWriterOptions extends LogOptions {
-  /** Write in a data root although its `.lock` may be a broker's. */
+  /** Write in a log directory although its `.lock` may be a broker's. */
   readonly brokerIsStopped?: boolean | undefined
   readonly lockProbe?: LockProbe | undefined
   /**
-   * The command on whose behalf: the log is opened in memory first, so that a folder which is refused keeps every byte, and
+   * The command on whose behalf: the log is opened in memory first, so that a directory which is refused keeps every byte, and
    * what the opening must cut is kept, see {@link PartitionWriter.cut}.
    */
   readonly keepCutsFor?: string | undefined
   /** With {@link keepCutsFor}: open the log even if that removes valid records, which follow damage. */
   readonly acceptLoss?: boolean | undefined
-  /** The session of the data root, if several of its partitions are written at once; its owner ends it. */
+  /** The session of the log directory, if several of its partitions are written at once; its owner ends it. */
   readonly rootSession?: RootSession | undefined
 }
 
@@ -35,7 +35,7 @@ interface OpenedFolder extends Partial<Pick<OpeningPlan, 'restore'>> {
 }
 
 /**
- * A partition opened for writing in place. In a data root it takes log start, recovery point and clean state from
+ * A partition opened for writing in place. In a log directory it takes log start, recovery point and clean state from
  * there, keeps brokers and other writers apart, and leaves the root as a broker expects it: the clean marker is gone
  * while something may be half written, and back only after everything was flushed and closed.
  */
@@ -44,7 +44,7 @@ export class PartitionWriter {
   /** What opening the log had to cut. */
   readonly cut: OpeningCut | undefined
   readonly #fs: FileSystem
-  /** The highest folder that opening created; undefined if the partition folder was there. */
+  /** The highest directory that opening created; undefined if the partition directory was there. */
   readonly #created: string | undefined
   readonly #restore: (() => void) | undefined
   readonly #mtimeMs: number | undefined
@@ -67,7 +67,7 @@ export class PartitionWriter {
     this.#root = root
   }
 
-  /** Throws PartitionLockedError if a broker or another writer has the data root, and what {@link Log.open} throws. */
+  /** Throws PartitionLockedError if a broker or another writer has the log directory, and what {@link Log.open} throws. */
   static open(dir: string, options: PartitionWriterOptions = {}): PartitionWriter {
     const fs = options.fs ?? diskFileSystem
     const path = resolve(dir)
@@ -101,20 +101,20 @@ export class PartitionWriter {
       const opened = openLog(fs, path, { ...logOptions, beforeLoad }, plan)
       return new PartitionWriter(fs, opened, session, ownsRoot)
     } catch (error) {
-      // Another writer in the folder: nothing was changed, so the marker is still right.
+      // Another writer in the directory: nothing was changed, so the marker is still right.
       if (!(error instanceof PartitionLockedError)) session.keepMarkerAway()
       if (ownsRoot) session.end()
       throw error
     }
   }
 
-  /** Where the partition is in a data root. */
+  /** Where the partition is in a log directory. */
   get root(): string | undefined {
     return this.#root?.dir
   }
 
   /**
-   * Closes the log. In a data root everything is flushed, the recovery point is written, and the clean marker put back
+   * Closes the log. In a log directory everything is flushed, the recovery point is written, and the clean marker put back
    * if it was there; if that fails the marker stays away, so that the broker recovers.
    */
   close(options: { readonly flush: boolean }): void {
@@ -140,8 +140,8 @@ export class PartitionWriter {
   }
 
   /**
-   * Closes a log to which nothing was appended, and leaves its folder as it was: without what opening created, and with the files
-   * that it changed. What opening had to repair stays repaired, and a folder stays that another writer has taken meanwhile.
+   * Closes a log to which nothing was appended, and leaves its directory as it was: without what opening created, and with the files
+   * that it changed. What opening had to repair stays repaired, and a directory stays that another writer has taken meanwhile.
    */
   discard(): void {
     const { log } = this
@@ -174,7 +174,7 @@ export class PartitionWriter {
   }
 }
 
-/** Refuses a folder before anything of it changes, and finds what opening it would cut. */
+/** Refuses a directory before anything of it changes, and finds what opening it would cut. */
 function planned(
   fs: FileSystem,
   path: string,
@@ -202,7 +202,7 @@ function highestMissing(fs: FileSystem, path: string): string | undefined {
   return parent === path ? path : (highestMissing(fs, parent) ?? path)
 }
 
-/** @param created the highest folder to remove, `dir` or one above it */
+/** @param created the highest directory to remove, `dir` or one above it */
 function removeEmptyLog(fs: FileSystem, dir: string, created: string): void {
   const wasFree = changeIfFree(fs, dir, () => {
     const names = fs.list(dir).filter((name) => name !== PARTITION_LOCK_NAME)
@@ -220,7 +220,7 @@ function removeEmptyLog(fs: FileSystem, dir: string, created: string): void {
   }
 }
 
-/** Undefined if another writer has the folder. */
+/** Undefined if another writer has the directory. */
 function lockIfFree(fs: FileSystem, dir: string): PartitionLock | undefined {
   try {
     return PartitionLock.acquire(fs, dir)
@@ -230,7 +230,7 @@ function lockIfFree(fs: FileSystem, dir: string): PartitionLock | undefined {
   }
 }
 
-/** @returns false if another writer has the folder */
+/** @returns false if another writer has the directory */
 function changeIfFree(fs: FileSystem, dir: string, change: () => void): boolean {
   const lock = lockIfFree(fs, dir)
   if (lock === undefined) return false

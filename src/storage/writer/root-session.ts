@@ -18,7 +18,7 @@ export interface RootSessionOptions {
 }
 
 /**
- * A data root while partitions in it are being written: brokers and other writers are kept out, and the clean marker is away. It comes
+ * A log directory while partitions in it are being written: brokers and other writers are kept out, and the clean marker is away. It comes
  * back at the end if everything that was opened has been closed.
  */
 export class RootSession {
@@ -29,7 +29,7 @@ export class RootSession {
   #lock: RootLock | undefined
   /** The clean marker; undefined if there was none. */
   #marker: { readonly bytes: Buffer; readonly mtimeMs: number } | undefined
-  /** When the names in the data root changed last, before the session. */
+  /** When the names in the log directory changed last, before the session. */
   readonly #mtimeMs: number | undefined
   /** A log was closed that may have changed. */
   #isWritten = false
@@ -44,7 +44,7 @@ export class RootSession {
     this.#marker = this.#readMarker()
   }
 
-  /** Throws PartitionLockedError if a broker has the data root. Nothing is changed. */
+  /** Throws PartitionLockedError if a broker has the log directory. Nothing is changed. */
   static refuseBroker(fs: FileSystem, dir: string, options: RootSessionOptions): void {
     ensureNoBroker(fs, dir, {
       brokerIsStopped: options.brokerIsStopped === true,
@@ -53,7 +53,7 @@ export class RootSession {
   }
 
   /**
-   * A session that changes nothing until {@link lock}, so that what is refused before leaves the data root as it was.
+   * A session that changes nothing until {@link lock}, so that what is refused before leaves the log directory as it was.
    * Throws PartitionLockedError if a broker has it.
    */
   static prepare(fs: FileSystem, dir: string, options: RootSessionOptions): RootSession {
@@ -61,14 +61,14 @@ export class RootSession {
     return new RootSession(fs, dir, options)
   }
 
-  /** Throws PartitionLockedError if a broker or another writer has the data root. */
+  /** Throws PartitionLockedError if a broker or another writer has the log directory. */
   static begin(fs: FileSystem, dir: string, options: RootSessionOptions): RootSession {
     const session = RootSession.prepare(fs, dir, options)
     session.lock()
     return session
   }
 
-  /** Keeps others out. Throws PartitionLockedError if another writer has the data root. */
+  /** Keeps others out. Throws PartitionLockedError if another writer has the log directory. */
   lock(): void {
     if (this.#lock !== undefined) return
     const lock = RootLock.acquire(this.#fs, this.dir, this.#options.lockProbe)
@@ -125,7 +125,7 @@ export class RootSession {
   }
 
   /**
-   * Lets others into the data root. The clean marker comes back if nothing is half written, and if nothing was written at all, the
+   * Lets others into the log directory. The clean marker comes back if nothing is half written, and if nothing was written at all, the
    * times are as before.
    */
   end(): void {

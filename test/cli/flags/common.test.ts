@@ -33,7 +33,7 @@ class Echo extends BaseCommand<unknown> {
   }
 }
 
-test('settings repeat and leave the folder alone', async () => {
+test('settings repeat and leave the directory alone', async () => {
   const argv = ['--config', 'a=1', '--config', 'b=c=d', 'orders-0', '--now', '2026-01-01', '--json']
   const { stdout, exitStatus } = await runCommand(Echo, [
     ...argv,

@@ -9,7 +9,7 @@ const FORMAT = ['meta.properties', 'bootstrap.checkpoint']
 
 export type Program = 'kafka' | 'kafkats'
 
-/** A broker's place in a cluster: one data root, on which Kafka runs, or kafkats. */
+/** A broker's place in a cluster: one log directory, on which Kafka runs, or kafkats. */
 export class Broker {
   readonly id: number
   readonly root: string

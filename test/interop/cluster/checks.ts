@@ -18,7 +18,7 @@ interface StoredRecord {
   end: string | undefined
 }
 
-/** The records of a partition folder, in order, without markers. */
+/** The records of a partition directory, in order, without markers. */
 function recordsIn(dir: string): readonly StoredRecord[] {
   const found: StoredRecord[] = []
   const open = new Map<bigint, StoredRecord[]>()
@@ -92,7 +92,7 @@ function differences(mine: string, theirs: string): string[] {
   return epochs[0] === epochs[1] ? [] : [`${mine}: epochs ${epochs[0]}, ${theirs}: ${epochs[1]}`]
 }
 
-/** All brokers describe the same cluster, and have folders of exactly the partitions that are theirs. */
+/** All brokers describe the same cluster, and have directories of exactly the partitions that are theirs. */
 export async function checkBrokers(stage: Stage): Promise<readonly string[]> {
   return last(async () => {
     const views = await Promise.all(stage.brokers.map((broker) => viewOf(broker)))
@@ -112,7 +112,7 @@ export async function checkBrokers(stage: Stage): Promise<readonly string[]> {
         .sort()
       if (found.join() !== own.sort().join()) {
         problems.push(
-          `${broker.name} has folders ${found.join()}, its partitions are ${own.join()}`,
+          `${broker.name} has directories ${found.join()}, its partitions are ${own.join()}`,
         )
       }
     }

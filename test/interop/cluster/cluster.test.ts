@@ -31,6 +31,6 @@ test.each([
   1_200_000,
 )
 
-test('both leave folders without damage', async () => {
+test('both leave directories without damage', async () => {
   expect(await verifyFolders(stage)).toEqual([])
 }, 600_000)

@@ -68,7 +68,7 @@ export async function verifyFolders(stage: Stage): Promise<readonly string[]> {
         done(error === null ? '' : `${stdout}${stderr}`),
       )
     })
-    if (text !== '') problems.push(`the folder of ${broker.name} is damaged: ${text}`)
+    if (text !== '') problems.push(`the directory of ${broker.name} is damaged: ${text}`)
   }
   return problems
 }

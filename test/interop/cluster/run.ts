@@ -95,6 +95,6 @@ else {
   for (const broker of stage.brokers)
     console.log(`${broker.name} said: ${broker.said.slice(-3000)}`)
   for (const problem of problems) console.log(`PROBLEM ${problem}`)
-  console.log(`the folders are in ${folder}`)
+  console.log(`the directories are in ${folder}`)
 }
 process.exit(problems.length === 0 ? 0 : 1)

@@ -162,7 +162,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
         }
         if (n % 4 === 3) await electPreferred(stage.bootstrap).catch(() => undefined)
       }
-      // A replica that is away would keep its folder.
+      // A replica that is away would keep its directory.
       for (const topic of before) {
         for (const [partition, { replicas }] of partitionsOf(stage.now, topic).entries()) {
           const all = [...replicas, ...ids.filter((id) => !replicas.includes(id))]
@@ -221,7 +221,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
     },
   },
   replacement: {
-    about: 'Kafka continues on the folder of kafkats, and the other way round',
+    about: 'Kafka continues on the directory of kafkats, and the other way round',
     round: async (stage, _, round) => {
       const broker = stage.brokers[round % stage.brokers.length] ?? stage.pick(stage.brokers)
       const program: Program = broker.program === 'kafka' ? 'kafkats' : 'kafka'

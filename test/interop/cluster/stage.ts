@@ -199,7 +199,7 @@ export class Stage {
     this.network.close()
   }
 
-  /** A folder of a partition on a broker. */
+  /** A directory of a partition on a broker. */
   folderOf(broker: Broker, topic: string, partition: number): string {
     return join(broker.root, `${topic}-${partition}`)
   }

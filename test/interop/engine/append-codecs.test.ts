@@ -138,7 +138,7 @@ async function printedByRead(dir: string, ...flags: string[]): Promise<unknown[]
     }))
 }
 
-/** Of snapshots Kafka drops those of earlier closes when it opens a folder; the newest must be unchanged. */
+/** Of snapshots Kafka drops those of earlier closes when it opens a directory; the newest must be unchanged. */
 function expectSameFiles(after: string, before: string): void {
   const kept = bytesOf(after, COMPARED)
   const newest = readdirSync(before)

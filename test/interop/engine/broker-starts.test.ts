@@ -11,7 +11,7 @@ import { KafkaOracle } from '../../support/kafka/oracle.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 /**
- * What test/support/kafka/broker-states.ts says of a data root is what a real Kafka does with it: whole brokers, started one after
+ * What test/support/kafka/broker-states.ts says of a log directory is what a real Kafka does with it: whole brokers, started one after
  * the other in one JVM. A few of the states each time; RUNS=1000 takes all (about five minutes), SEED repeats a choice.
  */
 const runs = Number(process.env['RUNS'] ?? 10)

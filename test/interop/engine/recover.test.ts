@@ -46,7 +46,7 @@ const campaign = fc.record({
     fc.constant(0),
     fraction.map((f) => f * 1.1),
   ),
-  /** The folder is in a data root, which names its log start and recovery point. */
+  /** The directory is in a log directory, which names its log start and recovery point. */
   inRoot: fc.boolean(),
   logStart: fc.constantFrom(0, 0, 137, 400),
 })

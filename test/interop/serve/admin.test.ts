@@ -8,7 +8,7 @@ import { classPath, JUDGE_VERSION } from '../../support/kafka/oracle.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 // The tools that ship with Kafka, step by step the same against Kafka's broker and kafkats: what they print is the same.
-// A topic's ids, addresses, folders and sizes of disks are not, and are masked.
+// A topic's ids, addresses, directories and sizes of disks are not, and are masked.
 
 let kafka: KafkaBroker
 let broker: Broker

@@ -30,7 +30,7 @@ async function start(): Promise<void> {
   broker = await startBroker({
     dir,
     port,
-    releaseVersion: JUDGE_VERSION, // a Kafka of that release opens the folder at the end
+    releaseVersion: JUDGE_VERSION, // a Kafka of that release opens the directory at the end
     brokerConfig: {
       'num.partitions': String(PARTITIONS),
       'offsets.topic.num.partitions': '5',
@@ -145,7 +145,7 @@ test('kafka-console-consumer', async () => {
   expect(stdout.trim().split('\n')).toHaveLength(5)
 }, 120_000)
 
-test('a real Kafka on the folder continues with a group whose members are there, and kafkats after it', async () => {
+test('a real Kafka on the directory continues with a group whose members are there, and kafkats after it', async () => {
   const group = 'g-handover'
   const names = ['h1', 'h2']
   for (const name of names) await ask('start', { ...CONSUMER, name, group })

@@ -12,7 +12,7 @@ import { EVERY_API } from '../../support/server/every-api.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
-/** Every api that a real Kafka lists, in each of its versions: kafkats on a copy of the same folder is asked the same. */
+/** Every api that a real Kafka lists, in each of its versions: kafkats on a copy of the same directory is asked the same. */
 
 /** Requests to controllers, between brokers, and of streams groups (docs/serve.md). */
 const NOT_SERVED = [
@@ -115,7 +115,7 @@ function comparable(value: Json, field = ''): string {
   return `{${fields.map(([name, item]) => `"${name}":${comparable(item, name)}`).join()}}`
 }
 
-it('lists every api and version that Kafka lists, and the features of the folder', async () => {
+it('lists every api and version that Kafka lists, and the features of the directory', async () => {
   const [theirs = {}, ours = {}] = await listed()
   const own = versionsIn(ours)
   const all = versionsIn(theirs)
@@ -129,7 +129,7 @@ it('lists every api and version that Kafka lists, and the features of the folder
   expect(ours['finalizedFeaturesEpoch']).toBeGreaterThan(0)
 })
 
-// From 4.2 on share groups are on in a new folder.
+// From 4.2 on share groups are on in a new directory.
 it.runIf(JUDGE === '4.1.0')(
   'answers each of them as Kafka does',
   async () => {

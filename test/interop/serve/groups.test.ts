@@ -36,7 +36,7 @@ async function start(): Promise<void> {
   broker = await startBroker({
     dir,
     port,
-    releaseVersion: JUDGE_VERSION, // a Kafka of that release opens the folder at the end
+    releaseVersion: JUDGE_VERSION, // a Kafka of that release opens the directory at the end
     brokerConfig: {
       'num.partitions': String(PARTITIONS),
       'offsets.topic.num.partitions': '5',
@@ -233,7 +233,7 @@ test('kafka-console-consumer and kafka-consumer-groups', async () => {
   expect((await groups('--list')).split('\n')).not.toContain(group)
 }, 120_000)
 
-test('a real Kafka on the folder continues with the groups, and kafkats with what it leaves', async () => {
+test('a real Kafka on the directory continues with the groups, and kafkats with what it leaves', async () => {
   const group = 'g-handover'
   const member = { name: 'handover', group, topic: 'orders', assignor: ASSIGNORS.range }
   await ask('start', member)

@@ -124,7 +124,7 @@ test.each<[Stop, Stop]>([
   ['stop', 'stop'],
   ['kill', 'kill'],
 ])(
-  'a folder of kafkats: %s, then a real broker: %s, then kafkats again',
+  'a directory of kafkats: %s, then a real broker: %s, then kafkats again',
   async (first, second) => {
     const folder = temporaryFolder()
     const root = join(folder, 'data')
@@ -190,7 +190,7 @@ test.each<[Stop, Stop]>([
   ['stop', 'stop'],
   ['kill', 'kill'],
 ])(
-  'a folder of a real broker: %s, then kafkats: %s, then the broker again',
+  'a directory of a real broker: %s, then kafkats: %s, then the broker again',
   async (first, second) => {
     const kafka = await KafkaBroker.format(temporaryFolder())
     const { root } = kafka
@@ -235,7 +235,7 @@ test.each<[string, Stop]>([
   ['kafkats', 'stop'],
   ['a real broker', 'kill'],
 ])(
-  'a real broker starts from snapshots of kafkats in a folder of %s: %s',
+  'a real broker starts from snapshots of kafkats in a directory of %s: %s',
   async (maker, stop) => {
     const folder = temporaryFolder()
     const formatted = maker === 'kafkats' ? undefined : await KafkaBroker.format(folder)

@@ -10,7 +10,7 @@ import { RawClient } from '../../support/server/raw-client.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 /**
- * Raw requests, the same to a real Kafka and to kafkats on a folder for that release. `WRITE_FIXTURES=1` records what Kafka 4.1.0
+ * Raw requests, the same to a real Kafka and to kafkats on a directory for that release. `WRITE_FIXTURES=1` records what Kafka 4.1.0
  * answers.
  */
 
@@ -37,7 +37,7 @@ afterAll(async () => {
 })
 
 const answers: Record<string, unknown> = {}
-/** Settings whose defaults are kafkats's own (docs/serve.md), and the folder's. */
+/** Settings whose defaults are kafkats's own (docs/serve.md), and the directory's. */
 const OWN_DEFAULTS = [
   'group.initial.rebalance.delay.ms',
   'log.dir',

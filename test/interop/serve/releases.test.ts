@@ -9,7 +9,7 @@ import { ServedFolder } from '../../support/server/served-folder.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 /**
- * Data roots that a broker of another release and kafkats take turns with. `KAFKA_RELEASES=3.3.2,3.9.1` names others.
+ * Log directories that a broker of another release and kafkats take turns with. `KAFKA_RELEASES=3.3.2,3.9.1` names others.
  * The clients are those of 4.1.0 throughout.
  */
 const RELEASES = (process.env['KAFKA_RELEASES'] ?? '4.2.1,4.3.1,4.4.0').split(',')
@@ -82,7 +82,7 @@ function expectNothingAside(root: string): void {
 describe.each(RELEASES)('Kafka %s', (release) => {
   const level = levelOfRelease(lineOf(release))
 
-  it('its folder, then kafkats on it, then Kafka again', async () => {
+  it('its directory, then kafkats on it, then Kafka again', async () => {
     const kafka = await KafkaBroker.format(temporaryFolder(), { release })
     const { root } = kafka
     await start(kafka)
@@ -116,7 +116,7 @@ describe.each(RELEASES)('Kafka %s', (release) => {
     expectNothingAside(root)
   }, 300_000)
 
-  it('a new folder of kafkats, then Kafka on it, then kafkats again', async () => {
+  it('a new directory of kafkats, then Kafka on it, then kafkats again', async () => {
     const folder = temporaryFolder()
     const root = join(folder, 'data')
     const served = await serve(root, lineOf(release))
@@ -146,7 +146,7 @@ describe.each(RELEASES)('Kafka %s', (release) => {
     expectNothingAside(root)
   }, 300_000)
 
-  it('a folder that it formatted and never started', async () => {
+  it('a directory that it formatted and never started', async () => {
     const kafka = await KafkaBroker.format(temporaryFolder(), { release })
     const { root } = kafka
     const served = await serve(root)

@@ -107,7 +107,7 @@ async function expectStates(
   }, SOON)
 }
 
-/** The folder of a broker that is killed when all transactions have ended. */
+/** The directory of a broker that is killed when all transactions have ended. */
 async function history(java: TransactionProgram, name: BrokerName): Promise<string> {
   const root = join(temporaryFolder(), 'data')
   // Kafka takes over a root that kafkats has formatted.
@@ -159,7 +159,7 @@ function stateOf({ end, writes }: Transaction): string {
 
 /**
  * With KAFKA_VERSION=4.4.0 those that Kafka continues may fail: when it starts after a kill, it sometimes completes a
- * transaction without its markers, in folders of its own too.
+ * transaction without its markers, in directories of its own too.
  */
 describe('a broker that was killed at each step of transactions', () => {
   let java: TransactionProgram

@@ -12,7 +12,7 @@ import {
   type TransactionClient,
 } from '../clients/transaction-client.ts'
 
-/** Transactions of real clients against the broker, and folders that change hands with transactions in every state. */
+/** Transactions of real clients against the broker, and directories that change hands with transactions in every state. */
 
 const BROKER_CONFIG = {
   'offsets.topic.num.partitions': '1',
@@ -153,7 +153,7 @@ async function leave(bootstrap: string, hold: () => void): Promise<void> {
   await prepared.close()
 }
 
-describe('a folder that was closed with transactions in every state', () => {
+describe('a directory that was closed with transactions in every state', () => {
   it('is continued by Kafka, and by kafkats again', async () => {
     const folder = temporaryFolder()
     const root = join(folder, 'data')

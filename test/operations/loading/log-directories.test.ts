@@ -73,7 +73,7 @@ it('log directories that disagree about the cluster get the id of one of them', 
   expect(problems()).toEqual([])
 })
 
-it('data roots with the same partition are of two nodes, and keep their ids apart', async () => {
+it('log directories with the same partition are of two nodes, and keep their ids apart', async () => {
   const copy = copyFixture('broker-4.1.0')
   rmSync(join(copy, META))
   writeFileSync(join(first, META), original.replace(CLUSTER, OTHER_CLUSTER))

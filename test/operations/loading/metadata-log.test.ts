@@ -28,7 +28,7 @@ import { verified } from '../../support/verified.ts'
 const METADATA = '__cluster_metadata-0'
 const FIRST_LOG = '00000000000000000000.log'
 
-/** Findings of a data root that a user has to know of. */
+/** Findings of a log directory that a user has to know of. */
 function found(...roots: readonly string[]): readonly string[] {
   return verified(roots)
     .findings.filter(({ severity }) => severity !== 'info')
@@ -118,7 +118,7 @@ it('recover says that a broker sets partitions aside which a cut metadata log no
   expect((await runCommand(Adopt, [other, '--into', into])).stdout).not.toContain('are unknown')
 })
 
-it('a metadata log of another data root is one error, not one for each partition', () => {
+it('a metadata log of another log directory is one error, not one for each partition', () => {
   rmSync(join(root, METADATA), { recursive: true })
   cpSync(join(FIXTURES, 'broker-4.1.0', METADATA), join(root, METADATA), { recursive: true })
   expect(found(root)).toEqual([
@@ -126,11 +126,11 @@ it('a metadata log of another data root is one error, not one for each partition
   ])
 })
 
-describe('a partition folder that the metadata log', () => {
+describe('a partition directory that the metadata log', () => {
   it('does not know is set aside', () => {
     cpSync(join(root, 't-none-0'), join(root, 't-none-7'), { recursive: true })
     expect(found(root)).toContainEqual(
-      'error K24-not-in-metadata: a broker sets the folder aside as stray, because the metadata log does not know the partition',
+      'error K24-not-in-metadata: a broker sets the directory aside as stray, because the metadata log does not know the partition',
     )
   })
 
@@ -143,8 +143,8 @@ describe('a partition folder that the metadata log', () => {
       code === 'K24-not-in-metadata' ? [hint] : [],
     )
     expect(hints.sort()).toEqual([
-      'the id is that of topic t-gzip: if the folder was renamed, its name was t-gzip-0',
-      'the id is that of topic t-none: if the folder was renamed, its name was t-none-0',
+      'the id is that of topic t-gzip: if the directory was renamed, its name was t-gzip-0',
+      'the id is that of topic t-none: if the directory was renamed, its name was t-none-0',
     ])
   })
 
@@ -188,10 +188,10 @@ describe('a partition folder that the metadata log', () => {
   it('has, and that is gone, is a loss', async () => {
     rmSync(join(root, 't-none-0'), { recursive: true })
     expect(found(root)).toEqual([
-      'error K26-partition-lost: the folder t-none-0 is gone, and with it all records below offset 400: a broker creates it empty',
+      'error K26-partition-lost: the directory t-none-0 is gone, and with it all records below offset 400: a broker creates it empty',
     ])
     expect(await losses(root)).toEqual([
-      't-none-0 begins empty: its folder was missing, and its checkpoint says that it ended at offset 400',
+      't-none-0 begins empty: its directory was missing, and its checkpoint says that it ended at offset 400',
     ])
   })
 
@@ -261,7 +261,7 @@ it('records that no broker can have lost after a crash are an error', () => {
   )
 })
 
-it('a data root without metadata keeps its records, whatever their age', async () => {
+it('a log directory without metadata keeps its records, whatever their age', async () => {
   rmSync(join(root, METADATA), { recursive: true })
   rmSync(join(root, 'meta.properties'))
   await using broker = await startBroker({ dir: root, port: 0 })
@@ -278,7 +278,7 @@ it('a start says which partitions retention will empty', async () => {
   expect(broker.upcoming.join()).toMatch(/^retention will empty .* and \d+ other partitions: /)
 })
 
-it('a data root without its metadata log needs one from elsewhere', async () => {
+it('a log directory without its metadata log needs one from elsewhere', async () => {
   rmSync(join(root, METADATA), { recursive: true })
   const { stdout } = await runCommand(Verify, [root])
   expect(stdout).toContain('\nA broker starts on this, if its metadata log is elsewhere.\n')

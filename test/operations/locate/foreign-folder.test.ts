@@ -6,7 +6,7 @@ import { refuseStrangerInDataRoot } from '../../../src/operations/locate/foreign
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
-test('a folder that would stop a broker is refused, wherever below the root it would begin', () => {
+test('a directory that would stop a broker is refused, wherever below the root it would begin', () => {
   const root = temporaryFolder()
   writeFileSync(join(root, 'meta.properties'), 'version=1\ncluster.id=c\nnode.id=1\n')
   mkdirSync(join(root, 'orders-0'))

@@ -10,11 +10,11 @@ it.each([
     'copy it with "kafkats recover /data/a-0 --salvage FOLDER"',
   ],
   ['/data/meta.properties', '"kafkats reindex" rebuilds it', '"kafkats reindex /data" rebuilds it'],
-])('a command that names no folder gets that of %s', (file, hint, expected) => {
+])('a command that names no directory gets that of %s', (file, hint, expected) => {
   expect(hintFor(file, hint)).toBe(expected)
 })
 
-it.each(['"kafkats recover /b-0" repairs it', '"kafkats verify" on the folder of the leader'])(
+it.each(['"kafkats recover /b-0" repairs it', '"kafkats verify" on the directory of the leader'])(
   'others stay: %s',
   (hint) => expect(hintFor('/data/a-0', hint)).toBe(hint),
 )

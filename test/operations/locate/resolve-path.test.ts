@@ -16,7 +16,7 @@ import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const ROOT = join(FIXTURES, 'broker-4.1.0')
 
-test('a partition, and the data root that it is in', () => {
+test('a partition, and the log directory that it is in', () => {
   const found = resolvePath(join(ROOT, 'trimmed-0/'))
   expect(found).toEqual({
     kind: 'partition',
@@ -37,7 +37,7 @@ test('a partition, and the data root that it is in', () => {
   })
 })
 
-test('a partition outside of a data root', () => {
+test('a partition outside of a log directory', () => {
   expect(resolvePath(join(FIXTURES, 'crash/ledger-0'))).toMatchObject({
     kind: 'partition',
     root: undefined,
@@ -54,7 +54,7 @@ test('a file of a partition', () => {
   })
 })
 
-test('a data root, and any folder of partitions', () => {
+test('a log directory, and any directory of partitions', () => {
   const resolved = resolvePath(ROOT)
   expect(resolved.kind === 'data-root' && resolved.partitions.map(({ name }) => name)).toContain(
     'keyed-3',
@@ -65,7 +65,7 @@ test('a data root, and any folder of partitions', () => {
   expect(resolvePath(empty)).toMatchObject({ kind: 'data-root', partitions: [] })
 })
 
-test('a link to a partition outside of a data root has its own name', () => {
+test('a link to a partition outside of a log directory has its own name', () => {
   const link = join(temporaryFolder(), 'link-0')
   symlinkSync(join(FIXTURES, 'crash/ledger-0'), link)
   expect(resolvePath(link)).toMatchObject({ kind: 'partition', topic: 'link', dir: link })
@@ -74,7 +74,7 @@ test('a link to a partition outside of a data root has its own name', () => {
   expect(resolvePath(unnamed)).toMatchObject({ kind: 'partition', topic: 'ledger' })
 })
 
-test('a link from elsewhere to a partition of a data root is that partition', () => {
+test('a link from elsewhere to a partition of a log directory is that partition', () => {
   const link = join(temporaryFolder(), 'link-0')
   symlinkSync(join(ROOT, 'trimmed-0'), link)
   const partition = {
@@ -87,7 +87,7 @@ test('a link from elsewhere to a partition of a data root is that partition', ()
   expect(destinationOf(link, { followLinks: false })).toBe(join(ROOT, 'trimmed-0'))
 })
 
-test('a link in a data root is the partition of that name; a write out of the root is asked for', () => {
+test('a link in a log directory is the partition of that name; a write out of the root is asked for', () => {
   const root = temporaryFolder()
   writeFileSync(join(root, 'meta.properties'), '')
   const link = join(root, 'orders-3')
@@ -109,7 +109,7 @@ test('a link to a file is that file', () => {
   expect(resolvePath(link)).toMatchObject({ kind: 'file', path, partition: { name: 'keyed-1' } })
 })
 
-test('a folder without a log is a partition by its name or its files, and a root by its own files', () => {
+test('a directory without a log is a partition by its name or its files, and a root by its own files', () => {
   const folder = temporaryFolder()
   const empty = join(folder, 'empty-0')
   mkdirSync(empty)
@@ -131,7 +131,7 @@ test('a segment may be named by its base offset', () => {
   const name = '00000000000000000450.log'
   expect(resolvePath(join(folder, '450'))).toMatchObject({ kind: 'file', name })
   expect(sourcesOf([join(folder, '450')])).toHaveLength(1)
-  expect(() => resolvePath(join(folder, '451'))).toThrow('451: no such file or folder')
+  expect(() => resolvePath(join(folder, '451'))).toThrow('451: no such file or directory')
 })
 
 test('blanks in names are not separators', () => {
@@ -158,10 +158,10 @@ describe('what is none of them', () => {
   symlinkSync(join(folder, 'nowhere'), join(folder, 'broken-0'))
 
   it.each([
-    ['gone', 'gone: no such file or folder'],
+    ['gone', 'gone: no such file or directory'],
     ['broken-0', 'broken-0: a symbolic link that leads nowhere'],
-    ['.', 'is neither a partition nor a data root'],
-    ['/dev/null', '/dev/null: neither a folder nor a regular file'],
+    ['.', 'is neither a partition nor a log directory'],
+    ['/dev/null', '/dev/null: neither a directory nor a regular file'],
   ])('%s has the same error from every resolver', (name, message) => {
     const path = resolve(folder, name)
     for (const ask of [

@@ -19,7 +19,7 @@ import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const LOG = '00000000000000000318.log'
 
-/** A data root with a partition that is a link to a folder elsewhere, whose log ends inside a batch. */
+/** A log directory with a partition that is a link to a directory elsewhere, whose log ends inside a batch. */
 function linkedRoot(): { readonly root: string; readonly link: string; readonly target: string } {
   const root = temporaryFolder()
   writeFileSync(join(root, 'meta.properties'), 'version=1\ncluster.id=c\nnode.id=1\n')
@@ -42,22 +42,25 @@ test.each([
   ['truncate', Truncate, ['--to-offset', '10']],
   ['retain', Retain, ['--config', 'retention.bytes=1']],
   ['compact', Compact, ['--config', 'cleanup.policy=compact']],
-] as const)('%s does not write through a link out of the data root', async (_, command, argv) => {
-  const { link, target } = linkedRoot()
-  const before = contents(target)
-  const run = await runCommand(command, [link, ...argv])
-  expect(run.exitStatus).toBe(2)
-  expect(run.stderr).toContain(`${link} is a symbolic link out of the data root`)
-  expect(run.stderr).toContain('--follow-links writes through it')
-  expect(contents(target)).toEqual(before)
-})
+] as const)(
+  '%s does not write through a link out of the log directory',
+  async (_, command, argv) => {
+    const { link, target } = linkedRoot()
+    const before = contents(target)
+    const run = await runCommand(command, [link, ...argv])
+    expect(run.exitStatus).toBe(2)
+    expect(run.stderr).toContain(`${link} is a symbolic link out of the log directory`)
+    expect(run.stderr).toContain('--follow-links writes through it')
+    expect(contents(target)).toEqual(before)
+  },
+)
 
 test('recover of the root names the link, and follows it if it may', async () => {
   const { root, target } = linkedRoot()
   const before = contents(target)
   const refused = await runCommand(Recover, [root])
   expect(refused.exitStatus).toBe(2)
-  expect(refused.stderr).toContain('is a symbolic link out of the data root')
+  expect(refused.stderr).toContain('is a symbolic link out of the log directory')
   expect(contents(target)).toEqual(before)
   const run = await runCommand(Recover, [root, '--follow-links', '--no-backup'])
   expect(run).toMatchObject({ exitStatus: 0 })

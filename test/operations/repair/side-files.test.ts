@@ -32,7 +32,7 @@ const CHECKPOINTS = [
   'cleaner-offset-checkpoint',
 ]
 
-/** A data root with some partitions, and its checkpoints. */
+/** A log directory with some partitions, and its checkpoints. */
 function copyRoot(...partitions: readonly string[]): string {
   const root = join(temporaryFolder(), 'root')
   mkdirSync(root)
@@ -66,7 +66,7 @@ function isReadable(read: () => unknown): boolean {
   }
 }
 
-/** Bytes of all files below a folder, without those that reindex adds and what it keeps. */
+/** Bytes of all files below a directory, without those that reindex adds and what it keeps. */
 function others(dir: string, but: string): Record<string, string> {
   return Object.fromEntries(
     readdirSync(dir, { recursive: true, encoding: 'utf8' })
@@ -153,7 +153,7 @@ describe('partition.metadata', () => {
   })
 })
 
-describe('a checkpoint of the data root', () => {
+describe('a checkpoint of the log directory', () => {
   it.each(CHECKPOINTS)('%s that cannot be read is rebuilt, and the damaged one is kept', (name) => {
     const root = copyRoot('keyed-0', 'payments-0', 'trimmed-0')
     const path = join(root, name)

@@ -24,7 +24,7 @@ it.each([150, 1000, 1498])(
 it.each([
   ['inside a batch', '300'],
   ['between batches', '298'],
-])('a data root whose partition was cut %s is as a broker closes it', async (_, offset) => {
+])('a log directory whose partition was cut %s is as a broker closes it', async (_, offset) => {
   const root = join(temporaryFolder(), 'data')
   cpSync(join(FIXTURES, 'broker-4.1.0'), root, { recursive: true })
   const argv = [join(root, 'payments-0'), '--to-offset', offset]

@@ -9,7 +9,7 @@ import { FIXTURES } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { verified } from '../../support/verified.ts'
 
-/** A data root in a folder with a blank. */
+/** A log directory in a directory with a blank. */
 function copiedRoot(): string {
   const root = join(temporaryFolder(), 'my data')
   cpSync(join(FIXTURES, 'broker-4.1.0'), root, { recursive: true })
@@ -30,7 +30,7 @@ function pasteHint(finding: Finding | undefined): void {
   execFileSync('sh', ['-ec', command])
 }
 
-describe('a partition that was copied into its own folder', () => {
+describe('a partition that was copied into its own directory', () => {
   function nest(root: string): string {
     const dir = join(root, 'payments-0')
     renameSync(dir, `${dir}.moved`)
@@ -49,7 +49,7 @@ describe('a partition that was copied into its own folder', () => {
         code: 'N9-folder-too-deep',
         severity: 'error',
         file: dir,
-        message: `the files of the partition are one folder too deep, in ${join(dir, 'payments-0')}: a broker does not find them`,
+        message: `the files of the partition are one directory too deep, in ${join(dir, 'payments-0')}: a broker does not find them`,
         hint: `move them up, before a broker starts:\nmv ${from}/* ${to} && rmdir ${from}`,
       },
     ])
@@ -69,7 +69,7 @@ describe('a partition that was copied into its own folder', () => {
     expect(problemsOf(root)).toEqual([])
   })
 
-  it('is an unknown folder beside a log with records', () => {
+  it('is an unknown directory beside a log with records', () => {
     const root = copiedRoot()
     const dir = join(root, 'keyed-0')
     mkdirSync(join(dir, 'keyed-0'))
@@ -85,7 +85,7 @@ describe('files that macOS has put beside others', () => {
     }
   }
 
-  it('are one finding for a data root, with a command that removes them all', () => {
+  it('are one finding for a log directory, with a command that removes them all', () => {
     const root = copiedRoot()
     addMacOsFiles(root)
     const found = problemsOf(root)

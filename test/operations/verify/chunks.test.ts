@@ -83,7 +83,7 @@ describe('a log in chunks', () => {
   )
 
   it.each(part([1, 2, 3], 3))(
-    'returns the same for every damaged folder with %i threads',
+    'returns the same for every damaged directory with %i threads',
     async (threads) => {
       for (const { before } of DAMAGES) {
         const options = { threads, chunkBytes: 400, deep: false }
@@ -179,7 +179,7 @@ describe('the chunks of a log', () => {
   })
 })
 
-it('copies of a folder without indexes have the same result', async () => {
+it('copies of a directory without indexes have the same result', async () => {
   const copy = join(temporaryFolder(), basename('orders-none-0'))
   cpSync(join(BROKER, 'orders-none-0'), copy, { recursive: true })
   rmSync(join(copy, '00000000000000000000.index'))

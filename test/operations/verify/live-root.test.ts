@@ -11,7 +11,7 @@ import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const SEGMENT = '00000000000000000000'
 
-/** A disk on which something happens before a file is opened, or a folder listed, for the first time. */
+/** A disk on which something happens before a file is opened, or a directory listed, for the first time. */
 class Disk extends ForwardingFileSystem {
   readonly #path: string
   #happens: (() => void) | undefined

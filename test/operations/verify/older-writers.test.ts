@@ -176,7 +176,7 @@ it('an abort without a transaction is in the index of brokers up to 2.7', () => 
   expect(codes(verified([dir]).findings)).toEqual(['info X4-older-writer'])
 })
 
-describe('folders with a suffix, in a root that was closed in order', () => {
+describe('directories with a suffix, in a root that was closed in order', () => {
   const ID = '0123456789abcdef0123456789abcdef'
 
   function rootWith(name: string, checkpoint: string): string {

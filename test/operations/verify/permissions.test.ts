@@ -13,7 +13,7 @@ import { verified } from '../../support/verified.ts'
 
 const ROOT = join(FIXTURES, 'broker-4.1.0')
 
-/** The disk for a user who may not read one file, or look into one folder. */
+/** The disk for a user who may not read one file, or look into one directory. */
 class DeniedFileSystem extends ForwardingFileSystem {
   readonly #denied: string
 
@@ -53,7 +53,7 @@ class DeniedFileSystem extends ForwardingFileSystem {
 }
 
 it.each([
-  ['a partition folder', 'keyed-1', 'list'],
+  ['a partition directory', 'keyed-1', 'list'],
   ['the only segment', 'keyed-1/00000000000000000000.log', 'open'],
   ['a segment before others', 'orders-none-0/00000000000000000450.log', 'open'],
   ['an index', 'orders-none-0/00000000000000000450.index', 'open'],
@@ -76,7 +76,7 @@ it.each([
   ])
 })
 
-test('commands over a data root show the other partitions', () => {
+test('commands over a log directory show the other partitions', () => {
   const fs = new DeniedFileSystem('keyed-1')
   const errors: KafkatsError[] = []
   const folders = new Set(findSegments(fs, ROOT, errors).map(({ folder }) => folder))

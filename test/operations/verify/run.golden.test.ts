@@ -27,7 +27,7 @@ describe.each(PARTITIONS)('$path', ({ path, folder }) => {
   })
 })
 
-it('finds the data root of a broker intact, and reads every file of it', () => {
+it('finds the log directory of a broker intact, and reads every file of it', () => {
   const { findings, totals } = verified([join(FIXTURES, 'broker-4.1.0')], { deep: true })
   expect(grave(findings)).toEqual([])
   expect(totals.partitions).toBe(17)
@@ -46,7 +46,7 @@ it('records that a broker soon deletes are no news while they are young', () => 
   }
 })
 
-it('finds the folder of a killed writer to be no more than not closed', () => {
+it('finds the directory of a killed writer to be no more than not closed', () => {
   expect(names(verified([join(FIXTURES, 'crash/ledger-0')]).findings)).toEqual([
     'info I3-preallocated 00000000000000000318.index',
     'info I3-preallocated 00000000000000000318.timeindex',
@@ -106,7 +106,7 @@ const EXPECTED: Readonly<Record<string, readonly string[]>> = {
   'zero-tail': [`warning L1-zero-tail ${LAST}.log`],
 }
 
-it('needs no data root around a partition', () => {
+it('needs no log directory around a partition', () => {
   const copy = join(temporaryFolder(), 'payments-0')
   cpSync(join(FIXTURES, 'broker-4.1.0/payments-0'), copy, { recursive: true })
   expect(readdirSync(copy).length).toBeGreaterThan(100)

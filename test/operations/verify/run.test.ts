@@ -534,7 +534,7 @@ describe('an index as brokers up to 4.0 wrote it', () => {
   })
 })
 
-/** A data root of one partition, closed in order. */
+/** A log directory of one partition, closed in order. */
 function root(): string {
   const dir = temporaryFolder()
   renameSync(ledger(), join(dir, 'ledger-0'))
@@ -601,7 +601,7 @@ const ROOT_CASES: readonly Case[] = [
   ['N5-not-followed', 'other-0', (dir) => symlinkSync(join(dir, 'nowhere'), join(dir, 'other-0'))],
 ]
 
-describe('a link to a partition folder in a data root', () => {
+describe('a link to a partition directory in a log directory', () => {
   it('is a partition, as it is for a broker', () => {
     const dir = root()
     const elsewhere = join(temporaryFolder(), 'ledger-0')
@@ -614,7 +614,7 @@ describe('a link to a partition folder in a data root', () => {
   })
 })
 
-describe.each(ROOT_CASES)('%s in %s of a data root', (code, file, change) => {
+describe.each(ROOT_CASES)('%s in %s of a log directory', (code, file, change) => {
   it('is found', () => {
     const dir = root()
     expect(verified([dir]).findings).toEqual([])

@@ -63,7 +63,7 @@ function randoms(seed: number): () => number {
   return () => (state = (state * 1_103_515_245 + 12_345) & 0x7fffffff)
 }
 
-/** Flips `flips` bits in the logs and indexes of a folder. */
+/** Flips `flips` bits in the logs and indexes of a directory. */
 function flipBits(dir: string, flips: number, seed: number): void {
   const random = randoms(seed)
   const files = readdirSync(dir, { recursive: true, encoding: 'utf8' })
@@ -99,7 +99,7 @@ describe('with threads', () => {
       ],
       3,
     ),
-  )('a data root has the same result with %i threads (deep: %s)', async (threads, deep) => {
+  )('a log directory has the same result with %i threads (deep: %s)', async (threads, deep) => {
     expect(await expectSame([BROKER], { deep, threads })).toBeGreaterThan(0)
   })
 
@@ -113,7 +113,7 @@ describe('with threads', () => {
       ],
       4,
     ),
-  )('a damaged data root has the same result (seed %i, deep: %s)', async (seed, deep) => {
+  )('a damaged log directory has the same result (seed %i, deep: %s)', async (seed, deep) => {
     const copy = copyOf(BROKER)
     flipBits(copy, 60, seed)
     expect(await expectSame([copy], { deep, threads: 3 })).toBeGreaterThan(40)
@@ -131,12 +131,12 @@ describe('with threads', () => {
     },
   )
 
-  it('all damaged folders have the same result, named one by one', async () => {
+  it('all damaged directories have the same result, named one by one', async () => {
     const paths = DAMAGES.map(({ before }) => before)
     expect(await expectSame(paths)).toBeGreaterThan(paths.length)
   })
 
-  it('legacy logs, files and folders named twice have the same result', async () => {
+  it('legacy logs, files and directories named twice have the same result', async () => {
     const legacy = readdirSync(join(FIXTURES, 'legacy')).map((name) =>
       join(FIXTURES, 'legacy', name),
     )

@@ -74,7 +74,7 @@ describe('a root of its own from', () => {
     expect(complaints(root)).toEqual([])
   })
 
-  it('one whose metadata log is damaged, with the ids in the folders, and says so', async () => {
+  it('one whose metadata log is damaged, with the ids in the directories, and says so', async () => {
     const from = copyFixture('broker-4.1.0')
     const ids = readMetadataImage(from)?.topics
     const path = join(from, '__cluster_metadata-0', '00000000000000000000.log')
@@ -113,7 +113,7 @@ describe('a root of its own from', () => {
   })
 })
 
-describe('one node of three, whose folder has every third partition', () => {
+describe('one node of three, whose directory has every third partition', () => {
   const groups = Array.from({ length: 30 }, (_, i) => `group-${i}`).filter(
     (groupId) => coordinatorPartition(groupId, 50) % 3 === 0,
   )
@@ -178,7 +178,7 @@ describe('one node of three, whose folder has every third partition', () => {
 })
 
 describe('into a root that has topics', () => {
-  it('a new topic, and a partition whose folder was lost', async () => {
+  it('a new topic, and a partition whose directory was lost', async () => {
     const backup = copyFixture('broker-4.1.0')
     const root = newRoot()
     adopt([join(backup, 'payments-0'), join(backup, 'keyed-0'), join(backup, 'keyed-1')], root)
@@ -236,7 +236,7 @@ it('leaves no file behind if it fails', () => {
   expect(checkpoints()).toEqual(before)
 })
 
-it('refuses folders that are no partition, a copy of one, and a root without metadata', () => {
+it('refuses directories that are no partition, a copy of one, and a root without metadata', () => {
   const from = copyFixture('broker-4.1.0')
   const other = temporaryFolder()
   cpSync(join(from, 'keyed-0'), join(other, 'keyed-0'), { recursive: true })
@@ -249,7 +249,7 @@ it('refuses folders that are no partition, a copy of one, and a root without met
   expect(existsSync(root)).toBe(false)
 })
 
-it('the command takes roots and folders, and says what is left to do', async () => {
+it('the command takes roots and directories, and says what is left to do', async () => {
   const from = copyFixture('releases/0.11.0.3')
   const root = newRoot()
   const { stdout, exitStatus } = await runCommand(Adopt, [from, '--into', root])

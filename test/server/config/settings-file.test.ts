@@ -72,8 +72,8 @@ it('reads certificate and key from one file', () => {
   expect(String(tls?.cert)).toContain(String(cert))
 })
 
-it('does not choose among several folders, but the command line can', () => {
-  expect(() => settings(['log.dirs=/a,/b'])).toThrow('log.dirs has 2 folders')
+it('does not choose among several directories, but the command line can', () => {
+  expect(() => settings(['log.dirs=/a,/b'])).toThrow('log.dirs has 2 directories')
   expect(settings(['log.dirs=/a,/b'], { dir: '/a' })).toMatchObject({ dir: '/a', moreDirs: [] })
   const member = ['process.roles=broker', 'controller.listener.names=CONTROLLER', 'log.dirs=/a, /b']
   const found = settings([...member, 'controller.quorum.bootstrap.servers=a:1'])

@@ -412,7 +412,7 @@ it('a stop answers who waits in a join', async () => {
   opened.splice(0)
 })
 
-/** Size and bytes of every file below a folder. */
+/** Size and bytes of every file below a directory. */
 function contents(folder: string): Map<string, string> {
   const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).sort()
   return new Map(

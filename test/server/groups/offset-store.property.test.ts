@@ -37,7 +37,7 @@ it('an offset that is written and read back is the same', () => {
   )
 })
 
-it('a folder of Kafka 3.4 gets the newest version that its brokers load', () => {
+it('a directory of Kafka 3.4 gets the newest version that its brokers load', () => {
   const committed = { offset: 5n, leaderEpoch: 1, metadata: '', commitTimestamp: 1n }
   const value = { ...committed, expireTimestamp: -1n, topicId: ZERO_UUID, recordOffset: 0n }
   const key = { group: 'g', topic: 'a', partition: 0 }

@@ -246,27 +246,30 @@ it.each([
   ['4.2', 320, 33, 11],
   ['4.3', 340, 33, 17],
   ['4.4', 350, 37, 21],
-])('a folder for Kafka %s has the settings of that release', async (releaseVersion, ...counts) => {
-  const broker = await served({ releaseVersion })
-  make(broker, 'orders')
-  const client = await connected(broker)
-  const ofBroker = await entries(client, BROKER, '1')
-  const ofTopic = await entries(client, TOPIC, 'orders')
-  const ofGroup = await entries(client, GROUP, 'g')
-  expect([ofBroker.length, ofTopic.length, ofGroup.length]).toEqual(counts)
-  const listeners = ofBroker.find(({ name }) => name === 'listeners')
-  expect(listeners?.configType).toBe(releaseVersion === '4.1' ? STRING : LIST)
-  const isNewest = releaseVersion === '4.4'
-  expect(await change(client, [TOPIC, 'orders'], [['remote.copy.lag.ms', SET, '5']])).toEqual(
-    isNewest ? [0, null] : [INVALID_CONFIG, 'Unknown topic config name: remote.copy.lag.ms'],
-  )
-  expect(await change(client, [GROUP, 'g'], [['streams.assignor.name', SET, 'sticky']])).toEqual(
-    isNewest ? [0, null] : [INVALID_CONFIG, 'Unknown group config name: streams.assignor.name'],
-  )
-})
+])(
+  'a directory for Kafka %s has the settings of that release',
+  async (releaseVersion, ...counts) => {
+    const broker = await served({ releaseVersion })
+    make(broker, 'orders')
+    const client = await connected(broker)
+    const ofBroker = await entries(client, BROKER, '1')
+    const ofTopic = await entries(client, TOPIC, 'orders')
+    const ofGroup = await entries(client, GROUP, 'g')
+    expect([ofBroker.length, ofTopic.length, ofGroup.length]).toEqual(counts)
+    const listeners = ofBroker.find(({ name }) => name === 'listeners')
+    expect(listeners?.configType).toBe(releaseVersion === '4.1' ? STRING : LIST)
+    const isNewest = releaseVersion === '4.4'
+    expect(await change(client, [TOPIC, 'orders'], [['remote.copy.lag.ms', SET, '5']])).toEqual(
+      isNewest ? [0, null] : [INVALID_CONFIG, 'Unknown topic config name: remote.copy.lag.ms'],
+    )
+    expect(await change(client, [GROUP, 'g'], [['streams.assignor.name', SET, 'sticky']])).toEqual(
+      isNewest ? [0, null] : [INVALID_CONFIG, 'Unknown group config name: streams.assignor.name'],
+    )
+  },
+)
 
-/** A Kafka 4.1 does not even start on a folder with such a topic. */
-it('topics of a folder for Kafka 4.0 may have segments below the limit of 4.1', async () => {
+/** A Kafka 4.1 does not even start on a directory with such a topic. */
+it('topics of a directory for Kafka 4.0 may have segments below the limit of 4.1', async () => {
   const broker = await served({ releaseVersion: '4.0' })
   const client = await connected(broker)
   const orders = [TOPIC, 'orders'] as const

@@ -6,7 +6,7 @@ import { callJson, errorsOf } from '../../support/protocol/json-requests.ts'
 import { commit, openTransaction } from '../../support/server/open-transaction.ts'
 import { connected, served } from '../../support/server/served.ts'
 
-/** Folders that the event loop syncs from now on. A new leader epoch or topic id ends with that. */
+/** Directories that the event loop syncs from now on. A new leader epoch or topic id ends with that. */
 function syncedOnLoop(): () => string[] {
   const spy = vi.spyOn(diskFileSystem, 'syncDirectory')
   atEndOfTest(() => spy.mockRestore())

@@ -27,7 +27,7 @@ it('what is written after a change that failed half way is not lost with it', ()
   expect([...open(fs).image.topics.keys()]).toEqual(['small'])
 })
 
-it('refuses a topic whose name would lead out of the folder', () => {
+it('refuses a topic whose name would lead out of the directory', () => {
   const value = { name: '../../elsewhere', topicId: randomUuid() }
   expect(() => new MetadataState().replay({ type: 'TopicRecord', value })).toThrow(
     'is not a valid topic name',

@@ -289,7 +289,7 @@ describe('a broker', () => {
     log.close()
   }
 
-  it('adopts partition folders that no metadata log knows, with their ids', async () => {
+  it('adopts partition directories that no metadata log knows, with their ids', async () => {
     const root = newRoot()
     const topicId = randomUuid()
     record(root, 'orders-0', topicId, 4)
@@ -313,14 +313,14 @@ describe('a broker', () => {
     expect(readMetadataImage(root)?.topics.size).toBe(2)
   })
 
-  it('refuses folders of one topic with two ids', async () => {
+  it('refuses directories of one topic with two ids', async () => {
     const root = newRoot()
     record(root, 'orders-0', randomUuid(), 0)
     record(root, 'orders-1', randomUuid(), 0)
-    await expect(start(root)).rejects.toThrow(/other folders of orders/)
+    await expect(start(root)).rejects.toThrow(/other directories of orders/)
   })
 
-  it('puts folders of no topic aside without touching them', async () => {
+  it('puts directories of no topic aside without touching them', async () => {
     const root = rootWithTopic()
     record(root, 'stranger-0', randomUuid(), 0)
     const broker = await Broker.start({ dir: root, port: 0, acceptLoss: true })

@@ -55,7 +55,7 @@ function rawRecord(type: number, version: number, body: Buffer): Buffer {
   return Buffer.concat([frame.view(), body])
 }
 
-/** A partition folder without a record. */
+/** A partition directory without a record. */
 function partition(root: string, name: string, topicId: string): void {
   mkdirSync(join(root, name))
   writePartitionMetadata(diskFileSystem, join(root, name, 'partition.metadata'), {
@@ -65,7 +65,7 @@ function partition(root: string, name: string, topicId: string): void {
   writeFileSync(join(root, name, '00000000000000000000.log'), '')
 }
 
-/** Every file below a folder, with its bytes. */
+/** Every file below a directory, with its bytes. */
 function bytesOf(root: string): ReadonlyMap<string, string> {
   const files = readdirSync(root, { recursive: true, encoding: 'utf8' }).sort()
   return new Map(
@@ -89,7 +89,7 @@ const NO_TAGS = Buffer.from([0])
 /** One tag, 9, with the byte 1. */
 const A_TAG = Buffer.from([1, 9, 1, 1])
 
-describe('a folder that is refused keeps every byte', () => {
+describe('a directory that is refused keeps every byte', () => {
   const CASES: readonly (readonly [
     what: string,
     message: RegExp,
@@ -186,8 +186,8 @@ describe('a folder that is refused keeps every byte', () => {
     ],
     [
       'one topic with two ids',
-      /other folders of orders/,
-      /keep the folders of one/,
+      /other directories of orders/,
+      /keep the directories of one/,
       () => {
         const root = newRoot()
         partition(root, 'orders-0', randomUuid())
@@ -196,7 +196,7 @@ describe('a folder that is refused keeps every byte', () => {
       },
     ],
     [
-      'a copied partition folder: two topics with one id',
+      'a copied partition directory: two topics with one id',
       /topics orders and orders_copy have the same id/,
       /remove partition\.metadata/,
       () => {
@@ -208,9 +208,9 @@ describe('a folder that is refused keeps every byte', () => {
       },
     ],
     [
-      'a folder with the number of no partition',
+      'a directory with the number of no partition',
       /more than 99999 partitions/,
-      /move the folder/,
+      /move the directory/,
       () => {
         const root = newRoot()
         partition(root, 'backup-2024010100', randomUuid())
@@ -258,7 +258,7 @@ describe('a folder that is refused keeps every byte', () => {
   })
 })
 
-it('the advice for a copied partition folder works', async () => {
+it('the advice for a copied partition directory works', async () => {
   const root = newRoot()
   const id = randomUuid()
   partition(root, 'orders-0', id)
@@ -280,7 +280,7 @@ it.each([true, false])('ACLs, which have no effect, are noted (readOnly: %s)', a
   }
 })
 
-describe('a mount of a folder of a newer Kafka', () => {
+describe('a mount of a directory of a newer Kafka', () => {
   it('leaves out unknown records and unknown tagged fields, and reports it', async () => {
     const root = kafkaRoot()
     append(root, [rawRecord(99, 0, NO_TAGS), rawRecord(TOPIC_RECORD, 1, topicOfTomorrow(A_TAG))])
@@ -300,18 +300,20 @@ describe('a mount of a folder of a newer Kafka', () => {
     ['a boolean', Buffer.from([0, 0])],
     ['a true boolean', Buffer.from([1, 0])],
   ])(
-    'takes the topics from the folders if a version added %s without a tag',
+    'takes the topics from the directories if a version added %s without a tag',
     async (_, addition) => {
       const root = kafkaRoot()
       append(root, [rawRecord(TOPIC_RECORD, 1, topicOfTomorrow(addition))])
       await using broker = await Broker.start({ dir: root, port: 0, readOnly: true })
-      expect(broker.notes.join()).toMatch(/topics come from the folders.*TopicRecord has version 1/)
+      expect(broker.notes.join()).toMatch(
+        /topics come from the directories.*TopicRecord has version 1/,
+      )
       expect([...broker.services.metadata.image.topics.keys()]).toEqual(['t-none'])
     },
   )
 })
 
-it('a mount of a folder of ZooKeeper notes what it cannot know', async () => {
+it('a mount of a directory of ZooKeeper notes what it cannot know', async () => {
   const root = newRoot()
   writeFileSync(join(root, 'meta.properties'), 'version=0\nbroker.id=3\n')
   partition(root, 'orders-0', randomUuid())
@@ -323,7 +325,7 @@ it('a mount of a folder of ZooKeeper notes what it cannot know', async () => {
   expect(bytesOf(root)).toEqual(before)
 })
 
-describe('the folders of Kafka releases', () => {
+describe('the directories of Kafka releases', () => {
   it.each([
     ['4.2.1', 29],
     ['4.3.1', 30],

@@ -44,7 +44,7 @@ describe('the features of a new cluster', () => {
     expect(bootstrapAt(level)).toEqual(theirs)
   })
 
-  it('4.4.0: the records of the snapshot with which its folder is formatted', () => {
+  it('4.4.0: the records of the snapshot with which its directory is formatted', () => {
     const path = '__cluster_metadata-0/00000000000000000000-0000000000.checkpoint'
     const values = [...batchesIn(readFileSync(join(FIXTURES, 'releases/4.4.0', path)))]
       .filter(({ isControl }) => !isControl)
@@ -52,7 +52,7 @@ describe('the features of a new cluster', () => {
     expect(bootstrapAt(NEWEST_LEVEL).values).toEqual(values)
   })
 
-  it('a formatted folder of 4.4.0 that was never started begins with those of its snapshot', () => {
+  it('a formatted directory of 4.4.0 that was never started begins with those of its snapshot', () => {
     const root = temporaryFolder()
     const keep = /4\.4\.0$|meta\.properties$|__cluster_metadata-0$|-0000000000\.checkpoint$/
     const filter = (path: string): boolean => keep.test(path)

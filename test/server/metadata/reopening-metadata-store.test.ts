@@ -46,14 +46,14 @@ it('metadata is served while its log cannot be written, and changes when it can'
   expect([...second.image.topics.keys()]).toEqual(['a'])
   fs.failWhen(undefined)
   isThere = false
-  expect(() => second.apply(creationOf('b'))).toThrow('the folder of the metadata log is gone')
+  expect(() => second.apply(creationOf('b'))).toThrow('the directory of the metadata log is gone')
   isThere = true
   second.apply(creationOf('b'))
   expect([...second.image.topics.keys()]).toEqual(expect.arrayContaining(['a', 'b']))
   second.close()
 })
 
-it('begins no other log in a folder that is being copied back', () => {
+it('begins no other log in a directory that is being copied back', () => {
   const root = temporaryFolder()
   const [dir, away] = [join(root, '__cluster_metadata-0'), join(root, 'away')]
   const opening = { open: () => KraftMetadataStore.openInSteps(root), isThere: () => true }
@@ -70,7 +70,7 @@ it('begins no other log in a folder that is being copied back', () => {
   store.close()
 })
 
-it('a change whose sync failed while the folder was away does not count when that is back', () => {
+it('a change whose sync failed while the directory was away does not count when that is back', () => {
   const root = temporaryFolder()
   const [dir, away] = [join(root, '__cluster_metadata-0'), join(root, 'away')]
   const opening = {
@@ -209,7 +209,7 @@ it('a lock that the failing disk has kept does not keep its own process out', ()
   store.close()
 })
 
-it('a folder that was moved away and back takes changes again, and has none that it refused', () => {
+it('a directory that was moved away and back takes changes again, and has none that it refused', () => {
   const root = temporaryFolder()
   const [dir, away] = [join(root, '__cluster_metadata-0'), join(root, 'away')]
   const opening = {

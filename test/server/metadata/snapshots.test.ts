@@ -134,7 +134,7 @@ it('waits until the log has grown by the size of the last snapshot', async () =>
   expect(offsetsIn(root).snapshots).toEqual([end])
 })
 
-it('writes none before the folders of deleted topics are gone, and changes do not wait for that', async () => {
+it('writes none before the directories of deleted topics are gone, and changes do not wait for that', async () => {
   let finish: (() => void) | undefined
   const { root, snapshots, grow } = opened(function* () {
     yield new Promise<void>((resolve) => (finish = resolve))

@@ -197,7 +197,7 @@ describe('intercept', () => {
 })
 
 describe('startBroker', () => {
-  it('takes a free port and a temporary folder, which close removes', async () => {
+  it('takes a free port and a temporary directory, which close removes', async () => {
     let dir: string
     {
       await using broker = await startBroker({ topics: { a: { partitions: 3 } } })
@@ -212,7 +212,7 @@ describe('startBroker', () => {
     expect(existsSync(dirname(dir))).toBe(true)
   })
 
-  it('keeps a folder that it was given, and the topics in it as they are', async () => {
+  it('keeps a directory that it was given, and the topics in it as they are', async () => {
     const dir = temporaryFolder()
     const first = await startBroker({ dir, topics: { a: { config: { 'retention.ms': '1' } } } })
     await first.close()

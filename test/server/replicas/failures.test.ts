@@ -114,7 +114,7 @@ function logOf(broker: Broker, name: string): Log {
   return broker.services.logs.logs.get(name)?.log ?? expect.fail(`no ${name}`)
 }
 
-describe('a topic whose folder cannot be created', () => {
+describe('a topic whose directory cannot be created', () => {
   it('fails alone, and the other topics of the request are created', async () => {
     const broker = await served()
     const client = await connected(broker)
@@ -208,7 +208,7 @@ it('a partition whose writes fail is reported once, and once more when they work
   expect(reports).toEqual(['orders-0: no space left', 'orders-0: works'])
 })
 
-describe('a partition folder that is removed under the broker', () => {
+describe('a partition directory that is removed under the broker', () => {
   it('refuses the next request', async () => {
     const broker = await startBroker({ dir: temporaryFolder(), port: 0 })
     const client = await connected(broker)

@@ -1,4 +1,4 @@
-// Data roots that were copied while a broker wrote to them, or whose files were moved.
+// Log directories that were copied while a broker wrote to them, or whose files were moved.
 import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'

@@ -19,7 +19,7 @@ const INDEXES = Array.from({ length: COUNT }, (_, i) => i)
 const GROUP = 'readers'
 const brokerConfig = { 'offsets.topic.num.partitions': '1' }
 
-/** A data root as a broker closed it, with a record in each partition and a group that has read one of them. */
+/** A log directory as a broker closed it, with a record in each partition and a group that has read one of them. */
 let closed: string
 beforeAll(async () => {
   closed = mkdtempSync(join(tmpdir(), 'kafkats-closed-'))

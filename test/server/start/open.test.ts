@@ -33,7 +33,7 @@ beforeAll(async () => {
 })
 afterAll(() => rmSync(closed, { recursive: true }))
 
-/** A data root as a broker closed it. */
+/** A log directory as a broker closed it. */
 function closedRoot(): string {
   const root = join(temporaryFolder(), 'root')
   cpSync(closed, root, { recursive: true })
@@ -76,10 +76,10 @@ describe('a start over a root that was closed cleanly', () => {
   it.each<[string, (root: string) => void]>([
     ['a missing index', (root) => rmSync(join(root, 'keyed-0', INDEX))],
     [
-      'a folder without a topic',
+      'a directory without a topic',
       (root) => cpSync(join(root, 'keyed-0'), join(root, 'keyed-99'), { recursive: true }),
     ],
-    ['a missing folder', (root) => rmSync(join(root, 'keyed-1'), { recursive: true })],
+    ['a missing directory', (root) => rmSync(join(root, 'keyed-1'), { recursive: true })],
     ['a deleted segment', (root) => writeFileSync(join(root, 'keyed-0', `${LOG}.deleted`), '')],
   ])('plans in memory for %s', (_, harm) => {
     const root = closedRoot()

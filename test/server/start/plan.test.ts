@@ -80,7 +80,7 @@ describe('a start that would lose more than it keeps', () => {
     },
   )
 
-  it('concerns folders that a damaged metadata log no longer names', async () => {
+  it('concerns directories that a damaged metadata log no longer names', async () => {
     const root = copyRoot('broker-4.1.0')
     const log = join(root, '__cluster_metadata-0', LOG)
     const { length } = readFileSync(log)
@@ -108,7 +108,7 @@ describe('a start that would lose more than it keeps', () => {
   })
 })
 
-it('the folders of a deleted topic that a crash has left are no reason to refuse a start', async () => {
+it('the directories of a deleted topic that a crash has left are no reason to refuse a start', async () => {
   const dir = temporaryFolder()
   const broker = await startBroker({ dir, topics: { orders: {} } })
   const builder = new BatchBuilder({})
@@ -148,7 +148,7 @@ describe('a start that cuts the end of a log', () => {
   })
 })
 
-it('a start without damage reports nothing, and a folder that is in the way is refused untouched', async () => {
+it('a start without damage reports nothing, and a directory that is in the way is refused untouched', async () => {
   const root = copyRoot('broker-4.1.0')
   expect(await losses(root)).toEqual([])
   rmSync(join(root, 'keyed-1'), { recursive: true })
@@ -174,7 +174,7 @@ it('a partition.metadata that cannot be read is refused with a way out that work
   expect(readFileSync(path, 'utf8')).toContain('topic_id: ')
 })
 
-it('the folder of a broker of a cluster, whose controllers have the metadata, begins no cluster of its own', async () => {
+it('the directory of a broker of a cluster, whose controllers have the metadata, begins no cluster of its own', async () => {
   const root = copyRoot('broker-4.1.0')
   await losses(root)
   rmSync(join(root, '__cluster_metadata-0'), { recursive: true })

@@ -60,7 +60,7 @@ it('a topic that gets the name meanwhile keeps its partitions', async () => {
   expect(folders().filter((name) => !name.endsWith('-delete'))).toHaveLength(PARTITIONS)
 })
 
-it('a deleted folder that cannot be removed does not keep a topic from being deleted', async () => {
+it('a deleted directory that cannot be removed does not keep a topic from being deleted', async () => {
   const { metadata, steps } = await withFullDisk(1)
   const removing = vi.spyOn(LogManager.prototype, 'removeAllDeleted')
   atEndOfTest(() => removing.mockRestore())

@@ -25,7 +25,7 @@ function refuse(): never {
 }
 
 it.each([['before'], ['after']])(
-  'a new topic does not get the folder of a deleted one that comes back from being offline %s it is created',
+  'a new topic does not get the directory of a deleted one that comes back from being offline %s it is created',
   async (when) => {
     onTestFinished(() => void vi.restoreAllMocks())
     const first = await served({ topics: { orders: {} } })

@@ -94,7 +94,7 @@ it('deletes one partition at a time, and all before a new topic gets the name', 
   expect(logs.logs.size).toBe(2)
 })
 
-it('a crash before a new topic has its folders does not make a loss of the records of its deleted namesake', async () => {
+it('a crash before a new topic has its directories does not make a loss of the records of its deleted namesake', async () => {
   const [dir, crashed] = [temporaryFolder(), temporaryFolder()]
   const { topics, metadata, logs } = (await served({ dir })).services
   const old = topics.create('orders', 1, new Map())

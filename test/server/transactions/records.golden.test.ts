@@ -47,7 +47,7 @@ it('every record of __transaction_state that Kafka wrote is written in the same 
   expect(records.length).toBe(30)
 })
 
-it('every record in the data root of a real broker too', () => {
+it('every record in the log directory of a real broker too', () => {
   const log = Log.open(copyFixture('broker-4.1.0/__transaction_state-0'))
   opened.push(log)
   let count = 0

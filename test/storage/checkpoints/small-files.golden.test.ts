@@ -36,7 +36,7 @@ import { temporaryFolder } from '../../support/folders/temporary.ts'
 const sections = dumpSections()
 const at = (path: string): string => join(FIXTURES, path)
 
-test('every file in a partition folder has a name that parses', () => {
+test('every file in a partition directory has a name that parses', () => {
   const names = fixtureFiles(/-\d+\/[^/]*\d{20}[^/]*$/).map((path) => path.split('/').at(-1) ?? '')
   expect(names.length).toBeGreaterThan(800)
   for (const name of names) {

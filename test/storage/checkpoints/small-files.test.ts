@@ -71,7 +71,7 @@ describe('checkpoint files', () => {
     expect(() => readCheckpoint(diskFileSystem, path, 2)).toThrow('not UTF-8')
   })
 
-  test('offsets by folder name', () => {
+  test('offsets by directory name', () => {
     const offsets = new Map([
       ['a-b-0', 7n],
       ['c-12', 2n ** 63n - 1n],

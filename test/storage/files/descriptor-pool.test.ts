@@ -291,7 +291,7 @@ it('a file that is replaced aside is freed in the background', async () => {
 })
 
 describe('many syncs', () => {
-  /** Counts what is synced: files, folders and disks. */
+  /** Counts what is synced: files, directories and disks. */
   class CountedSyncs extends ForwardingFileSystem {
     readonly synced: string[] = []
     canSyncDisks = true
@@ -312,7 +312,7 @@ describe('many syncs', () => {
     }
   }
 
-  /** Writes and syncs so many files, each with its folder. */
+  /** Writes and syncs so many files, each with its directory. */
   function writeAll(pool: DescriptorPool, count: number): void {
     const dir = temporaryFolder()
     for (let i = 0; i < count; i++) {

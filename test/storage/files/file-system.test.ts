@@ -67,7 +67,7 @@ describe('open', () => {
     for (const mode of ['read', 'read-write'] as const) {
       const error = failure(() => disk.open(join(dir, 'none'), mode))
       expect(error.message).toBe(
-        `cannot open ${join(dir, 'none')}: no such file or folder (ENOENT)`,
+        `cannot open ${join(dir, 'none')}: no such file or directory (ENOENT)`,
       )
       expect(osErrorCode(error)).toBe('ENOENT')
       expect(error.hint).toBe('Check the path.')
@@ -88,7 +88,7 @@ describe('open', () => {
     execFileSync('mkfifo', [join(dir, 'fifo')])
     fs.writeFileSync(join(dir, 'elsewhere'), 'x')
     fs.symlinkSync(join(dir, 'elsewhere'), join(dir, 'link'))
-    expect(failure(() => disk.open(join(dir, 'folder'), 'read')).message).toContain('a folder')
+    expect(failure(() => disk.open(join(dir, 'folder'), 'read')).message).toContain('a directory')
     expect(failure(() => disk.open(join(dir, 'fifo'), 'read')).message).toContain('a FIFO')
     expect(failure(() => disk.open(join(dir, 'fifo'), 'read-write')).message).toContain('a FIFO')
     expect(failure(() => disk.open('/dev/null', 'read')).message).toContain('a device')
@@ -141,7 +141,7 @@ describe.runIf(process.getuid?.() === 0)('what root creates', () => {
       return `${path} ${uid}:${gid}`
     })
 
-  test('belongs to the owner of its folder', () => {
+  test('belongs to the owner of its directory', () => {
     fs.writeFileSync(join(dir, 'kept'), 'of root')
     fs.chownSync(dir, 12, 34)
     for (const mode of ['create', 'create-new'] as const) disk.open(join(dir, mode), mode).close()
@@ -163,7 +163,7 @@ describe.runIf(process.getuid?.() === 0)('what root creates', () => {
     ])
   })
 
-  test('stays as it is in a folder of root', () => {
+  test('stays as it is in a directory of root', () => {
     fs.chownSync(dir, 0, 34)
     disk.open(join(dir, 'a'), 'create').close()
     expect(ownersOf('a')).toEqual(['a 0:0'])
@@ -211,7 +211,7 @@ describe('whole files', () => {
     }
   })
 
-  test('replaceFile goes through write, sync, rename and folder sync, in this order', () => {
+  test('replaceFile goes through write, sync, rename and directory sync, in this order', () => {
     const steps: string[] = []
     const spied = {
       ...disk,
@@ -230,14 +230,14 @@ describe('whole files', () => {
         }
       },
       rename: (from: string, to: string) => (steps.push('rename'), disk.rename(from, to)),
-      syncDirectory: (path: string) => (steps.push('sync folder'), disk.syncDirectory(path)),
+      syncDirectory: (path: string) => (steps.push('sync directory'), disk.syncDirectory(path)),
     }
     replaceFile(spied, join(dir, 'a'), Buffer.from('new'))
-    expect(steps).toEqual(['write', 'sync', 'close', 'rename', 'sync folder'])
+    expect(steps).toEqual(['write', 'sync', 'close', 'rename', 'sync directory'])
   })
 })
 
-test('a large folder is removed a thousand names at a time', () => {
+test('a large directory is removed a thousand names at a time', () => {
   for (let i = 0; i < 2500; i++) fs.writeFileSync(join(dir, `f${i}`), '')
   using list = vi.spyOn(disk, 'list')
   removeTree(disk, dir)

@@ -15,7 +15,7 @@ import {
 } from '../../../src/storage/files/names.ts'
 
 test.each(['orders', 'z'.repeat(249)])(
-  'a folder that is put aside stays a partition: %s',
+  'a directory that is put aside stays a partition: %s',
   (topic) => {
     for (const partition of [0, 12345]) {
       const name = asideName(
@@ -83,7 +83,7 @@ describe('file names', () => {
   })
 })
 
-describe('partition folders', () => {
+describe('partition directories', () => {
   const id = '0123456789abcdef0123456789abcdef'
 
   test.each([

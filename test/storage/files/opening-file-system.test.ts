@@ -6,7 +6,7 @@ import type { FileSystem } from '../../../src/storage/files/file-system.ts'
 import { OpeningFileSystem } from '../../../src/storage/files/opening-file-system.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
-/** A folder with the file `a`, and the calls that reach the disk. */
+/** A directory with the file `a`, and the calls that reach the disk. */
 function watched(): { fs: OpeningFileSystem; dir: string; a: string; b: string; calls: string[] } {
   const dir = join(temporaryFolder(), 'orders-0')
   mkdirSync(dir)
@@ -20,7 +20,7 @@ function watched(): { fs: OpeningFileSystem; dir: string; a: string; b: string; 
   return { fs: new OpeningFileSystem(below, dir), dir, a: join(dir, 'a'), b: join(dir, 'b'), calls }
 }
 
-test('asks the disk once for the folder and for a file in it, and not for one that is not there', () => {
+test('asks the disk once for the directory and for a file in it, and not for one that is not there', () => {
   const { fs, dir, a, b, calls } = watched()
   for (let i = 0; i < 3; i++) {
     expect(fs.exists(b)).toBe(false)
@@ -41,7 +41,7 @@ test('opening a file for writing adds no name, and changes no other file', () =>
   expect(calls).toEqual(['list', 'stat'])
 })
 
-test('asks nothing more to tell a file from a folder', () => {
+test('asks nothing more to tell a file from a directory', () => {
   const { fs, dir, a, b, calls } = watched()
   mkdirSync(b)
   expect([fs.exists(a), fs.stat(a)?.isFile]).toEqual([true, true])
@@ -56,7 +56,7 @@ test.each<[string, (fs: OpeningFileSystem, a: string, b: string) => void, string
   ['a removed file', (fs, a) => fs.remove(a), []],
   ['a link', (fs, a, b) => fs.link(a, b), ['a', 'b']],
   ['a copy', (fs, a, b) => fs.copy(a, b), ['a', 'b']],
-  ['a new folder', (fs, _, b) => fs.makeDirectory(b), ['a', 'b']],
+  ['a new directory', (fs, _, b) => fs.makeDirectory(b), ['a', 'b']],
 ])('sees %s', (_, change, names) => {
   const { fs, dir, a, b } = watched()
   fs.list(dir)

@@ -125,7 +125,7 @@ function lengthOf(hex: string | undefined): number | undefined {
   return hex === undefined ? undefined : hex.length / 2
 }
 
-it('makes folders that are nowhere, and lists what is in them', () => {
+it('makes directories that are nowhere, and lists what is in them', () => {
   const dir = temporaryFolder()
   const overlay = new OverlayFileSystem(diskFileSystem)
   overlay.makeDirectory(join(dir, 'x', 'y'))

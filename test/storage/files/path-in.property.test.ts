@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { pathIn } from '../../../src/storage/files/path-in.ts'
 
-test('a path in a folder is what join makes of them, however the folder is spelled', () => {
+test('a path in a directory is what join makes of them, however the directory is spelled', () => {
   const pieces = fc.array(fc.constantFrom('/', '/data', '.', '..', 'orders-0', '\n'))
   const name = fc.constantFrom('partition.metadata', '.lock', '..x')
   fc.assert(

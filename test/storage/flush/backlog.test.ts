@@ -102,7 +102,7 @@ it('a sync that fails takes back what a flush at the same time has claimed', asy
   expect([log.isOpen, log.recoveryPoint, failures.length]).toEqual([false, 1n, 1])
 })
 
-it('a prepared cut leaves the event loop only the new length and the folder to sync', async () => {
+it('a prepared cut leaves the event loop only the new length and the directory to sync', async () => {
   const { log, syncs } = await withRecords(2)
   log.roll()
   await finish(

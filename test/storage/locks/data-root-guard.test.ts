@@ -35,7 +35,7 @@ const NOT_HELD = probe(
 )
 const NO_LIST = probe(() => undefined)
 
-describe('the lock of a data root', () => {
+describe('the lock of a log directory', () => {
   test('is free if there is none', () => {
     const dir = root({})
     expect(rootLockState(diskFileSystem, dir, NO_LIST)).toBe('free')

@@ -50,7 +50,7 @@ test('one process has the lock, and another gets it when the first is gone', asy
   closeSync(fd)
 })
 
-test('a writer keeps a broker out of the data root, and is kept out by one', async () => {
+test('a writer keeps a broker out of the log directory, and is kept out by one', async () => {
   const root = temporaryFolder()
   writeFileSync(join(root, 'meta.properties'), 'version=1\ncluster.id=c\nnode.id=1\n')
   const lockPath = join(root, '.lock')

@@ -126,7 +126,7 @@ function file(fs: FaultFileSystem, name: string): string | undefined {
 const stem = (offset: number): string => offset.toString().padStart(20, '0')
 
 describe('opening', () => {
-  test('a missing folder is created, with an empty segment', () => {
+  test('a missing directory is created, with an empty segment', () => {
     const fs = new FaultFileSystem()
     const log = openLog(fs)
     expect([log.logStartOffset, log.highWatermark, log.logEndOffset]).toEqual([0n, 0n, 0n])
@@ -142,7 +142,7 @@ describe('opening', () => {
     expect(fs.openFiles).toEqual([])
   })
 
-  test('a folder that is not named like a partition, or is missing, is refused', () => {
+  test('a directory that is not named like a partition, or is missing, is refused', () => {
     const fs = new FaultFileSystem()
     expect(() => Log.open('/data/orders', { fs })).toThrow(NotAPartitionError)
     expect(() => openLog(fs, {}, { create: false })).toThrow(NotAPartitionError)

@@ -61,7 +61,7 @@ function contents(log: Log): Record<string, string> {
   )
 }
 
-test('a leader that failed with uncommitted records drops them and catches up: three folders alike', () => {
+test('a leader that failed with uncommitted records drops them and catches up: three directories alike', () => {
   const root = temporaryFolder()
   const [a, b, c] = ['a', 'b', 'c'].map((name) => open(name, root)) as [Log, Log, Log]
 

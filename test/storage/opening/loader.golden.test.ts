@@ -11,7 +11,7 @@ import {
   RECOVERY_NOW,
 } from '../../support/fixtures.ts'
 
-/** Every file of a folder with its bytes. */
+/** Every file of a directory with its bytes. */
 function contents(dir: string): Record<string, string> {
   return Object.fromEntries(
     readdirSync(dir)
@@ -42,7 +42,7 @@ describe('recovery repairs as Kafka does', () => {
   })
 })
 
-describe('opening and closing changes no data, index or newest snapshot of a folder that Kafka closed', () => {
+describe('opening and closing changes no data, index or newest snapshot of a directory that Kafka closed', () => {
   const closed = PARTITIONS.filter(({ path }) => !path.startsWith('crash/'))
   test.each(closed)('$path', ({ path, config }) => {
     const dir = copyFixture(path)

@@ -40,7 +40,7 @@ function recoveryOf(segments: number): ReturnType<typeof Log.openInSteps> {
   return Log.openInSteps('/orders-0', { ...options, cleanShutdown: false })
 }
 
-it('a recovery goes through the names of its folder as often with many segments as with few', () => {
+it('a recovery goes through the names of its directory as often with many segments as with few', () => {
   const list = vi.spyOn(OpeningFileSystem.prototype, 'list')
   onTestFinished(() => list.mockRestore())
   const [few, many] = [3, 30].map((segments) => {

@@ -20,7 +20,7 @@ function written(): { fs: FaultFileSystem; log: Log } {
   return { fs, log }
 }
 
-test('a closed folder looks closed, an open or abandoned one does not', () => {
+test('a closed directory looks closed, an open or abandoned one does not', () => {
   const { fs, log } = written()
   expect(wasClosedCleanly(fs, DIR)).toBe(false)
   log.close()

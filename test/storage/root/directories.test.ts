@@ -85,7 +85,7 @@ it('refuses a partition that is in two roots, and leaves both as they were close
   other.create(at(0), TOPIC_ID)
   other.close()
   expect(() => open([a, b])).toThrow(/^orders-0 is in .*a and in .*b$/)
-  const hint = `move ${join(b.path, 'orders-0')} out of the data root: it has no records`
+  const hint = `move ${join(b.path, 'orders-0')} out of the log directory: it has no records`
   expect(() => open([a, b])).toThrow(expect.objectContaining({ hint }))
   expect([a, b].every(({ path }) => existsSync(join(path, MARKER)))).toBe(true)
   renameSync(join(b.path, 'orders-0'), join(b.path, '..', 'orders-0'))

@@ -184,7 +184,7 @@ it('a mount of a root that was not closed finds offsets by the index', () => {
   mount.close()
 })
 
-describe('a partition folder', () => {
+describe('a partition directory', () => {
   it('that is gone is noticed at the next append, and opened again when it is back', () => {
     const { root, clock, open } = session()
     const manager = open()
@@ -353,7 +353,7 @@ it('a log that has failed for hours is tried again within a minute', () => {
   expect([59_999n, 60_000n].map((now) => retries.isDue('orders-0', now))).toEqual([false, true])
 })
 
-describe('a folder in the place of one that is open', () => {
+describe('a directory in the place of one that is open', () => {
   const filesOf = (dir: string): unknown[] =>
     readdirSync(dir, { recursive: true, withFileTypes: true }).map((entry) => {
       const path = join(entry.parentPath, entry.name)

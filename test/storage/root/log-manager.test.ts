@@ -50,7 +50,7 @@ function valuesOf(log: Log): string[] {
   return values
 }
 
-/** How many descriptors of this process are those of files in the folder; 0 on systems that do not list them. */
+/** How many descriptors of this process are those of files in the directory; 0 on systems that do not list them. */
 function openFilesIn(root: string): number {
   if (!existsSync('/proc/self/fd')) return 0
   return readdirSync('/proc/self/fd').filter((fd) => {
@@ -137,7 +137,7 @@ it('serves more partitions than it may have files open, after a crash too', () =
   expect(existsSync(join(root, '.kafka_cleanshutdown'))).toBe(true)
 })
 
-it('holds the data root against another writer', () => {
+it('holds the log directory against another writer', () => {
   const root = temporaryFolder()
   const manager = open(root)
   expect(() => open(root)).toThrow(PartitionLockedError)
@@ -340,7 +340,7 @@ it('does not compact a log whose policy has changed while it waited for its turn
   manager.close()
 })
 
-describe('a data root of a broker', () => {
+describe('a log directory of a broker', () => {
   const broker = join(FIXTURES, 'broker-4.1.0')
 
   it('is opened read-only without a change', () => {
@@ -473,7 +473,7 @@ it('a close with a flush leaves what a flush and a close leave, and syncs each f
 })
 
 describe('a log that fails', () => {
-  /** Refuses what changes files in one folder. */
+  /** Refuses what changes files in one directory. */
   function failing(): { fs: FileSystem; broken: { folder: string | undefined } } {
     const broken: { folder: string | undefined } = { folder: undefined }
     const refuse = (path: string): void => {
@@ -564,7 +564,7 @@ describe('a log that fails', () => {
     manager.abandon()
   })
 
-  it('leaves no folder of a partition that could not be created', () => {
+  it('leaves no directory of a partition that could not be created', () => {
     const { fs, broken } = failing()
     const root = temporaryFolder()
     const manager = open(root, { fs })

@@ -202,7 +202,7 @@ describe('what is known beforehand', () => {
   })
 })
 
-it('finds a name for the folder that is free', () => {
+it('finds a name for the directory that is free', () => {
   const dir = temporaryFolder()
   const first = backupFolderIn(diskFileSystem, dir, 1767225600123n)
   expect(first).toBe(join(dir, 'kafkats-cut-20260101T000000Z'))

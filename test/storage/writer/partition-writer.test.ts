@@ -9,14 +9,14 @@ import { copyFixture } from '../../support/fixtures.ts'
 import { folderBytes } from '../../support/folders/repaired.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
-/** As for somebody who may write in the folders of another user. */
+/** As for somebody who may write in the directories of another user. */
 class NotOwner extends ForwardingFileSystem {
   override setModified(path: string): void {
     throw new StorageIoError('EPERM: operation not permitted', { file: path })
   }
 }
 
-it('leaves a folder of another user as it was, but for its times, if nothing was appended', () => {
+it('leaves a directory of another user as it was, but for its times, if nothing was appended', () => {
   const root = copyFixture('broker-4.1.0')
   const before = folderBytes(root)
   const writer = PartitionWriter.open(join(root, 'orders-none-0'), {
@@ -28,7 +28,7 @@ it('leaves a folder of another user as it was, but for its times, if nothing was
   expect(folderBytes(root)).toEqual(before)
 })
 
-it('lowers the recovery point of the data root before it recovers from a lower one, unless it is refused', () => {
+it('lowers the recovery point of the log directory before it recovers from a lower one, unless it is refused', () => {
   const root = temporaryFolder()
   const logs = LogManager.open(root, { configOf: () => ({}) })
   const { log } = logs.create({ topic: 'orders', partition: 0 }, 'AAECAwQFBgcICQoLDA0ODw')

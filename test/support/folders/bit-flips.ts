@@ -7,7 +7,7 @@ import { verified } from '../verified.ts'
 
 /** The place of one flipped bit. */
 export interface BitFlip {
-  /** Name of a file in the folder. */
+  /** Name of a file in the directory. */
   readonly name: string
   /** Byte position in it. */
   readonly position: number
@@ -30,7 +30,7 @@ export function unknowable({
   return name === 'partition.metadata' && position >= topicIdAt ? 'topic id' : undefined
 }
 
-/** A partition folder in memory, of which one bit is read wrong. */
+/** A partition directory in memory, of which one bit is read wrong. */
 export class FlippedFolder {
   readonly #dir: string
   readonly #files: ReadonlyMap<string, Buffer>

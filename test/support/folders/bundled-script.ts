@@ -21,10 +21,10 @@ const keepPlaces: Plugin = {
 }
 
 /**
- * A script and what it imports of the sources as one file, alone in a folder: it loads in a tenth of the time that the
+ * A script and what it imports of the sources as one file, alone in a directory: it loads in a tenth of the time that the
  * sources take.
  *
- * @param script path below the project's folder
+ * @param script path below the project's directory
  */
 export async function bundledScript(script: string): Promise<string> {
   const folder = temporaryFolder()

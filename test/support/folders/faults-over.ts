@@ -19,14 +19,14 @@ async function run([id = '', ...argv]: readonly string[]): Promise<CommandRun> {
   return runCommand(command, argv)
 }
 
-/** The folders that hold partitions. */
+/** The directories that hold partitions. */
 export function rootsIn(dir: string): string[] {
   const names = readdirSync(dir, { recursive: true, encoding: 'utf8' })
   const logs = names.filter((name) => /-\d+\/[^/]*\.(log|index|swap)$/.test(name))
   return [...new Set(logs.map((name) => dirname(dirname(join(dir, name)))))].sort()
 }
 
-/** Unpacks the folders that people reported, and returns those that hold partitions. */
+/** Unpacks the directories that people reported, and returns those that hold partitions. */
 export function reportedRoots(unpacked: string): string[] {
   const cases = join(FIXTURES, 'cases')
   cpSync(cases, unpacked, { recursive: true })
@@ -46,7 +46,7 @@ function changedNames(
 }
 
 /**
- * Lets some commands look at a data root, and recovers one of its partitions. Returns what may not be: see
+ * Lets some commands look at a log directory, and recovers one of its partitions. Returns what may not be: see
  * `scripts/campaigns/neighbour-campaign.ts`.
  */
 export async function faultsOver(root: string, random: () => number): Promise<string[]> {
@@ -91,7 +91,7 @@ export async function faultsOver(root: string, random: () => number): Promise<st
   return faults
 }
 
-/** Command lines that change a partition folder; half of them recover it and no more. */
+/** Command lines that change a partition directory; half of them recover it and no more. */
 function writingLines(dir: string): readonly (readonly string[])[] {
   const lines = [
     ['truncate', dir, '--to-offset', '3'],

@@ -60,7 +60,7 @@ export const harm: fc.Arbitrary<Harm> = fc.record({
   leftover: fc.constantFrom<Harm['leftover']>('.deleted', '.cleaned', '.swap'),
 })
 
-/** Harms a file of a partition folder. */
+/** Harms a file of a partition directory. */
 export function applyHarm(
   dir: string,
   { kind, suffix, file, at, bytes, bit, leftover }: Harm,

@@ -17,16 +17,16 @@ const COMMANDS = new Map<string, typeof Recover | typeof Reindex | typeof Adopt>
   ['recover', Recover],
   ['reindex', Reindex],
 ])
-/** Names that stand for a folder which is not there yet. */
+/** Names that stand for a directory which is not there yet. */
 const NEW_FOLDERS = ['FOLDER', 'NEW']
 /** What a reader puts in place of a word of a hint. */
 const WORDS: Readonly<Record<string, string>> = { N: '1', ID: 'ckmGzLGRTFqDZNZ2RXHV2A' }
 
 /**
  * Does what the hints of `verify` say, each command on a fresh copy. One works if the command ends with status 0, or if what
- * the hint belongs to is gone afterwards: of a data root other parts may be damaged, too.
+ * the hint belongs to is gone afterwards: of a log directory other parts may be damaged, too.
  *
- * @param folder a data root, or a folder with partitions
+ * @param folder a log directory, or a directory with partitions
  * @returns how many commands were run, and those that did not work
  */
 export async function followHints(
@@ -84,7 +84,7 @@ export async function followPrintedHints(folder: string): Promise<readonly strin
 
 const RECURSIVE = { recursive: true, force: true } as const
 
-/** A copy of a folder, on which commands are tried, each as if it were the first. */
+/** A copy of a directory, on which commands are tried, each as if it were the first. */
 class Trial {
   readonly #folder: string
   readonly #parent = temporaryFolder()
@@ -114,12 +114,12 @@ async function findingsIn(path: string): Promise<readonly Finding[]> {
   return (parseJsonExact(stdout) as { readonly findings: readonly Finding[] }).findings
 }
 
-/** The command lines of a hint; one without a path is for the folder that the finding is about. */
+/** The command lines of a hint; one without a path is for the directory that the finding is about. */
 function commandsIn(
   { hint = '', file }: Pick<Finding, 'hint' | 'file'>,
   root: string,
 ): readonly string[][] {
-  return [...hint.matchAll(/"kafkats ([^"]+)"( on the data root)?/g)].map(
+  return [...hint.matchAll(/"kafkats ([^"]+)"( on the log directory)?/g)].map(
     ([, line = '', onRoot]) => {
       const [name = '', ...words] = shellWords(line).map((word) => WORDS[word] ?? word)
       if (words[0] !== undefined && !words[0].startsWith('--')) return [name, ...words]

@@ -95,7 +95,7 @@ export const HOSTILE: Readonly<Record<string, () => Readonly<Record<string, Buff
 /** 2^31 − 1 as a varint in zigzag form. */
 const VARINT_MAX = [0xfe, 0xff, 0xff, 0xff, 0x0f]
 
-/** Writes one of {@link HOSTILE} as the partition folder `dir`. */
+/** Writes one of {@link HOSTILE} as the partition directory `dir`. */
 export function makeHostile(dir: string, files: Readonly<Record<string, Buffer>>): void {
   mkdirSync(dir, { recursive: true })
   for (const [name, bytes] of Object.entries(files)) writeFileSync(join(dir, name), bytes)

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import type { Batch } from '../../../src/records/batch.ts'
 import { batchesIn } from '../../../src/records/batches.ts'
 
-/** The batches of a partition folder, in the order of their offsets. */
+/** The batches of a partition directory, in the order of their offsets. */
 export function* batchesOf(dir: string): Generator<Batch, void, void> {
   for (const name of readdirSync(dir).sort()) {
     if (name.endsWith('.log')) yield* batchesIn(readFileSync(join(dir, name)))

@@ -7,7 +7,7 @@ import type { MetadataRecord } from '../../../src/protocol/messages/metadata-rec
 import { readMetadataRecord, writeMetadataRecord } from '../../../src/protocol/metadata-record.ts'
 import { diskFileSystem, logFileName, snapshotFileName } from '../../../src/storage/index.ts'
 
-/** Appends to the metadata log of a data root that was closed in order: the records that `copyOf` makes of others. */
+/** Appends to the metadata log of a log directory that was closed in order: the records that `copyOf` makes of others. */
 export function appendCopies(
   root: string,
   copyOf: (record: MetadataRecord) => MetadataRecord | undefined,
@@ -30,7 +30,7 @@ export function appendCopies(
   renameSync(join(dir, snapshotFileName(place.baseOffset)), join(dir, snapshotFileName(end)))
 }
 
-/** Lets the metadata log of a data root that was closed in order have a topic with the partitions of another. */
+/** Lets the metadata log of a log directory that was closed in order have a topic with the partitions of another. */
 export function copyTopicInMetadata(
   root: string,
   from: string,

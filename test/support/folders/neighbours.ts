@@ -11,7 +11,7 @@ import {
 } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 
-/** Changes to a folder that make a reported input into one that nobody has reported yet. */
+/** Changes to a directory that make a reported input into one that nobody has reported yet. */
 
 type Random = () => number
 
@@ -132,7 +132,7 @@ const CHANGES: Readonly<Record<string, Change>> = {
     if (other !== path) copyFileSync(other, path)
     return `those of ${basename(other)}`
   },
-  'its folder under another name': (path, dice) => {
+  'its directory under another name': (path, dice) => {
     const from = dirname(path)
     const to = join(
       dirname(from),
@@ -155,7 +155,7 @@ function filesIn(dir: string): string[] {
     .sort()
 }
 
-/** Harms up to three files of a data root and its partitions. Returns what was done. */
+/** Harms up to three files of a log directory and its partitions. Returns what was done. */
 export function makeNeighbour(root: string, random: Random): string[] {
   const dice = new Dice(random)
   return Array.from({ length: 1 + dice.below(3) }, () => {

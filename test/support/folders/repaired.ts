@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import type { BackupManifest } from '../../../src/storage/writer/backup-file-system.ts'
 
-/** Every file of a folder with its bytes as hexadecimal digits; folders in it are left out. */
+/** Every file of a directory with its bytes as hexadecimal digits; directories in it are left out. */
 export function folderBytes(dir: string): Record<string, string> {
   return Object.fromEntries(
     readdirSync(dir)
@@ -12,7 +12,7 @@ export function folderBytes(dir: string): Record<string, string> {
   )
 }
 
-/** What a folder was before, from what it is now and a backup, by the rule of the manifest. */
+/** What a directory was before, from what it is now and a backup, by the rule of the manifest. */
 export function restored(dir: string, backup: string): Record<string, string> {
   const files = new Map(Object.entries(folderBytes(dir)))
   const manifest = JSON.parse(readFileSync(join(backup, 'manifest.json'), 'utf8')) as BackupManifest

@@ -1,7 +1,7 @@
 import { lstatSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 
-/** Every file and folder below, and the folder itself: kind, mode, time of the last change, inode and bytes. */
+/** Every file and directory below, and the directory itself: kind, mode, time of the last change, inode and bytes. */
 export function folderState(dir: string): ReadonlyMap<string, string> {
   const names = readdirSync(dir, { recursive: true, encoding: 'utf8' }).sort()
   return new Map(

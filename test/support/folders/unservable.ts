@@ -13,16 +13,16 @@ import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { parsePartitionFolder } from '../../../src/storage/index.ts'
 
-/** A way to make a data root, or one partition of it, unfit for work. */
+/** A way to make a log directory, or one partition of it, unfit for work. */
 export interface Harm {
   readonly name: string
-  /** @param partition the folder of the partition to harm */
+  /** @param partition the directory of the partition to harm */
   readonly apply: (root: string, partition: string) => void
 }
 
 const METADATA = '__cluster_metadata-0'
 
-/** The partition folders of users' topics in a data root, sorted. */
+/** The partition directories of users' topics in a log directory, sorted. */
 export function partitionsIn(root: string): string[] {
   return readdirSync(root, { withFileTypes: true })
     .filter((entry) => entry.isDirectory())
@@ -34,7 +34,7 @@ export function partitionsIn(root: string): string[] {
     .sort()
 }
 
-/** The first `.log` of a folder. */
+/** The first `.log` of a directory. */
 function firstLog(dir: string): string {
   const name = readdirSync(dir)
     .filter((each) => each.endsWith('.log'))

@@ -26,7 +26,7 @@ export class KafkaBroker extends KafkaNode {
   }
 
   /**
-   * Makes and formats a data root below `folder`. Its only voter is in the metadata log, before 3.9 in the settings.
+   * Makes and formats a log directory below `folder`. Its only voter is in the metadata log, before 3.9 in the settings.
    */
   static async format(folder: string, options: BrokerSettings = {}): Promise<KafkaBroker> {
     const { release } = options
@@ -40,7 +40,7 @@ export class KafkaBroker extends KafkaNode {
     return made
   }
 
-  /** A Kafka on a data root that is formatted already, whose only voter is in the settings; settings go to `folder`. */
+  /** A Kafka on a log directory that is formatted already, whose only voter is in the settings; settings go to `folder`. */
   static over(
     folder: string,
     root: string,
@@ -51,7 +51,7 @@ export class KafkaBroker extends KafkaNode {
   }
 
   /**
-   * A Kafka of ZooKeeper's time on a new data root below `folder`.
+   * A Kafka of ZooKeeper's time on a new log directory below `folder`.
    * @param zookeeper address of a server that runs
    * @param help class path in front of the release's jars
    */

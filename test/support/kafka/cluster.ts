@@ -70,7 +70,7 @@ export interface ClusterNode extends Place {
   readonly node: KafkaNode
 }
 
-/** A real Kafka cluster on this machine: controllers and brokers, each a process of its own with its own data root. */
+/** A real Kafka cluster on this machine: controllers and brokers, each a process of its own with its own log directory. */
 export class KafkaCluster {
   readonly clusterId: string
   readonly controllers: readonly ClusterNode[]

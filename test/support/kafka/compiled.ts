@@ -6,7 +6,7 @@ import { jarPath } from './oracle.ts'
 /**
  * Compiles programs against the jars of a release, unless that has been done.
  * @param programs files of Java
- * @param classes the folder that gets the classes
+ * @param classes the directory that gets the classes
  * @returns the class path to start them with
  */
 export async function compiledFor(

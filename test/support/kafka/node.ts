@@ -18,7 +18,7 @@ const STARTED =
   /Kafka Server started|KafkaServer.*\bstarted\b|\bstarted \(kafka\.server\.KafkaServer\)/
 
 export interface KafkaNodeOptions {
-  /** The data root: partition folders, checkpoints, `meta.properties`. */
+  /** The log directory: partition directories, checkpoints, `meta.properties`. */
   readonly root: string
   /** The file of its settings. */
   readonly config: string
@@ -28,7 +28,7 @@ export interface KafkaNodeOptions {
   readonly java?: readonly string[] | undefined
 }
 
-/** A real Kafka process on its own data root: started, stopped and killed as a test needs it. */
+/** A real Kafka process on its own log directory: started, stopped and killed as a test needs it. */
 export class KafkaNode {
   readonly root: string
   protected readonly config: string

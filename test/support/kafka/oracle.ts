@@ -34,7 +34,7 @@ export function int64(value: unknown): bigint {
   throw new TypeError(`not an integer: ${String(value)}`)
 }
 
-/** The release that is the judge. A folder that its broker is to open is made for {@link JUDGE_VERSION}. */
+/** The release that is the judge. A directory that its broker is to open is made for {@link JUDGE_VERSION}. */
 export const JUDGE = process.env['KAFKA_VERSION'] ?? '4.1.0'
 /** Such as `4.1`. */
 export const JUDGE_VERSION = JUDGE.replace(/\.\d+$/, '')
@@ -57,7 +57,7 @@ export async function jarPath(release: string): Promise<string> {
 }
 
 /**
- * The class path of programs that are built on Kafka, in the folder of that name in test/interop/oracle.
+ * The class path of programs that are built on Kafka, in the directory of that name in test/interop/oracle.
  * `applications`: Kafka Streams and Kafka Connect.
  */
 export async function applicationsPath(folder: 'applications' | 'flink'): Promise<string> {
@@ -130,7 +130,7 @@ export class KafkaOracle {
     clearTimeout(late)
   }
 
-  /** Kills the process at once: the open folder stays as a crashed broker leaves it. */
+  /** Kills the process at once: the open directory stays as a crashed broker leaves it. */
   async kill(): Promise<void> {
     this.#process.kill('SIGKILL')
     await this.#exit

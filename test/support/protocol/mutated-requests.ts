@@ -21,7 +21,7 @@ const WAIT_MS = 50
 const CERTAIN_WAIT_MS = 60_000
 /** Of so many requests one is certain to be answered, and another to close its connection. */
 const CERTAIN_EVERY = 16
-/** They may be right after all, and then make thousands of folders. */
+/** They may be right after all, and then make thousands of directories. */
 const LEFT_OUT: ReadonlySet<string> = new Set(['CreateTopics', 'CreatePartitions'])
 const TELLING = [0, 1, 0x7f, 0x80, 0xff] as const
 

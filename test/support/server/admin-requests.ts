@@ -49,7 +49,7 @@ export const ADMIN_ANSWERS = fileURLToPath(
   new URL('../../../fixtures/expected/admin-answers-4.1.0.json', import.meta.url),
 )
 
-/** One request, the same for every broker but for its data root. */
+/** One request, the same for every broker but for its log directory. */
 export interface AdminStep {
   readonly label: string
   /** Asked twice it is answered the same. */

@@ -24,7 +24,7 @@ import {
 import { ManualClock } from '../manual-clock.ts'
 import { temporaryFolder } from '../folders/temporary.ts'
 
-/** A coordinator over its own data root, with a clock that the test controls. */
+/** A coordinator over its own log directory, with a clock that the test controls. */
 export class GroupHarness {
   readonly dir = temporaryFolder()
   readonly clock: ManualClock

@@ -10,7 +10,7 @@ export interface ServedTopic {
   readonly configs: Readonly<Record<string, string>>
 }
 
-/** A data root that kafkats serves in another process, to be stopped or killed. */
+/** A log directory that kafkats serves in another process, to be stopped or killed. */
 export class ServedFolder {
   readonly bootstrap: string
   readonly #process: ChildProcess
@@ -22,7 +22,7 @@ export class ServedFolder {
     this.bootstrap = bootstrap
   }
 
-  /** @param release of Kafka, for the metadata of a new folder */
+  /** @param release of Kafka, for the metadata of a new directory */
   static async start(
     root: string,
     release = '',

@@ -3,7 +3,7 @@ import { atEndOfTest } from '../cleanup.ts'
 import { RawClient } from './raw-client.ts'
 import { temporaryFolder } from '../folders/temporary.ts'
 
-/** A broker on its own folder that ends with the test. */
+/** A broker on its own directory that ends with the test. */
 export async function served(options: Partial<BrokerOptions> = {}): Promise<Broker> {
   const broker = await startBroker({ dir: temporaryFolder(), port: 0, ...options })
   atEndOfTest(() => broker.close())

@@ -182,7 +182,7 @@ function sliceBytes(data: FetchData): Buffer {
   return bytes
 }
 
-/** Every file of a folder with its bytes in hexadecimal digits. */
+/** Every file of a directory with its bytes in hexadecimal digits. */
 export function folderContents(dir: string): Record<string, string> {
   return Object.fromEntries(
     readdirSync(dir)

@@ -14,7 +14,7 @@ const START_MS = 1_767_225_600_000n
 /** Kafka and kafkats returned different answers, or left different files. */
 export class Difference extends Error {}
 
-/** Makes the same calls to Kafka's engine and to kafkats, each in its own folder, and compares all answers and files. */
+/** Makes the same calls to Kafka's engine and to kafkats, each in its own directory, and compares all answers and files. */
 export class DifferentialRun {
   readonly #oracle: KafkaOracle
   readonly #engine = new Engine()

@@ -53,7 +53,7 @@ const VICTIMS: readonly (readonly Victim[])[] = [
 ]
 
 export interface CampaignOptions {
-  /** The data root; it must not exist. */
+  /** The log directory; it must not exist. */
   readonly dir: string
   readonly rounds: number
   /** From 0 up to 1. */
@@ -94,7 +94,7 @@ export class ExactlyOnceCampaign {
     this.#copiers = copiers
   }
 
-  /** Rejects at the first thing that is wrong, and leaves the folder. */
+  /** Rejects at the first thing that is wrong, and leaves the directory. */
   static async run(options: CampaignOptions): Promise<CampaignResult> {
     const campaign = new ExactlyOnceCampaign(options, await freePort(), await findCopiers())
     const end = (): void => {
@@ -273,7 +273,7 @@ export class ExactlyOnceCampaign {
   }
 
   /**
-   * Looks at the folder of a broker that does not run.
+   * Looks at the directory of a broker that does not run.
    * @param isWhole all that is in the source must have been copied
    * @returns the records in the source
    */

@@ -13,7 +13,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 /**
- * Data roots on which a Kafka 4.1 starts, or does not, as test/interop/engine/broker-starts.test.ts sees it. `verify` must say
+ * Log directories on which a Kafka 4.1 starts, or does not, as test/interop/engine/broker-starts.test.ts sees it. `verify` must say
  * `fatal` of exactly those on which it does not.
  */
 export interface BrokerState {
@@ -22,7 +22,7 @@ export interface BrokerState {
   readonly starts: boolean
   /** Changes the root, which was closed in order. */
   readonly change: (root: string) => void
-  /** `log.dirs` after the change: paths below the folder of the root; the root alone by default. */
+  /** `log.dirs` after the change: paths below the directory of the root; the root alone by default. */
   readonly dirs?: readonly string[]
 }
 
@@ -38,7 +38,7 @@ export const MIDDLE = '00000000000000000252'
 export const OTHER_ID = 'AAAAAAAAAAAAAAAAAAAAAQ'
 export const UNIQUE = '0123456789abcdef0123456789abcdef'
 
-/** Copies the data root of a stopped broker, with two of its topics, to `root`, which must not exist. */
+/** Copies the log directory of a stopped broker, with two of its topics, to `root`, which must not exist. */
 export function makeRoot(root: string): void {
   mkdirSync(root, { recursive: true })
   for (const name of readdirSync(ROOT)) {

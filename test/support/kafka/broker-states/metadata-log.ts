@@ -46,7 +46,7 @@ function typesIn(batch: Batch): readonly string[] {
 /** A broker does not look for missing offsets, but at what it can apply. */
 export const METADATA_LOGS: readonly BrokerState[] = [
   yes('no metadata log', remove(METADATA)),
-  yes('a partition without its folder', remove(SMALL)),
+  yes('a partition without its directory', remove(SMALL)),
   yes('a metadata log without its first batch', without('control')),
   yes('a metadata log without a batch of producer ids', without('ProducerIdsRecord')),
   yes('a metadata log without the change of a broker', without('BrokerRegistrationChangeRecord')),
