@@ -41,7 +41,7 @@ async function settled(
   let seen = ''
   for (const end = Date.now() + SETTLE_MS; Date.now() < end; await sleep(500)) {
     const client = await Cluster.connect({ bootstrap })
-    const answer = await client.askAny(METADATA_WITH_IDS, {
+    const answer = await client.sendToAny(METADATA_WITH_IDS, {
       topics: topics.map((name) => ({ topicId: ZERO_UUID, name })),
       allowAutoTopicCreation: false,
       includeClusterAuthorizedOperations: false,
@@ -135,7 +135,7 @@ async function trim(): Promise<void> {
     const [leader = -1] = await client.leadersOf('trimmed')
     // −1 is the high watermark.
     const topics = [{ name: 'trimmed', partitions: [{ partitionIndex: 0, offset: -1n }] }]
-    await client.ask(leader, DELETE_RECORDS, { topics, timeoutMs: 5000 })
+    await client.send(leader, DELETE_RECORDS, { topics, timeoutMs: 5000 })
   } finally {
     await client.close()
   }

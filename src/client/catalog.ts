@@ -41,7 +41,7 @@ const DEFAULT_CONFIG = 5
 
 /** All topics that the user may see, each with its id. Throws BrokerRefusedError for a Kafka before 2.8. */
 export async function readCatalog(cluster: Cluster): Promise<Catalog> {
-  const { clusterId, brokers, topics } = await cluster.askAny(METADATA_WITH_IDS, {
+  const { clusterId, brokers, topics } = await cluster.sendToAny(METADATA_WITH_IDS, {
     topics: null,
     allowAutoTopicCreation: false,
     includeClusterAuthorizedOperations: false,
@@ -72,7 +72,7 @@ export async function readSettings(
   topics: readonly string[],
 ): Promise<ReadonlyMap<string, readonly TopicSetting[] | undefined>> {
   if (topics.length === 0) return new Map()
-  const { results } = await cluster.askAny(DESCRIBE_CONFIGS, {
+  const { results } = await cluster.sendToAny(DESCRIBE_CONFIGS, {
     resources: topics.map((resourceName) => ({
       resourceType: TOPIC_RESOURCE,
       resourceName,

@@ -3,7 +3,7 @@ import type { Base, Connection } from '@platformatic/kafka'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ERROR_CODES, errorName, type ErrorName } from '../error-codes.ts'
 import { ZERO_UUID } from '../bytes/uuid.ts'
-import { askOn, commonVersion, type ServedVersions } from './asking.ts'
+import { sendOn, commonVersion, type ServedVersions } from './send-on.ts'
 import { CLIENT_ID, libraryOptions, type Credentials } from './credentials.ts'
 import { METADATA, type Exchange } from './exchanges.ts'
 import { clientLibrary } from './library.ts'
@@ -22,7 +22,7 @@ const RETRY_MS = 250
 const ATTEMPTS = 20
 
 /** The brokers of a cluster, by their ids. */
-export type Brokers = Pick<Cluster, 'ask' | 'bootstrap' | 'close' | 'leadersOf'>
+export type Brokers = Pick<Cluster, 'send' | 'bootstrap' | 'close' | 'leadersOf'>
 
 /**
  * A cluster as its clients see it. Finding brokers, connecting, TLS and SASL are the library's; requests and answers go
@@ -104,7 +104,7 @@ export class Cluster {
     options: { readonly create?: boolean } = {},
   ): Promise<readonly number[]> {
     for (let attempt = 1; ; attempt++) {
-      const { topics } = await this.askAny(METADATA, {
+      const { topics } = await this.sendToAny(METADATA, {
         topics: [{ topicId: ZERO_UUID, name: topic }],
         allowAutoTopicCreation: options.create === true,
         includeClusterAuthorizedOperations: false,
@@ -127,8 +127,8 @@ export class Cluster {
   }
 
   /** Asks a broker that can be connected to. */
-  async askAny<Q, A>(exchange: Exchange<Q, A>, value: Q): Promise<A> {
-    return this.ask(await this.#anyBroker(), exchange, value)
+  async sendToAny<Q, A>(exchange: Exchange<Q, A>, value: Q): Promise<A> {
+    return this.send(await this.#anyBroker(), exchange, value)
   }
 
   /** One that can be connected to. */
@@ -151,11 +151,11 @@ export class Cluster {
   }
 
   /** Asks one broker. Errors inside the answer are the caller's. */
-  async ask<Q, A>(node: number, exchange: Exchange<Q, A>, value: Q): Promise<A> {
+  async send<Q, A>(node: number, exchange: Exchange<Q, A>, value: Q): Promise<A> {
     const version = commonVersion(this.#versions, exchange, this.bootstrap)
     const connection = await this.#connectionTo(node)
     try {
-      return await askOn(this.#library, connection, exchange, version, value)
+      return await sendOn(this.#library, connection, exchange, version, value)
     } catch (error) {
       throw unreachable(this.bootstrap, error)
     }

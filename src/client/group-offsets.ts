@@ -33,14 +33,14 @@ export async function readGroupCommits(
   const unknown = new Set<string>()
   let isComplete = true
   for (const broker of brokers) {
-    const { errorCode, groups } = await cluster.ask(broker, LIST_GROUPS, {
+    const { errorCode, groups } = await cluster.send(broker, LIST_GROUPS, {
       statesFilter: [],
       typesFilter: [],
     })
     if (errorCode !== ERROR_CODES.NONE) isComplete = false
     const ids = groups.map(({ groupId }) => groupId)
     for (let at = 0; at < ids.length; at += MAX_GROUPS) {
-      const answer = await cluster.ask(broker, OFFSET_FETCH, {
+      const answer = await cluster.send(broker, OFFSET_FETCH, {
         groupId: '',
         topics: [],
         groups: ids

@@ -136,7 +136,7 @@ export class MetadataObserver {
   async advance(): Promise<void> {
     try {
       const node = await this.#node()
-      await this.#take(node, await node.ask(FETCH_BY_ID, this.#question()))
+      await this.#take(node, await node.send(FETCH_BY_ID, this.#question()))
     } catch (error) {
       // One that refuses this node would never name the next leader.
       if (error instanceof BrokerRefusedError) await this.#turnAway(error)
@@ -279,7 +279,7 @@ export class MetadataObserver {
     const parts: Buffer[] = []
     let position = 0n
     for (;;) {
-      const { errorCode, topics } = await node.ask(FETCH_SNAPSHOT, {
+      const { errorCode, topics } = await node.send(FETCH_SNAPSHOT, {
         clusterId: this.clusterId,
         replicaId: this.#replicaId,
         maxBytes: SNAPSHOT_PART_BYTES,
@@ -332,7 +332,7 @@ function ensureNone(errorCode: number, { address }: NodeConnection): void {
 }
 
 async function clusterIdAt(node: NodeConnection): Promise<string> {
-  const { errorCode, clusterId } = await node.ask(DESCRIBE_CLUSTER, {
+  const { errorCode, clusterId } = await node.send(DESCRIBE_CLUSTER, {
     includeClusterAuthorizedOperations: false,
     endpointType: CONTROLLERS,
     includeFencedBrokers: false,

@@ -5,7 +5,7 @@ import type { Connection } from '@platformatic/kafka'
 import { ERROR_CODES, errorName } from '../error-codes.ts'
 import { API_VERSIONS_REQUEST } from '../protocol/messages/api-versions-request.ts'
 import { API_VERSIONS_RESPONSE } from '../protocol/messages/api-versions-response.ts'
-import { askOn, commonVersion, type Pause, type ServedVersions } from './asking.ts'
+import { sendOn, commonVersion, type Pause, type ServedVersions } from './send-on.ts'
 import { CLIENT_ID, libraryOptions, type Credentials } from './credentials.ts'
 import type { Exchange } from './exchanges.ts'
 import { HostNames } from './host-names.ts'
@@ -31,7 +31,7 @@ const TIMEOUT_MS = 5000
 const FAILURES_PER_TURN = 100
 const HOST_NAMES = new HostNames()
 
-/** One connection to one controller. {@link Cluster} is for brokers: it finds them by itself, which controllers do not help with. */
+/** One connection to one node, a broker or a controller. {@link Cluster} finds the brokers of a cluster and has one for each. */
 export class NodeConnection {
   readonly address: string
   readonly #library: typeof Library
@@ -79,7 +79,7 @@ export class NodeConnection {
       await Promise.race([connection.connect(host, port), givenUp])
       signal?.throwIfAborted()
       const software = { clientSoftwareName: CLIENT_ID, clientSoftwareVersion: '1' }
-      const { errorCode, apiKeys } = await askOn(
+      const { errorCode, apiKeys } = await sendOn(
         library,
         connection,
         API_VERSIONS,
@@ -95,7 +95,7 @@ export class NodeConnection {
       return node
     } catch (error) {
       await node.close()
-      throw unreachable(address, error, '--bootstrap-controller')
+      throw unreachable(address, error, 'node')
     }
   }
 
@@ -114,7 +114,7 @@ export class NodeConnection {
    * They wait here: the library fails its queue by recursion, and thousands overflow the stack.
    * @param pause asked before the answer is decoded
    */
-  async ask<Q, A>(exchange: Exchange<Q, A>, value: Q, pause?: Pause): Promise<A> {
+  async send<Q, A>(exchange: Exchange<Q, A>, value: Q, pause?: Pause): Promise<A> {
     const version = commonVersion(this.#versions, exchange, this.address)
     const send = (): Promise<A> => this.#send(exchange, version, value, pause)
     const fail = async (error: unknown): Promise<never> => {
@@ -139,9 +139,9 @@ export class NodeConnection {
     try {
       // Kafka closes a connection that sends a request inside a login.
       if (this.#connection.status === 'reauthenticating') await this.#connection.ready()
-      return await askOn(this.#library, this.#connection, exchange, version, value, pause)
+      return await sendOn(this.#library, this.#connection, exchange, version, value, pause)
     } catch (error) {
-      throw unreachable(this.address, error, '--bootstrap-controller')
+      throw unreachable(this.address, error, 'node')
     }
   }
 

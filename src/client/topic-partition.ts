@@ -79,7 +79,7 @@ export class TopicPartition {
 
   #listOffset(timestamp: bigint, isolation: Isolation): Promise<ListOffsetsPartitionResponse> {
     return this.#askLeader('returns no offset of', async (leader) => {
-      const { topics } = await this.#cluster.ask(leader, LIST_OFFSETS, {
+      const { topics } = await this.#cluster.send(leader, LIST_OFFSETS, {
         replicaId: -1,
         isolationLevel: levelOf(isolation),
         timeoutMs: 0,
@@ -114,7 +114,7 @@ export class TopicPartition {
     leader: number,
     { offset, isolation, maxBytes, maxWaitMs }: FetchWish,
   ): Promise<{ readonly errorCode: number; readonly data?: PartitionData } | undefined> {
-    const answer = await this.#cluster.ask(leader, FETCH, {
+    const answer = await this.#cluster.send(leader, FETCH, {
       clusterId: null,
       replicaId: -1,
       replicaState: { replicaId: -1, replicaEpoch: -1n },
@@ -155,7 +155,7 @@ export class TopicPartition {
   /** Appends one batch, waits until all in-sync replicas have it, and returns the offset of its first record. */
   async produce(batch: Buffer): Promise<bigint> {
     const { baseOffset } = await this.#askLeader('refuses an append to', async (leader) => {
-      const { responses } = await this.#cluster.ask(leader, PRODUCE, {
+      const { responses } = await this.#cluster.send(leader, PRODUCE, {
         transactionalId: null,
         acks: ALL_REPLICAS,
         timeoutMs: PRODUCE_TIMEOUT_MS,

@@ -24,11 +24,11 @@ export function isClosedAtOnce(error: unknown): boolean {
   return [...causesOf(error)].some(({ message }) => message === 'Connection closed')
 }
 
-/** Why an address gave no answer, from an error of the client library or of decoding. @param flag that names the address */
+/** Why an address gave no answer, from an error of the client library or of decoding. Only an address that the user gave gets a hint. */
 export function unreachable(
   address: string,
   error: unknown,
-  flag: '--bootstrap-server' | '--bootstrap-controller' = '--bootstrap-server',
+  origin: 'bootstrap' | 'node' = 'bootstrap',
 ): KafkatsError {
   if (error instanceof MalformedMessageError) {
     const message = `${address} gives an answer that cannot be read: ${error.message}`
@@ -41,9 +41,10 @@ export function unreachable(
   if (name !== undefined) {
     return refusal(name, `${address} rejected the login: ${reason}`, { cause: error })
   }
-  const node = flag === '--bootstrap-server' ? 'broker' : 'controller'
   return new BrokerUnreachableError(`${address} does not answer: ${reason}`, {
     cause: error,
-    hint: `give ${flag} the address of a running ${node}, HOST:PORT`,
+    ...(origin === 'bootstrap' && {
+      hint: 'give --bootstrap-server the address of a running broker, HOST:PORT',
+    }),
   })
 }

@@ -42,7 +42,7 @@ async function haveAuthorizer(link: ControllerLink): Promise<boolean> {
     ...{ resourceTypeFilter: ANY, resourceNameFilter: null, patternTypeFilter: ANY },
     ...{ principalFilter: null, hostFilter: null, operation: ANY, permissionType: ANY },
   }
-  const { errorCode } = await link.ask(DESCRIBE_ACLS, everything, {
+  const { errorCode } = await link.send(DESCRIBE_ACLS, everything, {
     isElsewhere: () => false,
     giveUpMs: ANSWER_MS,
   })

@@ -71,7 +71,7 @@ export class ControllerLink {
   }
 
   /** @throws BrokerUnreachableError when no leader has answered for `giveUpMs`, or the link is closed; the reason of the signal */
-  async ask<Q, A>(exchange: Exchange<Q, A>, value: Q, options: Asking<A>): Promise<A> {
+  async send<Q, A>(exchange: Exchange<Q, A>, value: Q, options: Asking<A>): Promise<A> {
     const until = performance.now() + options.giveUpMs
     await this.#turn.take(false, options.signal)
     try {
@@ -100,7 +100,7 @@ export class ControllerLink {
         const unwatch = this.#watch(address)
         try {
           const node = await this.#connectTo(address)
-          const answer = await node.ask(exchange, value)
+          const answer = await node.send(exchange, value)
           if (!isElsewhere(answer)) return answer
           await this.#disconnect()
         } catch (error) {

@@ -65,7 +65,7 @@ export class DirectoryAssignments {
       const sent = [...this.#waiting].slice(0, MOST)
       try {
         const directories = byDirectory(sent.map(([, assignment]) => assignment))
-        const { errorCode } = await this.#link.ask(
+        const { errorCode } = await this.#link.send(
           ASSIGN_DIRECTORIES,
           { ...this.#broker, directories },
           { isElsewhere: isNotController, giveUpMs: ANSWER_MS },

@@ -1,4 +1,4 @@
-import type { Pause } from '../client/asking.ts'
+import type { Pause } from '../client/send-on.ts'
 import type { Brokers } from '../client/cluster.ts'
 import { Following } from '../client/replica-fetcher/following.ts'
 import type { PartitionCopy } from '../client/replica-fetcher/partition-copy.ts'

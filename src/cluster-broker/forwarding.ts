@@ -140,7 +140,7 @@ async function askControllers(
   if (connection.isClosed) return undefined
   // From here on a client that leaves gives its connection and its memory back.
   connection.releaseFrame(requestBytes)
-  const { errorCode, responseData } = await link.ask(ENVELOPE, envelopeOf(context, frame), {
+  const { errorCode, responseData } = await link.send(ENVELOPE, envelopeOf(context, frame), {
     isElsewhere: isNotController,
     isOfClient: true,
     giveUpMs,

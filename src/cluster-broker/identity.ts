@@ -151,11 +151,11 @@ const METADATA_PARTITION = { topicName: METADATA_TOPIC, partitions: [{ partition
 export async function refuseControllersId(
   nodeId: number,
   registered: readonly number[],
-  link: Pick<ControllerLink, 'ask'>,
+  link: Pick<ControllerLink, 'send'>,
 ): Promise<void> {
   const partitionOf = ({ topics }: DescribeQuorumResponse): PartitionData | undefined =>
     topics[0]?.partitions[0]
-  const answer = await link.ask(
+  const answer = await link.send(
     DESCRIBE_QUORUM,
     { topics: [METADATA_PARTITION] },
     {

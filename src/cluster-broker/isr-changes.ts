@@ -79,7 +79,7 @@ export class IsrChanges {
       try {
         const topics = topicsOf(sent.values())
         if (topics.length === 0) continue
-        const answer = await this.#link.ask(
+        const answer = await this.#link.send(
           ALTER_PARTITION,
           { brokerId: this.#nodeId, brokerEpoch: this.#brokerEpoch(), topics },
           { isElsewhere: isNotController, giveUpMs: ANSWER_MS },

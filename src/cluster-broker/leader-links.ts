@@ -1,4 +1,4 @@
-import type { Pause } from '../client/asking.ts'
+import type { Pause } from '../client/send-on.ts'
 import type { Brokers } from '../client/cluster.ts'
 import type { Credentials } from '../client/credentials.ts'
 import type { Exchange } from '../client/exchanges.ts'
@@ -46,11 +46,11 @@ export class LeaderLinks implements Brokers {
     this.#credentials = credentials
   }
 
-  async ask<Q, A>(brokerId: number, exchange: Exchange<Q, A>, value: Q): Promise<A> {
+  async send<Q, A>(brokerId: number, exchange: Exchange<Q, A>, value: Q): Promise<A> {
     const link = this.#connectTo(brokerId)
     try {
       link.opened = await link.node
-      return await link.opened.ask(exchange, value, this.#pause)
+      return await link.opened.send(exchange, value, this.#pause)
     } catch (error) {
       // Also after a refusal: the next login may pass, and the broker may have been upgraded.
       this.#drop(brokerId, link)

@@ -1,4 +1,4 @@
-import { Outboxes } from '../client/outboxes.ts'
+import { RequestBatcher } from '../client/request-batcher.ts'
 import { errorName, type ErrorName } from '../error-codes.ts'
 import type { WritableTxnMarker } from '../protocol/messages/write-txn-markers-request.ts'
 import type {
@@ -57,10 +57,10 @@ export function markersToLeaders(options: {
   readonly own: () => Pick<BrokerServices, 'replicas' | 'transactions'>
 }): MarkersToLeaders {
   const { now, links, nodeId, own } = options
-  const outboxes = new Outboxes({
+  const batcher = new RequestBatcher({
     ...MARKING,
-    ask: async (leader, markers: readonly WritableTxnMarker[]) =>
-      byProducer(await links.ask(leader, WRITE_MARKERS, { markers })),
+    send: async (leader, markers: readonly WritableTxnMarker[]) =>
+      byProducer(await links.send(leader, WRITE_MARKERS, { markers })),
     keyOf: ({ producerId }) => producerId,
     sizeOf: ({ topics }) => topics.length,
     maxSize: PARTITIONS_AT_ONCE,
@@ -72,7 +72,7 @@ export function markersToLeaders(options: {
   let waitingCount = 0
   const send = async (leader: number, marker: WritableTxnMarker): Promise<Answer | undefined> => {
     if (isMisdirected(leader, marker)) return undefined
-    if (leader !== nodeId) return outboxes.send(leader, marker)
+    if (leader !== nodeId) return batcher.send(leader, marker)
     const { length } = marker.topics
     if (length > FEW_PARTITIONS && waitingCount + length > MAX_WAITING) return undefined
     waitingCount += length
@@ -140,7 +140,7 @@ export function markersToLeaders(options: {
     )
     return errors
   }
-  return { write, metadataChanged: () => outboxes.withdraw(isMisdirected) }
+  return { write, metadataChanged: () => batcher.withdraw(isMisdirected) }
 }
 
 type Marker = Omit<WritableTxnMarker, 'topics'>

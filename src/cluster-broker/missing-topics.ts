@@ -29,14 +29,14 @@ const REPLICAS: Readonly<Record<InternalTopic, BrokerSetting>> = {
  * Kafka: core/server/AutoTopicCreationManager.scala
  */
 export class MissingTopics {
-  readonly #link: Pick<ControllerLink, 'ask' | 'lastVersionOf'>
+  readonly #link: Pick<ControllerLink, 'send' | 'lastVersionOf'>
   readonly #config: BrokerConfig
   readonly #onFailure: (error: unknown) => void
   /** What many ask for is created once. */
   readonly #creating = new Set<string>()
 
   constructor(options: {
-    readonly link: Pick<ControllerLink, 'ask' | 'lastVersionOf'>
+    readonly link: Pick<ControllerLink, 'send' | 'lastVersionOf'>
     readonly config: BrokerConfig
     readonly onFailure: (error: unknown) => void
   }) {
@@ -64,7 +64,7 @@ export class MissingTopics {
     const request = { topics, timeoutMs: CREATION_MS, validateOnly: false }
     const answer =
       client === undefined
-        ? await this.#link.ask(CREATE_TOPICS, request, { isElsewhere, giveUpMs: CREATION_MS })
+        ? await this.#link.send(CREATE_TOPICS, request, { isElsewhere, giveUpMs: CREATION_MS })
         : await this.#askFor(client, request)
     for (const { name, errorCode, errorMessage } of answer.topics) {
       const error = errorName(errorCode)
@@ -84,7 +84,7 @@ export class MissingTopics {
     )
     const header = { apiVersion, correlationId: 0, clientId: client.clientId }
     const frame = writeRequest(message, header, request).subarray(FRAME_SIZE_BYTES)
-    const { errorCode, responseData } = await this.#link.ask(ENVELOPE, envelopeOf(client, frame), {
+    const { errorCode, responseData } = await this.#link.send(ENVELOPE, envelopeOf(client, frame), {
       isElsewhere: isNotController,
       giveUpMs: CREATION_MS,
     })

@@ -59,7 +59,7 @@ export class ProducerIds {
   }
 
   async #ask(): Promise<void> {
-    const { errorCode, producerIdStart, producerIdLen } = await this.#link.ask(
+    const { errorCode, producerIdStart, producerIdLen } = await this.#link.send(
       PRODUCER_IDS,
       this.#identity(),
       {

@@ -99,7 +99,7 @@ export class Registration {
     const incarnationId = randomUuid()
     const until = performance.now() + REGISTRATION_MS
     for (;;) {
-      const { errorCode, brokerEpoch } = await link.ask(
+      const { errorCode, brokerEpoch } = await link.send(
         REGISTRATION,
         {
           brokerId: nodeId,
@@ -202,7 +202,7 @@ export class Registration {
     const { link, nodeId: brokerId, appliedOffset, onFailure } = this.#options
     const { brokerEpoch } = this
     try {
-      const answer = await link.ask(
+      const answer = await link.send(
         HEARTBEAT,
         {
           brokerId,

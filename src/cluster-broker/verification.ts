@@ -1,4 +1,4 @@
-import { Outboxes } from '../client/outboxes.ts'
+import { RequestBatcher } from '../client/request-batcher.ts'
 import { ERROR_CODES, errorName, type ErrorName } from '../error-codes.ts'
 import type { AddPartitionsToTxnTransaction } from '../protocol/messages/add-partitions-to-txn-request.ts'
 import type { AddPartitionsToTxnResult } from '../protocol/messages/add-partitions-to-txn-response.ts'
@@ -66,10 +66,10 @@ export function clusterCoordinator(
 function remoteCoordinator(
   links: LeaderLinks,
 ): (brokerId: number, ...question: Parameters<CoordinatorQuestion>) => Promise<ErrorName[]> {
-  const outboxes = new Outboxes({
+  const batcher = new RequestBatcher({
     ...ANSWERING,
-    ask: async (brokerId, transactions: readonly AddPartitionsToTxnTransaction[]) => {
-      const answer = await links.ask(brokerId, ADD_PARTITIONS, {
+    send: async (brokerId, transactions: readonly AddPartitionsToTxnTransaction[]) => {
+      const answer = await links.send(brokerId, ADD_PARTITIONS, {
         transactions,
         v3AndBelowTransactionalId: '',
         v3AndBelowProducerId: 0n,
@@ -92,7 +92,7 @@ function remoteCoordinator(
     for (let from = 0; from < partitions.length; from += PARTITIONS_AT_ONCE) {
       const piece = partitions.slice(from, from + PARTITIONS_AT_ONCE)
       const topics = Array.from(byTopic(piece), ([name, own]) => ({ name, partitions: [...own] }))
-      const answer = await outboxes.send(brokerId, { ...transaction, topics })
+      const answer = await batcher.send(brokerId, { ...transaction, topics })
       if (answer === undefined) return unavailable(partitions)
       if (typeof answer === 'string') return partitions.map(() => answer)
       const answered = errorsOf(answer.get(transactionalId))

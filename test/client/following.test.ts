@@ -24,7 +24,7 @@ test('a partition that failed is followed again, also if the clock is set back m
   const cluster: Brokers = {
     bootstrap: 'the cluster',
     leadersOf: () => Promise.resolve([1]),
-    ask: (leader) => {
+    send: (leader) => {
       isAsked(leader)
       return closed
     },
@@ -54,11 +54,11 @@ test.each([
   ['leaves them out', () => nextTurn({ responses: [] } as never)],
 ])(
   'a broker that %s costs a replica its partitions, and not those of other leaders',
-  async (_, ask) => {
+  async (_, send) => {
     const cluster: Brokers = {
       bootstrap: 'the cluster',
       leadersOf: () => Promise.resolve([1]),
-      ask,
+      send,
       close: () => Promise.resolve(),
     }
     const log = Log.open(join(temporaryFolder(), 'orders-0'))
@@ -99,13 +99,13 @@ test.each([
     highWatermark: 7n,
     records: Buffer.concat(batches),
   }
-  const ask = vi.fn().mockResolvedValue({ responses: [{ topicId, partitions: [data] }] })
+  const send = vi.fn().mockResolvedValue({ responses: [{ topicId, partitions: [data] }] })
   const log = Log.open(join(temporaryFolder(), 'orders-0'))
   const copy = new PartitionCopy({ topic: 'orders', partition: 0, topicId, log, endsAtSync: true })
   copy.leader = copy.leaderEpoch = 2
   const ends: bigint[] = []
   const following = new Following({
-    cluster: { bootstrap: '', ask, leadersOf: vi.fn(), close: () => Promise.resolve() },
+    cluster: { bootstrap: '', send, leadersOf: vi.fn(), close: () => Promise.resolve() },
     ...{ once: true, giveUpMs: 0, bytesPerSecond: undefined },
     ...{ onBytes: () => undefined, onStale: () => undefined },
     pause: () => void ends.push(log.logEndOffset),
@@ -118,7 +118,7 @@ test.each([
   following.refresh()
   await expect.poll(() => log.logEndOffset).toBe(7n)
   expect(ends.filter((end) => end > 0n && end < 7n)).toEqual(pauses)
-  expect(ask).toHaveBeenCalledOnce()
+  expect(send).toHaveBeenCalledOnce()
 })
 
 const DIVERGING = { divergingEpoch: { epoch: 0, endOffset: 0n } }
@@ -128,10 +128,10 @@ function refused(
   answers: readonly object[],
   prepareCut?: () => Promise<void>,
   replica?: ReplicaIdentity,
-): { following: Following; log: Log | undefined; asked: string[]; ask: Mock } {
+): { following: Following; log: Log | undefined; asked: string[]; send: Mock } {
   const topicId = randomUuid()
   const asked: string[] = []
-  const ask = vi.fn().mockImplementation(async (_, exchange, { topics }: FetchRequest) => {
+  const send = vi.fn().mockImplementation(async (_, exchange, { topics }: FetchRequest) => {
     await nextTurn()
     if (exchange === LIST_OFFSETS) {
       asked.push('range')
@@ -156,7 +156,7 @@ function refused(
     return { responses: [{ topicId, partitions }] }
   })
   const following = new Following({
-    cluster: { bootstrap: '', ask, leadersOf: () => Promise.resolve([1]), close: vi.fn() },
+    cluster: { bootstrap: '', send, leadersOf: () => Promise.resolve([1]), close: vi.fn() },
     ...{ once: false, giveUpMs: 0, bytesPerSecond: undefined },
     ...{ onBytes: () => undefined, onStale: () => undefined },
     replica,
@@ -176,7 +176,7 @@ function refused(
     for (const log of logs) log.close()
   })
   following.refresh()
-  return { following, log: logs[0], asked, ask }
+  return { following, log: logs[0], asked, send }
 }
 
 test.each([false, true])('others are copied during a long cut (removed: %s)', async (isRemoved) => {
@@ -215,27 +215,27 @@ test('a leader is asked for all ranges together, and not again for one that it r
 })
 
 test('a request for ranges that fails costs the other partitions nothing', async () => {
-  const { ask, asked } = refused([{ errorCode: ERROR_CODES.OFFSET_OUT_OF_RANGE }, DIVERGING])
-  ask.mockImplementationOnce(ask.getMockImplementation() ?? expect.fail('no leader'))
-  ask.mockRejectedValueOnce(new BrokerUnreachableError('closed'))
+  const { send, asked } = refused([{ errorCode: ERROR_CODES.OFFSET_OUT_OF_RANGE }, DIVERGING])
+  send.mockImplementationOnce(send.getMockImplementation() ?? expect.fail('no leader'))
+  send.mockRejectedValueOnce(new BrokerUnreachableError('closed'))
   await expect.poll(() => asked.at(-1), { timeout: 20_000 }).toBe('0@1,1@0')
   expect(asked).not.toContain('range')
 })
 
 test('a replica asks for ranges in its own name', async () => {
   const lost = { errorCode: ERROR_CODES.OFFSET_OUT_OF_RANGE }
-  const { ask, asked } = refused([lost], undefined, { replicaId: 2, replicaEpoch: 1n })
+  const { send, asked } = refused([lost], undefined, { replicaId: 2, replicaEpoch: 1n })
   await expect.poll(() => asked).toContain('range')
-  expect(ask).toHaveBeenCalledWith(1, LIST_OFFSETS, expect.objectContaining({ replicaId: 2 }))
+  expect(send).toHaveBeenCalledWith(1, LIST_OFFSETS, expect.objectContaining({ replicaId: 2 }))
 })
 
 test('a replica asks a leader that is down every second', async () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
   atEndOfTest(() => void vi.useRealTimers())
-  const { ask } = refused([], undefined, { replicaId: 2, replicaEpoch: 1n })
-  ask.mockRejectedValue(new BrokerUnreachableError('it is down'))
+  const { send } = refused([], undefined, { replicaId: 2, replicaEpoch: 1n })
+  send.mockRejectedValue(new BrokerUnreachableError('it is down'))
   await vi.advanceTimersByTimeAsync(20_000)
-  ask.mockClear()
+  send.mockClear()
   await vi.advanceTimersByTimeAsync(10_000)
-  expect(ask).toHaveBeenCalledTimes(10)
+  expect(send).toHaveBeenCalledTimes(10)
 })

@@ -71,7 +71,7 @@ test.each([
   const node = await NodeConnection.open(address, { sasl }, 2 * DAY_MS)
   asked.length = 0
   vi.advanceTimersByTime(DAY_MS)
-  await node.ask(VERSIONS, REQUEST)
+  await node.send(VERSIONS, REQUEST)
   expect(asked).toEqual(expected)
   await node.close()
 })
@@ -80,11 +80,11 @@ test('a connection that a broker has closed leaves no timer, and the next reques
   const { address, sockets } = await peer(DAY_MS)
   const brokers = new Map([[3, { endPoints: [{ name: 'A', ...address }] }]])
   const links = new LeaderLinks(() => ({ brokers }) as unknown as ClusterImage, 'A', { sasl })
-  await links.ask(3, VERSIONS, REQUEST)
+  await links.send(3, VERSIONS, REQUEST)
   expect(vi.getTimerCount()).toBe(1)
   sockets[0]?.destroy()
   await expect.poll(() => vi.getTimerCount()).toBe(0)
-  expect(await links.ask(3, VERSIONS, REQUEST)).toHaveProperty('errorCode', 0)
+  expect(await links.send(3, VERSIONS, REQUEST)).toHaveProperty('errorCode', 0)
   await links.close()
 })
 

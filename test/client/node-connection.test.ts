@@ -23,7 +23,7 @@ test('20,000 requests that wait fail in turns when their connection ends', async
     mostInATurn = Math.max(mostInATurn, ++inTurn)
     return error
   }
-  const errors = Array.from({ length: 20_000 }, () => node.ask(ENVELOPE, request).catch(count))
+  const errors = Array.from({ length: 20_000 }, () => node.send(ENVELOPE, request).catch(count))
   await node.close()
   const kinds = (await Promise.all(errors)).map((error) => error instanceof BrokerUnreachableError)
   expect(new Set(kinds)).toEqual(new Set([true]))
@@ -46,7 +46,7 @@ test('decodes an answer after the pause of who asked', async () => {
     clusterId: null,
     nodeId: -1,
   }
-  await node.ask({ request: API_VERSIONS_REQUEST, response, lastVersion: 3 }, request, pause)
+  await node.send({ request: API_VERSIONS_REQUEST, response, lastVersion: 3 }, request, pause)
   await node.close()
   expect(happened).toEqual(['paused', 'decoded'])
 })
@@ -102,7 +102,7 @@ test('closes although the node reads no more', async () => {
   freeze()
   const bytes = Buffer.alloc(10_000_000)
   const request = { requestData: bytes, requestPrincipal: bytes, clientHostAddress: bytes }
-  const failure = node.ask(ENVELOPE, request).catch((error: unknown) => error)
+  const failure = node.send(ENVELOPE, request).catch((error: unknown) => error)
   await nextTurn()
   await node.close()
   expect(await failure).toBeInstanceOf(BrokerUnreachableError)

@@ -10,7 +10,7 @@ import { FetchSessionCache } from '../../src/server/replicas/fetch-session.ts'
 /** Fetches a partition for each letter, which is its topic, and checks that each gets its answer. */
 async function topicsAsked(letters: string): Promise<FetchRequest['topics']> {
   let asked: FetchRequest['topics'] = []
-  const ask = vi.fn().mockImplementation((_leader, _exchange, { topics }: FetchRequest) => {
+  const send = vi.fn().mockImplementation((_leader, _exchange, { topics }: FetchRequest) => {
     asked = topics
     const responses = topics.map(({ topicId, partitions }) => ({
       topicId,
@@ -20,7 +20,7 @@ async function topicsAsked(letters: string): Promise<FetchRequest['topics']> {
   })
   const end = { leaderEpoch: 0, fetchOffset: 0n, lastFetchedEpoch: -1, logStartOffset: 0n }
   const copies = Array.from(letters, (topicId, partition) => ({ ...end, topicId, partition }))
-  const cluster = { bootstrap: '', ask, leadersOf: vi.fn(), close: vi.fn() }
+  const cluster = { bootstrap: '', send, leadersOf: vi.fn(), close: vi.fn() }
   const limits = { maxWaitMs: 0, maxBytes: 1, partitionMaxBytes: 1 }
   const answers = await fetchFollowing(cluster, 1, copies, limits)
   expect(answers.map((data) => data?.partitionIndex)).toEqual([...copies.keys()])
@@ -82,9 +82,9 @@ test('a session changes no answer, and names only what has changed', async () =>
   const event = fc.tuple(fc.constantFrom(...ofCopy, 'append', 'pause', 'evict', 'lose'), fc.nat(3))
   const property = fc.asyncProperty(fc.array(event, { size: 'medium' }), async (events) => {
     const [leader, session] = [new Leader(), new FetchSessionHandler()]
-    const ask = (_id: number, _exchange: unknown, request: unknown): Promise<never> =>
+    const send = (_id: number, _exchange: unknown, request: unknown): Promise<never> =>
       Promise.resolve(leader.answer(request as FetchRequest) as never)
-    const cluster = { bootstrap: '', ask, leadersOf: vi.fn(), close: vi.fn() }
+    const cluster = { bootstrap: '', send, leadersOf: vi.fn(), close: vi.fn() }
     const end = { leaderEpoch: 0, fetchOffset: 0n, lastFetchedEpoch: -1, logStartOffset: 0n }
     const copies = Array.from('abab', (topicId, partition) => ({ ...end, topicId, partition }))
     const paused = new Set<number>()

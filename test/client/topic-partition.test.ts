@@ -10,7 +10,7 @@ it('asks again for records that a quota holds back', async () => {
   ]
   const cluster = {
     bootstrap: 'broker:9092',
-    ask: () => Promise.resolve(answers.shift()),
+    send: () => Promise.resolve(answers.shift()),
   } as unknown as Brokers
   const partition = new TopicPartition(cluster, { topic: 'orders', partition: 0, leader: 1 })
   const wish = { offset: 0n, isolation: 'read_uncommitted', maxBytes: 100, maxWaitMs: 0 } as const

@@ -22,7 +22,7 @@ class SilentLeader implements Brokers {
     return Promise.resolve([1])
   }
 
-  ask<A>(_leader: number, _exchange: unknown, request: unknown): Promise<A> {
+  send<A>(_leader: number, _exchange: unknown, request: unknown): Promise<A> {
     const partitions = (request as FetchRequest).topics.flatMap((topic) => topic.partitions)
     this.asked.push(partitions.map(({ partition }) => partition))
     return new Promise((_, fail) => (this.fail = () => fail(new BrokerUnreachableError('closed'))))
@@ -100,7 +100,7 @@ test('closes all connections at its end, and opens none afterwards', async () =>
 test('tells of an error that ends a fetcher', async () => {
   const error = new TypeError('unexpected')
   const link = Object.assign(new SilentLeader(), {
-    ask: () => Promise.reject(error),
+    send: () => Promise.reject(error),
     dropOutdated: () => undefined,
   })
   const told: unknown[] = []

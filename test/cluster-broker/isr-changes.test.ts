@@ -12,16 +12,16 @@ test.each([
     errorCode: 0,
     topics: [{ topicId: 'id', partitions: [{ partitionIndex, errorCode }] }],
   })
-  const ask = vi
+  const send = vi
     .fn()
     .mockResolvedValueOnce(answerOf(ERROR_CODES.UNKNOWN_SERVER_ERROR, answered))
     .mockResolvedValue(answerOf(0))
-  const link = { ask } as unknown as ControllerLink
+  const link = { send } as unknown as ControllerLink
   const changes = new IsrChanges({ link, nodeId: 1, brokerEpoch: () => 1n, onFailure: vi.fn() })
   const led = { proposal: { isr: [], leaderEpoch: 0, partitionEpoch: 0 }, accepted: vi.fn() }
   changes.submit({ topicId: 'id', partition: 0, led: led as unknown as LedPartition })
   // No timer runs meanwhile.
   for (let i = 0; i < 100; i++) await Promise.resolve()
-  expect(ask).toHaveBeenCalledTimes(1)
+  expect(send).toHaveBeenCalledTimes(1)
   await expect.poll(() => led.accepted).toHaveBeenCalledTimes(1)
 })

@@ -20,16 +20,16 @@ const REFUSAL = refusal('SASL_AUTHENTICATION_FAILED', 'not now')
 const LINKS = {
   broker: (): (() => Promise<unknown>) => {
     const links = new LeaderLinks(() => IMAGE, ADDRESS.name, {})
-    return () => links.ask(3, FETCH, REQUEST)
+    return () => links.send(3, FETCH, REQUEST)
   },
   controller: (): (() => Promise<unknown>) => {
     const link = new ControllerLink(() => ADDRESS, {})
-    return () => link.ask(FETCH, REQUEST, { isElsewhere: () => false, giveUpMs: 0 })
+    return () => link.send(FETCH, REQUEST, { isElsewhere: () => false, giveUpMs: 0 })
   },
 }
 
-function connection(ask: () => Promise<string>): NodeConnection {
-  return { ask, close: () => Promise.resolve() } as unknown as NodeConnection
+function connection(send: () => Promise<string>): NodeConnection {
+  return { send, close: () => Promise.resolve() } as unknown as NodeConnection
 }
 
 test.each([
@@ -57,7 +57,7 @@ async function silent(stage: (typeof STAGES)[number]) {
   if (stage === 'request') {
     const controller = await MiniController.start()
     controller.isSilent = true
-    const ask = vi.spyOn(NodeConnection.prototype, 'ask')
+    const ask = vi.spyOn(NodeConnection.prototype, 'send')
     onTestFinished(() => ask.mockRestore())
     return {
       address: controller.address,
@@ -85,7 +85,7 @@ test.each(
     const broker = { endPoints: [{ ...ADDRESS, ...address }], fenced: false, brokerEpoch: 1n }
     const image = { brokers: new Map([[3, broker]]) } as unknown as ClusterImage
     const links = new LeaderLinks(() => image, ADDRESS.name, credentials, { answerMs: 600_000 })
-    const answer = links.ask(3, ENVELOPE, LETTER)
+    const answer = links.send(3, ENVELOPE, LETTER)
     links.dropOutdated()
     await Promise.race([reached, answer])
     Object.assign(broker, change)
@@ -101,7 +101,7 @@ test.each(STAGES.slice(1))(
     const { address, reached } = await silent(stage)
     let leader = address
     const link = new ControllerLink(() => leader, {}, { timeoutMs: 600_000 })
-    const answer = link.ask(ENVELOPE, LETTER, { isElsewhere: () => false, giveUpMs: Infinity })
+    const answer = link.send(ENVELOPE, LETTER, { isElsewhere: () => false, giveUpMs: Infinity })
     await reached
     using open = vi.spyOn(NodeConnection, 'open')
     open.mockResolvedValueOnce(connection(() => Promise.resolve('an answer')))
@@ -117,7 +117,7 @@ test('requests that wait for a controller together give up together', async () =
   clock.mockImplementation(() => now)
   const link = new ControllerLink(() => void (now += 1000), {})
   const ask = (): Promise<unknown> =>
-    link.ask(FETCH, REQUEST, { isElsewhere: () => false, giveUpMs: 3000 })
+    link.send(FETCH, REQUEST, { isElsewhere: () => false, giveUpMs: 3000 })
   await Promise.allSettled([ask(), ask(), ask()])
   expect(now).toBe(3000)
 })

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { Outboxes } from '../../src/client/outboxes.ts'
+import { RequestBatcher } from '../../src/client/request-batcher.ts'
 import { ERROR_CODES } from '../../src/error-codes.ts'
 import { BrokerUnreachableError } from '../../src/errors.ts'
 import { WRITE_MARKERS } from '../../src/cluster-broker/exchanges.ts'
@@ -41,14 +41,14 @@ test('a queued marker goes to the new leader alone, and one that is sent is wait
   let answer = (): void => undefined
   const answered = new Promise((resolve) => (answer = () => resolve({ markers: [] })))
   let requestCount = 0
-  using ask = vi.spyOn(LeaderLinks.prototype, 'ask')
+  using ask = vi.spyOn(LeaderLinks.prototype, 'send')
   ask.mockImplementation((_leader, exchange) => {
     if (!Object.is(exchange, WRITE_MARKERS))
       return Promise.reject(new BrokerUnreachableError('gone'))
     requestCount++
     return answered
   })
-  using send = vi.spyOn(Outboxes.prototype, 'send')
+  using send = vi.spyOn(RequestBatcher.prototype, 'send')
   const broker = await coordinator(controller)
   await commit(broker, 'sent')
   await commit(broker, 'queued')

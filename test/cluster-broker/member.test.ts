@@ -134,7 +134,7 @@ test('deletes records when its followers have done so', async () => {
   atEndOfTest(() => client.close())
   const topics = [{ name: 'orders', partitions: [{ partitionIndex: 0, offset: 1n }] }]
   const deleting = client
-    .ask(NODE, DELETE_RECORDS, { topics, timeoutMs: 60_000 })
+    .send(NODE, DELETE_RECORDS, { topics, timeoutMs: 60_000 })
     .finally(() => (isAnswered = true))
   const log = broker.logs.logs.get('orders-0')?.log
   await expect.poll(() => log?.logStartOffset).toBe(1n)
@@ -425,7 +425,7 @@ test('tells clients of replicas whose log directory has failed, and of leaders t
   const cluster = await Cluster.connect({ bootstrap: `127.0.0.1:${address.port}` })
   atEndOfTest(() => cluster.close())
   const far = { topics: [{ name: 'far' }], responsePartitionLimit: 10, cursor: null }
-  const { topics } = await cluster.ask(NODE, DESCRIBE_PARTITIONS, far)
+  const { topics } = await cluster.send(NODE, DESCRIBE_PARTITIONS, far)
   expect(topics[0]?.partitions).toMatchObject([{ errorCode: 0, leaderId: -1 }])
 })
 

@@ -41,7 +41,7 @@ async function ask(
   names: readonly string[],
   allowAutoTopicCreation = true,
 ): Promise<Record<string, ErrorName>> {
-  const { topics } = await cluster.askAny(METADATA, {
+  const { topics } = await cluster.sendToAny(METADATA, {
     topics: names.map((name) => ({ topicId: ZERO_UUID, name })),
     allowAutoTopicCreation,
     includeClusterAuthorizedOperations: false,
@@ -82,7 +82,7 @@ function slowControllers(): {
   const answers: (() => void)[] = []
   const link = {
     lastVersionOf: () => undefined,
-    ask: (_exchange: unknown, value: unknown) => {
+    send: (_exchange: unknown, value: unknown) => {
       const { topics } = value as CreateTopicsRequest
       asked.push(topics.map(({ name }) => name))
       return new Promise<never>((answer) => {
@@ -146,12 +146,12 @@ test('offsets join a transaction before their topic exists, and wait for it', as
   const { producerId, producerEpoch } = producer
   const ids = { transactionalId: 'copy', producerId, producerEpoch, groupId: 'readers' }
   const cluster = await connected(broker)
-  expect(await cluster.ask(NODE, ADD_OFFSETS, ids)).toMatchObject({ errorCode: 0 })
+  expect(await cluster.send(NODE, ADD_OFFSETS, ids)).toMatchObject({ errorCode: 0 })
   const partitions = [
     { partitionIndex: 0, committedOffset: 1n, committedLeaderEpoch: -1, committedMetadata: '' },
   ]
   const commit = async (): Promise<ErrorName> => {
-    const { topics } = await cluster.ask(NODE, COMMIT_OFFSETS, {
+    const { topics } = await cluster.send(NODE, COMMIT_OFFSETS, {
       ...ids,
       ...{ generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null },
       topics: [{ name: 'orders', topicId: ZERO_UUID, partitions }],

@@ -37,7 +37,7 @@ async function following() {
   ): Promise<{ error: string; offsets: bigint[]; highWatermark: bigint; leader: unknown }> => {
     const { version = 18, maxWaitMs = 0, currentLeaderEpoch = 0 } = options
     const exchange = version < 13 ? { ...FETCH, lastVersion: version } : FETCH_BY_ID
-    const answer = await cluster.ask(NODE, exchange, {
+    const answer = await cluster.send(NODE, exchange, {
       ...{ clusterId: null, replicaId: -1, replicaState: { replicaId: -1, replicaEpoch: -1n } },
       ...{ maxWaitMs, minBytes: 1, maxBytes: 1_000_000, isolationLevel: 0 },
       ...{ sessionId: 0, sessionEpoch: -1, forgottenTopicsData: [], rackId: '' },

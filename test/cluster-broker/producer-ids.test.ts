@@ -12,7 +12,7 @@ test('a block of producer ids arrives while the request of a client waits for th
   const { producerIds } = broker.services
   await expect.poll(() => producerIds.next()).toBeTypeOf('bigint')
   controller.isSilent = true
-  using ask = vi.spyOn(ControllerLink.prototype, 'ask')
+  using ask = vi.spyOn(ControllerLink.prototype, 'send')
   const topics = [
     { name: 'orders', numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] },
   ]

@@ -367,7 +367,7 @@ test('follows the first replicas of a large topic before the last are created', 
   const controller = await MiniController.start()
   controller.addBroker(3, 1)
   const { logs } = (await started(controller)).services
-  using ask = vi.spyOn(LeaderLinks.prototype, 'ask')
+  using ask = vi.spyOn(LeaderLinks.prototype, 'send')
   const never = new Promise<void>(() => undefined)
   vi.spyOn(logs, 'prepareCreation').mockImplementation(({ partition }) =>
     partition === 90 ? never : undefined,

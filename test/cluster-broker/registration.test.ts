@@ -15,7 +15,7 @@ const OPTIONS = {
 
 test('a log directory that fails while a heartbeat is on its way is reported at once', async () => {
   const reported: (readonly string[])[] = []
-  const ask = (_: unknown, request: { readonly offlineLogDirs?: readonly string[] }) => {
+  const send = (_: unknown, request: { readonly offlineLogDirs?: readonly string[] }) => {
     if (request.offlineLogDirs === undefined) {
       return Promise.resolve({ errorCode: 0, brokerEpoch: 1n })
     }
@@ -30,7 +30,7 @@ test('a log directory that fails while a heartbeat is on its way is reported at 
   }
   const registration = await Registration.make({
     ...OPTIONS,
-    link: { ask } as unknown as ControllerLink,
+    link: { send } as unknown as ControllerLink,
     directoryIds: ['gone', 'other'],
   })
   atEndOfTest(() => registration.stop())
@@ -41,13 +41,13 @@ test('a log directory that fails while a heartbeat is on its way is reported at 
 test('a start that meets the registration of an earlier run says what it waits for', async () => {
   const reasons: string[] = []
   // The session is over once the start has said something.
-  const ask = () => {
+  const send = () => {
     const errorCode = reasons.length === 0 ? ERROR_CODES.DUPLICATE_BROKER_REGISTRATION : 0
     return Promise.resolve({ errorCode, brokerEpoch: 7n })
   }
   const { brokerEpoch } = await Registration.make({
     ...OPTIONS,
-    link: { ask } as unknown as ControllerLink,
+    link: { send } as unknown as ControllerLink,
     heartbeatMs: 50,
     onWait: (reason) => reasons.push(reason),
   })
@@ -59,13 +59,13 @@ test('a start that meets the registration of an earlier run says what it waits f
 
 test('a broker reports a failed log directory before it asks to be unfenced', async () => {
   const wishes: boolean[] = []
-  const ask = (_: unknown, { wantFence = true, offlineLogDirs = [] }) => {
+  const send = (_: unknown, { wantFence = true, offlineLogDirs = [] }) => {
     if (offlineLogDirs.length > 0) wishes.push(wantFence)
     return Promise.resolve({ errorCode: 0, brokerEpoch: 1n, isCaughtUp: true, isFenced: wantFence })
   }
   const registration = await Registration.make({
     ...OPTIONS,
-    link: { ask } as unknown as ControllerLink,
+    link: { send } as unknown as ControllerLink,
   })
   atEndOfTest(() => registration.stop())
   await registration.catchUp()

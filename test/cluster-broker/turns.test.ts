@@ -83,7 +83,7 @@ test.each([
   const { controller, broker } = await member()
   const records = Buffer.concat(range(sizes.batches).map((offset) => recordAt(BigInt(offset))))
   const highWatermark = BigInt(sizes.batches)
-  using ask = vi.spyOn(LeaderLinks.prototype, 'ask')
+  using ask = vi.spyOn(LeaderLinks.prototype, 'send')
   ask.mockImplementationOnce((_leader, _exchange, request) => {
     const responses = (request as FetchRequest).topics.map(({ topicId, partitions }) => ({
       topicId,
@@ -137,7 +137,7 @@ test('asks a leader for the markers of large transactions in pieces', async () =
   await expect.poll(() => replicas.partition('__transaction_state', 0)).toHaveProperty('log')
   const links = new LeaderLinks(() => metadata.now, 'PLAINTEXT', {})
   const sizes: number[] = []
-  vi.spyOn(links, 'ask').mockImplementation((_leader, _exchange, request) => {
+  vi.spyOn(links, 'send').mockImplementation((_leader, _exchange, request) => {
     const markers = (request as WriteTxnMarkersRequest).markers.map(({ producerId, topics }) => ({
       producerId,
       topics: topics.map(({ name, partitionIndexes }) => ({
@@ -239,12 +239,12 @@ test('looks for followers that lag in turns', async () => {
 
 test('proposes the in-sync replicas of many partitions in pieces', async () => {
   const sizes: number[] = []
-  const ask = (_exchange: unknown, { topics }: AlterPartitionRequest): Promise<unknown> => {
+  const send = (_exchange: unknown, { topics }: AlterPartitionRequest): Promise<unknown> => {
     sizes.push(topics.flatMap(({ partitions }) => partitions).length)
     const partitions = topics[0]?.partitions.map((each) => ({ ...each, errorCode: 0 }))
     return Promise.resolve({ errorCode: 0, topics: [{ topicId: 'id', partitions }] })
   }
-  const link = { ask } as unknown as ControllerLink
+  const link = { send } as unknown as ControllerLink
   const changes = new IsrChanges({ link, nodeId: NODE, brokerEpoch: () => 1n, onFailure: vi.fn() })
   const proposing = {
     accepted: () => undefined,
@@ -320,7 +320,7 @@ test('tells producers in turns that their coordinator is gone', async () => {
   const { broker } = await member()
   const metadata = broker.services.metadata as ObservedMetadata
   const links = new LeaderLinks(() => metadata.now, 'PLAINTEXT', {})
-  vi.spyOn(links, 'ask').mockRejectedValue(new BrokerUnreachableError('gone'))
+  vi.spyOn(links, 'send').mockRejectedValue(new BrokerUnreachableError('gone'))
   const ask = clusterCoordinator(() => metadata.now, links, broker.services)
   const producer = { transactionalId: 't', producerId: 1n, producerEpoch: 0 }
   const partitions = [{ topic: 'orders', partition: 0 } as Partition]
@@ -340,7 +340,7 @@ test('refuses producers while 32 MiB wait for their coordinator, and takes them 
   const links = new LeaderLinks(() => metadata.now, 'PLAINTEXT', {})
   let answer = (): void => undefined
   const answered = new Promise<void>((resolve) => (answer = resolve))
-  vi.spyOn(links, 'ask').mockReturnValue(
+  vi.spyOn(links, 'send').mockReturnValue(
     answered.then(() => ({ errorCode: ERROR_CODES.NOT_COORDINATOR })),
   )
   const coordinator = clusterCoordinator(() => metadata.now, links, broker.services)
@@ -503,7 +503,7 @@ test.each([
       append.mockImplementation(counting)
       return completed
     }
-    using ask = vi.spyOn(LeaderLinks.prototype, 'ask')
+    using ask = vi.spyOn(LeaderLinks.prototype, 'send')
     using scanner = vi.spyOn(LogSegment.prototype, 'scanner')
     using cut = vi.spyOn(LogSegment.prototype, 'truncateTo')
     for (const data of [{ records: Buffer.concat(batches) }, { records: null, ...refused }]) {
@@ -546,7 +546,7 @@ test.each([
     return builder.build() ?? expect.fail('no batch')
   })
   const work = meter()
-  using ask = vi.spyOn(LeaderLinks.prototype, 'ask')
+  using ask = vi.spyOn(LeaderLinks.prototype, 'send')
   using remove = vi.spyOn(LogSegment.prototype, 'deleteFiles')
   remove.mockImplementation(() => work.count())
   for (const data of [{ records: Buffer.concat(batches) }, { records: null, ...refused }]) {

@@ -24,7 +24,7 @@ async function withRemote(failure?: Error): Promise<{
   const metadata = services.metadata as ObservedMetadata
   const links = new LeaderLinks(() => metadata.now, 'PLAINTEXT', {})
   const requests: string[][] = []
-  vi.spyOn(links, 'ask').mockImplementation((_broker, _exchange, request) => {
+  vi.spyOn(links, 'send').mockImplementation((_broker, _exchange, request) => {
     const { transactions } = request as AddPartitionsToTxnRequest
     requests.push(transactions.map(({ transactionalId }) => transactionalId))
     if (failure !== undefined) return Promise.reject(failure)

@@ -90,7 +90,7 @@ async function allowReading(topic: string): Promise<void> {
     operation: 3,
     permissionType: 3,
   }
-  const { results } = await client.askAny(exchange, { creations: [acl] })
+  const { results } = await client.sendToAny(exchange, { creations: [acl] })
   expect(results).toMatchObject([{ errorCode: 0 }])
   await client.close()
 }

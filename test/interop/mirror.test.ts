@@ -126,10 +126,10 @@ async function commit(group: string, topic: string, offset: bigint): Promise<voi
   }
   // Asking for the coordinator creates the topic that it leads. Only the coordinator takes the offset.
   const errors = async (): Promise<(number | undefined)[]> => {
-    await client.askAny(FIND_COORDINATOR, { key: '', keyType: 0, coordinatorKeys: [group] })
+    await client.sendToAny(FIND_COORDINATOR, { key: '', keyType: 0, coordinatorKeys: [group] })
     return Promise.all(
       cluster.brokers.map(async ({ id }) => {
-        const { topics } = await client.ask(id, exchange, request)
+        const { topics } = await client.send(id, exchange, request)
         return topics[0]?.partitions[0]?.errorCode
       }),
     )

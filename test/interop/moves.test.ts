@@ -42,7 +42,7 @@ afterAll(async () => {
 async function ask<Q, A>(request: Exchange<Q, A>, value: Q): Promise<A> {
   const client = await Cluster.connect({ bootstrap: `${cluster.bootstrap},${member.address}` })
   try {
-    return await client.askAny(request, value)
+    return await client.sendToAny(request, value)
   } finally {
     await client.close()
   }

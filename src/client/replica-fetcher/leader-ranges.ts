@@ -50,7 +50,7 @@ async function listOffsets(
     partitions.push({ partitionIndex: partition, currentLeaderEpoch: leaderEpoch, timestamp })
     byTopic.set(topic, partitions)
   }
-  const { topics } = await cluster.ask(leader, LIST_OFFSETS, {
+  const { topics } = await cluster.send(leader, LIST_OFFSETS, {
     ...{ replicaId, isolationLevel: 0, timeoutMs: 0 },
     topics: Array.from(byTopic, ([name, partitions]) => ({ name, partitions })),
   })

@@ -39,7 +39,7 @@ export async function fetchFollowing(
   session?: FetchSessionHandler,
 ): Promise<Answers> {
   const fetch = session?.next(copies)
-  const answer = await cluster.ask(leader, FETCH_BY_ID, {
+  const answer = await cluster.send(leader, FETCH_BY_ID, {
     clusterId: null,
     replicaId: -1,
     replicaState: replica,

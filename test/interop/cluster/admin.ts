@@ -52,7 +52,7 @@ export function reassign(
   replicas: readonly number[],
 ): Promise<string> {
   return ask(bootstrap, async (cluster) => {
-    const { responses, errorCode } = await cluster.askAny(REASSIGNMENTS, {
+    const { responses, errorCode } = await cluster.sendToAny(REASSIGNMENTS, {
       timeoutMs: TIMEOUT_MS,
       allowReplicationFactorChange: true,
       topics: [{ name: topic, partitions: [{ partitionIndex, replicas }] }],
@@ -64,7 +64,7 @@ export function reassign(
 /** Lets the first replica of each partition lead. */
 export async function electPreferred(bootstrap: string): Promise<void> {
   await ask(bootstrap, (cluster) =>
-    cluster.askAny(ELECTIONS, {
+    cluster.sendToAny(ELECTIONS, {
       ...{ electionType: PREFERRED, topicPartitions: null, timeoutMs: TIMEOUT_MS },
     }),
   )
@@ -73,7 +73,7 @@ export async function electPreferred(bootstrap: string): Promise<void> {
 /** @returns the name of an error */
 export function deleteTopic(bootstrap: string, topic: string): Promise<string> {
   return ask(bootstrap, async (cluster) => {
-    const { responses } = await cluster.askAny(DELETE_TOPICS, {
+    const { responses } = await cluster.sendToAny(DELETE_TOPICS, {
       ...{ topicNames: [topic], topics: [], timeoutMs: TIMEOUT_MS },
     })
     return errorName(responses[0]?.errorCode ?? 0)

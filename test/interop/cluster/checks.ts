@@ -123,7 +123,7 @@ export async function checkBrokers(stage: Stage): Promise<readonly string[]> {
 async function viewOf({ listener }: Broker): Promise<string> {
   const connection = await NodeConnection.open(parseHostPort(listener), {})
   try {
-    const { topics, brokers } = await connection.ask(METADATA_WITH_IDS, {
+    const { topics, brokers } = await connection.send(METADATA_WITH_IDS, {
       topics: null,
       allowAutoTopicCreation: false,
       includeClusterAuthorizedOperations: false,

@@ -89,7 +89,7 @@ export class Watch {
   async #askAll({ id }: Broker, connection: NodeConnection): Promise<void> {
     const { image } = this.#metadata.now
     const ids = new Map([...image.topics.values()].map(({ name, topicId }) => [name, topicId]))
-    const { topics } = await connection.ask(LIST_OFFSETS, {
+    const { topics } = await connection.send(LIST_OFFSETS, {
       replicaId: -1,
       isolationLevel: 0,
       topics: [...image.topics.values()].map(({ name }) => ({

@@ -193,7 +193,7 @@ export class KafkaCluster {
   ): Promise<void> {
     const client = await Cluster.connect({ bootstrap: this.bootstrap })
     try {
-      const { topics } = await client.askAny(CREATE_TOPICS, {
+      const { topics } = await client.sendToAny(CREATE_TOPICS, {
         topics: [
           {
             name,
@@ -220,7 +220,7 @@ export class KafkaCluster {
   async reassign(name: string, replicas: readonly number[]): Promise<void> {
     const client = await Cluster.connect({ bootstrap: this.bootstrap })
     try {
-      const { errorCode, responses } = await client.askAny(REASSIGN, {
+      const { errorCode, responses } = await client.sendToAny(REASSIGN, {
         topics: [{ name, partitions: [{ partitionIndex: 0, replicas }] }],
         timeoutMs: 30_000,
         allowReplicationFactorChange: true,

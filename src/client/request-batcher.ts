@@ -2,9 +2,9 @@ import type { Steps } from '../storage/index.ts'
 import { isOfCluster } from './replica-fetcher/following.ts'
 
 /** How items become a request. */
-export interface OutboxRules<Item, Answer> {
+export interface BatchingRules<Item, Answer> {
   /** Sends one request. */
-  readonly ask: (brokerId: number, items: readonly Item[]) => Promise<Answer>
+  readonly send: (brokerId: number, items: readonly Item[]) => Promise<Answer>
   /** What an answer names an item by. A request has each key once. */
   readonly keyOf: (item: Item) => string | bigint
   readonly sizeOf: (item: Item) => number
@@ -22,12 +22,12 @@ interface Waiting<Item, Answer> {
 }
 
 /** What is to be sent to each broker. While a request is on its way, items gather for the next one. Those of one key keep their order. */
-export class Outboxes<Item, Answer> {
-  readonly #rules: OutboxRules<Item, Answer>
+export class RequestBatcher<Item, Answer> {
+  readonly #rules: BatchingRules<Item, Answer>
   /** By the brokers that are being asked. */
   readonly #waiting = new Map<number, Set<Waiting<Item, Answer>>>()
 
-  constructor(rules: OutboxRules<Item, Answer>) {
+  constructor(rules: BatchingRules<Item, Answer>) {
     this.#rules = rules
   }
 
@@ -39,7 +39,7 @@ export class Outboxes<Item, Answer> {
     return new Promise((resolve, reject) => {
       const own = { item, size: this.#rules.sizeOf(item), resolve, reject }
       const waiting = this.#waiting.get(brokerId)
-      if (waiting === undefined) void this.#askForAll(brokerId, new Set([own]))
+      if (waiting === undefined) void this.#sendAll(brokerId, new Set([own]))
       else waiting.add(own)
     })
   }
@@ -57,14 +57,14 @@ export class Outboxes<Item, Answer> {
     }
   }
 
-  async #askForAll(brokerId: number, waiting: Set<Waiting<Item, Answer>>): Promise<void> {
-    const { ask, lane } = this.#rules
+  async #sendAll(brokerId: number, waiting: Set<Waiting<Item, Answer>>): Promise<void> {
+    const { send, lane } = this.#rules
     this.#waiting.set(brokerId, waiting)
     while (waiting.size > 0) {
       const sent = this.#takeNext(waiting)
       const items = sent.map(({ item }) => item)
       try {
-        const answer = await ask(brokerId, items)
+        const answer = await send(brokerId, items)
         for (const { resolve } of sent) lane.wait(() => resolve(answer))
       } catch (error) {
         const failed = [...sent, ...waiting]

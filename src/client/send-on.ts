@@ -38,7 +38,7 @@ export type Pause = () => Promise<void> | undefined
  * Sends a request over a connection of the library, in our own codecs. Rejects with the library's error.
  * @param pause asked before each piece of the answer is decoded
  */
-export async function askOn<Q, A>(
+export async function sendOn<Q, A>(
   { Writer }: typeof Library,
   connection: Connection,
   { request, response }: Exchange<Q, A>,
