@@ -28,7 +28,6 @@ import { withoutLongRest } from '../replicas/client-batches.ts'
 import { whenReplicated } from '../replicas/delayed-produce.ts'
 import type { AppendResult } from '../replicas/replica-manager.ts'
 import { WAITING_PARTITION_BYTES } from '../replicas/delayed-outcomes.ts'
-import { minInsyncReplicas } from '../replicas/min-insync-replicas.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { inOwnTurn, mapInSlices } from '../network/slices.ts'
 import { CHUNK_BYTES } from '../network/socket-reader.ts'
@@ -383,7 +382,7 @@ function errorOfAll(
 
 /** Sets what is refused before the log sees it, or the partition to append to. */
 function check(
-  { replicas, metadata, config, readOnly }: BrokerServices,
+  { replicas, metadata, readOnly }: BrokerServices,
   request: ProduceRequest,
   { apiVersion, rights }: RequestContext,
   part: Part,
@@ -413,10 +412,8 @@ function check(
   } else {
     const partition = replicas.partition(name, data.index)
     if (typeof partition === 'string') part.result = refused(partition)
-    else if (
-      request.acks === -1 &&
-      !(partition.followers?.areEnough ?? minInsyncReplicas(config, image, name) <= 1)
-    ) {
+    // `min.insync.replicas` counts only up to the number of replicas, so a single node always has enough.
+    else if (request.acks === -1 && partition.followers?.areEnough === false) {
       part.result = refused('NOT_ENOUGH_REPLICAS')
     } else {
       checkProducer(replicas, part, partition)
