@@ -31,6 +31,7 @@ export {
   type EndTransactionMarker,
 } from './records/control-record.ts'
 export { LegacyBatch } from './records/legacy-message.ts'
+export type { NewRecord } from './records/new-record.ts'
 export { RecordBatch } from './records/record-batch.ts'
 export type { LogRecord, RecordHeader, RecordInput } from './records/record.ts'
 export { randomUuid, ZERO_UUID } from './bytes/uuid.ts'

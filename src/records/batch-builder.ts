@@ -11,6 +11,7 @@ import {
 } from './batch.ts'
 import { compress, compressionTypeId, type CompressionType } from './compression.ts'
 import { encodeEndTransactionMarker, type EndTransactionMarker } from './control-record.ts'
+import { checkBigint, checkedRecord, type NewRecord } from './new-record.ts'
 import { encodeRecord, sizeOfRecord, sizeOfRecordBody, type RecordInput } from './record.ts'
 import { encodeAttributes } from './record-batch.ts'
 import {
@@ -89,6 +90,8 @@ export function writeRecordBatchHeader(batch: Buffer, fields: BatchHeaderFields)
   batch.writeUInt32BE(crc32c(batch.subarray(ATTRIBUTES_POSITION)), CRC_POSITION)
 }
 
+const BIGINT_OPTIONS = ['baseOffset', 'logAppendTime', 'producerId', 'deleteHorizonMs'] as const
+
 /** Timestamp deltas within this are written as int32, which needs no bigint. */
 const DELTA_WITHOUT_BIGINT = 0x40000000
 
@@ -121,6 +124,9 @@ export class BatchBuilder {
   constructor(options: BatchBuilderOptions = {}) {
     const { producerId = NO_PRODUCER_ID, producerEpoch = NO_PRODUCER_EPOCH } = options
     const { baseSequence = NO_SEQUENCE, isTransactional = false, isControl = false } = options
+    for (const name of BIGINT_OPTIONS) {
+      if (options[name] !== undefined) checkBigint(options[name], name)
+    }
     if (isTransactional && producerId === NO_PRODUCER_ID) {
       throw new InvalidArgumentError('a transactional batch needs a producer id')
     }
@@ -170,28 +176,34 @@ export class BatchBuilder {
   }
 
   /** Size before compression with one more record. */
-  sizeWith(timestamp: bigint, record: RecordInput): number {
+  sizeWith(timestamp: bigint, record: NewRecord): number {
+    checkBigint(timestamp, 'a timestamp')
     const delta = this.#timestampDelta(int64ToNumber(timestamp), timestamp)
-    return this.#length + sizeOfRecord(sizeOfRecordBody(this.#count, delta, record))
+    return this.#length + sizeOfRecord(sizeOfRecordBody(this.#count, delta, checkedRecord(record)))
   }
 
-  /** Adds a record after the last one. `timestamp` in milliseconds, -1 for none. */
-  append(timestamp: bigint, record: RecordInput): void {
+  /**
+   * Adds a record after the last one. A missing key or value is null.
+   * @param timestamp in milliseconds, -1 for none
+   * @throws InvalidArgumentError for an argument of the wrong type; the batch stays as it was
+   */
+  append(timestamp: bigint, record: NewRecord): void {
     const ms = checkedTimestamp(timestamp, this.#options)
     const offsetDelta = this.#lastOffsetDelta + 1
     if (offsetDelta > MAX_OFFSET_DELTA) throw this.#doesNotFit(this.#lastOffset + 1n)
-    this.#append(offsetDelta, ms, timestamp, record)
+    this.#append(offsetDelta, ms, timestamp, checkedRecord(record))
   }
 
   /** Adds a record with an offset above the last one's, at most 2^31-1 above the batch's base. */
-  appendWithOffset(offset: bigint, timestamp: bigint, record: RecordInput): void {
+  appendWithOffset(offset: bigint, timestamp: bigint, record: NewRecord): void {
+    checkBigint(offset, 'an offset')
     const ms = checkedTimestamp(timestamp, this.#options)
     if (this.#count > 0 && offset <= this.#lastOffset) {
       throw new InvalidArgumentError(`offset ${offset} does not follow offset ${this.#lastOffset}`)
     }
     const offsetDelta = Number(offset - this.#baseOffset)
     if (offsetDelta < 0 || offsetDelta > MAX_OFFSET_DELTA) throw this.#doesNotFit(offset)
-    this.#append(offsetDelta, ms, timestamp, record)
+    this.#append(offsetDelta, ms, timestamp, checkedRecord(record))
   }
 
   get #lastOffset(): bigint {
@@ -287,6 +299,7 @@ export class BatchBuilder {
 
 /** `timestamp` as a number, rounded beyond 2^53. */
 function checkedTimestamp(timestamp: bigint, options: BatchBuilderOptions): number {
+  checkBigint(timestamp, 'a timestamp')
   if (timestamp < NO_TIMESTAMP && options.allowsBefore1970 !== true) {
     throw new InvalidArgumentError(`a timestamp is ${timestamp}; it may be -1 (none) or above`)
   }
