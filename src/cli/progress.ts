@@ -105,8 +105,8 @@ export function progressText(
 
 let breathedAt = 0
 
-/** Handles signals and stream events, at most every 50 ms: `await breathe()` inside a long synchronous loop. */
-export function breathe(): Promise<void> | undefined {
+/** Handles signals and stream events, at most every 50 ms: `await yieldToEventLoop()` inside a long synchronous loop. */
+export function yieldToEventLoop(): Promise<void> | undefined {
   if (performance.now() - breathedAt < BREATHE_EVERY_MS) return undefined
   return new Promise((resolve) => {
     setImmediate(() => {
@@ -125,7 +125,7 @@ export async function runWalk<T>(
   for (let step = walk.next(); ; step = walk.next()) {
     if (step.done === true) return step.value
     progress.update(before + step.value)
-    await breathe()
+    await yieldToEventLoop()
   }
 }
 

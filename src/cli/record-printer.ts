@@ -7,7 +7,7 @@ import type { PartitionName, SelectedBatch, SourcePass } from '../operations/rea
 import type { RecordSource, SourceSelection } from '../operations/read/record-source.ts'
 import type { RecordFormat } from '../render/record-format.ts'
 import { Output } from './output.ts'
-import { breathe, withSignal } from './progress.ts'
+import { yieldToEventLoop, withSignal } from './progress.ts'
 import { isReaderGone } from './reader-gone.ts'
 
 const POLL_MS = 100
@@ -69,7 +69,7 @@ export class RecordPrinter {
     const end = await consume(pass, source, {
       skipDamaged,
       follow: selection.follow,
-      breathe,
+      yieldToEventLoop,
       take: (selected) => this.#take(selected, this.#formatOf(selected.source ?? source)),
       onNote: async (text, isOfDamage) => {
         await this.#output.flush()

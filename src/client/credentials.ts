@@ -1,7 +1,7 @@
 import { createSecureContext, type SecureContext } from 'node:tls'
 import type * as Library from '@platformatic/kafka'
 import type { ConnectionOptions, SASLCustomAuthenticator } from '@platformatic/kafka'
-import { Line } from '../storage/index.ts'
+import { SerialQueue } from '../concurrency/serial-queue.ts'
 import { OWN_CONTEXT } from './library.ts'
 
 /** How to connect and log in to a node. */
@@ -28,7 +28,7 @@ const MAX_SESSION_MS = 0x7fffffffn
 /** The authorities of a system take 50 ms to parse. */
 const CONTEXTS = new WeakMap<Buffer, SecureContext>()
 /** One hash at a time leaves threads to the disk. */
-const hashing = { usual: new Line(), long: new Line() }
+const hashing = { usual: new SerialQueue(), long: new SerialQueue() }
 
 /** The same for the client library. */
 export function libraryOptions(
@@ -67,7 +67,7 @@ function boundedLogin({ saslPlain, saslScramSha }: typeof Library): SASLCustomAu
     if (mechanism === 'PLAIN') return saslPlain.authenticate(api, connection, user, password, done)
     const hi: typeof saslScramSha.hi = (definition, secret, salt, iterations) => {
       const line = iterations > USUAL_ITERATIONS ? 'long' : 'usual'
-      return hashing[line].join(() => {
+      return hashing[line].enqueue(() => {
         if (iterations > MAX_ITERATIONS)
           throw new Error(`it asks for ${iterations} iterations of SCRAM`)
         if (connection.socket.destroyed) throw new Error('the connection is closed')

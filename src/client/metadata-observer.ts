@@ -9,7 +9,7 @@ import { DESCRIBE_CLUSTER_RESPONSE } from '../protocol/messages/describe-cluster
 import type { FetchResponse, PartitionData } from '../protocol/messages/fetch-response.ts'
 import { FETCH_SNAPSHOT_REQUEST } from '../protocol/messages/fetch-snapshot-request.ts'
 import { FETCH_SNAPSHOT_RESPONSE } from '../protocol/messages/fetch-snapshot-response.ts'
-import { inOneGo, type Steps } from '../storage/index.ts'
+import { runToCompletion, type Steps } from '../concurrency/steps.ts'
 import type { Credentials } from './credentials.ts'
 import { FETCH_BY_ID } from './exchanges.ts'
 import { type Address, NodeConnection } from './node-connection.ts'
@@ -229,7 +229,7 @@ export class MetadataObserver {
   }
 
   #replay(steps: Steps<void>): void | Promise<void> {
-    return (this.#options.replay ?? inOneGo)(steps)
+    return (this.#options.replay ?? runToCompletion)(steps)
   }
 
   async #append({ records, highWatermark }: PartitionData): Promise<void> {

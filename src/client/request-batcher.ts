@@ -1,4 +1,4 @@
-import type { Steps } from '../storage/index.ts'
+import type { Steps } from '../concurrency/steps.ts'
 import { isOfCluster } from './replica-fetcher/following.ts'
 
 /** How items become a request. */
@@ -11,7 +11,7 @@ export interface BatchingRules<Item, Answer> {
   /** Of one request. A larger item goes alone. */
   readonly maxSize: number
   /** An answer wakes many senders: each goes on when it is its turn. */
-  readonly lane: { readonly wait: (work: () => void) => void }
+  readonly lane: { readonly defer: (work: () => void) => void }
 }
 
 interface Waiting<Item, Answer> {
@@ -50,7 +50,7 @@ export class RequestBatcher<Item, Answer> {
       for (const each of [...waiting]) {
         // It may have been sent since the last step.
         if (isUnwanted(brokerId, each.item) && waiting.delete(each)) {
-          this.#rules.lane.wait(() => each.resolve(undefined))
+          this.#rules.lane.defer(() => each.resolve(undefined))
         }
         yield
       }
@@ -65,12 +65,12 @@ export class RequestBatcher<Item, Answer> {
       const items = sent.map(({ item }) => item)
       try {
         const answer = await send(brokerId, items)
-        for (const { resolve } of sent) lane.wait(() => resolve(answer))
+        for (const { resolve } of sent) lane.defer(() => resolve(answer))
       } catch (error) {
         const failed = [...sent, ...waiting]
         waiting.clear()
         for (const { resolve, reject } of failed) {
-          lane.wait(() => (isOfCluster(error) ? resolve(undefined) : reject(error)))
+          lane.defer(() => (isOfCluster(error) ? resolve(undefined) : reject(error)))
         }
       }
     }

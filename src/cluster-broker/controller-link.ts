@@ -5,7 +5,7 @@ import { type Address, NodeConnection } from '../client/node-connection.ts'
 import { ERROR_CODES } from '../error-codes.ts'
 import { BrokerUnreachableError } from '../errors.ts'
 import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
-import { Lock } from '../server/lock.ts'
+import { Semaphore } from '../concurrency/semaphore.ts'
 
 /** Of the answers that have one error for the whole. */
 export function isNotController({ errorCode }: { readonly errorCode: number }): boolean {
@@ -40,7 +40,7 @@ export class ControllerLink {
   readonly #timeoutMs: number | undefined
   #connection: { readonly address: Address; readonly node: NodeConnection } | undefined
   #opening: AbortController | undefined
-  readonly #turn = new Lock()
+  readonly #turn = new Semaphore()
   #isClosed = false
   /** Why the last request gave up, if it did. */
   #failure: BrokerUnreachableError | undefined
@@ -73,7 +73,7 @@ export class ControllerLink {
   /** @throws BrokerUnreachableError when no leader has answered for `giveUpMs`, or the link is closed; the reason of the signal */
   async send<Q, A>(exchange: Exchange<Q, A>, value: Q, options: Asking<A>): Promise<A> {
     const until = performance.now() + options.giveUpMs
-    await this.#turn.take(false, options.signal)
+    await this.#turn.acquire(false, options.signal)
     try {
       if (this.#failure !== undefined && performance.now() >= until) {
         // Thousands may wait behind it whose time is over, too.

@@ -1,6 +1,6 @@
 import { type Api, APIS } from '../protocol/api-keys.ts'
 import { OFFSETS_TOPIC } from '../server/groups/log.ts'
-import type { BrokerServices } from '../server/handlers/broker-services.ts'
+import type { BrokerServices } from '../server/services.ts'
 import type { ApiHandler } from '../server/network/api-handler.ts'
 import { whenReplicated } from '../server/replicas/delayed-produce.ts'
 import type { ReplicaManager } from '../server/replicas/replica-manager.ts'

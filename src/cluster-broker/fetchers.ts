@@ -4,17 +4,17 @@ import { Following } from '../client/replica-fetcher/following.ts'
 import type { PartitionCopy } from '../client/replica-fetcher/partition-copy.ts'
 import type { ReplicaIdentity } from '../client/replica-fetcher/replica-fetch.ts'
 import type { KafkatsError } from '../errors.ts'
-import { TURNS } from '../server/network/turns.ts'
+import { SCHEDULER } from '../concurrency/scheduler.ts'
 import type { LeaderLinks } from './leader-links.ts'
 
 /** A fetch is written in one turn, and a leader closes the connection above `kafkats.max.request.partitions`. */
 const PARTITIONS_A_FETCHER = 4000
-const COPYING = TURNS.lane('copying')
+const COPYING = SCHEDULER.lane('copying')
 
 type Links = Brokers & Pick<LeaderLinks, 'dropOutdated'>
 
 const pause: Pause = () =>
-  COPYING.mayGoOn() ? undefined : new Promise((goOn) => COPYING.wait(goOn))
+  COPYING.canContinue() ? undefined : new Promise((goOn) => COPYING.defer(goOn))
 
 /**
  * Follows the leaders of this node's replicas. Each fetcher has some of the partitions, and a connection of its own to each of their

@@ -15,8 +15,8 @@ import {
 import type { ApiHandler } from '../server/network/api-handler.ts'
 import type { Answer } from '../server/network/connection.ts'
 import type { RequestContext } from '../server/network/request-context.ts'
-import type { Lane } from '../server/network/turns.ts'
-import { Lock } from '../server/lock.ts'
+import type { Lane } from '../concurrency/scheduler.ts'
+import { Semaphore } from '../concurrency/semaphore.ts'
 import { type ControllerLink, isNotController } from './controller-link.ts'
 import { ENVELOPE } from './exchanges.ts'
 
@@ -111,17 +111,17 @@ function unreadHandler(api: Api, forward: Forward): ApiHandler {
 
 /** For requests whose answers may be much longer. A decoded one must not wait so: it may itself have stopped its lane. */
 function withinBudget(link: ControllerLink): Forward {
-  const places = new Map<Lane, Lock>()
+  const places = new Map<Lane, Semaphore>()
   return async (context, frame) => {
     const { connection, requestBytes } = context
     const { lane, signal } = connection
     const until = performance.now() + FORWARDING_MS
-    const lock = places.get(lane) ?? new Lock(AT_THE_LINK)
+    const lock = places.get(lane) ?? new Semaphore(AT_THE_LINK)
     places.set(lane, lock)
     connection.releaseFrame(requestBytes)
-    await lock.take(false, signal)
+    await lock.acquire(false, signal)
     try {
-      if (lane.isStopped) await new Promise<void>((goOn) => lane.enter(goOn, signal))
+      if (lane.isPaused) await new Promise<void>((goOn) => lane.admit(goOn, signal))
       return await askControllers(link, context, frame, until - performance.now())
     } finally {
       lock.release()

@@ -5,15 +5,14 @@ import type {
   WritableTxnMarkerResult,
   WriteTxnMarkersResponse,
 } from '../protocol/messages/write-txn-markers-response.ts'
-import { coordinatorPartition } from '../server/groups/coordinator-partition.ts'
-import type { BrokerServices } from '../server/handlers/broker-services.ts'
+import { coordinatorPartition } from '../server/coordinator/partition.ts'
+import type { BrokerServices } from '../server/services.ts'
 import { writeAsLeader } from '../server/handlers/write-txn-markers.ts'
-import { inLaterTurn, inSlices } from '../server/network/slices.ts'
+import { inLaterTurn, runSteps } from '../concurrency/run-steps.ts'
 import { partitionKey } from '../server/replicas/partition.ts'
-import { eachInSteps } from '../server/steps.ts'
+import { eachInSteps, type Steps } from '../concurrency/steps.ts'
 import { TRANSACTIONS_TOPIC } from '../server/transactions/log.ts'
 import { MARKING, type Places, type WriteMarkers } from '../server/transactions/markers.ts'
-import type { Steps } from '../storage/index.ts'
 import { areReplicated } from './coordinator-answers.ts'
 import { WRITE_MARKERS } from './exchanges.ts'
 import type { LeaderLinks } from './leader-links.ts'
@@ -79,7 +78,7 @@ export function markersToLeaders(options: {
     try {
       // In a request it would wait for the replicas of other transactions, too.
       const steps = writeAsLeader(own(), [marker])
-      return byProducer(await inLaterTurn(MARKING, () => inSlices(MARKING, steps)))
+      return byProducer(await inLaterTurn(MARKING, () => runSteps(MARKING, steps)))
     } finally {
       waitingCount -= length
     }
@@ -130,7 +129,7 @@ export function markersToLeaders(options: {
       led.places.push(place)
       led.indexes.push(errors.length - 1)
     }
-    await inSlices(MARKING, eachInSteps(places, sort))
+    await runSteps(MARKING, eachInSteps(places, sort))
     const { outcome, ...known } = marker
     const sent = { ...known, transactionResult: outcome === 'COMMIT' }
     await Promise.all(

@@ -8,11 +8,10 @@ import { MapVersions } from '../internal-topics/metadata/map-versions.ts'
 import type { PartitionState } from '../internal-topics/metadata/partition-state.ts'
 import type { MetadataState } from '../internal-topics/metadata/state.ts'
 import { InvalidArgumentError } from '../errors.ts'
-import { coordinatorPartition } from '../server/groups/coordinator-partition.ts'
-import { stepsInTurns } from '../server/start/turns.ts'
-import { mapInSteps } from '../server/steps.ts'
+import { coordinatorPartition } from '../server/coordinator/partition.ts'
+import { runInBackground } from '../server/scheduling/background.ts'
+import { mapInSteps, runToCompletion, type Steps } from '../concurrency/steps.ts'
 import { UsableBrokerConfigs } from '../server/topics/usable-configs.ts'
-import { inOneGo, type Steps } from '../storage/index.ts'
 import type { RegisterBrokerRecord } from '../protocol/messages/register-broker-record.ts'
 
 /** Everything that the controllers have decided up to one moment. Never changed: each publication is a new one. */
@@ -81,7 +80,7 @@ export class ObservedMetadata implements MetadataStore {
     this.#state = observer.log.state
     this.#changes = this.#state.changes
     this.#lastOffset = observer.log.committed.offset - 1n
-    this.#published = inOneGo(this.#imageNow())
+    this.#published = runToCompletion(this.#imageNow())
   }
 
   /** Reads everything that is committed. @throws as {@link MetadataObserver.open} */
@@ -94,7 +93,7 @@ export class ObservedMetadata implements MetadataStore {
   ): Promise<ObservedMetadata> {
     const observer = await MetadataObserver.open({
       ...options,
-      replay: (steps) => stepsInTurns(steps, () => false),
+      replay: (steps) => runInBackground(steps, () => false),
     })
     return new ObservedMetadata(observer, options.nodeId, options.onFailure)
   }
@@ -118,7 +117,7 @@ export class ObservedMetadata implements MetadataStore {
     this.#onPublish = onPublish
     // The observer may be in the middle of a change.
     const steps = onPublish(this.#published)
-    if (steps !== undefined) inOneGo(steps)
+    if (steps !== undefined) runToCompletion(steps)
   }
 
   /** The answer to a heartbeat may overtake the record. Until that comes, Metadata would not list this broker. */
@@ -182,7 +181,7 @@ export class ObservedMetadata implements MetadataStore {
         const lastOffset = committed.offset - 1n
         if (state === this.#state && changes === this.#changes) this.#lastOffset = lastOffset
         // An answer that comes while the broker stops is nobody's any more.
-        else await stepsInTurns(this.#publish(lastOffset), () => this.#isClosed)
+        else await runInBackground(this.#publish(lastOffset), () => this.#isClosed)
         this.#state = state
         this.#changes = changes
       } catch (error) {

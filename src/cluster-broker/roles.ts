@@ -15,15 +15,15 @@ import type { BrokerConfig } from '../server/config/broker-config.ts'
 import type { ReplicaManager } from '../server/replicas/replica-manager.ts'
 import { partitionKey } from '../server/replicas/partition.ts'
 import { minInsyncReplicas } from '../server/replicas/min-insync-replicas.ts'
-import { inTurns, stepsInTurns } from '../server/start/turns.ts'
+import { inTurns, runInBackground } from '../server/scheduling/background.ts'
 import { isTiered, usableTopicProperties } from '../server/topics/usable-configs.ts'
 import {
   type LogDirectories,
   type ManagedLog,
   MAX_FOLDER_NAME_LENGTH,
-  type Steps,
   type TopicPartition,
 } from '../storage/index.ts'
+import type { Steps } from '../concurrency/steps.ts'
 import type { DirectoryAssignment } from './directory-assignments.ts'
 import type { Fetchers } from './fetchers.ts'
 import type { IsrChanges } from './isr-changes.ts'
@@ -75,7 +75,7 @@ class Replica extends PartitionCopy {
       const steps = this.#eachOnDisk(options.log.approachTruncation(offset, isWanted))
       const first = steps.next()
       if (first.done === true) return undefined
-      return Promise.resolve(first.value).then(() => stepsInTurns(steps, () => false))
+      return Promise.resolve(first.value).then(() => runInBackground(steps, () => false))
     }
     super({ ...options, prepareCut, endsAtSync: true })
     this.#onFatal = options.onFatal
@@ -158,7 +158,7 @@ export class Roles {
     const maxLagMs = options.config.number('replica.lag.time.max.ms')
     this.#lagTimer = setInterval(
       () => {
-        stepsInTurns(this.#checkLags(maxLagMs), () => this.#lagTimer === undefined).catch(
+        runInBackground(this.#checkLags(maxLagMs), () => this.#lagTimer === undefined).catch(
           (error: unknown) => options.onFailure('in-sync replicas', error),
         )
       },
@@ -241,7 +241,7 @@ export class Roles {
   /** Ends at the next publication, which decides anew what is missing. */
   #createLater(wanted: readonly Assigned[]): void {
     const steps = (this.#creation = this.#create(wanted))
-    stepsInTurns(steps, () => this.#creation !== steps || this.#lagTimer === undefined).catch(
+    runInBackground(steps, () => this.#creation !== steps || this.#lagTimer === undefined).catch(
       (error: unknown) => this.#options.onFailure('new replicas', error),
     )
   }

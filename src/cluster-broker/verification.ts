@@ -2,9 +2,9 @@ import { RequestBatcher } from '../client/request-batcher.ts'
 import { ERROR_CODES, errorName, type ErrorName } from '../error-codes.ts'
 import type { AddPartitionsToTxnTransaction } from '../protocol/messages/add-partitions-to-txn-request.ts'
 import type { AddPartitionsToTxnResult } from '../protocol/messages/add-partitions-to-txn-response.ts'
-import type { BrokerServices } from '../server/handlers/broker-services.ts'
-import { inLaterTurn } from '../server/network/slices.ts'
-import { TURNS } from '../server/network/turns.ts'
+import type { BrokerServices } from '../server/services.ts'
+import { inLaterTurn } from '../concurrency/run-steps.ts'
+import { SCHEDULER } from '../concurrency/scheduler.ts'
 import { partitionKey } from '../server/replicas/partition.ts'
 import { TRANSACTIONS_TOPIC } from '../server/transactions/log.ts'
 import {
@@ -24,7 +24,7 @@ const PARTITIONS_AT_ONCE = 2000
 /** So much of a transactional id counts as a partition: a broker takes only 32 strings above 8,000 bytes in a request. */
 const ID_BYTES_A_PARTITION = 100
 /** Many who wait for a coordinator hear of it at the same moment. */
-const ANSWERING = { lane: TURNS.lane('verification') }
+const ANSWERING = { lane: SCHEDULER.lane('verification') }
 
 /**
  * Asks the coordinator of a transactional id, unless too much waits for it. That of this broker is asked without a request, so each

@@ -6,7 +6,7 @@ import { clusterFlags, clusterTargetOf } from '../cli/flags/cluster.ts'
 import { nowOf, sizeFlag } from '../cli/flags/common.ts'
 import { rangeFlags } from '../cli/flags/range.ts'
 import { parseConfig } from '../cli/flags/parse.ts'
-import { breathe, withProgress } from '../cli/progress.ts'
+import { yieldToEventLoop, withProgress } from '../cli/progress.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import { partitionerOf } from '../operations/append/partitioner.ts'
 import { recordsOf } from '../operations/copy/feed.ts'
@@ -73,7 +73,7 @@ root, the one of that name is copied.`
     const sources = sourcesFor(paths, flags.topic)
     const reading = {
       skipDamaged: flags['skip-damaged'],
-      breathe,
+      yieldToEventLoop,
       onNote: (text: string, isDamage: boolean): void => {
         if (isDamage) this.setExitStatus(EXIT.corrupt)
         this.note(text)

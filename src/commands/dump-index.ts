@@ -1,7 +1,7 @@
 import { Args, Flags } from '@oclif/core'
 import { BaseCommand, EXIT } from '../cli/base/base-command.ts'
 import { Output } from '../cli/output.ts'
-import { breathe } from '../cli/progress.ts'
+import { yieldToEventLoop } from '../cli/progress.ts'
 import { dumpFile } from '../operations/dump/file.ts'
 import { kafkaFormat } from '../render/dump/kafka.ts'
 import { checkIndexes, type IndexCheck } from '../operations/verify/indexes.ts'
@@ -124,7 +124,7 @@ preallocated are not entries.`
   async #write(pieces: Iterable<string>): Promise<void> {
     for (const piece of pieces) {
       await this.#output.write(piece)
-      await breathe()
+      await yieldToEventLoop()
       if (this.#output.closed) return
     }
   }

@@ -4,7 +4,7 @@ import { BaseCommand } from '../cli/base/base-command.ts'
 import { encodingFlags, encodingsOf, kafkaVersionFlag, sizeFlag } from '../cli/flags/common.ts'
 import { decoderFlag } from '../cli/flags/decoder.ts'
 import { Output } from '../cli/output.ts'
-import { breathe } from '../cli/progress.ts'
+import { yieldToEventLoop } from '../cli/progress.ts'
 import { dumpPieces, topicOf, type FileDumpOptions } from '../operations/dump/file.ts'
 import { withDecoder } from '../operations/read/decoder-choice.ts'
 import { kafkaFormat } from '../render/dump/kafka.ts'
@@ -123,7 +123,7 @@ a type that a newer Kafka writes is printed as bytes.`
       for (const piece of dumpPieces(diskFileSystem, target, FORMATS[format], options)) {
         if (piece.kind === 'problem') await this.#report(piece.error)
         else await this.#output.write(piece.text)
-        await breathe()
+        await yieldToEventLoop()
         if (this.#output.closed) return
       }
     } catch (error) {

@@ -8,7 +8,7 @@ import { decoderFlags, decodingOf } from '../cli/flags/value-decoder.ts'
 import { filterFlags, filterOf, recordArgs } from '../cli/flags/filter.ts'
 import { Output } from '../cli/output.ts'
 import { namesList } from '../cli/base/partitions-command.ts'
-import { breathe, withProgress, withSignal } from '../cli/progress.ts'
+import { yieldToEventLoop, withProgress, withSignal } from '../cli/progress.ts'
 import { emptyRangeNote, isWholeRange, rangeFlags, selectionOf } from '../cli/flags/range.ts'
 import { InvalidArgumentError, NotAPartitionError } from '../errors.ts'
 import {
@@ -111,7 +111,7 @@ before it, leaves FILE.partial, and exits with status 3; --skip-damaged continue
       merge: flags.merge,
       maxRecords: flags['max-records'] ?? Infinity,
       skipDamaged: flags['skip-damaged'],
-      breathe,
+      yieldToEventLoop,
       onNote: (text: string, isDamage: boolean): void => {
         if (isDamage) this.setExitStatus(EXIT.corrupt)
         this.note(text)

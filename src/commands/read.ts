@@ -8,7 +8,7 @@ import { decoderFlags, decodingOf } from '../cli/flags/value-decoder.ts'
 import { filterFlags, filterOf, recordArgs } from '../cli/flags/filter.ts'
 import { emptyRangeNote, rangeFlags, selectionOf } from '../cli/flags/range.ts'
 import { namesList } from '../cli/base/partitions-command.ts'
-import { breathe } from '../cli/progress.ts'
+import { yieldToEventLoop } from '../cli/progress.ts'
 import { RecordPrinter } from '../cli/record-printer.ts'
 import { InvalidArgumentError, type KafkatsError } from '../errors.ts'
 import { countRecords } from '../operations/read/count.ts'
@@ -125,7 +125,7 @@ print as those of its directory do.`
       const isMerged = !isOne && order !== undefined
       const inOrder = isMerged ? [mergedSource(sources, order)] : sources
       if (flags.count) {
-        this.print(`${await countRecords(inOrder, { ...options, breathe })}\n`)
+        this.print(`${await countRecords(inOrder, { ...options, yieldToEventLoop })}\n`)
         return
       }
       if (isMerged && format === 'batches') {

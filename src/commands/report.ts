@@ -1,7 +1,7 @@
 import { Args, Flags } from '@oclif/core'
 import { BaseCommand, EXIT } from '../cli/base/base-command.ts'
 import { nowFlag, nowOf } from '../cli/flags/common.ts'
-import { breathe, startProgress } from '../cli/progress.ts'
+import { yieldToEventLoop, startProgress } from '../cli/progress.ts'
 import { collectReport } from '../operations/report/collect.ts'
 import { writeWhole } from '../operations/report/write.ts'
 import { reportPage } from '../render/report/page.ts'
@@ -68,14 +68,14 @@ read. The exit status is 3 if something is damaged; the page is written all the 
       const collected = await collectReport(args.path, {
         now: nowOf(flags.now),
         samples,
-        breathe,
+        yieldToEventLoop,
         run: async (shown, walk) => {
           const progress = await startProgress(shown)
           try {
             for (let step = await walk.next(); ; step = await walk.next()) {
               if (step.done === true) return step.value
               progress.update(step.value)
-              await breathe()
+              await yieldToEventLoop()
             }
           } finally {
             progress.stop()

@@ -5,7 +5,7 @@ import { BaseCommand, EXIT } from '../cli/base/base-command.ts'
 import { findingsText } from '../render/findings-text.ts'
 import { stringify } from '../render/json.ts'
 import { Output } from '../cli/output.ts'
-import { breathe, startProgress } from '../cli/progress.ts'
+import { yieldToEventLoop, startProgress } from '../cli/progress.ts'
 import { METADATA_FOLDER } from '../internal-topics/metadata/log.ts'
 import { isOfZooKeeper } from '../operations/loading/data-root.ts'
 import { resolvePath } from '../operations/locate/resolve-path.ts'
@@ -118,7 +118,7 @@ docs/verify.md lists all findings.`
       for (; step.done !== true && !output.closed; step = await walk.next()) {
         progress.update(step.value)
         await sent
-        await breathe()
+        await yieldToEventLoop()
       }
       if (step.done === true) totals = step.value
       else await walk.return(NOTHING)

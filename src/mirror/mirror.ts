@@ -4,12 +4,12 @@ import { type GroupCommits, readGroupCommits } from '../client/group-offsets.ts'
 import { refusal } from '../client/refusal.ts'
 import { byTopicAndNumber } from '../internal-topics/internal-topics.ts'
 import { InvalidArgumentError, type KafkatsError } from '../errors.ts'
-import { BackgroundWork } from '../server/background-work.ts'
+import { BackgroundWork } from '../server/scheduling/background-work.ts'
 import { BrokerConfig } from '../server/config/broker-config.ts'
 import { TopicPatterns } from '../server/groups/consumer/topic-patterns.ts'
 import { Bell } from '../client/replica-fetcher/bell.ts'
 import { Following, isOfCluster, isPassing } from '../client/replica-fetcher/following.ts'
-import { inOneGo } from '../storage/index.ts'
+import { runToCompletion } from '../concurrency/steps.ts'
 import { MirrorFolder, originOf } from './folder.ts'
 import { MirroredOffsets } from './groups.ts'
 import { mirroredPartition, type PartitionNote } from './partition.ts'
@@ -230,7 +230,7 @@ class Mirroring {
       await this.#following.stop()
     }
     this.#writeCommits()
-    inOneGo(this.#folder.logs.deleteOldSegments())
+    runToCompletion(this.#folder.logs.deleteOldSegments())
     if (once && signal?.aborted !== true) this.#ensureComplete()
   }
 

@@ -1,8 +1,8 @@
 import type { SecureVersion } from 'node:tls'
 import type { ConfigProperties } from '../storage/index.ts'
-import type { Clock } from './clock.ts'
+import type { Clock } from './scheduling/clock.ts'
 import type { Connection } from './network/connection.ts'
-import type { FirstTopic } from './first-topics.ts'
+import type { InitialTopic } from './initial-topics.ts'
 import type { Endpoint } from './network/listener.ts'
 import type { PartitionObserver } from './replicas/replica-manager.ts'
 import type { SaslOptions } from './security/authentication.ts'
@@ -53,7 +53,7 @@ export interface BrokerOptions {
   /** Keep what recovery cuts from logs, in the directory of the partition; true by default. */
   readonly backup?: boolean | undefined
   /** Created at the start if missing. */
-  readonly topics?: Readonly<Record<string, FirstTopic>> | undefined
+  readonly topics?: Readonly<Record<string, InitialTopic>> | undefined
   /** The time that client quotas and the coordinators of groups and transactions go by; the machine's unless given. */
   readonly clock?: Clock | undefined
   /** Called with what a background task threw; the task runs again at its next time. Also for a TLS handshake that failed. */

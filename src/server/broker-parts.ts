@@ -1,8 +1,8 @@
 import type { BrokerLogs } from '../storage/index.ts'
-import type { BackgroundWork } from './background-work.ts'
-import type { BrokerServices } from './handlers/broker-services.ts'
+import type { BackgroundWork } from './scheduling/background-work.ts'
+import type { BrokerServices } from './services.ts'
 import type { Metric } from './metrics/text.ts'
-import type { Interceptors } from './network/interceptors.ts'
+import type { Interceptors } from './interceptors/interceptors.ts'
 import type { Entrance } from './listen.ts'
 
 /** What a running broker consists of. */

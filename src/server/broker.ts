@@ -1,16 +1,16 @@
 import type { ErrorName } from '../error-codes.ts'
 import type { BrokerLogs } from '../storage/index.ts'
 import type { ApiName } from '../protocol/api-keys.ts'
-import type { BackgroundWork } from './background-work.ts'
-import type { BrokerServices } from './handlers/broker-services.ts'
+import type { BackgroundWork } from './scheduling/background-work.ts'
+import type { BrokerServices } from './services.ts'
 import { MetricsEndpoint, SCRAPES } from './metrics/endpoint.ts'
-import { inSlices } from './network/slices.ts'
+import { runSteps } from '../concurrency/run-steps.ts'
 import { type BrokerCounts, brokerMetrics } from './metrics/broker.ts'
 import type { Metric } from './metrics/text.ts'
-import type { Interceptors, Interception, Interceptor } from './network/interceptors.ts'
+import type { Interceptors, Interception, Interceptor } from './interceptors/interceptors.ts'
 import type { Listener, Endpoint } from './network/listener.ts'
 import { ReopeningMetadataStore } from './metadata/reopening-metadata-store.ts'
-import { closeEach, openRest } from './start/turns.ts'
+import { closeEach, openRest } from './scheduling/background.ts'
 import type { MarkerHold } from './transactions/completion.ts'
 import type { BrokerOptions } from './broker-options.ts'
 import type { BrokerParts } from './broker-parts.ts'
@@ -111,7 +111,7 @@ export class Broker {
   async serveMetrics(address: Endpoint): Promise<Endpoint> {
     this.#metrics = await MetricsEndpoint.open(address, async () => {
       await openRest(this.#logs)
-      return this.#eachMetric(await inSlices(SCRAPES, this.services.groups.listIds()))
+      return this.#eachMetric(await runSteps(SCRAPES, this.services.groups.listIds()))
     })
     return this.#metrics.address
   }

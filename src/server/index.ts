@@ -15,16 +15,16 @@ export {
 export { Broker } from './broker.ts'
 export type { BrokerOptions, TlsIdentity } from './broker-options.ts'
 export { type BrokerSettings, withServerProperties } from './config/settings-file.ts'
-export type { FailableApi } from './network/failed-answers.ts'
-export type { Clock } from './clock.ts'
-export type { FirstTopic } from './first-topics.ts'
+export type { FailableApi } from './interceptors/failed-answers.ts'
+export type { Clock } from './scheduling/clock.ts'
+export type { FirstTopic, InitialTopic } from './initial-topics.ts'
 export {
   failNext,
   type InterceptedRequest,
   type Interception,
   type Interceptor,
   type Intervention,
-} from './network/interceptors.ts'
+} from './interceptors/interceptors.ts'
 export type { Endpoint } from './network/listener.ts'
 export type { SaslOptions } from './security/authentication.ts'
 export {

@@ -1,7 +1,7 @@
 import { descriptorShares } from '../storage/index.ts'
 import type { BrokerConfig } from './config/broker-config.ts'
 import { Listener } from './network/listener.ts'
-import { RequestBudget } from './network/request-budget.ts'
+import { RequestMemoryPool } from './memory/request-memory-pool.ts'
 import type { RequestDispatcher } from './network/request-dispatcher.ts'
 import {
   UNAUTHENTICATED_BUDGET_BYTES,
@@ -28,11 +28,11 @@ export interface Entrance {
 export interface ListenerShares {
   readonly count: number
   readonly perAddress: Map<string, number>
-  readonly budget: RequestBudget
+  readonly budget: RequestMemoryPool
 }
 
 export function sharesOf(config: BrokerConfig, count: number): ListenerShares {
-  const budget = new RequestBudget(config.number('queued.max.request.bytes'), {
+  const budget = new RequestMemoryPool(config.number('queued.max.request.bytes'), {
     reserveBytes: config.number('socket.request.max.bytes'),
     hasApiReserves: true,
   })
@@ -69,7 +69,7 @@ export async function listen(
     unauthenticatedBudget:
       options.sasl === undefined
         ? undefined
-        : new RequestBudget(UNAUTHENTICATED_BUDGET_BYTES, {
+        : new RequestMemoryPool(UNAUTHENTICATED_BUDGET_BYTES, {
             reserveBytes: UNAUTHENTICATED_FRAME_BYTES,
             maxWaiting: 0,
           }),

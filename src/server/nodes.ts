@@ -41,7 +41,7 @@ export function endpointsOf(
 const NOBODY: readonly number[] = []
 
 /** The only broker: it leads every partition, or nobody does if its log does not work. */
-export class OnlyNode implements Nodes {
+export class SingleNode implements Nodes {
   readonly #isLed: (topic: string, partition: number) => boolean
   readonly #image: () => MetadataImage
   /** The replicas of every partition. */

@@ -1,6 +1,6 @@
 import { Writable } from 'node:stream'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { breathe, progressText, startProgress } from '../../src/cli/progress.ts'
+import { yieldToEventLoop, progressText, startProgress } from '../../src/cli/progress.ts'
 
 test('shows bytes done of all, share, rate and time left', () => {
   const state = { text: 'Verifying', totalBytes: 3 * 2 ** 30, doneBytes: 2 ** 30, elapsedMs: 1024 }
@@ -71,18 +71,18 @@ test('a terminal without a width gets nothing, and does not hang', async () => {
   expect(shown()).toBe('')
 })
 
-test('breathe handles events, but not at every call', async () => {
+test('yieldToEventLoop handles events, but not at every call', async () => {
   const clock = vi.spyOn(performance, 'now')
   clock.mockReturnValue(1e9)
-  await breathe()
+  await yieldToEventLoop()
   clock.mockReturnValue(1e9 + 49)
-  expect(breathe()).toBeUndefined()
+  expect(yieldToEventLoop()).toBeUndefined()
   clock.mockReturnValue(1e9 + 50)
   let event = false
   setImmediate(() => {
     event = true
   })
-  await breathe()
+  await yieldToEventLoop()
   clock.mockRestore()
   expect(event).toBe(true)
 })

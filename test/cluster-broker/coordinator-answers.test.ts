@@ -5,7 +5,7 @@ import { expect, it } from 'vitest'
 import { answeredWhenReplicated, groupsOf } from '../../src/cluster-broker/coordinator-answers.ts'
 import { APIS } from '../../src/protocol/api-keys.ts'
 import type { ProtocolReader } from '../../src/protocol/reader.ts'
-import type { BrokerServices } from '../../src/server/handlers/broker-services.ts'
+import type { BrokerServices } from '../../src/server/services.ts'
 import type { ApiHandler } from '../../src/server/network/api-handler.ts'
 import type { RequestContext } from '../../src/server/network/request-context.ts'
 

@@ -4,7 +4,7 @@ import { ENVELOPE } from '../../src/cluster-broker/exchanges.ts'
 import { APIS } from '../../src/protocol/api-keys.ts'
 import { ENVELOPE_RESPONSE } from '../../src/protocol/messages/envelope-response.ts'
 import { Connection } from '../../src/server/network/connection.ts'
-import { requestLane } from '../../src/server/network/turns.ts'
+import { requestLane } from '../../src/server/scheduling/lanes.ts'
 import type { Broker } from '../../src/server/broker.ts'
 import type { ObservedMetadata } from '../../src/cluster-broker/metadata.ts'
 import { started } from '../support/kafka/mini-cluster.ts'
@@ -101,7 +101,7 @@ test('a lane that is stopped gets four more answers of the controllers, and othe
     asked.push(await create(broker, name))
     await expect.poll(() => release).toHaveBeenCalledWith(expect.any(Number))
   }
-  const goOn = requestLane(APIS.CreateTopics.key, 0, true).stop()
+  const goOn = requestLane(APIS.CreateTopics.key, 0, true).pause()
   try {
     elect()
     await asked[3]?.answer

@@ -27,8 +27,8 @@ import { ZERO_UUID } from '../../src/protocol/reader.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { batchesIn } from '../../src/records/batches.ts'
 import type { Broker } from '../../src/server/broker.ts'
-import { RequestBudget } from '../../src/server/network/request-budget.ts'
-import { ResponseBudget } from '../../src/server/network/response-budget.ts'
+import { RequestMemoryPool } from '../../src/server/memory/request-memory-pool.ts'
+import { ResponseBudget } from '../../src/server/memory/response-budget.ts'
 import { whenReplicated } from '../../src/server/replicas/delayed-produce.ts'
 import type { Partition } from '../../src/server/replicas/partition.ts'
 import type { Transaction } from '../../src/server/transactions/transaction.ts'
@@ -367,10 +367,10 @@ test('a batch that waits for a follower keeps no frame, and its wait ends with i
   const partitionData = [{ index: 0, records: builder.build() ?? null }]
   const topicData = [{ name: 'orders', topicId: ZERO_UUID, partitionData }]
   const client = await connected(broker)
-  using admit = vi.spyOn(RequestBudget.prototype, 'admit')
+  using admit = vi.spyOn(RequestMemoryPool.prototype, 'admit')
   client.send(PRODUCE_REQUEST, 9, { transactionalId: null, acks: -1, timeoutMs: 2e9, topicData })
   await expect.poll(() => fetches.size).toBe(1)
-  expect((admit.mock.contexts[0] as RequestBudget).bytes).toBeLessThan(10_000)
+  expect((admit.mock.contexts[0] as RequestMemoryPool).bytes).toBeLessThan(10_000)
   client.socket.resetAndDestroy()
   await expect.poll(() => fetches.size).toBe(0)
   expect(log.logEndOffset).toBe(1n)

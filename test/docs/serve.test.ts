@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { BROKER_DEFAULTS } from '../../src/server/config/broker-config.ts'
-import { FAILED_ANSWERS } from '../../src/server/network/failed-answers.ts'
+import { FAILED_ANSWERS } from '../../src/server/interceptors/failed-answers.ts'
 
 const page = (name: string): string =>
   readFileSync(new URL(`../../docs/${name}`, import.meta.url), 'utf8')

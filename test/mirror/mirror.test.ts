@@ -10,7 +10,8 @@ import { OFFSET_COMMIT_REQUEST } from '../../src/protocol/messages/offset-commit
 import { OFFSET_COMMIT_RESPONSE } from '../../src/protocol/messages/offset-commit-response.ts'
 import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { failNext, type Broker, type BrokerOptions } from '../../src/server/index.ts'
-import { inOneGo, Log } from '../../src/storage/index.ts'
+import { Log } from '../../src/storage/index.ts'
+import { runToCompletion } from '../../src/concurrency/steps.ts'
 import { FIXTURES } from '../support/fixtures.ts'
 import { runCommand } from '../support/run-command.ts'
 import { connected, served } from '../support/server/served.ts'
@@ -213,7 +214,7 @@ describe('a mirror that runs', () => {
     await expect.poll(() => inMirror('orders-0')).toBe(size('orders-0'))
     await expect.poll(() => committed(root, 'billing')).toBe(3n)
     const target = replicas.partition('orders', 0)
-    if (typeof target !== 'string') inOneGo(replicas.deleteRecords(target, 4n))
+    if (typeof target !== 'string') runToCompletion(replicas.deleteRecords(target, 4n))
     broker.intercept('Fetch', failNext(1, 'NOT_LEADER_OR_FOLLOWER'))
     produce(broker, 'orders', 2)
     topics.create('orders2', 1, new Map([['segment.bytes', '1048576']]))

@@ -10,7 +10,7 @@ import { OffsetStore } from '../../src/internal-topics/groups/offset-store.ts'
 import { MetadataState } from '../../src/internal-topics/metadata/state.ts'
 import { ProtocolWriter } from '../../src/protocol/writer.ts'
 import { DecompressedOutput } from '../../src/records/decompressed-output.ts'
-import { SYSTEM_CLOCK } from '../../src/server/clock.ts'
+import { SYSTEM_CLOCK } from '../../src/server/scheduling/clock.ts'
 import { ClassicGroup } from '../../src/server/groups/classic-group.ts'
 import { ConsumerGroup } from '../../src/server/groups/consumer/group.ts'
 import { newMember } from '../../src/server/groups/consumer/member.ts'
@@ -18,7 +18,7 @@ import { memberRecord, memberTombstones } from '../../src/server/groups/consumer
 import { GroupMember } from '../../src/server/groups/member.ts'
 import { MetricsEndpoint } from '../../src/server/metrics/endpoint.ts'
 import { Handshakes } from '../../src/server/network/tls/handshakes.ts'
-import { TURNS } from '../../src/server/network/turns.ts'
+import { SCHEDULER } from '../../src/concurrency/scheduler.ts'
 import { FetchSessionCache, type FetchContext } from '../../src/server/replicas/fetch-session.ts'
 import { transfer } from '../../src/storage/index.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
@@ -74,9 +74,9 @@ it('a client that leaves while its handshake waits is not kept', async () => {
     const client = connect({ socket: new Duplex({ read: () => undefined, write }) })
     atEndOfTest(() => void client.destroy())
   })
-  const lane = TURNS.lane('handshakes')
-  atEndOfTest(lane.stop())
-  using enter = vi.spyOn(lane, 'enter')
+  const lane = SCHEDULER.lane('handshakes')
+  atEndOfTest(lane.pause())
+  using enter = vi.spyOn(lane, 'admit')
   const leave = async (): Promise<WeakRef<object>> => {
     const socket = new PassThrough()
     Object.assign(socket, { setNoDelay: () => undefined })

@@ -1,4 +1,4 @@
-import type { Clock } from '../../src/server/clock.ts'
+import type { Clock } from '../../src/server/scheduling/clock.ts'
 
 /** Time that passes only when a test advances it. */
 export class ManualClock implements Clock {

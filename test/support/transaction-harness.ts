@@ -20,7 +20,8 @@ import {
   type TransactionalProducer,
   TransactionVerification,
 } from '../../src/server/transactions/verification.ts'
-import { inOneGo, LogManager, type ConfigProperties } from '../../src/storage/index.ts'
+import { LogManager, type ConfigProperties } from '../../src/storage/index.ts'
+import { runToCompletion } from '../../src/concurrency/steps.ts'
 import { ManualClock } from './manual-clock.ts'
 import { temporaryFolder } from './folders/temporary.ts'
 
@@ -95,8 +96,8 @@ export class TransactionHarness {
       replicas: this.replicas,
       config: this.config,
     })
-    inOneGo(this.topics.internal(OFFSETS_TOPIC))
-    inOneGo(this.topics.internal(TRANSACTIONS_TOPIC))
+    runToCompletion(this.topics.internal(OFFSETS_TOPIC))
+    runToCompletion(this.topics.internal(TRANSACTIONS_TOPIC))
     for (const [name, partitions] of Object.entries(options.topics ?? {})) {
       this.topics.create(name, partitions, new Map())
     }

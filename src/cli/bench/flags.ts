@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core'
 import { sizeFlag } from '../flags/common.ts'
-import { breathe, startProgress, type Progress } from '../progress.ts'
+import { yieldToEventLoop, startProgress, type Progress } from '../progress.ts'
 
 const CODECS = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
 
@@ -57,7 +57,7 @@ export function withAll<T extends string>(given: readonly (T | 'all')[], every: 
 export const benchWatch = {
   start: (text: string, totalBytes: number): Promise<Progress> =>
     startProgress({ text, totalBytes }),
-  breathe,
+  yieldToEventLoop,
 }
 
 /** What all benchmarks read from their flags. */

@@ -1,12 +1,7 @@
 import { basename, join } from 'node:path'
 import type { Batch } from '../../records/batch.ts'
-import {
-  inOneGo,
-  type FileSystem,
-  LOG_SUFFIX,
-  offsetOfFileName,
-  searchBudget,
-} from '../../storage/index.ts'
+import { type FileSystem, LOG_SUFFIX, offsetOfFileName, searchBudget } from '../../storage/index.ts'
+import { runToCompletion } from '../../concurrency/steps.ts'
 import { walkMetadataFile } from './file.ts'
 import { isSnapshotFooter } from './kraft-control.ts'
 import { METADATA_FOLDER } from './log.ts'
@@ -71,7 +66,7 @@ function replayIntact(
     if (end.fault !== undefined) {
       isWhole = false
       // Its end may be what is lost.
-      inOneGo(replay.endTransaction())
+      runToCompletion(replay.endTransaction())
     }
     start = end.next?.position
   }

@@ -6,12 +6,11 @@ import {
   BatchScanner,
   type FileSystem,
   findNextBatch,
-  inOneGo,
   type OpenFile,
   searchBudget,
   type SearchBudget,
-  type Steps,
 } from '../../storage/index.ts'
+import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
 
 /** KRaft makes none above 8 MiB; a size field beyond this is damage, whatever the file's length allows. */
 const MAX_BATCH_BYTES = 16 * 1024 * 1024
@@ -63,7 +62,7 @@ export function walkMetadataFile(
     visit(batch)
     yield
   }
-  return inOneGo(walkMetadataFileInSteps(fs, path, startOffset, visitAtOnce, options))
+  return runToCompletion(walkMetadataFileInSteps(fs, path, startOffset, visitAtOnce, options))
 }
 
 /** {@link walkMetadataFile} with the steps of `visit`. A batch is valid until they end. */

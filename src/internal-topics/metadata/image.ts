@@ -1,5 +1,5 @@
 import { textKey } from '../../collections/safe-key.ts'
-import type { Steps } from '../../storage/index.ts'
+import type { Steps } from '../../concurrency/steps.ts'
 
 /** A partition as the cluster knows it. On a single node leader, replicas and ISR are always that node. */
 export interface PartitionImage {

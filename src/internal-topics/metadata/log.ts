@@ -3,12 +3,11 @@ import { CorruptBatchError, CorruptSnapshotError } from '../../errors.ts'
 import {
   damageOf,
   type FileSystem,
-  inOneGo,
   logFileName,
   osErrorCode,
   segmentBases,
-  type Steps,
 } from '../../storage/index.ts'
+import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
 import type { MetadataImage } from './image.ts'
 import type { Batch } from '../../records/batch.ts'
 import { isHeldBySnapshot, type MetadataFileEnd, walkMetadataFileInSteps } from './file.ts'
@@ -83,7 +82,7 @@ export function readMetadataLog(
   root: string,
   options: ReadOptions = {},
 ): MetadataLog | undefined {
-  return inOneGo(readMetadataLogInSteps(fs, root, options))
+  return runToCompletion(readMetadataLogInSteps(fs, root, options))
 }
 
 /** {@link readMetadataLog} in short steps. */

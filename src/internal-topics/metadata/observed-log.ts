@@ -1,7 +1,7 @@
 import { CorruptSnapshotError } from '../../errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { batchesIn } from '../../records/batches.ts'
-import type { Steps } from '../../storage/index.ts'
+import type { Steps } from '../../concurrency/steps.ts'
 import { checkedBatch } from './file.ts'
 import { isSnapshotFooter } from './kraft-control.ts'
 import type { NewerRecords } from './newer-records.ts'

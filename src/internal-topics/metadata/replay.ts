@@ -3,7 +3,7 @@ import { CorruptBatchError, KafkatsError } from '../../errors.ts'
 import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts'
 import { readAnyMetadataRecord } from '../../protocol/metadata-record.ts'
 import type { Batch } from '../../records/batch.ts'
-import { inOneGo, type Steps } from '../../storage/index.ts'
+import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
 import { messageOf } from '../../platform/system-errors.ts'
 import { readKraftControl } from './kraft-control.ts'
 import { NewerRecords } from './newer-records.ts'
@@ -52,7 +52,7 @@ export class MetadataReplay {
 
   /** @throws KafkatsError with the place of a record that cannot be decoded, or contradicts those before it */
   add(batch: Batch): void {
-    inOneGo(this.addInSteps(batch))
+    runToCompletion(this.addInSteps(batch))
   }
 
   /** {@link add} with a step for some records, and for each batch. Between them the state may have a part of a transaction. */

@@ -9,7 +9,8 @@ import type { PartitionChangeRecord } from '../../protocol/messages/partition-ch
 import type { PartitionRecord } from '../../protocol/messages/partition-record.ts'
 import type { RegisterBrokerRecord } from '../../protocol/messages/register-broker-record.ts'
 import type { RegisterControllerRecord } from '../../protocol/messages/register-controller-record.ts'
-import { inOneGo, isValidTopicName, type Steps } from '../../storage/index.ts'
+import { isValidTopicName } from '../../storage/index.ts'
+import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
 import {
   type ClientQuota,
   type ConfigValues,
@@ -292,7 +293,7 @@ export class MetadataState {
 
   /** A topic whose partitions have not changed has the same image as before. Throws an Error if a topic lacks one of them. */
   image(clusterId: string, nodeId: number): MetadataImage {
-    return inOneGo(this.imageInSteps(clusterId, nodeId))
+    return runToCompletion(this.imageInSteps(clusterId, nodeId))
   }
 
   /** {@link image}. No record may be replayed between its steps. */

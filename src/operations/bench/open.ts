@@ -53,7 +53,7 @@ export class OpenSubject implements BenchSubject {
     let passes = 0
     try {
       while (ms < MIN_ROUND_MS && passes < MAX_OPENINGS) {
-        await watch.breathe()
+        await watch.yieldToEventLoop()
         const openingMs = this.#open(partition, content)
         latency.add(openingMs)
         ms += openingMs

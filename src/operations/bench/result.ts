@@ -72,7 +72,7 @@ export interface BenchResult {
 /** Observers of a run: a progress line, and time for signals in the long synchronous loops. */
 export interface BenchWatch {
   start(text: string, totalBytes: number): Promise<{ update(bytes: number): void; stop(): void }>
-  breathe(): Promise<void> | undefined
+  yieldToEventLoop(): Promise<void> | undefined
 }
 
 /** What was done so far. */

@@ -75,7 +75,7 @@ export async function repeat(
       if (tally.bytes < lookUpAt && maxMs === Infinity) continue
       lookUpAt = tally.bytes + LOOK_UP_APPENDING_BYTES
       progress.update(tally.bytes)
-      await watch.breathe()
+      await watch.yieldToEventLoop()
       if (performance.now() - startedAt > maxMs) break
     }
     return { tally, ms: performance.now() - startedAt }
@@ -111,7 +111,7 @@ export async function walk(
       if (tally.bytes - from >= bytes) break
       lookUpAt = tally.bytes + LOOK_UP_WALKING_BYTES
       progress.update(tally.bytes - from)
-      await watch.breathe()
+      await watch.yieldToEventLoop()
       before = performance.now()
     }
     return performance.now() - startedAt

@@ -31,7 +31,7 @@ export interface CopyOptions {
   readonly onNote: (text: string, isDamage: boolean) => void
   /** Called with the bytes of the source that are done. */
   readonly onProgress?: ((doneBytes: number) => void) | undefined
-  readonly breathe: () => Promise<void> | undefined
+  readonly yieldToEventLoop: () => Promise<void> | undefined
 }
 
 /** A partition that was copied. */
@@ -118,10 +118,10 @@ export async function copyPartition(
 async function readAll(
   pass: SourcePass,
   source: RecordSource,
-  { skipDamaged, onNote, breathe }: CopyOptions,
+  { skipDamaged, onNote, yieldToEventLoop }: CopyOptions,
   take: (selected: { readonly batch: Batch; readonly segment: string }) => boolean,
 ): Promise<void> {
-  await consume(pass, source, { skipDamaged, onNote, breathe, take })
+  await consume(pass, source, { skipDamaged, onNote, yieldToEventLoop, take })
 }
 
 function firstOffset({ dir, segment }: RecordSource): bigint {

@@ -34,7 +34,7 @@ export interface ExportSelection {
   /** Ends the export after the batch at hand. */
   readonly signal?: AbortSignal | undefined
   /** Handles signals and streams. */
-  readonly breathe: () => Promise<void> | undefined
+  readonly yieldToEventLoop: () => Promise<void> | undefined
 }
 
 export interface ExportOptions extends ExportSelection {
@@ -160,7 +160,7 @@ class PartitionExport {
 
   /** False if the signal or the reader of the output ended it. */
   async readAll(selection: SourceSelection): Promise<boolean> {
-    const { skipDamaged, onNote, breathe, maxRecords, signal } = this.#options
+    const { skipDamaged, onNote, yieldToEventLoop, maxRecords, signal } = this.#options
     if (maxRecords === 0) return true
     const pass = await openSelected(this.#source, selection)
     try {
@@ -169,7 +169,7 @@ class PartitionExport {
         this.#progressBy(bytes)
         return signal?.aborted !== true
       }
-      const options = { skipDamaged, take, onPassed, onNote, breathe }
+      const options = { skipDamaged, take, onPassed, onNote, yieldToEventLoop }
       const end = await consume(pass, this.#source, options)
       return end !== 'stopped' || this.#records >= maxRecords
     } finally {

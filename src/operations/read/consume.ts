@@ -16,7 +16,7 @@ export interface ConsumeOptions {
   /** Called with what was left out, and for a log that ends inside a batch that is being written. */
   readonly onNote: (text: string, isDamage: boolean) => void | Promise<void>
   /** Handles signals and streams. */
-  readonly breathe: () => Promise<void> | undefined
+  readonly yieldToEventLoop: () => Promise<void> | undefined
 }
 
 /**
@@ -30,7 +30,7 @@ export async function consume(
   source: RecordSource,
   options: ConsumeOptions,
 ): Promise<'end' | 'done' | 'stopped'> {
-  const { skipDamaged, take, onPassed, onNote, breathe } = options
+  const { skipDamaged, take, onPassed, onNote, yieldToEventLoop } = options
   let damage: KafkatsError | undefined
   for (;;) {
     const found = pass.next()
@@ -94,6 +94,6 @@ export async function consume(
         return 'done'
       }
     }
-    await breathe()
+    await yieldToEventLoop()
   }
 }

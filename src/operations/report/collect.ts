@@ -57,7 +57,7 @@ export interface ReportOptions {
     shown: { readonly text: string; readonly totalBytes?: number },
     walk: Walk<T>,
   ) => Promise<T>
-  readonly breathe: () => Promise<void> | undefined
+  readonly yieldToEventLoop: () => Promise<void> | undefined
 }
 
 /** Looks at a partition directory or a log directory, as info, verify, topics, groups, segments and transactions do. */
@@ -120,14 +120,14 @@ function verification(path: string, bytes: number, found: FindingList): Walk<Ver
 async function draw(
   partition: PartitionPath,
   found: FindingList,
-  { samples, run, breathe }: ReportOptions,
+  { samples, run, yieldToEventLoop }: ReportOptions,
 ): Promise<PartitionPicture> {
   const walk = partitionPicture(diskFileSystem, partition)
   const picture = await run({ text: `Drawing ${partition.name}` }, walk)
   const counts = found.of(partition.name)
   try {
     const count = isKafkasOwn(partition.topic) ? 0 : samples
-    const records = await lastSamples(partition.shown, count, breathe)
+    const records = await lastSamples(partition.shown, count, yieldToEventLoop)
     return { ...picture, found: counts, samples: records }
   } catch (error) {
     if (!(error instanceof KafkatsError)) throw error

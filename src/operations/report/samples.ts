@@ -19,7 +19,7 @@ export interface SampleRecord {
 export async function lastSamples(
   path: string,
   count: number,
-  breathe: () => Promise<void> | undefined,
+  yieldToEventLoop: () => Promise<void> | undefined,
 ): Promise<readonly SampleRecord[]> {
   const samples: SampleRecord[] = []
   if (count === 0) return samples
@@ -28,7 +28,7 @@ export async function lastSamples(
     try {
       await consume(pass, source, {
         skipDamaged: true,
-        breathe,
+        yieldToEventLoop,
         onNote: () => undefined,
         take: ({ records }) => {
           for (const { offset, timestamp, key, value, headers } of records()) {

@@ -6,7 +6,6 @@ import {
   diskFileSystem,
   ensureLossAccepted,
   ensureNoBroker,
-  inOneGo,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   LogManager,
   lostRecords,
@@ -14,6 +13,7 @@ import {
   OverlayFileSystem,
   RECOVERY_POINT_CHECKPOINT_NAME,
 } from '../../storage/index.ts'
+import { runToCompletion } from '../../concurrency/steps.ts'
 import { KafkatsError } from '../../errors.ts'
 import { isPartOfLog } from './copy-partition.ts'
 import type { Source } from './source.ts'
@@ -70,7 +70,7 @@ function recordsLost(
   for (const file of fs.list(dir)) {
     if (!isPartOfLog(file) && fs.stat(join(dir, file))?.isFile === true) fs.remove(join(dir, file))
   }
-  const log = inOneGo(
+  const log = runToCompletion(
     openAsLeft(dir, {
       ...options,
       fs,

@@ -3,11 +3,11 @@ import { ChurnedMap } from '../../collections/churned-map.ts'
 import type { ErrorName } from '../../error-codes.ts'
 import type { GroupAssignments, JoinedMember } from './answers.ts'
 import { refusedJoin, refusedSync } from './answers.ts'
-import { RestartableTimer, type Clock } from '../clock.ts'
+import { RestartableTimer, type Clock } from '../scheduling/clock.ts'
 import { GroupMember, sizeOfProtocols, type GroupProtocol } from './member.ts'
 import { topicsIn } from './subscribed-topics.ts'
 import { hashMapOrder, javaStringHash } from '../../collections/java-order.ts'
-import { coordinatorHash } from './coordinator-partition.ts'
+import { coordinatorHash } from '../coordinator/partition.ts'
 
 /**
  * Empty: no members, perhaps offsets. PreparingRebalance: members must join again. CompletingRebalance: all have
@@ -109,7 +109,7 @@ export class ClassicGroup {
   #recordedMemberCount = 0
   /** A member joined during the initial delay, which is therefore extended. */
   newMemberAdded = false
-  /** For `Occupancy`: called with each change of its members, their bytes or its record. */
+  /** For `GroupUsage`: called with each change of its members, their bytes or its record. */
   onChange: ((group: ClassicGroup) => void) | undefined
 
   constructor(groupId: string, clock: Clock) {

@@ -3,7 +3,14 @@ import type { BrokerConfig } from '../config/broker-config.ts'
 import { metadataLevel } from '../../internal-topics/metadata/releases.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import type { PartitionAppends } from '../replicas/replica-manager.ts'
-import { inOneGo, resultOf, type Steps, type TopicPartition } from '../../storage/index.ts'
+import type { TopicPartition } from '../../storage/index.ts'
+import {
+  awaitInSteps,
+  mapInSteps,
+  retryIfChanged,
+  runToCompletion,
+  type Steps,
+} from '../../concurrency/steps.ts'
 import { ClassicGroup, CONSUMER_PROTOCOL_TYPE } from './classic-group.ts'
 import { ClassicMembers } from './consumer/classic-members.ts'
 import {
@@ -32,10 +39,9 @@ import {
   type LeaveAnswer,
   type SyncAnswer,
 } from './answers.ts'
-import { guarded, RestartableTimer, SYSTEM_CLOCK, type Clock } from '../clock.ts'
-import { mapInSteps, undisturbed } from '../steps.ts'
+import { guarded, RestartableTimer, SYSTEM_CLOCK, type Clock } from '../scheduling/clock.ts'
 import { type Leaving, leavingAtOnce } from './leaving.ts'
-import { loadIfSmall } from './load-slices.ts'
+import { loadIfSmall } from '../coordinator/loader.ts'
 import { GroupLog, OFFSETS_TOPIC, TOO_LARGE } from './log.ts'
 import { hasLongName, GroupMembership, type JoinRequest, type SyncRequest } from './membership.ts'
 import {
@@ -49,7 +55,7 @@ import { sizeOfProtocols } from './member.ts'
 import { groupRecord } from './records.ts'
 import { hasFalseLength } from './subscribed-topics.ts'
 import { GroupTable, type Group } from './table.ts'
-import { isWideGroup } from './width.ts'
+import { isLargeGroup } from './width.ts'
 
 /** A member's protocols together: more would not fit the group's record. */
 export const MAX_METADATA_BYTES = 1_048_576
@@ -223,7 +229,7 @@ export class GroupCoordinator {
   /** Only a join of a consumer group has pauses. Its steps must be taken to their end, as those of a heartbeat. */
   *join(request: JoinRequest, answer: (answer: JoinAnswer) => void): Steps<void> {
     const join = (): Steps<void> => this.#join(request, answer)
-    if (this.#table.find(request.groupId)?.type !== 'consumer') return inOneGo(join())
+    if (this.#table.find(request.groupId)?.type !== 'consumer') return runToCompletion(join())
     try {
       yield* this.#consumers.inOrder(request, join)
     } catch (error) {
@@ -312,7 +318,7 @@ export class GroupCoordinator {
     if (!this.#patterns.isNew(groupId, subscribedTopicRegex)) {
       return yield* this.#consumers.heartbeat(request)
     }
-    const patternFault = yield* resultOf(this.#patterns.fault(subscribedTopicRegex ?? ''))
+    const patternFault = yield* awaitInSteps(this.#patterns.fault(subscribedTopicRegex ?? ''))
     return yield* this.#consumers.heartbeat({ ...request, patternFault })
   }
 
@@ -456,9 +462,9 @@ export class GroupCoordinator {
     return (group?.protocolBytes ?? 0) + (group?.type === 'classic' ? group.nameChars : 0)
   }
 
-  /** {@link isWideGroup} */
+  /** {@link isLargeGroup} */
   isWide(groupId: string, added: readonly string[] = []): boolean {
-    return isWideGroup(this.#table.find(groupId), added, this.#image())
+    return isLargeGroup(this.#table.find(groupId), added, this.#image())
   }
 
   /** @param member names itself and its epoch, if it is one of a consumer group */
@@ -474,7 +480,7 @@ export class GroupCoordinator {
   fetchOffsets(
     ...query: Parameters<GroupCoordinator['fetchOffsetsInSteps']>
   ): ErrorName | readonly FetchedOffset[] {
-    return inOneGo(this.fetchOffsetsInSteps(...query))
+    return runToCompletion(this.fetchOffsetsInSteps(...query))
   }
 
   /** All offsets of a group, for a reader that pauses. */
@@ -487,14 +493,14 @@ export class GroupCoordinator {
     unwanted: readonly { readonly topic: string; readonly partition: number }[],
   ): Steps<ErrorName | readonly ErrorName[]> {
     if (groupId === '') return 'INVALID_GROUP_ID'
-    return yield* this.#undisturbed(groupId, () => this.#offsets.delete(groupId, unwanted))
+    return yield* this.#retryIfChanged(groupId, () => this.#offsets.delete(groupId, unwanted))
   }
 
   /** For work that depends on a group and on which offsets it has. */
-  #undisturbed<Result>(groupId: string, work: () => Steps<Result>): Steps<Result | ErrorName> {
+  #retryIfChanged<Result>(groupId: string, work: () => Steps<Result>): Steps<Result | ErrorName> {
     const table = this.#table
     const stateOf = (): unknown[] => [...table.stateOf(groupId), table.find(groupId)?.commitCount]
-    return undisturbed<Result | ErrorName>(stateOf, work, () => 'COORDINATOR_LOAD_IN_PROGRESS')
+    return retryIfChanged<Result | ErrorName>(stateOf, work, () => 'COORDINATOR_LOAD_IN_PROGRESS')
   }
 
   /** The topics were removed from the metadata: takes their offsets away, in steps; during a stop, too. {@link DeletedTopics.remove} */
@@ -517,7 +523,7 @@ export class GroupCoordinator {
 
   /** Removes expired offsets; a timer does the same. */
   expireOffsets(): void {
-    inOneGo(this.#offsets.expire())
+    runToCompletion(this.#offsets.expire())
   }
 
   /** Undefined if there is no such group, `consumer` for a group of the consumer protocol. */
@@ -561,7 +567,7 @@ export class GroupCoordinator {
 
   /** Removes a group without members, and its offsets. */
   delete(groupId: string): Steps<ErrorName> {
-    return this.#undisturbed(groupId, () => this.#delete(groupId))
+    return this.#retryIfChanged(groupId, () => this.#delete(groupId))
   }
 
   *#delete(groupId: string): Steps<ErrorName> {

@@ -2,8 +2,8 @@ import { ChurnedMap } from '../../collections/churned-map.ts'
 import type { CommittedOffset, OffsetKey } from '../../internal-topics/groups/offset-store.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import { REMEMBERED_REMOVALS } from '../../internal-topics/metadata/state.ts'
-import { RestartableTimer } from '../clock.ts'
-import { bury, OFFSETS_AT_ONCE } from './bury.ts'
+import { RestartableTimer } from '../scheduling/clock.ts'
+import { writeOffsetTombstones, OFFSETS_AT_ONCE } from './offset-deletion.ts'
 import type { GroupTable } from './table.ts'
 
 /** After a partition could not be read or written. */
@@ -158,15 +158,15 @@ export class DeletedTopics {
     for (const key of this.#table.offsets.keysOfTopics(this.#numbers)) {
       if (key !== undefined) some.push(key)
       if (++looked % OFFSETS_AT_ONCE > 0) continue
-      yield* this.#bury(some, partitions)
+      yield* this.#writeOffsetTombstones(some, partitions)
       some = []
       yield
     }
-    yield* this.#bury(some, partitions)
+    yield* this.#writeOffsetTombstones(some, partitions)
   }
 
   /** Each partition may wait for the disk, and has a step of its own. */
-  *#bury(keys: readonly OffsetKey[], partitions: Map<number, unknown>): Pass {
+  *#writeOffsetTombstones(keys: readonly OffsetKey[], partitions: Map<number, unknown>): Pass {
     const byPartition = new Map<number, OffsetKey[]>()
     for (const key of keys) {
       const partition = this.#table.log.partitionFor(key.group)
@@ -179,7 +179,8 @@ export class DeletedTopics {
       // Another pass may have ended, and a new topic have offsets by now.
       const isDoomed = (key: OffsetKey): boolean =>
         this.#hides(partition, key.topic) && !this.#isSpared(key)
-      if (!(yield* bury(this.#table, partition, all, isDoomed))) partitions.delete(partition)
+      if (!(yield* writeOffsetTombstones(this.#table, partition, all, isDoomed)))
+        partitions.delete(partition)
     }
   }
 

@@ -1,5 +1,5 @@
 import { partitionCountOf } from '../../assignors/assignment.ts'
-import { RECORD_BYTES } from '../replicas/coordinator-append.ts'
+import { RECORD_BYTES } from '../coordinator/append.ts'
 import { patternOf, sizeOfNames } from './consumer/member.ts'
 import type { GroupLog } from './log.ts'
 import type { Group } from './table.ts'

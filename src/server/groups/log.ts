@@ -7,12 +7,13 @@ import { readEndTransactionMarker } from '../../records/control-record.ts'
 import type { LogRecord } from '../../records/record.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
-import { coordinatorAppendError, coordinatorError } from '../replicas/coordinator-append.ts'
+import { coordinatorAppendError, coordinatorError } from '../coordinator/append.ts'
 import type { PartitionAppends } from '../replicas/replica-manager.ts'
-import type { Clock } from '../clock.ts'
-import { inOneGo, type Steps, type VerificationGuard } from '../../storage/index.ts'
-import { SlicedReader, type Replay } from './sliced-reader.ts'
-import { coordinatorPartition } from './coordinator-partition.ts'
+import type { Clock } from '../scheduling/clock.ts'
+import type { VerificationGuard } from '../../storage/index.ts'
+import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
+import { CoordinatorLogReader, type Replay } from '../coordinator/log-reader.ts'
+import { coordinatorPartition } from '../coordinator/partition.ts'
 
 export const OFFSETS_TOPIC = '__consumer_offsets'
 
@@ -123,7 +124,10 @@ export class GroupLog {
 
   /** Appends in one batch, whole or not at all. */
   append(partition: number, records: readonly CoordinatorRecord[]): GroupAppend {
-    return this.appendBatch(partition, inOneGo(this.build(partition, records, (record) => record)))
+    return this.appendBatch(
+      partition,
+      runToCompletion(this.build(partition, records, (record) => record)),
+    )
   }
 
   /**
@@ -190,7 +194,7 @@ export class GroupLog {
     partition: number,
     onEvent: (event: GroupEvent) => void,
     onDamage: (error: unknown) => void,
-  ): SlicedReader {
+  ): CoordinatorLogReader {
     const replay: Replay = {
       batches: (startOffset) => {
         const target = this.#replicas.partition(OFFSETS_TOPIC, partition)
@@ -211,7 +215,7 @@ export class GroupLog {
         }
       },
     }
-    return new SlicedReader(replay, () => this.#replicas.codecs)
+    return new CoordinatorLogReader(replay, () => this.#replicas.codecs)
   }
 }
 

@@ -1,6 +1,6 @@
 import type { JoinAnswer, SyncAnswer } from './answers.ts'
 import { NO_ASSIGNMENT } from './answers.ts'
-import { RestartableTimer, type Clock } from '../clock.ts'
+import { RestartableTimer, type Clock } from '../scheduling/clock.ts'
 
 /** An assignment protocol that a member supports, and the member's metadata for it. */
 export interface GroupProtocol {

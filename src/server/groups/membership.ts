@@ -12,7 +12,7 @@ import {
   type LeaveAnswer,
   type SyncAnswer,
 } from './answers.ts'
-import { RestartableTimer, type Clock } from '../clock.ts'
+import { RestartableTimer, type Clock } from '../scheduling/clock.ts'
 import { isLongName } from '../long-names.ts'
 import { GroupMember, type GroupProtocol } from './member.ts'
 import { assignmentsOf } from './records.ts'

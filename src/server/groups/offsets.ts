@@ -1,6 +1,6 @@
 import type { ErrorName } from '../../error-codes.ts'
 import type { ClassicGroup } from './classic-group.ts'
-import { bury, OFFSETS_AT_ONCE } from './bury.ts'
+import { writeOffsetTombstones, OFFSETS_AT_ONCE } from './offset-deletion.ts'
 import type { DeletedTopics } from './deleted-topics.ts'
 import {
   checkCommit,
@@ -16,8 +16,8 @@ import type {
   OffsetTransaction,
 } from '../../internal-topics/groups/offset-store.ts'
 import { ZERO_UUID } from '../../bytes/uuid.ts'
-import { inOneGo, type Steps, type VerificationGuard } from '../../storage/index.ts'
-import { mapInSteps } from '../steps.ts'
+import type { VerificationGuard } from '../../storage/index.ts'
+import { mapInSteps, runToCompletion, type Steps } from '../../concurrency/steps.ts'
 import type { GroupBatch } from './log.ts'
 
 /** Of a request for all offsets of a group. The others are read in later steps. */
@@ -284,7 +284,7 @@ export class GroupOffsets {
       return added > 0 && (freeChars -= added) < 0 ? 'OFFSET_METADATA_TOO_LARGE' : 'NONE'
     })
     if (freeOffsets < 0) {
-      table.tellLimit(
+      table.warnOnce(
         `groups have committed ${maxOffsets} offsets, and new ones are refused`,
         `${MAKE_ROOM}, or raise kafkats.max.committed.offsets`,
       )
@@ -392,7 +392,7 @@ export class GroupOffsets {
       // It may be gone since the first step.
       if (this.#table.find(groupId) !== group || group.state !== 'Empty') continue
       if (offsets.ofGroup(groupId).size > 0 || offsets.hasPending(groupId)) continue
-      inOneGo(this.#table.delete(groupId))
+      runToCompletion(this.#table.delete(groupId))
     }
   }
 
@@ -411,7 +411,7 @@ export class GroupOffsets {
     const { groupId } = group
     let isSubscribed = subscriptionOf(group)
     const isExpired = (key: OffsetKey): boolean => this.#isExpired(group, key, isSubscribed)
-    const steps = bury(table, table.log.partitionFor(groupId), keys, isExpired)
+    const steps = writeOffsetTombstones(table, table.log.partitionFor(groupId), keys, isExpired)
     while (table.find(groupId) === group && steps.next().done !== true) {
       yield
       isSubscribed = subscriptionOf(group)

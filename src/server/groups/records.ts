@@ -8,7 +8,7 @@ import type { OffsetCommitValue } from '../../protocol/messages/offset-commit-va
 import { ZERO_UUID } from '../../protocol/reader.ts'
 import { ClassicGroup } from './classic-group.ts'
 import { NO_ASSIGNMENT, type GroupAssignments } from './answers.ts'
-import type { Clock } from '../clock.ts'
+import type { Clock } from '../scheduling/clock.ts'
 import { GroupMember } from './member.ts'
 import type { CommittedOffset, OffsetKey } from '../../internal-topics/groups/offset-store.ts'
 import { NEWEST_LEVEL, RECORD_LEVELS } from '../../internal-topics/metadata/releases.ts'

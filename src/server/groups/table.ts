@@ -3,7 +3,7 @@ import { writeGroupRecord, type CoordinatorRecord } from '../../protocol/coordin
 import type { GroupRecord } from '../../protocol/messages/group-records.ts'
 import type { ErrorName } from '../../error-codes.ts'
 import { ClassicGroup } from './classic-group.ts'
-import type { Clock } from '../clock.ts'
+import type { Clock } from '../scheduling/clock.ts'
 import { ConsumerGroup } from './consumer/group.ts'
 import { consumerGroupTombstones } from './consumer/records.ts'
 import { GroupRefusal } from './consumer/refusal.ts'
@@ -18,12 +18,13 @@ import {
   offsetTombstone,
 } from './records.ts'
 import { OffsetStore, type OffsetTransaction } from '../../internal-topics/groups/offset-store.ts'
-import { inOneGo, isOfMachine, type Steps } from '../../storage/index.ts'
+import { isOfMachine } from '../../storage/index.ts'
+import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
 import { isLongName, MAX_NAME_LENGTH } from '../long-names.ts'
-import { PARTITIONS_A_SLICE, RECORDS_A_SLICE, weightOf } from './load-slices.ts'
-import { hasSparePlace, Occupancy } from './occupancy.ts'
+import { PARTITIONS_PER_SLICE, RECORDS_PER_SLICE, weightOf } from '../coordinator/loader.ts'
+import { hasSparePlace, GroupUsage } from './usage.ts'
 import { OtherGroups } from './other-groups.ts'
-import type { SlicedReader } from './sliced-reader.ts'
+import type { CoordinatorLogReader } from '../coordinator/log-reader.ts'
 
 /** A group of either protocol. */
 export type Group = ClassicGroup | ConsumerGroup
@@ -47,7 +48,7 @@ export const MAKE_ROOM = 'delete some with their offsets, or lower offsets.reten
 
 /** How far a partition has been read. */
 interface Loading {
-  readonly reader: SlicedReader
+  readonly reader: CoordinatorLogReader
   isDone: boolean
   /** Groups that have members. */
   readonly found: Set<string>
@@ -68,7 +69,7 @@ export class GroupTable {
   readonly others = new OtherGroups()
   readonly clock: Clock
   readonly #groups = new ChurnedMap<string, Group>()
-  readonly #occupied = new Occupancy()
+  readonly #occupied = new GroupUsage()
   /** Loaded groups for which `onLoaded` is still to be called. */
   readonly #unresumed = new Set<Group>()
   readonly #partitions = new Map<number, Loading>()
@@ -127,7 +128,8 @@ export class GroupTable {
     if (this.#isClosed) return 'COORDINATOR_NOT_AVAILABLE'
     const partition = this.log.partitionFor(groupId)
     // Only the first request reads: hundreds of clients may ask again and again.
-    const isRead = this.#partitions.get(partition)?.isDone ?? this.#load(partition, RECORDS_A_SLICE)
+    const isRead =
+      this.#partitions.get(partition)?.isDone ?? this.#load(partition, RECORDS_PER_SLICE)
     if (!this.#serves(partition)) return 'NOT_COORDINATOR'
     if (isRead) {
       this.#resume(this.#groups.get(groupId))
@@ -164,15 +166,15 @@ export class GroupTable {
   hasRoom(groupId: string): boolean {
     if (isLongName(groupId)) {
       const limit = `a group whose id has more than ${MAX_NAME_LENGTH} characters is refused`
-      this.tellLimit(limit, 'give its consumers a shorter group.id')
+      this.warnOnce(limit, 'give its consumers a shorter group.id')
       return false
     }
     if (this.#idChars >= MAX_ID_CHARS) {
-      this.tellLimit(`the ids of groups have ${MAX_ID_CHARS} characters, and new ones are refused`)
+      this.warnOnce(`the ids of groups have ${MAX_ID_CHARS} characters, and new ones are refused`)
       return false
     }
     if (this.#groups.size < this.#maxGroups) return true
-    this.tellLimit(
+    this.warnOnce(
       `groups have reached their limit of ${this.#maxGroups}, and new ones are refused`,
       `${MAKE_ROOM}, or raise kafkats.max.groups`,
     )
@@ -180,7 +182,7 @@ export class GroupTable {
   }
 
   /** Clients are only told an error code: says it once where the operator looks. */
-  tellLimit(limit: string, hint = MAKE_ROOM): void {
+  warnOnce(limit: string, hint = MAKE_ROOM): void {
     if (this.#metLimits.has(limit)) return
     this.#metLimits.add(limit)
     this.#onFailure(new Error(`${limit}; ${hint}`))
@@ -204,7 +206,7 @@ export class GroupTable {
       this.#expirePending(most, oldest)
       return true
     }
-    this.tellLimit(
+    this.warnOnce(
       `groups have ${this.#maxMembers} members, and new ones are refused`,
       'stop some consumers, or lower group.max.session.timeout.ms, or raise kafkats.max.group.members',
     )
@@ -241,8 +243,8 @@ export class GroupTable {
 
   /** Loads a slice of what is left, from several partitions if they are small. @returns whether all are loaded */
   loadSlice(): boolean {
-    const end = this.#replayed + RECORDS_A_SLICE
-    const most = this.#partitions.size + PARTITIONS_A_SLICE
+    const end = this.#replayed + RECORDS_PER_SLICE
+    const most = this.#partitions.size + PARTITIONS_PER_SLICE
     for (let partition = 0; partition < this.log.partitionCount; partition++) {
       if (this.#load(partition, end - this.#replayed) && this.#partitions.size < most) continue
       this.#onWaiting()
@@ -264,7 +266,7 @@ export class GroupTable {
       ...Array(this.log.partitionCount).keys(),
     ]) {
       if (this.#partitions.get(partition)?.isDone === true || !this.#serves(partition)) continue
-      this.#load(partition, RECORDS_A_SLICE)
+      this.#load(partition, RECORDS_PER_SLICE)
       this.#partitions.get(partition)?.reader.unpack()
       return true
     }
@@ -382,7 +384,7 @@ export class GroupTable {
   write(
     groupId: string,
     records: readonly GroupRecord[],
-    batch: GroupBatch = inOneGo(this.encode(groupId, records)),
+    batch: GroupBatch = runToCompletion(this.encode(groupId, records)),
   ): void {
     const partition = this.log.partitionFor(groupId)
     const appended = this.log.appendBatch(partition, batch)

@@ -11,7 +11,7 @@ const WEIGHT = 4
  * Whether a short request for a group may take long: it has many members, topics or partitions, or its next targets would.
  * @param added topics that the request names
  */
-export function isWideGroup(
+export function isLargeGroup(
   group: Group | undefined,
   added: readonly string[],
   { topics }: MetadataImage,

@@ -19,10 +19,9 @@ import type { AccessControlEntryRecord } from '../../protocol/messages/access-co
 import { apiError, CLUSTER_REFUSED } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { PATTERNS, WILDCARD } from '../../internal-topics/metadata/access-control-list.ts'
-import type { Steps } from '../../storage/index.ts'
-import { inSlices } from '../network/slices.ts'
-import { eachInSteps } from '../steps.ts'
-import type { BrokerServices } from './broker-services.ts'
+import { eachInSteps, type Steps } from '../../concurrency/steps.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
+import type { BrokerServices } from '../services.ts'
 
 /** In a filter: whatever the type, the operation or the permission is. */
 const ANY = 1
@@ -44,7 +43,7 @@ export function describeAclsHandler({ authorizer }: BrokerServices): ApiHandler 
       if (authorizer === undefined) {
         return { throttleTimeMs: 0, ...DESCRIBE_REFUSED, resources: [] }
       }
-      return inSlices(connection, described([...authorizer.entries], filter))
+      return runSteps(connection, described([...authorizer.entries], filter))
     },
   })
 }

@@ -7,9 +7,9 @@ import {
 } from '../../protocol/messages/add-offsets-to-txn-response.ts'
 import { OFFSETS_TOPIC } from '../groups/log.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { inSlices } from '../network/slices.ts'
-import type { Steps } from '../../storage/index.ts'
-import type { BrokerServices } from './broker-services.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
+import type { Steps } from '../../concurrency/steps.ts'
+import type { BrokerServices } from '../services.ts'
 import { fencedError } from './transaction-errors.ts'
 
 /**
@@ -45,7 +45,7 @@ export function addOffsetsToTxnHandler(services: BrokerServices): ApiHandler {
         })
         return refused(fencedError(error, apiVersion))
       }
-      return inSlices(connection, steps())
+      return runSteps(connection, steps())
     },
   })
 }

@@ -11,12 +11,11 @@ import {
   type AddPartitionsToTxnTopicResult,
 } from '../../protocol/messages/add-partitions-to-txn-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { inSlices, mapInSlices } from '../network/slices.ts'
+import { runSteps, mapInSlices } from '../../concurrency/run-steps.ts'
 import { isInternalTopic } from '../replicas/partition.ts'
-import type { Steps } from '../../storage/index.ts'
+import { filterInSteps, type Steps } from '../../concurrency/steps.ts'
 import type { Rights } from '../security/authorizer.ts'
-import { filterInSteps } from '../steps.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 import { fencedError } from './transaction-errors.ts'
 
 /** First version with several transactions, as brokers send it; some clients do too. */
@@ -117,7 +116,7 @@ export function addPartitionsToTxnHandler({ metadata, transactions }: BrokerServ
         verifyOnly: false,
         topics: request.v3AndBelowTopics,
       }
-      return inSlices(
+      return runSteps(
         context.connection,
         addForClient(transaction, context.apiVersion, context.rights),
       )

@@ -3,7 +3,7 @@ import { ALTER_CONFIGS_REQUEST } from '../../protocol/messages/alter-configs-req
 import { ALTER_CONFIGS_RESPONSE } from '../../protocol/messages/alter-configs-response.ts'
 import { alterResources } from './alter-resources.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 
 /**
  * Sets the settings that a request names, and removes all others.

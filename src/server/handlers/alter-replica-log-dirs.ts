@@ -6,9 +6,9 @@ import {
   type AlterReplicaLogDirPartitionResult,
 } from '../../protocol/messages/alter-replica-log-dirs-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { mapPartitionsInSlices } from '../network/slices.ts'
+import { mapPartitionsInSlices } from '../../concurrency/run-steps.ts'
 import { partitionKey } from '../replicas/partition.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 import { int32Key } from '../../collections/safe-key.ts'
 
 /** Longest name of a directory, with the suffix that a partition has while it moves. */

@@ -1,11 +1,10 @@
 import { apiError, isRefusal, type ApiError } from '../replicas/api-error.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 import type { AlterableResource, Alteration, ConfigChanges } from '../topics/config-manager.ts'
 import { RESOURCE_TYPES } from '../config/resource.ts'
 import type { Connection } from '../network/connection.ts'
-import type { Steps } from '../../storage/index.ts'
-import { inSlices } from '../network/slices.ts'
-import { eachInSteps } from '../steps.ts'
+import { eachInSteps, type Steps } from '../../concurrency/steps.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
 
 /** Resources whose alterations are one change of the metadata, which copies the settings of all. */
 const ALTERED_AT_ONCE = 100
@@ -47,7 +46,7 @@ export function alterResources<
   changesOf: (target: AlterableResource, resource: Resource<Config>) => ConfigChanges | ApiError,
   needsValue: (config: Config) => boolean = () => true,
 ): AlteredResources | Promise<AlteredResources> {
-  return inSlices(connection, alterAll())
+  return runSteps(connection, alterAll())
 
   function* alterAll(): Steps<AlteredResources> {
     const find = yield* targetsOf(resources, services.metadata.image.nodeId, needsValue)

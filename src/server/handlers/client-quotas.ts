@@ -38,9 +38,8 @@ import {
   type QuotaEntity,
 } from '../../internal-topics/metadata/image.ts'
 import { CLOSE_CONNECTION, serveApi, type ApiHandler } from '../network/api-handler.ts'
-import type { Steps } from '../../storage/index.ts'
-import { inSlices } from '../network/slices.ts'
-import { filterInSteps, mapInSteps } from '../steps.ts'
+import { filterInSteps, mapInSteps, type Steps } from '../../concurrency/steps.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
 import {
   apiError,
   attemptedInSteps,
@@ -48,7 +47,7 @@ import {
   NO_ERROR,
   type ApiError,
 } from '../replicas/api-error.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 
 /** Kafka: common/requests/DescribeClientQuotasRequest.java */
 const MATCH = { exact: 0, default: 1, specified: 2 } as const
@@ -72,7 +71,7 @@ export function alterClientQuotasHandler({ metadata }: BrokerServices): ApiHandl
     handle: (request, { connection }) =>
       request.entries.some(({ entity }) => entity.length > MAX_ENTITY_PARTS)
         ? CLOSE_CONNECTION
-        : inSlices(connection, altered(metadata, request)),
+        : runSteps(connection, altered(metadata, request)),
   })
 }
 
@@ -171,7 +170,7 @@ export function describeClientQuotasHandler({ metadata }: BrokerServices): ApiHa
         // The message is not null, as in Kafka.
         return { throttleTimeMs: 0, errorCode: ERROR_CODES.NONE, errorMessage: '', entries }
       }
-      return inSlices(connection, answered())
+      return runSteps(connection, answered())
     },
   })
 }

@@ -3,9 +3,8 @@ import type { MetadataImage, TopicImage } from '../../internal-topics/metadata/i
 import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
 import type { OffsetToCommit } from '../groups/offsets.ts'
 import type { Rights } from '../security/authorizer.ts'
-import type { Steps } from '../../storage/index.ts'
-import { mapInSteps, undisturbed } from '../steps.ts'
-import type { BrokerServices } from './broker-services.ts'
+import { mapInSteps, retryIfChanged, type Steps } from '../../concurrency/steps.ts'
+import type { BrokerServices } from '../services.ts'
 
 interface AskedPartition {
   readonly partitionIndex: number
@@ -50,7 +49,7 @@ export function* commitKnown(
   commit: Commit,
 ): Steps<{ readonly throttleTimeMs: number; readonly topics: CommittedTopic[] }> {
   // The offsets of a topic that is deleted in a pause must not be written after their tombstones.
-  const answer = yield* undisturbed(
+  const answer = yield* retryIfChanged(
     topicIdsOf(metadata, asked),
     () => attempt(metadata, asked, commit),
     function* () {

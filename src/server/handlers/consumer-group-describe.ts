@@ -8,14 +8,13 @@ import {
   type ConsumerGroupDescribeResponse,
   type DescribedGroup,
 } from '../../protocol/messages/consumer-group-describe-response.ts'
-import type { Steps } from '../../storage/index.ts'
+import { eachInSteps, filterInSteps, type Steps } from '../../concurrency/steps.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { withoutRepetitions } from '../network/repetitions.ts'
-import { inSlices } from '../network/slices.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
 import { authorizedOperations, type Rights } from '../security/authorizer.ts'
-import { eachInSteps, filterInSteps } from '../steps.ts'
 import { keptName } from '../long-names.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 
 const MEMBER_TYPE_VERSION = 1
 const MEMBER_TYPES = { classic: 0, consumer: 1 } as const
@@ -96,7 +95,7 @@ export function consumerGroupDescribeHandler({ groups, metadata }: BrokerService
         }
         return { throttleTimeMs: 0, groups: described }
       }
-      return inSlices(connection, all())
+      return runSteps(connection, all())
     },
   })
 }

@@ -10,11 +10,10 @@ import type { HeartbeatAnswer } from '../groups/consumer/membership.ts'
 import { topicPartitionsOf } from '../groups/consumer/records.ts'
 import { GroupRefusal } from '../groups/consumer/refusal.ts'
 import { type ApiHandler, FEW_ELEMENTS, serveApi } from '../network/api-handler.ts'
-import { inSlices } from '../network/slices.ts'
-import type { Steps } from '../../storage/index.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
+import { eachInSteps, type Steps } from '../../concurrency/steps.ts'
 import type { Rights } from '../security/authorizer.ts'
-import { eachInSteps } from '../steps.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 
 /** Joins and leaves write records. They count as so long, which keeps them out of the lane of small groups' heartbeats. */
 const CHANGE_BYTES = 4096
@@ -47,7 +46,7 @@ export function consumerGroupHeartbeatHandler({ groups }: BrokerServices): ApiHa
         return yield* groups.consumerHeartbeat({ ...request, ...client }, apiVersion)
       }
       try {
-        const answer = inSlices(connection, steps())
+        const answer = runSteps(connection, steps())
         return answer instanceof Promise
           ? answer.then(responseOf).catch(refusalOf)
           : responseOf(answer)

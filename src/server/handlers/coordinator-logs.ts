@@ -2,7 +2,7 @@ import { type Api, APIS } from '../../protocol/api-keys.ts'
 import { OFFSETS_TOPIC } from '../groups/log.ts'
 import type { ApiHandler } from '../network/api-handler.ts'
 import { TRANSACTIONS_TOPIC } from '../transactions/log.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 
 /** By api: the topic to which its coordinator appends. */
 const TOPICS: ReadonlyMap<Api, string> = new Map<Api, string>([

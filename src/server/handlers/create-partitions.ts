@@ -8,12 +8,12 @@ import {
   type CreatePartitionsResponse,
   type CreatePartitionsTopicResult,
 } from '../../protocol/messages/create-partitions-response.ts'
-import type { Steps } from '../../storage/index.ts'
+import type { Steps } from '../../concurrency/steps.ts'
 import { apiError, attemptedInSteps, NO_ERROR, type ApiError } from '../replicas/api-error.ts'
 import { isInternalTopic } from '../replicas/partition.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { inSlices } from '../network/slices.ts'
-import type { BrokerServices } from './broker-services.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
+import type { BrokerServices } from '../services.ts'
 import { assignmentFault } from '../topics/replica-assignment.ts'
 import { MAX_PARTITIONS, TOO_MANY_PARTITIONS } from './create-topics.ts'
 
@@ -46,7 +46,7 @@ export function createPartitionsHandler(services: BrokerServices): ApiHandler {
         }
         return { throttleTimeMs: 0, results }
       }
-      return inSlices(connection, answered())
+      return runSteps(connection, answered())
     },
   })
 }

@@ -10,7 +10,7 @@ import {
   type CreateTopicsResponse,
 } from '../../protocol/messages/create-topics-response.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
-import type { Steps } from '../../storage/index.ts'
+import type { Steps } from '../../concurrency/steps.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import {
   apiError,
@@ -19,8 +19,8 @@ import {
   NO_ERROR,
   type ApiError,
 } from '../replicas/api-error.ts'
-import type { BrokerServices } from './broker-services.ts'
-import { inSlices } from '../network/slices.ts'
+import type { BrokerServices } from '../services.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
 import { assignmentFault } from '../topics/replica-assignment.ts'
 import { newTopic } from '../topics/topic-manager.ts'
 import { topicNameFault } from '../topics/names.ts'
@@ -49,7 +49,7 @@ export function createTopicsHandler(services: BrokerServices): ApiHandler {
     response: CREATE_TOPICS_RESPONSE,
     namesPartitions: true,
     writes: true,
-    handle: (request, { connection }) => inSlices(connection, answered(services, request)),
+    handle: (request, { connection }) => runSteps(connection, answered(services, request)),
   })
 }
 

@@ -7,10 +7,10 @@ import {
   type DeleteGroupsResponse,
 } from '../../protocol/messages/delete-groups-response.ts'
 import { type ApiHandler, FEW_ELEMENTS, serveApi } from '../network/api-handler.ts'
-import { inSlices } from '../network/slices.ts'
-import type { Steps } from '../../storage/index.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
+import type { Steps } from '../../concurrency/steps.ts'
 import type { Rights } from '../security/authorizer.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 import { offsetCountOf } from './offset-fetch.ts'
 
 /** Kafka: core/server/KafkaApis.scala, handleDeleteGroupsRequest */
@@ -22,7 +22,7 @@ export function deleteGroupsHandler({ groups }: BrokerServices): ApiHandler {
     listsAll: ({ groupsNames }) =>
       groupsNames.length > FEW_ELEMENTS || offsetCountOf(groups, groupsNames) > FEW_ELEMENTS,
     handle: ({ groupsNames }, { connection, rights }) =>
-      inSlices(connection, deleteAll(new Set(groupsNames), rights)),
+      runSteps(connection, deleteAll(new Set(groupsNames), rights)),
   })
 
   function* deleteAll(groupIds: Iterable<string>, rights: Rights): Steps<DeleteGroupsResponse> {

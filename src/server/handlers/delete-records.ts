@@ -9,11 +9,11 @@ import {
   type DeleteRecordsPartitionResult as PartitionResult,
   type DeleteRecordsResponse,
 } from '../../protocol/messages/delete-records-response.ts'
-import type { Steps } from '../../storage/index.ts'
+import type { Steps } from '../../concurrency/steps.ts'
 import { errorNameOf } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { inSlices } from '../network/slices.ts'
-import type { BrokerServices } from './broker-services.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
+import type { BrokerServices } from '../services.ts'
 import {
   type Deletion,
   type DeletionOutcome,
@@ -97,7 +97,7 @@ export function deleteRecordsHandler({ metadata, replicas }: BrokerServices): Ap
           answer(parts, late),
         )
       }
-      return inSlices(connection, steps())
+      return runSteps(connection, steps())
     },
   })
 }

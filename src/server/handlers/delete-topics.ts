@@ -17,10 +17,10 @@ import {
   type ApiError,
 } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { inSlices } from '../network/slices.ts'
-import type { BrokerServices } from './broker-services.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
+import type { BrokerServices } from '../services.ts'
 import type { TopicImage } from '../../internal-topics/metadata/image.ts'
-import { resultOf, type Steps } from '../../storage/index.ts'
+import { awaitInSteps, type Steps } from '../../concurrency/steps.ts'
 
 /** First version that may name topics by their ids. */
 const TOPIC_ID_VERSION = 6
@@ -49,7 +49,7 @@ export function deleteTopicsHandler(services: BrokerServices): ApiHandler {
         return { responses: wanted.map(({ name, topicId }) => result(name, topicId, refusal)) }
       }
       const found = resolve(services, wanted, responses)
-      return inSlices(connection, answered(services, found, responses))
+      return runSteps(connection, answered(services, found, responses))
     },
   })
 }
@@ -127,7 +127,7 @@ function* deleted({ topics, logs }: BrokerServices, topic: TopicImage): Steps<Ap
   const steps = function* (): Steps<boolean> {
     // Another request may have deleted it since it was found.
     if (!(yield* topics.deleteInSteps(topic))) return false
-    yield* resultOf(logs.syncRoot())
+    yield* awaitInSteps(logs.syncRoot())
     return true
   }
   return yield* attemptedInSteps(steps(), (isDeleted) =>

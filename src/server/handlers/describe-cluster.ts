@@ -7,7 +7,7 @@ import {
 } from '../../protocol/messages/describe-cluster-response.ts'
 import { serveApi, type ApiHandler, FEW_ELEMENTS } from '../network/api-handler.ts'
 import { clusterOperations } from '../security/authorizer.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 
 const BROKERS = 1
 const CONTROLLERS = 2

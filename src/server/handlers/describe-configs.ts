@@ -17,7 +17,7 @@ import {
   type ApiError,
 } from '../replicas/api-error.ts'
 import { type ApiHandler, FEW_ELEMENTS, serveApi } from '../network/api-handler.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 import {
   type BrokerFacts,
   CONFIG_SOURCES,
@@ -25,9 +25,8 @@ import {
 } from '../topics/config-description.ts'
 import { RESOURCE_TYPES } from '../config/resource.ts'
 import type { Endpoint } from '../network/listener.ts'
-import { inSlices } from '../network/slices.ts'
-import type { Steps } from '../../storage/index.ts'
-import { filterInSteps, mapInSteps } from '../steps.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
+import { filterInSteps, mapInSteps, type Steps } from '../../concurrency/steps.ts'
 import type { Rights } from '../security/authorizer.ts'
 import { topicNameFault } from '../topics/names.ts'
 
@@ -102,7 +101,7 @@ export function describeConfigsHandler(services: BrokerServices): ApiHandler {
         }
         return { throttleTimeMs: 0, results: [...results.values()] }
       }
-      return inSlices(connection, all())
+      return runSteps(connection, all())
     },
   })
 }

@@ -7,10 +7,10 @@ import {
 } from '../../protocol/messages/describe-groups-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { withoutRepetitions } from '../network/repetitions.ts'
-import { mapInSlices } from '../network/slices.ts'
+import { mapInSlices } from '../../concurrency/run-steps.ts'
 import { authorizedOperations } from '../security/authorizer.ts'
 import { keptName } from '../long-names.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 
 /** First version in which an unknown group is an error; before, it is a group in state Dead. */
 const NOT_FOUND_VERSION = 6

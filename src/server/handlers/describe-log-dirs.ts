@@ -13,11 +13,11 @@ import {
   type DescribeLogDirsTopic,
 } from '../../protocol/messages/describe-log-dirs-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { type ManagedLog, MAX_TOPIC_NAME_LENGTH, type Steps } from '../../storage/index.ts'
-import type { BrokerServices } from './broker-services.ts'
-import { openRest } from '../start/turns.ts'
-import { inSlices } from '../network/slices.ts'
-import { eachInSteps } from '../steps.ts'
+import { type ManagedLog, MAX_TOPIC_NAME_LENGTH } from '../../storage/index.ts'
+import { eachInSteps, type Steps } from '../../concurrency/steps.ts'
+import type { BrokerServices } from '../services.ts'
+import { openRest } from '../scheduling/background.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
 import { partitionKey } from '../replicas/partition.ts'
 
 /** First version with the size of the disk. */
@@ -37,7 +37,7 @@ export function describeLogDirsHandler({ logs }: BrokerServices): ApiHandler {
         return { throttleTimeMs: 0, errorCode, results: [] }
       }
       await openRest(logs)
-      return inSlices(connection, describe(request, apiVersion))
+      return runSteps(connection, describe(request, apiVersion))
     },
   })
 

@@ -9,15 +9,15 @@ import {
   type PartitionResponse,
   type TopicResponse,
 } from '../../protocol/messages/describe-producers-response.ts'
-import type { Log, Steps } from '../../storage/index.ts'
+import type { Log } from '../../storage/index.ts'
+import { mapInSteps, retryIfChanged, type Steps } from '../../concurrency/steps.ts'
 import { apiError, DEFAULT_MESSAGES, NO_ERROR, type ApiError } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { partitionsWithoutRepetitions } from '../network/repetitions.ts'
-import { inSlices } from '../network/slices.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
 import type { Rights } from '../security/authorizer.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 import { shortenedName, topicNameFault } from '../topics/names.ts'
-import { mapInSteps, undisturbed } from '../steps.ts'
 
 /**
  * The producers that partitions know, and their open transactions.
@@ -53,7 +53,7 @@ export function describeProducersHandler({ metadata, replicas }: BrokerServices)
     response: DESCRIBE_PRODUCERS_RESPONSE,
     mayListMuch: true,
     namesPartitions: true,
-    handle: ({ topics }, { connection, rights }) => inSlices(connection, describe(topics, rights)),
+    handle: ({ topics }, { connection, rights }) => runSteps(connection, describe(topics, rights)),
   })
 
   /** A partition may know hundreds of thousands. */
@@ -68,7 +68,7 @@ export function describeProducersHandler({ metadata, replicas }: BrokerServices)
         const known = knownTo(name, partitionIndex, rights)
         if ('errorCode' in known) partitions.push({ partitionIndex, ...known, activeProducers: [] })
         else {
-          const activeProducers = yield* undisturbed(
+          const activeProducers = yield* retryIfChanged(
             () => [known.capacity],
             // Copies would take four times the bytes of the answer. An entry may change until it is sent, but its size cannot.
             () => mapInSteps(known.producers(), (entry) => entry),

@@ -9,7 +9,7 @@ import {
 import { ZERO_UUID } from '../../protocol/reader.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { DEFAULT_MESSAGES } from '../replicas/api-error.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 
 /** Kafka: common/protocol/Errors.java */
 const MESSAGES = {

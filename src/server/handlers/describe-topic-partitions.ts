@@ -10,15 +10,14 @@ import {
   type DescribeTopicPartitionsResponseTopic,
 } from '../../protocol/messages/describe-topic-partitions-response.ts'
 import { isValidTopicName } from '../../storage/index.ts'
+import { filterInSteps, sortInSteps, splitInSteps, type Steps } from '../../concurrency/steps.ts'
 import { type ApiHandler, ELEMENT_BYTES, serveApi } from '../network/api-handler.ts'
 import { authorizedOperations, type Rights } from '../security/authorizer.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 import type { TopicImage } from '../../internal-topics/metadata/image.ts'
 import { isInternalTopic } from '../replicas/partition.ts'
-import type { Steps } from '../../storage/index.ts'
-import { inSlices } from '../network/slices.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
 import type { RequestContext } from '../network/request-context.ts'
-import { filterInSteps, sortInSteps, splitInSteps } from '../steps.ts'
 
 /**
  * Describes topics in the order of their names, a page at a time; the cursor is the start of the next page.
@@ -40,7 +39,7 @@ export function describeTopicPartitionsHandler(services: BrokerServices): ApiHan
         topics.reduce((sum, { name }) => sum + (known.get(name)?.partitions.length ?? 0), 0)
       )
     },
-    handle: (request, context) => inSlices(context.connection, answer(request, context)),
+    handle: (request, context) => runSteps(context.connection, answer(request, context)),
   })
 
   function* answer(

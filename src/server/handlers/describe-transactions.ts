@@ -9,10 +9,9 @@ import {
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { withoutRepetitions } from '../network/repetitions.ts'
 import type { Rights } from '../security/authorizer.ts'
-import { inSlices } from '../network/slices.ts'
-import type { Steps } from '../../storage/index.ts'
-import { filterInSteps } from '../steps.ts'
-import type { BrokerServices } from './broker-services.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
+import { filterInSteps, type Steps } from '../../concurrency/steps.ts'
+import type { BrokerServices } from '../services.ts'
 
 /** Recorded conversations with Kafka name one twice. The answer is long only for a transaction of many partitions. */
 const MAX_REPETITIONS = 2
@@ -58,7 +57,7 @@ export function describeTransactionsHandler({ transactions }: BrokerServices): A
     listsAll: ({ transactionalIds: ids }) =>
       ids.length > FEW_IDS || ids.some((id) => transactions.isWide(id)),
     handle: ({ transactionalIds }, { connection, rights }) =>
-      inSlices(connection, describeAll(transactionalIds, rights)),
+      runSteps(connection, describeAll(transactionalIds, rights)),
   })
 }
 

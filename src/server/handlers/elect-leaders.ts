@@ -7,11 +7,10 @@ import {
 } from '../../protocol/messages/elect-leaders-response.ts'
 import { apiError, DEFAULT_MESSAGES, type ApiError } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { inSlices, mapPartitionsInSlices } from '../network/slices.ts'
-import type { Steps } from '../../storage/index.ts'
-import { mapInSteps } from '../steps.ts'
+import { runSteps, mapPartitionsInSlices } from '../../concurrency/run-steps.ts'
+import { mapInSteps, type Steps } from '../../concurrency/steps.ts'
 import { shortenedName } from '../topics/names.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 
 const ELECTION_TYPE_VERSION = 1
 const UNCLEAN = 1
@@ -54,7 +53,7 @@ export function electLeadersHandler({ metadata }: BrokerServices): ApiHandler {
         const names = metadata.image.topics.keys()
         return answer(yield* mapInSteps(names, (topic) => ({ topic, partitionResult: [] })))
       }
-      if (topicPartitions === null) return inSlices(connection, answerAll())
+      if (topicPartitions === null) return runSteps(connection, answerAll())
       return mapPartitionsInSlices(
         connection,
         topicPartitions,

@@ -3,7 +3,7 @@ import { ERROR_CODES } from '../../error-codes.ts'
 import { END_TXN_REQUEST } from '../../protocol/messages/end-txn-request.ts'
 import { END_TXN_RESPONSE } from '../../protocol/messages/end-txn-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 import { fencedError } from './transaction-errors.ts'
 
 /** First version that raises the producer's epoch, and answers it. */

@@ -10,10 +10,11 @@ import {
 import { FRAME_SIZE_BYTES } from '../../protocol/frame.ts'
 import { NO_BYTES } from '../../protocol/reader.ts'
 import { ProtocolWriter } from '../../protocol/writer.ts'
-import { inOneGo, type Isolation, type OpenFile, type Steps } from '../../storage/index.ts'
-import { STEADY_CLOCK } from '../clock.ts'
+import type { Isolation, OpenFile } from '../../storage/index.ts'
+import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
+import { STEADY_CLOCK } from '../scheduling/clock.ts'
 import { FEW_ELEMENTS, serveApi, type ApiHandler } from '../network/api-handler.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 import {
   currentPart,
   DelayedFetch,
@@ -26,12 +27,12 @@ import {
   recordsBytes,
 } from '../replicas/delayed-fetch.ts'
 import type { FetchContext, FetchOutcome, FetchTarget } from '../replicas/fetch-session.ts'
-import { Rotation } from '../replicas/rotation.ts'
+import { RoundRobin } from '../scheduling/round-robin.ts'
 import { FileRecords } from '../network/file-records.ts'
 import { failedRead, type ReadResult } from '../replicas/replica-manager.ts'
 import type { RequestContext } from '../network/request-context.ts'
-import { inOwnTurn, inSlices, MANY_ELEMENTS, mapInSlices } from '../network/slices.ts'
-import { type Lane, TURNS, type Work } from '../network/turns.ts'
+import { inOwnTurn, runSteps, MANY_ELEMENTS, mapInSlices } from '../../concurrency/run-steps.ts'
+import { type Lane, SCHEDULER, type Work } from '../../concurrency/scheduler.ts'
 import { keptName } from '../long-names.ts'
 import { endpointsOf } from '../nodes.ts'
 import { int32Key } from '../../collections/safe-key.ts'
@@ -56,11 +57,11 @@ const FETCHED_PARTITION_BYTES = 512
 const POLL_MS = 500
 /** Beyond the limit of waiting fetches. Without ACLs any client may say that it is a follower. */
 const FOLLOWER_PARTITIONS = 400_000
-const MANY_ABORTED = TURNS.lane('aborted transactions')
-const SLOW_READS = TURNS.lane('slow reads')
+const MANY_ABORTED = SCHEDULER.lane('aborted transactions')
+const SLOW_READS = SCHEDULER.lane('slow reads')
 /** By log: pauses of the process may make a sound one seem slow. */
-const SLOW_ARRIVALS = new Rotation((work) => SLOW_READS.enter(work))
-const SLOW_RETRIES = new Rotation((work) => SLOW_READS.wait(work))
+const SLOW_ARRIVALS = new RoundRobin((work) => SLOW_READS.admit(work))
+const SLOW_RETRIES = new RoundRobin((work) => SLOW_READS.defer(work))
 
 /**
  * Answers with the available records, or waits up to `max.wait` for `min.bytes`. A response refers to records by their
@@ -182,7 +183,7 @@ function readOrWait(
     const waits = lane !== connection.lane && lane.isHeld
     connection.lane = lane
     return waits
-      ? again((work) => lane.enter(work, connection.signal))
+      ? again((work) => lane.admit(work, connection.signal))
       : answerOrWait(services, fetch, limits, read)
   })
 }
@@ -222,7 +223,8 @@ function answerOrWait(
         : send(found)
     }
     const steps = sizeOf(session, found, apiVersion)
-    const bytes = parts.length > MANY_ELEMENTS ? inSlices(connection, steps) : inOneGo(steps)
+    const bytes =
+      parts.length > MANY_ELEMENTS ? runSteps(connection, steps) : runToCompletion(steps)
     return bytes instanceof Promise ? bytes.then(admit) : admit(bytes)
   }
   const send = (found: readonly ReadResult[]): FetchResponse | Promise<FetchResponse> => {
@@ -279,15 +281,15 @@ function answerOrWait(
   // Each append may try a crowd of these in vain.
   const wantsMore = follower === undefined && limits.minBytes > 1
   const later = wantsMore
-    ? TURNS.lane(`${kind} sizes`, { share: 1 / 4 })
-    : TURNS.lane(`${kind} retries`)
+    ? SCHEDULER.lane(`${kind} sizes`, { share: 1 / 4 })
+    : SCHEDULER.lane(`${kind} retries`)
   const retries = wantsMore ? { run: (work: Work) => later.runFairly(work) } : later
   replicas.fetches.tryCompleteElseWatch(operation, Math.min(maxWaitMs, MAX_WAIT_MS), {
     signal: connection.signal,
     hurry: connection.leaving,
     lane: unlessSlow(connection.lane === SLOW_READS || wantsMore ? retries : connection.lane),
     expiryLane:
-      follower === undefined ? unlessSlow(TURNS.lane(`${kind} expiries`)) : connection.lane,
+      follower === undefined ? unlessSlow(SCHEDULER.lane(`${kind} expiries`)) : connection.lane,
     laterLane: follower === undefined ? unlessSlow(retries) : connection.lane,
   })
   return answered

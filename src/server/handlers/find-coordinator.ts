@@ -9,9 +9,9 @@ import {
   type FindCoordinatorResponse,
 } from '../../protocol/messages/find-coordinator-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { inSlices } from '../network/slices.ts'
-import type { Steps } from '../../storage/index.ts'
-import type { BrokerServices } from './broker-services.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
+import type { Steps } from '../../concurrency/steps.ts'
+import type { BrokerServices } from '../services.ts'
 import { OFFSETS_TOPIC } from '../groups/log.ts'
 import { TRANSACTIONS_TOPIC } from '../transactions/log.ts'
 import type { Endpoint } from '../network/listener.ts'
@@ -112,7 +112,7 @@ export function coordinatorHandler(
     api: APIS.FindCoordinator,
     request: FIND_COORDINATOR_REQUEST,
     response: FIND_COORDINATOR_RESPONSE,
-    handle: (request, context) => inSlices(context.connection, answered(request, context)),
+    handle: (request, context) => runSteps(context.connection, answered(request, context)),
   })
 }
 

@@ -7,13 +7,12 @@ import { ALTER_CONFIGS_REQUEST } from '../../protocol/messages/alter-configs-req
 import { ALTER_CONFIGS_RESPONSE } from '../../protocol/messages/alter-configs-response.ts'
 import { INCREMENTAL_ALTER_CONFIGS_REQUEST } from '../../protocol/messages/incremental-alter-configs-request.ts'
 import { INCREMENTAL_ALTER_CONFIGS_RESPONSE } from '../../protocol/messages/incremental-alter-configs-response.ts'
-import type { Steps } from '../../storage/index.ts'
+import { eachInSteps, mapInSteps, type Steps } from '../../concurrency/steps.ts'
 import { brokerSettingsAt } from '../config/kafka-broker-settings.ts'
 import { type ApiHandler, CLOSE_CONNECTION, serveApi } from '../network/api-handler.ts'
 import type { RequestContext } from '../network/request-context.ts'
-import { inSlices } from '../network/slices.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
 import { apiError, type ApiError } from '../replicas/api-error.ts'
-import { eachInSteps, mapInSteps } from '../steps.ts'
 import { kafkaBrokerFault } from '../topics/config-checks.ts'
 import { type AlteredResources, keyOf, type Resource, targetsOf } from './alter-resources.ts'
 import { OPERATIONS } from './incremental-alter-configs.ts'
@@ -64,20 +63,20 @@ export function forwardedAlterationHandlers(
       if (body.resources.length === 0) return NOTHING_ASKED
       const { apiVersion, clientId, connection } = context
       const header = { apiVersion, clientId, correlationId: 0 }
-      const frame = await inSlices(connection, writeRequestInSteps(request, header, body))
+      const frame = await runSteps(connection, writeRequestInSteps(request, header, body))
       const answer = await forward(context, frame.subarray(FRAME_SIZE_BYTES))
-      return answer && inSlices(connection, readResponseInSteps(response, answer, apiVersion))
+      return answer && runSteps(connection, readResponseInSteps(response, answer, apiVersion))
     }
     return serveApi({
       ...{ api, request, response },
       // A reassignment throttles all its topics in one request.
       namesPartitions: true,
       handle: async (body, context) => {
-        const refusals = await inSlices(context.connection, refusalsOf(body.resources, image()))
+        const refusals = await runSteps(context.connection, refusalsOf(body.resources, image()))
         const resources = body.resources.filter((resource) => !refusals.has(resource))
         const answer = await ask({ ...body, resources }, context)
         if (answer === undefined) return CLOSE_CONNECTION
-        return inSlices(context.connection, inOrder(body.resources, refusals, answer))
+        return runSteps(context.connection, inOrder(body.resources, refusals, answer))
       },
     })
   }

@@ -3,7 +3,7 @@ import { ERROR_CODES } from '../../error-codes.ts'
 import { HEARTBEAT_REQUEST } from '../../protocol/messages/heartbeat-request.ts'
 import { HEARTBEAT_RESPONSE } from '../../protocol/messages/heartbeat-response.ts'
 import { serveApi, type ApiHandler, FEW_ELEMENTS } from '../network/api-handler.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 
 /** Kafka: core/server/KafkaApis.scala, handleHeartbeatRequest */
 export function heartbeatHandler({ groups }: BrokerServices): ApiHandler {

@@ -20,7 +20,7 @@ import {
 import { unregisterBrokerHandler } from './unregister-broker.ts'
 import { updateFeaturesHandler } from './update-features.ts'
 import { apiVersionsHandler } from './api-versions.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 import { consumerGroupDescribeHandler } from './consumer-group-describe.ts'
 import { consumerGroupHeartbeatHandler } from './consumer-group-heartbeat.ts'
 import { afterCoordinatorLog } from './coordinator-logs.ts'

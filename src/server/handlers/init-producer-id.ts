@@ -10,10 +10,10 @@ import {
   type InitProducerIdResponse,
 } from '../../protocol/messages/init-producer-id-response.ts'
 import { FEW_ELEMENTS, serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { inSlices } from '../network/slices.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
 import type { Rights } from '../security/authorizer.ts'
-import type { Steps } from '../../storage/index.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { Steps } from '../../concurrency/steps.ts'
+import type { BrokerServices } from '../services.ts'
 
 /** First version in which a fenced producer is called that. */
 const FENCED_VERSION = 4
@@ -40,7 +40,7 @@ export function initProducerIdHandler(services: BrokerServices): ApiHandler {
       if (transactionalId !== null && !rights.may('write', 'transactionalId', transactionalId)) {
         return refused('TRANSACTIONAL_ID_AUTHORIZATION_FAILED')
       }
-      return inSlices(connection, assigned(request, apiVersion, rights))
+      return runSteps(connection, assigned(request, apiVersion, rights))
     },
   })
 

@@ -7,13 +7,13 @@ import {
   type JoinGroupResponse,
 } from '../../protocol/messages/join-group-response.ts'
 import { FEW_ELEMENTS, serveApi, type ApiHandler } from '../network/api-handler.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 import { clientHost } from '../groups/client-host.ts'
 import { type JoinAnswer, refusedJoin } from '../groups/answers.ts'
-import type { Steps } from '../../storage/index.ts'
+import type { Steps } from '../../concurrency/steps.ts'
 import type { Connection } from '../network/connection.ts'
-import { inSlices } from '../network/slices.ts'
-import type { Lane } from '../network/turns.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
+import type { Lane } from '../../concurrency/scheduler.ts'
 import { MAX_METADATA_BYTES } from '../groups/coordinator.ts'
 import { sizeOfProtocols } from '../groups/member.ts'
 
@@ -60,7 +60,7 @@ export function joinGroupHandler({ groups }: BrokerServices): ApiHandler {
           },
           answering(resolve, apiVersion, connection.lane),
         )
-        const joined = inSlices(connection, thenReleased(steps, connection))
+        const joined = runSteps(connection, thenReleased(steps, connection))
         if (joined instanceof Promise) joined.catch(reject)
       })
     },

@@ -8,10 +8,10 @@ import {
   LEAVE_GROUP_RESPONSE,
   type LeaveGroupResponse,
 } from '../../protocol/messages/leave-group-response.ts'
-import type { Steps } from '../../storage/index.ts'
+import type { Steps } from '../../concurrency/steps.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { inSlices } from '../network/slices.ts'
-import type { BrokerServices } from './broker-services.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
+import type { BrokerServices } from '../services.ts'
 
 /** First version in which several members leave with one request. */
 const BATCH_VERSION = 3
@@ -24,7 +24,7 @@ export function leaveGroupHandler({ groups }: BrokerServices): ApiHandler {
     response: LEAVE_GROUP_RESPONSE,
     handle: (request, { apiVersion, connection, rights }) =>
       rights.may('read', 'group', request.groupId)
-        ? inSlices(connection, left(groups, request, apiVersion))
+        ? runSteps(connection, left(groups, request, apiVersion))
         : { errorCode: ERROR_CODES.GROUP_AUTHORIZATION_FAILED, members: [] },
   })
 }

@@ -11,10 +11,9 @@ import {
 } from '../../protocol/messages/list-config-resources-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { RequestContext } from '../network/request-context.ts'
-import { inSlices } from '../network/slices.ts'
-import type { Steps } from '../../storage/index.ts'
-import { eachInSteps } from '../steps.ts'
-import type { BrokerServices } from './broker-services.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
+import { eachInSteps, type Steps } from '../../concurrency/steps.ts'
+import type { BrokerServices } from '../services.ts'
 import { RESOURCE_TYPES } from '../config/resource.ts'
 
 /** Before this version a request asks only for client metrics subscriptions. */
@@ -28,7 +27,7 @@ export function listConfigResourcesHandler({ metadata }: BrokerServices): ApiHan
     request: LIST_CONFIG_RESOURCES_REQUEST,
     response: LIST_CONFIG_RESOURCES_RESPONSE,
     listsAll: () => true,
-    handle: (request, context) => inSlices(context.connection, answer(request, context)),
+    handle: (request, context) => runSteps(context.connection, answer(request, context)),
   })
 
   function* answer(

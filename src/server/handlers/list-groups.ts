@@ -7,11 +7,10 @@ import {
   type ListGroupsResponse,
 } from '../../protocol/messages/list-groups-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { inSlices } from '../network/slices.ts'
-import type { Steps } from '../../storage/index.ts'
-import { filterInSteps, mapInSteps } from '../steps.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
+import { filterInSteps, mapInSteps, type Steps } from '../../concurrency/steps.ts'
 import type { ListedGroup } from '../groups/description.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 
 const STATE_VERSION = 4
 const TYPE_VERSION = 5
@@ -48,7 +47,7 @@ export function listGroupsHandler({ groups }: BrokerServices): ApiHandler {
         const wanted = yield* filterInSteps(listed, isWanted)
         return { errorCode: ERROR_CODES.NONE, groups: yield* mapInSteps(wanted, one) }
       }
-      return inSlices(connection, answered())
+      return runSteps(connection, answered())
     },
   })
 }

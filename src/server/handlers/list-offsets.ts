@@ -12,19 +12,14 @@ import {
   type ListOffsetsResponse,
   type ListOffsetsTopicResponse,
 } from '../../protocol/messages/list-offsets-response.ts'
-import {
-  LATEST_TIMESTAMP,
-  MAX_TIMESTAMP,
-  type BatchCodecs,
-  type Steps,
-} from '../../storage/index.ts'
+import { LATEST_TIMESTAMP, MAX_TIMESTAMP, type BatchCodecs } from '../../storage/index.ts'
+import { eachInSteps, type Steps } from '../../concurrency/steps.ts'
 import { errorNameOf } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { Lock } from '../lock.ts'
-import { eachInSteps } from '../steps.ts'
-import { inSlices } from '../network/slices.ts'
-import type { BrokerServices } from './broker-services.ts'
-import { loadProducers } from '../replicas/long-walks.ts'
+import { Semaphore } from '../../concurrency/semaphore.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
+import type { BrokerServices } from '../services.ts'
+import { loadProducers } from '../replicas/background-scans.ts'
 import type { Partition } from '../replicas/partition.ts'
 import { checkLeaderEpoch } from '../replicas/replica-manager.ts'
 import { int32Key } from '../../collections/safe-key.ts'
@@ -47,7 +42,7 @@ const UNPACKING_AT_ONCE = 2
 
 /** Kafka: core/server/KafkaApis.scala, handleListOffsetRequest; core/cluster/Partition.scala, fetchOffsetForTimestamp */
 export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
-  const unpacking = new Lock(UNPACKING_AT_ONCE)
+  const unpacking = new Semaphore(UNPACKING_AT_ONCE)
   return serveApi({
     api: APIS.ListOffsets,
     request: LIST_OFFSETS_REQUEST,
@@ -101,7 +96,7 @@ export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
         }
         return { topics }
       }
-      return inSlices(connection, answerAll())
+      return runSteps(connection, answerAll())
     },
   })
 }
@@ -113,7 +108,7 @@ function isSearch({ timestamp }: ListOffsetsPartition): boolean {
 
 /** A search needs a place once it has a batch to unpack. If none is free, it waits without the batch, and begins again. */
 function* withPlace<Result>(
-  places: Lock,
+  places: Semaphore,
   codecs: BatchCodecs,
   search: (codecs: BatchCodecs) => Steps<Result>,
 ): Steps<Result> {
@@ -123,7 +118,7 @@ function* withPlace<Result>(
       place.wasRefused = places.isFull
       if (place.wasRefused) throw new CompressionFailedError('other searches come first')
       place.isHeld = true
-      void places.take()
+      void places.acquire()
     }
     return codecs.decompress(...batch)
   }

@@ -10,11 +10,10 @@ import {
 } from '../../protocol/messages/list-transactions-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { STATE_NAMES } from '../transactions/transaction.ts'
-import type { Steps } from '../../storage/index.ts'
-import { inSlices } from '../network/slices.ts'
+import { filterInSteps, mapInSteps, type Steps } from '../../concurrency/steps.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
 import type { RequestContext } from '../network/request-context.ts'
-import { filterInSteps, mapInSteps } from '../steps.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 
 /** Transactions by state, producer, age and pattern. Kafka: coordinator/transaction/TransactionStateManager.scala */
 export function listTransactionsHandler({ transactions }: BrokerServices): ApiHandler {
@@ -23,7 +22,7 @@ export function listTransactionsHandler({ transactions }: BrokerServices): ApiHa
     request: LIST_TRANSACTIONS_REQUEST,
     response: LIST_TRANSACTIONS_RESPONSE,
     listsAll: () => true,
-    handle: (request, context) => inSlices(context.connection, answer(request, context)),
+    handle: (request, context) => runSteps(context.connection, answer(request, context)),
   })
 
   function* answer(

@@ -13,17 +13,16 @@ import {
 } from '../../protocol/messages/metadata-response.ts'
 import { ZERO_UUID } from '../../protocol/reader.ts'
 import { isValidTopicName } from '../../storage/index.ts'
+import { filterInSteps, type Steps } from '../../concurrency/steps.ts'
 import { errorNameOf } from '../replicas/api-error.ts'
 import { ELEMENT_BYTES, FEW_ELEMENTS, serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { withoutRepetitions } from '../network/repetitions.ts'
-import { filterInSteps } from '../steps.ts'
-import { inSlices, MANY_ELEMENTS } from '../network/slices.ts'
+import { runSteps, MANY_ELEMENTS } from '../../concurrency/run-steps.ts'
 import { authorizedOperations, clusterOperations, type Rights } from '../security/authorizer.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 import { MAX_PARTITIONS } from './create-topics.ts'
 import type { MetadataImage, TopicImage } from '../../internal-topics/metadata/image.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
-import type { Steps } from '../../storage/index.ts'
 import { isInternalTopic } from '../replicas/partition.ts'
 
 /** Before this version an empty list asks for all topics; since then null does. */
@@ -86,7 +85,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
         }
       }
       if (isAll) {
-        return inSlices(connection, all(rights, apiVersion, finish))
+        return runSteps(connection, all(rights, apiVersion, finish))
       }
       const { controllers } = topics
       const answered = function* (): Steps<MetadataResponse> {
@@ -95,7 +94,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
           mayCreate && controllers === undefined ? createdPartitions(services, wanted) : Infinity
         let createsHere = created <= MAX_PARTITIONS
         // Thousands of topics take minutes.
-        if (createsHere && created > 0) connection.leavePlace?.()
+        if (createsHere && created > 0) connection.releasePermit?.()
         // A crowd may wait for new topics: none of it has described a partition by then, and few continue at a time.
         const found: (TopicImage | MetadataResponseTopic)[] = []
         for (const topic of wanted) {
@@ -105,7 +104,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
           yield
         }
         if (created <= MAX_PARTITIONS && found.some((each) => 'errorCode' in each)) {
-          yield new Promise<void>((goOn) => connection.lane.enterAgain(goOn))
+          yield new Promise<void>((goOn) => connection.lane.readmit(goOn))
         }
         const answers: MetadataResponseTopic[] = []
         for (const each of found) {
@@ -115,7 +114,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
         if (mayCreate) controllers?.create(missingOf(answers), context)
         return yield* finish(answers)
       }
-      return inSlices(connection, answered())
+      return runSteps(connection, answered())
     },
   })
 

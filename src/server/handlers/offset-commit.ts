@@ -2,8 +2,8 @@ import { APIS } from '../../protocol/api-keys.ts'
 import { OFFSET_COMMIT_REQUEST } from '../../protocol/messages/offset-commit-request.ts'
 import { OFFSET_COMMIT_RESPONSE } from '../../protocol/messages/offset-commit-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { inSlices } from '../network/slices.ts'
-import type { BrokerServices } from './broker-services.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
+import type { BrokerServices } from '../services.ts'
 import { commitKnown } from './committed-topics.ts'
 
 /** First version in which topics have ids instead of names. */
@@ -21,7 +21,7 @@ export function offsetCommitHandler({ groups, metadata }: BrokerServices): ApiHa
       const isAllowed = rights.may('read', 'group', groupId)
       const refused = isAllowed ? undefined : 'GROUP_AUTHORIZATION_FAILED'
       const asked = { topics, byId: apiVersion >= TOPIC_ID_VERSION, rights, refused } as const
-      return inSlices(
+      return runSteps(
         connection,
         commitKnown(metadata, asked, (offsets) =>
           groups.commitOffsets({

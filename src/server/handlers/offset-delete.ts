@@ -9,11 +9,10 @@ import {
   type OffsetDeleteResponse,
 } from '../../protocol/messages/offset-delete-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { inSlices } from '../network/slices.ts'
-import type { Steps } from '../../storage/index.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
+import { filterInSteps, type Steps } from '../../concurrency/steps.ts'
 import type { Rights } from '../security/authorizer.ts'
-import { filterInSteps } from '../steps.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 
 /** Kafka: core/server/KafkaApis.scala, handleOffsetDeleteRequest */
 export function offsetDeleteHandler({ groups, metadata }: BrokerServices): ApiHandler {
@@ -23,7 +22,7 @@ export function offsetDeleteHandler({ groups, metadata }: BrokerServices): ApiHa
     response: OFFSET_DELETE_RESPONSE,
     namesPartitions: true,
     takesLong: ({ groupId }) => groups.isWide(groupId),
-    handle: (request, { connection, rights }) => inSlices(connection, answer(request, rights)),
+    handle: (request, { connection, rights }) => runSteps(connection, answer(request, rights)),
   })
 
   function* answer(

@@ -16,13 +16,18 @@ import {
 } from '../../protocol/messages/offset-fetch-response.ts'
 import { ELEMENT_BYTES, serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { partitionsWithoutRepetitions, withoutRepetitions } from '../network/repetitions.ts'
-import { inSlices, MANY_ELEMENTS } from '../network/slices.ts'
-import { TURNS } from '../network/turns.ts'
+import { runSteps, MANY_ELEMENTS } from '../../concurrency/run-steps.ts'
+import { SCHEDULER } from '../../concurrency/scheduler.ts'
 import type { Rights } from '../security/authorizer.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 import type { FetchedOffset } from '../groups/offsets.ts'
-import type { Steps } from '../../storage/index.ts'
-import { eachInSteps, filterInSteps, mapInSteps, splitInSteps } from '../steps.ts'
+import {
+  eachInSteps,
+  filterInSteps,
+  mapInSteps,
+  splitInSteps,
+  type Steps,
+} from '../../concurrency/steps.ts'
 import type { RequestContext } from '../network/request-context.ts'
 
 /** First version with an error for the whole group. */
@@ -127,7 +132,7 @@ export function offsetFetchHandler({ groups, metadata }: BrokerServices): ApiHan
     namesPartitions: true,
     listsAll: (request) => offsetCountOf(groups, wholeGroupsOf(request)) >= MANY_OFFSETS,
     responseBytes: (request) => offsetCountOf(groups, wholeGroupsOf(request)) * ELEMENT_BYTES,
-    handle: (request, context) => inSlices(context.connection, answerUnlessLong(request, context)),
+    handle: (request, context) => runSteps(context.connection, answerUnlessLong(request, context)),
   })
 
   /** Slow readers of much metadata must not stop the lanes that every consumer needs. */
@@ -138,13 +143,13 @@ export function offsetFetchHandler({ groups, metadata }: BrokerServices): ApiHan
     const response = yield* answer(request, context)
     if (!hasMuchMetadata(response)) return response
     const { connection } = context
-    const lane = (connection.lane = TURNS.lane('offsets with metadata'))
-    if (lane.mayBegin()) return response
-    connection.leavePlace?.()
-    return new Promise<void>((goOn) => lane.enter(goOn, connection.signal)).then(() =>
+    const lane = (connection.lane = SCHEDULER.lane('offsets with metadata'))
+    if (lane.canStart()) return response
+    connection.releasePermit?.()
+    return new Promise<void>((goOn) => lane.admit(goOn, connection.signal)).then(() =>
       connection.isClosed
         ? { topics: [], groups: [] }
-        : inSlices(connection, answer(request, context)),
+        : runSteps(connection, answer(request, context)),
     )
   }
 

@@ -9,8 +9,8 @@ import {
   type EpochEndOffset,
 } from '../../protocol/messages/offset-for-leader-epoch-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { mapPartitionsInSlices } from '../network/slices.ts'
-import type { BrokerServices } from './broker-services.ts'
+import { mapPartitionsInSlices } from '../../concurrency/run-steps.ts'
+import type { BrokerServices } from '../services.ts'
 import { checkLeaderEpoch, endOffsetForEpoch } from '../replicas/replica-manager.ts'
 
 /** Kafka: core/server/ReplicaManager.scala, lastOffsetForLeaderEpoch */

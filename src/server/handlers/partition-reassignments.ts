@@ -9,8 +9,8 @@ import { LIST_PARTITION_REASSIGNMENTS_REQUEST } from '../../protocol/messages/li
 import { LIST_PARTITION_REASSIGNMENTS_RESPONSE } from '../../protocol/messages/list-partition-reassignments-response.ts'
 import { apiError, NO_ERROR, type ApiError } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { mapPartitionsInSlices } from '../network/slices.ts'
-import type { BrokerServices } from './broker-services.ts'
+import { mapPartitionsInSlices } from '../../concurrency/run-steps.ts'
+import type { BrokerServices } from '../services.ts'
 import { assignmentFault } from '../topics/replica-assignment.ts'
 import { shortenedName } from '../topics/names.ts'
 

@@ -21,7 +21,7 @@ import {
   type Reply,
 } from '../network/api-handler.ts'
 import { endpointsOf } from '../nodes.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 import { isInternalTopic, type Partition } from '../replicas/partition.ts'
 import { checkProducedRecords, type ProducedBatch } from '../replicas/produce-records.ts'
 import { withoutLongRest } from '../replicas/client-batches.ts'
@@ -29,7 +29,7 @@ import { whenReplicated } from '../replicas/delayed-produce.ts'
 import type { AppendResult } from '../replicas/replica-manager.ts'
 import { WAITING_PARTITION_BYTES } from '../replicas/delayed-outcomes.ts'
 import type { RequestContext } from '../network/request-context.ts'
-import { inOwnTurn, mapInSlices } from '../network/slices.ts'
+import { inOwnTurn, mapInSlices } from '../../concurrency/run-steps.ts'
 import { CHUNK_BYTES } from '../network/socket-reader.ts'
 import type { VerificationGuard } from '../../storage/index.ts'
 import type { TransactionVerification, Verdict } from '../transactions/verification.ts'
@@ -119,10 +119,10 @@ export function produceHandler(services: BrokerServices): ApiHandler {
             if (slow.length === 0) return settle()
             // Requests that wait unread cost nothing. Thousands of appends that wait keep the collector busy.
             const room = parts[left.findIndex(Boolean)]?.partition?.log.roomToWrite
-            if (room !== undefined) void room.then(connection.lane.stop())
+            if (room !== undefined) void room.then(connection.lane.pause())
             // The thread that unpacks, or a few slow logs, must not keep other wide requests out.
             if (slow.filter((work) => work instanceof Promise).length <= FEW_ELEMENTS)
-              connection.leavePlace?.()
+              connection.releasePermit?.()
             return inTime(slow, request.timeoutMs, connection).then(settle)
           },
         ),
@@ -161,7 +161,7 @@ export function produceHandler(services: BrokerServices): ApiHandler {
         if (transactionalId === null) return answer()
         const verified = verify(services.verification, transactionalId, context, parts)
         if (verified === undefined) return answer()
-        connection.leavePlace?.()
+        connection.releasePermit?.()
         return verified.then(answer)
       },
     )

@@ -29,7 +29,7 @@ import type {
 import { METADATA_VERSION_FEATURE, RECORD_LEVELS } from '../../internal-topics/metadata/releases.ts'
 import { MAX_NAME_LENGTH } from '../long-names.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { inSlices } from '../network/slices.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
 import {
   apiError,
   attemptedInSteps,
@@ -44,10 +44,9 @@ import {
   verifierOfSalted,
   type ScramMechanism,
 } from '../security/scram.ts'
-import type { Steps } from '../../storage/index.ts'
+import { mapInSteps, type Steps } from '../../concurrency/steps.ts'
 import type { RequestContext } from '../network/request-context.ts'
-import { mapInSteps } from '../steps.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 
 /** Kafka: ScramControlManager.MAX_ITERATIONS */
 const MAX_ITERATIONS = 16_384
@@ -73,7 +72,7 @@ export function alterUserScramCredentialsHandler({ metadata }: BrokerServices): 
     response: ALTER_USER_SCRAM_CREDENTIALS_RESPONSE,
     writes: true,
     handle: ({ deletions, upsertions }, { connection }) =>
-      inSlices(connection, altered(metadata, [...deletions, ...upsertions])),
+      runSteps(connection, altered(metadata, [...deletions, ...upsertions])),
   })
 }
 
@@ -181,7 +180,7 @@ export function describeUserScramCredentialsHandler({ metadata }: BrokerServices
     request: DESCRIBE_USER_SCRAM_CREDENTIALS_REQUEST,
     response: DESCRIBE_USER_SCRAM_CREDENTIALS_RESPONSE,
     listsAll: ({ users }) => users === null || users.length === 0,
-    handle: (request, context) => inSlices(context.connection, answer(request, context)),
+    handle: (request, context) => runSteps(context.connection, answer(request, context)),
   })
 
   function* answer(

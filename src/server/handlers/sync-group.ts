@@ -6,7 +6,7 @@ import {
   type SyncGroupResponse,
 } from '../../protocol/messages/sync-group-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 import { NO_ASSIGNMENT, type SyncAnswer } from '../groups/answers.ts'
 
 const PROTOCOL_VERSION = 5

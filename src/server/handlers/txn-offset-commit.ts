@@ -11,11 +11,12 @@ import {
 import { OFFSETS_TOPIC } from '../groups/log.ts'
 import type { OffsetToCommit } from '../groups/offsets.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { coordinatorError } from '../replicas/coordinator-append.ts'
-import { inSlices } from '../network/slices.ts'
+import { coordinatorError } from '../coordinator/append.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
 import type { Rights } from '../security/authorizer.ts'
-import type { Steps, VerificationGuard } from '../../storage/index.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { VerificationGuard } from '../../storage/index.ts'
+import type { Steps } from '../../concurrency/steps.ts'
+import type { BrokerServices } from '../services.ts'
 import type { TransactionalProducer, Verdict } from '../transactions/verification.ts'
 import { commitKnown } from './committed-topics.ts'
 
@@ -50,7 +51,7 @@ export function txnOffsetCommitHandler(services: BrokerServices): ApiHandler {
       const answer = (
         verdict: Verdict,
       ): TxnOffsetCommitResponse | Promise<TxnOffsetCommitResponse> =>
-        inSlices(
+        runSteps(
           connection,
           commitKnown(metadata, asked, function* (known) {
             return typeof verdict === 'string'
@@ -59,7 +60,7 @@ export function txnOffsetCommitHandler(services: BrokerServices): ApiHandler {
           }),
         )
       if (unauthorized !== undefined) return answer(unauthorized)
-      const verdict = inSlices(
+      const verdict = runSteps(
         connection,
         verify(services, { ...request, keptBytes: requestBytes }, apiVersion),
       )

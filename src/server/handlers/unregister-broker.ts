@@ -6,9 +6,9 @@ import {
 } from '../../protocol/messages/unregister-broker-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { apiError, attemptedInSteps, type ApiError } from '../replicas/api-error.ts'
-import { inSlices } from '../network/slices.ts'
-import type { Steps } from '../../storage/index.ts'
-import type { BrokerServices } from './broker-services.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
+import type { Steps } from '../../concurrency/steps.ts'
+import type { BrokerServices } from '../services.ts'
 
 /**
  * Removes the registration of a broker that was here once. This node stays registered as long as it runs, where Kafka
@@ -22,7 +22,7 @@ export function unregisterBrokerHandler({ metadata }: BrokerServices): ApiHandle
     request: UNREGISTER_BROKER_REQUEST,
     response: UNREGISTER_BROKER_RESPONSE,
     writes: true,
-    handle: ({ brokerId }, { connection }) => inSlices(connection, answered(brokerId)),
+    handle: ({ brokerId }, { connection }) => runSteps(connection, answered(brokerId)),
   })
 
   function* answered(brokerId: number): Steps<UnregisterBrokerResponse> {

@@ -10,10 +10,10 @@ import {
 import { featureChanges } from '../metadata/feature-update.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { apiError, type ApiError, attemptedInSteps, isRefusal } from '../replicas/api-error.ts'
-import { inSlices } from '../network/slices.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
 import type { MetadataChange } from '../../internal-topics/metadata/image.ts'
-import type { Steps } from '../../storage/index.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { Steps } from '../../concurrency/steps.ts'
+import type { BrokerServices } from '../services.ts'
 
 /** The message of success, which Kafka's results have. */
 const DONE = apiError('NONE', 'NONE')
@@ -28,7 +28,7 @@ export function updateFeaturesHandler({ metadata, config }: BrokerServices): Api
     response: UPDATE_FEATURES_RESPONSE,
     writes: true,
     handle: (request, { apiVersion, connection }) =>
-      inSlices(connection, updated(request, apiVersion)),
+      runSteps(connection, updated(request, apiVersion)),
   })
 
   function* updated(

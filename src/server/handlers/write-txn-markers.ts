@@ -11,12 +11,12 @@ import {
   type WriteTxnMarkersResponse,
 } from '../../protocol/messages/write-txn-markers-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { resultOf, type Steps } from '../../storage/index.ts'
+import { awaitInSteps, type Steps } from '../../concurrency/steps.ts'
 import type { Connection } from '../network/connection.ts'
-import { inSlices } from '../network/slices.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
 import { type ReplicatedAppend, whenReplicated } from '../replicas/delayed-produce.ts'
 import { MARKER_BYTES } from '../transactions/markers.ts'
-import type { BrokerServices } from './broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 
 /** `request.timeout.ms` of the brokers that coordinate transactions. */
 const REPLICATION_MS = 30_000
@@ -36,7 +36,7 @@ export function writeTxnMarkersHandler(services: BrokerServices): ApiHandler {
     writes: true,
     handle: ({ markers }, { connection, rights }) => {
       const isAllowed = rights.may('alter', 'cluster') || rights.may('clusterAction', 'cluster')
-      return inSlices(connection, writeAsLeader(services, markers, { isAllowed, connection }))
+      return runSteps(connection, writeAsLeader(services, markers, { isAllowed, connection }))
     },
   })
 }
@@ -62,7 +62,7 @@ export function* writeAsLeader(
     // As it is led now: another broker may lead it when the marker is flushed.
     const partition = replicas.partition(topic, partitionIndex)
     const written = transactions.writeMarker(topic, partitionIndex, { ...ids, outcome })
-    const error = typeof written === 'string' ? written : yield* resultOf(written)
+    const error = typeof written === 'string' ? written : yield* awaitInSteps(written)
     const answer = { partitionIndex, errorCode: ERROR_CODES[error] }
     if (error === 'NONE' && typeof partition !== 'string' && partition.followers !== undefined) {
       followed.push({ partition, endOffset: partition.log.logEndOffset })
@@ -84,8 +84,8 @@ export function* writeAsLeader(
     results.push({ producerId: marker.producerId, topics })
   }
   if (followed.length > 0) {
-    connection?.leavePlace?.()
-    const errors = yield* resultOf(
+    connection?.releasePermit?.()
+    const errors = yield* awaitInSteps(
       whenReplicated(replicas, followed, REPLICATION_MS, connection?.signal),
     )
     const codeOf = (error: ErrorName = 'UNKNOWN_SERVER_ERROR'): number => ERROR_CODES[error]

@@ -8,8 +8,7 @@ import {
   quotaKey,
   type TopicImage,
 } from '../../internal-topics/metadata/image.ts'
-import type { Steps } from '../../storage/index.ts'
-import { eachInSteps } from '../steps.ts'
+import { eachInSteps, type Steps } from '../../concurrency/steps.ts'
 
 /** Where an image has the settings of each type of resource. */
 export const RESOURCE_LAYERS = {

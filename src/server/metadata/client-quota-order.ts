@@ -1,7 +1,6 @@
 import { hashMapOrder, javaStringHash, sizedHashMapOrder } from '../../collections/java-order.ts'
 import type { ClientQuota, QuotaEntity } from '../../internal-topics/metadata/image.ts'
-import type { Steps } from '../../storage/index.ts'
-import { mapInSteps } from '../steps.ts'
+import { mapInSteps, type Steps } from '../../concurrency/steps.ts'
 
 /** Clients see quotas, and the types of an entity, in the order of the hash tables in which Kafka keeps them. */
 

@@ -9,14 +9,13 @@ import {
   diskFileSystem,
   DisplacedSegments,
   type FileSystem,
-  inOneGo,
   type LoadFinding,
   Log,
   type LogOptions,
   META_PROPERTIES_NAME,
-  type Steps,
   writeMetaProperties,
 } from '../../storage/index.ts'
+import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
 import { applyChange, Copies, emptyImage } from './apply-change.ts'
 import { writeBootstrap } from './bootstrap.ts'
 import {
@@ -119,7 +118,7 @@ export class KraftMetadataStore implements FallibleStore {
    * @throws KafkatsError as {@link planMetadata}, before anything is changed
    */
   static open(root: string, options: KraftMetadataStoreOptions = {}): KraftMetadataStore {
-    return inOneGo(KraftMetadataStore.openInSteps(root, options))
+    return runToCompletion(KraftMetadataStore.openInSteps(root, options))
   }
 
   /** {@link open} in short steps, which must be done to their end. */
@@ -217,7 +216,7 @@ export class KraftMetadataStore implements FallibleStore {
   }
 
   apply(changes: readonly MetadataChange[]): MetadataImage {
-    inOneGo(this.#apply(changes, 'at once'))
+    runToCompletion(this.#apply(changes, 'at once'))
     return this.#image
   }
 
@@ -378,7 +377,7 @@ export class KraftMetadataStore implements FallibleStore {
 
   /** Appends records so that they count all or not at all. */
   #write(values: readonly Buffer[], transaction: string): void {
-    inOneGo(this.#writeInSteps(values, transaction, 'at once'))
+    runToCompletion(this.#writeInSteps(values, transaction, 'at once'))
   }
 
   *#writeInSteps(values: readonly Buffer[], transaction: string, syncs: Syncs): Steps<void> {
@@ -448,7 +447,7 @@ export class KraftMetadataStore implements FallibleStore {
   /** Each batch is durable before the next is written, so that a valid batch after an unsound one always means damage. */
   #appendBatch(batch: Buffer): void {
     this.#appendInPlace(batch)
-    inOneGo(this.#sync(batch, 'at once'))
+    runToCompletion(this.#sync(batch, 'at once'))
   }
 
   #place(): { baseOffset: bigint; epoch: number; timestamp: bigint } {

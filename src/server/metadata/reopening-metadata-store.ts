@@ -4,14 +4,9 @@ import type {
   MetadataImage,
   MetadataStore,
 } from '../../internal-topics/metadata/image.ts'
-import {
-  type DisplacedSegments,
-  inOneGo,
-  isOutOfSpace,
-  type Log,
-  type Steps,
-} from '../../storage/index.ts'
-import { Lock } from '../lock.ts'
+import { type DisplacedSegments, isOutOfSpace, type Log } from '../../storage/index.ts'
+import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
+import { Semaphore } from '../../concurrency/semaphore.ts'
 import { checkLimits } from './limits.ts'
 
 /** A quota or the number of files can change without the free space. */
@@ -69,7 +64,7 @@ export function unlessStillFull(
 export class ReopeningMetadataStore implements MetadataStore {
   readonly #open: StoreOpening['open']
   readonly #isThere: () => boolean
-  readonly #changing = new Lock()
+  readonly #changing = new Semaphore()
   #store: FallibleStore | undefined
   #displaced: DisplacedSegments | undefined
   #image: MetadataImage
@@ -93,7 +88,7 @@ export class ReopeningMetadataStore implements MetadataStore {
    */
   static open(opening: StoreOpening, found: MetadataImage | undefined): ReopeningMetadataStore {
     try {
-      const store = inOneGo(opening.open(true))
+      const store = runToCompletion(opening.open(true))
       return new ReopeningMetadataStore(opening, store, store.image)
     } catch (error) {
       if (found === undefined || !(error instanceof StorageIoError)) throw error
@@ -143,7 +138,7 @@ export class ReopeningMetadataStore implements MetadataStore {
     if (this.#changing.isFull)
       throw new StorageIoError('another change of the metadata waits for the disk')
     checkLimits(this.image, changes)
-    return inOneGo(this.#reopen()).apply(changes)
+    return runToCompletion(this.#reopen()).apply(changes)
   }
 
   change(decide: () => readonly MetadataChange[], isUrgent = false): Steps<boolean> {
@@ -200,7 +195,7 @@ export class ReopeningMetadataStore implements MetadataStore {
   /** Refuses the changes that wait, and later ones. Resolves when none is under way. */
   async endChanges(): Promise<void> {
     this.#isClosed = true
-    await this.#changing.take(true)
+    await this.#changing.acquire(true)
     this.#changing.release()
   }
 

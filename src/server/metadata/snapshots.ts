@@ -1,9 +1,10 @@
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import { snapshotsIn } from '../../internal-topics/metadata/snapshot-files.ts'
-import { diskFileSystem, type Log, type Steps } from '../../storage/index.ts'
+import { diskFileSystem, type Log } from '../../storage/index.ts'
+import type { Steps } from '../../concurrency/steps.ts'
 import { workerEntry } from '../../platform/worker-entry.ts'
-import { stepsInTurns } from '../start/turns.ts'
+import { runInBackground } from '../scheduling/background.ts'
 import type { ReopeningMetadataStore } from './reopening-metadata-store.ts'
 import type { SnapshotOrder } from './snapshot-worker.ts'
 import { KEPT_SNAPSHOTS, removePartialSnapshots } from './write-snapshot.ts'
@@ -73,7 +74,7 @@ export class MetadataSnapshots {
       offset = log.logEndOffset
     })
     if (offset === undefined || this.#isClosed) return
-    await stepsInTurns(finishDeletions(), () => false)
+    await runInBackground(finishDeletions(), () => false)
     this.#options.store.log?.ensureInPlace()
     await this.#write(offset)
     await this.#withLog(function* (log) {
@@ -85,7 +86,7 @@ export class MetadataSnapshots {
   }
 
   async #withLog(work: (log: Log) => Steps<void>): Promise<void> {
-    if (!this.#isClosed) await stepsInTurns(this.#options.store.withLog(work), () => false)
+    if (!this.#isClosed) await runInBackground(this.#options.store.withLog(work), () => false)
   }
 
   async #write(offset: bigint): Promise<void> {

@@ -1,6 +1,6 @@
 import type { ErrorName } from '../../error-codes.ts'
 import { type Log, parsePartitionFolder } from '../../storage/index.ts'
-import type { BrokerServices } from '../handlers/broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 import type { Metric, Sample } from './text.ts'
 import type { TopicTraffic } from './traffic.ts'
 

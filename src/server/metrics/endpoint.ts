@@ -4,8 +4,8 @@ import { type AddressInfo, Server, type Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import type { Endpoint } from '../network/listener.ts'
-import { inLaterTurn } from '../network/slices.ts'
-import { TURN_MS, TURNS } from '../network/turns.ts'
+import { inLaterTurn } from '../../concurrency/run-steps.ts'
+import { TIME_SLICE_MS, SCHEDULER } from '../../concurrency/scheduler.ts'
 import { ProcessMetrics } from './process.ts'
 import { type Metric, metricLines } from './text.ts'
 
@@ -25,7 +25,7 @@ const CONTENT_TYPE = 'text/plain; version=0.0.4; charset=utf-8'
 type Pieces = Iterable<string> | AsyncIterable<string>
 
 /** Whose work it is to collect and write metrics. */
-export const SCRAPES = { lane: TURNS.lane('metrics') }
+export const SCRAPES = { lane: SCHEDULER.lane('metrics') }
 
 /** `/metrics` in Prometheus' text format, and `/health`, over HTTP. */
 export class MetricsEndpoint {
@@ -155,7 +155,7 @@ function nextPiece(lines: Iterator<string, void>): {
   readonly text: string
   readonly isLast: boolean
 } {
-  const endMs = performance.now() + TURN_MS
+  const endMs = performance.now() + TIME_SLICE_MS
   let text = ''
   while (text.length < PIECE_CHARS && performance.now() < endMs) {
     const line = lines.next()

@@ -3,16 +3,18 @@ import { type ResponseFrame, writeResponseInSteps } from '../../protocol/frame.t
 import type { Message } from '../../protocol/message.ts'
 import type { ProtocolReader } from '../../protocol/reader.ts'
 import type { Records } from '../../protocol/writer.ts'
-import type { OpenFile, Steps } from '../../storage/index.ts'
+import type { OpenFile } from '../../storage/index.ts'
+import type { Steps } from '../../concurrency/steps.ts'
 import type { Answer, Connection } from './connection.ts'
-import { ElementBudget } from './element-budget.ts'
+import { ElementBudget } from '../memory/element-budget.ts'
 import { FileRecords } from './file-records.ts'
 import type { RequestContext } from './request-context.ts'
 import { holdFiles } from './response.ts'
-import { inLaterTurn, inOwnTurn, inSlices } from './slices.ts'
-import { type Lane, requestLane, TURNS } from './turns.ts'
+import { inLaterTurn, inOwnTurn, runSteps } from '../../concurrency/run-steps.ts'
+import { type Lane, SCHEDULER } from '../../concurrency/scheduler.ts'
+import { requestLane } from '../scheduling/lanes.ts'
 import type { ResponsePart } from './whole-response.ts'
-import { Lock } from '../lock.ts'
+import { Semaphore } from '../../concurrency/semaphore.ts'
 
 /** A handler returns these for no response (acks 0), and to close the connection without one. */
 export const NO_RESPONSE = Symbol('no response')
@@ -122,7 +124,7 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
         throw error
       }
     }
-    return inLaterTurn(connection, () => inSlices(connection, steps()))
+    return inLaterTurn(connection, () => runSteps(connection, steps()))
   }
   function* readRest(reader: ProtocolReader, apiVersion: number): Steps<Request> {
     for (;;) {
@@ -131,7 +133,7 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
       yield
     }
   }
-  const large = new Lock(spec.waitsForOthers === true ? Infinity : LARGE_AT_ONCE)
+  const large = new Semaphore(spec.waitsForOthers === true ? Infinity : LARGE_AT_ONCE)
   const kept = new ElementBudget()
   const read = (
     reader: ProtocolReader,
@@ -150,7 +152,7 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     const isWide =
       spec.mayListMuch !== true &&
       (first === undefined || Math.max(allowed - reader.elementsLeft, implied) > FEW_ELEMENTS)
-    if (isWide) connection.lane = connection.lane.wide
+    if (isWide) connection.lane = connection.lane.large
     const { lane } = connection
     const goOn = (body: Request): Reply<Response> | Promise<Reply<Response>> => {
       const elements = allowed - reader.elementsLeft
@@ -166,14 +168,14 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
       if (body !== undefined) return goOn(body)
       if (large.isFull) reader.forgetSome()
       return asLarge(connection, () =>
-        inLaterTurn(connection, () => inSlices(connection, readRest(reader, apiVersion))).then(
+        inLaterTurn(connection, () => runSteps(connection, readRest(reader, apiVersion))).then(
           goOn,
         ),
       )
     }
     if (!isWide || !lane.isHeld) return take(first)
     reader.forgetSome()
-    return new Promise<void>((pass) => lane.enter(pass, connection.signal)).then(() =>
+    return new Promise<void>((pass) => lane.admit(pass, connection.signal)).then(() =>
       connection.isClosed ? CLOSE_CONNECTION : take(reader.readSome(request.read, apiVersion)),
     )
   }
@@ -182,7 +184,7 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     work: () => Promise<Reply<Response>>,
   ): Promise<Reply<Response>> => {
     try {
-      await large.take(false, connection.signal)
+      await large.acquire(false, connection.signal)
     } catch {
       return CLOSE_CONNECTION
     }
@@ -192,10 +194,10 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
       hasPlace = false
     }
     // From then on it waits for others, perhaps for minutes.
-    connection.leavePlace = () => {
+    connection.releasePermit = () => {
       if (!kept.isExceeded) leave()
     }
-    connection.onRelease(connection.leavePlace)
+    connection.onRelease(connection.releasePermit)
     return work().finally(leave)
   }
   const begin = (
@@ -205,7 +207,7 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
   ): Reply<Response> | Promise<Reply<Response>> => {
     const { connection, apiVersion, requestBytes } = context
     if (spec.listsAll?.(body, apiVersion) === true)
-      return handleIn(TURNS.lane(`lists of ${api.name}`, { maxBegun: 1 }), body, context)
+      return handleIn(SCHEDULER.lane(`lists of ${api.name}`, { maxBegun: 1 }), body, context)
     const hasMany = elements > FEW_ELEMENTS
     // Only those that are counted may wait decoded with many elements.
     const mayMove = !hasMany || spec.waitsForOthers !== true
@@ -216,8 +218,9 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
     if (isShort && !takesLong) return inOwnTurn(connection, elements, () => handle(body, context))
     // It looks small and is not, so it waits among those that name all they ask for. One that is counted may stop the lane that it
     // came by, so it waits in one by which none comes.
-    const lane = hasMany || takesLong ? TURNS.lane(`long ${api.name}`) : requestLane(api.key, bytes)
-    if (takesLong) connection.leavePlace?.()
+    const lane =
+      hasMany || takesLong ? SCHEDULER.lane(`long ${api.name}`) : requestLane(api.key, bytes)
+    if (takesLong) connection.releasePermit?.()
     return handleIn(lane, body, context)
   }
   const handleIn = (
@@ -227,7 +230,7 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
   ): Promise<Reply<Response>> => {
     const { connection } = context
     connection.lane = lane
-    return new Promise<void>((goOn) => lane.enter(goOn, connection.signal)).then(() =>
+    return new Promise<void>((goOn) => lane.admit(goOn, connection.signal)).then(() =>
       connection.isClosed ? CLOSE_CONNECTION : handle(body, context),
     )
   }
@@ -244,11 +247,13 @@ export function serveApi<Request, Response>(spec: ApiSpec<Request, Response>): A
       if (!(reply instanceof Promise)) return answer(reply, context, correlationId)
       // One event may end the waiting of thousands.
       const answered = reply.then((settled) =>
-        context.connection.lane.mayGoOn()
+        context.connection.lane.canContinue()
           ? answer(settled, context, correlationId)
           : inLaterTurn(context.connection, () => answer(settled, context, correlationId)),
       )
-      return spec.mayListMuch === true ? answered.finally(context.connection.lane.stop()) : answered
+      return spec.mayListMuch === true
+        ? answered.finally(context.connection.lane.pause())
+        : answered
     },
   }
 }

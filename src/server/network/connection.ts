@@ -1,12 +1,16 @@
 import type { Socket } from 'node:net'
 import { APIS } from '../../protocol/api-keys.ts'
-import type { Clock } from '../clock.ts'
+import type { Clock } from '../scheduling/clock.ts'
 import { FrameAssembler } from './frame-assembler.ts'
 import { FrameDeadline } from './frame-deadline.ts'
 import { LoginDeadline } from './login-deadline.ts'
-import { type Admission, type RequestBudget, RequestRefusedError } from './request-budget.ts'
-import { RequestHistory } from './request-history.ts'
-import { laneOfGrown, type ResponseBudget, type UnsentResponse } from './response-budget.ts'
+import {
+  type Allocation,
+  type RequestMemoryPool,
+  RequestRefusedError,
+} from '../memory/request-memory-pool.ts'
+import { RequestHistory } from '../scheduling/request-history.ts'
+import { laneOfGrown, type ResponseBudget, type UnsentResponse } from '../memory/response-budget.ts'
 import {
   keptBytesOf,
   lengthOf,
@@ -18,7 +22,7 @@ import {
 } from './response.ts'
 import { readSocket } from './socket-reader.ts'
 import { EncryptedStream } from './tls/encrypted-stream.ts'
-import { type Lane, TURNS } from './turns.ts'
+import { type Lane, SCHEDULER } from '../../concurrency/scheduler.ts'
 import type { ResponsePart } from './whole-response.ts'
 
 /** The outcome of a request: a response, none (acks 0), or the end of the connection. */
@@ -48,9 +52,9 @@ export interface ConnectionLimits {
 
 export interface ConnectionOptions {
   readonly id: number
-  readonly budget: RequestBudget
+  readonly budget: RequestMemoryPool
   /** The budget until {@link Connection.authenticated}; a large frame without room in it ends the connection. */
-  readonly unauthenticatedBudget?: RequestBudget | undefined
+  readonly unauthenticatedBudget?: RequestMemoryPool | undefined
   readonly limits: ConnectionLimits
   readonly responses: ResponseBudget
   /** How much may be read that the budget has not admitted: the start of a frame, or the next requests. */
@@ -79,8 +83,8 @@ const END_MS = 1000
 /** Why signals are aborted: one for all, because an error of its own with its stack takes most of the time in which a client is let go. */
 const GONE = new DOMException('the client has gone', 'AbortError')
 
-const READING = TURNS.lane('reading')
-const CLOSING = TURNS.lane('closing')
+const READING = SCHEDULER.lane('reading')
+const CLOSING = SCHEDULER.lane('closing')
 
 /**
  * One client. Requests are handled one at a time, the next only after the response of the one before was sent, so
@@ -96,13 +100,13 @@ export class Connection {
   lane: Lane = READING
   readonly #assembler: FrameAssembler
   readonly #options: ConnectionOptions
-  #budget: RequestBudget
+  #budget: RequestMemoryPool
   #busy = false
   #isTaking = false
   /** The next request waits for a turn. */
   #isWaiting = false
   /** The rest of the frame is read in a later turn. */
-  #isResting = false
+  #isReadDeferred = false
   /** The next request has waited, and is handled now. */
   #isDue = false
   /** Ends the time for which no request is taken; undefined if they are. */
@@ -116,16 +120,16 @@ export class Connection {
   /** The last answer was sent; what still arrives is dropped. */
   #isEnding = false
   /** The frame that is being received, if it did not arrive in one piece. */
-  #incoming: Admission | undefined
+  #incoming: Allocation | undefined
   readonly #deadline = new FrameDeadline()
   readonly #login = new LoginDeadline()
   /** The frame of the request in progress. */
-  #held: Admission | undefined
+  #held: Allocation | undefined
   /** Its handler has that frame. Then it counts, and so does the connection, even after a close. */
   #isInUse = false
   #onUnused: (() => void) | undefined
   /** Set for a request with many elements, which calls it if it waits for others and keeps its frame: another such request may begin. */
-  leavePlace: (() => void) | undefined
+  releasePermit: (() => void) | undefined
   readonly #onRelease: (() => void)[] = []
   #lastProgress = performance.now()
   #sentBefore = 0
@@ -251,7 +255,7 @@ export class Connection {
     })
   }
 
-  get #isStranger(): boolean {
+  get #isUnauthenticated(): boolean {
     return this.#budget === this.#options.unauthenticatedBudget
   }
 
@@ -268,7 +272,7 @@ export class Connection {
       this.#lastProgress = now
     }
     // A producer without acknowledgements may leave at once, and its records still count.
-    const isStuck = this.#ended && this.lane.isStopped && this.#apiKey !== APIS.Produce.key
+    const isStuck = this.#ended && this.lane.isPaused && this.#apiKey !== APIS.Produce.key
     // It is not the client's fault that the broker does not read.
     if ((this.#isWaiting && !isStuck) || this.#isHeldBack) this.#lastProgress = now
     const still = now - this.#lastProgress
@@ -277,7 +281,7 @@ export class Connection {
     const isReceiving = !this.#busy && (this.#ended || !this.#isMuted) && this.#assembler.bytes > 0
     const isAbandoned = (isStuck || (this.#ended && this.#busy && !this.#isInUse)) && !isSending
     const waitsForBroker = this.#isWaiting || this.#isHeldBack || (this.#busy && !isSending)
-    if (this.#isStranger && this.#login.hasPassed(now, waitsForBroker)) this.close()
+    if (this.#isUnauthenticated && this.#login.hasPassed(now, waitsForBroker)) this.close()
     else if ((isSending || isReceiving) && still > stalledMs) this.close()
     else if (!this.#busy && !isSending && still > idleMs) this.close()
     else if (this.#isTooSlow(now) || (isAbandoned && still > ABANDONED_MS)) this.close()
@@ -295,15 +299,16 @@ export class Connection {
   }
 
   #isTooSlow(now: number): boolean {
-    if (this.#incoming?.state !== 'admitted' || this.#isWaiting || this.#isResting) return false
+    if (this.#incoming?.state !== 'admitted' || this.#isWaiting || this.#isReadDeferred)
+      return false
     // Strangers never wait for memory: they are refused.
-    if (!this.#isStranger && this.#budget.waitingCount === 0) return false
+    if (!this.#isUnauthenticated && this.#budget.waitingCount === 0) return false
     return this.#deadline.hasPassed(now, EncryptedStream.holdsBack(this.socket))
   }
 
   /** The rest of the frame waits for memory, or for a turn. */
   get #isHeldBack(): boolean {
-    return this.#isResting || this.#incoming?.state === 'waiting'
+    return this.#isReadDeferred || this.#incoming?.state === 'waiting'
   }
 
   /** A short rest of a frame is read together with what follows it. */
@@ -312,7 +317,7 @@ export class Connection {
     const frame = this.#incoming
     if (frame?.state !== 'admitted' || frame.bytes - this.#assembler.bytes < ahead) return ahead
     // To set memory aside takes time, too, and hundreds of frames may begin at the same moment.
-    if (this.#isResting && !this.#assembler.hasRoom) return ahead
+    if (this.#isReadDeferred && !this.#assembler.hasRoom) return ahead
     return this.#assembler.room().subarray(0, READ_BYTES)
   }
 
@@ -337,11 +342,11 @@ export class Connection {
 
   /** Thousands of sockets may have the rests of their frames at the same moment, or continue to send after their last answers. */
   #readInTurn(): void {
-    if (this.#isResting || READING.mayGoOn()) return
-    this.#isResting = true
-    READING.wait(() => {
-      TURNS.spend(READ_MS)
-      this.#isResting = false
+    if (this.#isReadDeferred || READING.canContinue()) return
+    this.#isReadDeferred = true
+    READING.defer(() => {
+      SCHEDULER.charge(READ_MS)
+      this.#isReadDeferred = false
       this.#readOrPause()
     })
   }
@@ -404,7 +409,7 @@ export class Connection {
         this.#held = this.#incoming ?? this.#budget.hold(frame.length)
         this.#incoming = undefined
         this.#busy = this.#isInUse = true
-        if (this.#isStranger) this.#login.countRequest()
+        if (this.#isUnauthenticated) this.#login.countRequest()
         this.history.frameTaken(this.#apiKey)
         this.#handle(frame)
       } catch (error) {
@@ -418,14 +423,14 @@ export class Connection {
   #mayRun(bytes: number): boolean {
     this.#apiKey = this.#assembler.apiKey
     this.lane = this.history.laneOf(this.#apiKey, bytes)
-    if (this.#isDue || this.lane.mayBegin()) {
+    if (this.#isDue || this.lane.canStart()) {
       this.#isDue = false
       return true
     }
     this.#isWaiting = true
     // Node makes a signal at its first use, which is too slow for thousands in one turn.
-    const signal = this.lane.isStopped ? this.signal : undefined
-    this.lane.enter(() => {
+    const signal = this.lane.isPaused ? this.signal : undefined
+    this.lane.admit(() => {
       this.#isWaiting = false
       if (this.#closed) return this.releaseFrame()
       this.#isDue = true
@@ -460,7 +465,7 @@ export class Connection {
     }
     const { apiKey } = this.#assembler
     const frame =
-      this.#isStranger && bytes <= LOGIN_FRAME_BYTES
+      this.#isUnauthenticated && bytes <= LOGIN_FRAME_BYTES
         ? this.#budget.hold(bytes)
         : this.#budget.admit(bytes, onAdmitted, apiKey, this.history.standingOf(apiKey))
     if (frame.state === 'refused') throw new RequestRefusedError(bytes)

@@ -3,10 +3,10 @@ import { createServer, type AddressInfo, type Server, type Socket } from 'node:n
 import type { TlsOptions } from 'node:tls'
 import { Connection, type ConnectionLimits, type RequestHandler } from './connection.ts'
 import { Handshakes } from './tls/handshakes.ts'
-import type { RequestBudget } from './request-budget.ts'
-import { ResponseBudget } from './response-budget.ts'
+import type { RequestMemoryPool } from '../memory/request-memory-pool.ts'
+import { ResponseBudget } from '../memory/response-budget.ts'
 import { CHUNK_BYTES } from './socket-reader.ts'
-import { TURNS } from './turns.ts'
+import { SCHEDULER } from '../../concurrency/scheduler.ts'
 
 /** An address that clients connect to. */
 export interface Endpoint {
@@ -27,11 +27,11 @@ export interface ListenerOptions {
   readonly maxConnectionsPerAddress: number
   /** How many connections each address has; shared by listeners to which the limit applies together. */
   readonly perAddress?: Map<string, number> | undefined
-  readonly budget: RequestBudget
+  readonly budget: RequestMemoryPool
   /** Of all responses that wait for their readers. */
   readonly maxResponseBytes: number
   /** The share of clients that have not authenticated; undefined if they need not. */
-  readonly unauthenticatedBudget?: RequestBudget | undefined
+  readonly unauthenticatedBudget?: RequestMemoryPool | undefined
   readonly handler: RequestHandler
   readonly onFailure?: ((error: unknown, connection: Connection) => void) | undefined
   /** Called with the reason for each handshake of TLS that fails. */
@@ -87,7 +87,7 @@ export class Listener {
     this.#server = createServer(
       { allowHalfOpen: true, keepAlive: true, pauseOnConnect: true },
       (socket) => {
-        TURNS.accepted()
+        SCHEDULER.accepted()
         if (handshakes === undefined) accept(socket)
         else if (this.#admitsHandshake(socket)) handshakes.add(socket, this.#readAheadBytes)
       },
@@ -226,7 +226,7 @@ export class Listener {
     for (const connection of connections.splice(-SWEPT_AT_ONCE)) {
       if (!connection.isClosed) connection.sweep(now)
     }
-    if (connections.length > 0) return TURNS.lane('sweep').wait(() => this.#sweep(connections))
+    if (connections.length > 0) return SCHEDULER.lane('sweep').defer(() => this.#sweep(connections))
     this.#responses.sweep(now)
   }
 }

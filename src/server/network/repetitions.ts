@@ -1,6 +1,5 @@
 import { int32Key } from '../../collections/safe-key.ts'
-import type { Steps } from '../../storage/index.ts'
-import { mapInSteps } from '../steps.ts'
+import { mapInSteps, type Steps } from '../../concurrency/steps.ts'
 
 /**
  * For requests whose answers may be much larger than they are: a request of a few bytes a name must not make the broker answer

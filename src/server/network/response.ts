@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import { descriptorShares, type OpenFile, transfer } from '../../storage/index.ts'
-import { TURNS } from './turns.ts'
+import { SCHEDULER } from '../../concurrency/scheduler.ts'
 import { fill, LARGEST_BYTES, type ResponsePart, writeWhole } from './whole-response.ts'
 
 const FIRST_PIECE_BYTES = 256 * 1024
@@ -22,7 +22,7 @@ const PART_BYTES = 100
 /** Of a socket. Node counts only their bytes, but each short one may keep 8 KiB of its pool of buffers alive. */
 const MAX_QUEUED_ANSWERS = 8
 
-const SENDING = TURNS.lane('sending')
+const SENDING = SCHEDULER.lane('sending')
 /** Since the socket's queue was last seen empty. */
 const queuedAnswers = new WeakMap<Socket, number>()
 /** Responses that are being sent in pieces. */
@@ -136,7 +136,7 @@ export async function transferParts(
   const { signal, pace, onProgress } = options
   const bytes = lengthOf(parts)
   // Its request may have come by a lane of short ones.
-  const waits = bytes >= FIRST_PIECE_BYTES && !SENDING.mayGoOn()
+  const waits = bytes >= FIRST_PIECE_BYTES && !SENDING.canContinue()
   pace.startedAt = waits ? undefined : performance.now()
   const isShort = !waits && bytes <= pace.pieceBytes && parts.length <= PIECE_PARTS
   const whole = isShort ? writeWhole(socket, parts, bytes) : undefined
@@ -151,8 +151,8 @@ export async function transferParts(
   try {
     const rest = new Rest(parts)
     for (let left = bytes; left > 0;) {
-      if (left < bytes ? !SENDING.mayGoOn() : waits)
-        await new Promise<void>((goOn) => SENDING.wait(goOn))
+      if (left < bytes ? !SENDING.canContinue() : waits)
+        await new Promise<void>((goOn) => SENDING.defer(goOn))
       signal.throwIfAborted()
       pace.begin()
       const sent = await sendPiece(socket, rest, pace.pieceBytes, signal)

@@ -1,6 +1,6 @@
 import { Socket, type SocketConstructorOpts } from 'node:net'
-import { ReadRush, type RushedSocket } from './read-rush.ts'
-import { TURNS } from './turns.ts'
+import { ReadThrottle, type ThrottledSocket } from '../scheduling/read-throttle.ts'
+import { SCHEDULER } from '../../concurrency/scheduler.ts'
 
 /** The most that is read before it is known what it belongs to. */
 export const CHUNK_BYTES = 65_536
@@ -22,7 +22,7 @@ interface Handle {
   readStop(): number
 }
 
-const rush = new ReadRush()
+const rush = new ReadThrottle()
 
 /** All sockets read their chunks into it, and they are copied at once. */
 const shared = Buffer.allocUnsafeSlow(CHUNK_BYTES)
@@ -59,7 +59,7 @@ export function readSocket(accepted: Socket, receiver: Receiver): Socket {
   inner._handle = null
   const socket = new ClientSocket({ handle, onread, allowHalfOpen: true } as SocketConstructorOpts)
   const isRead = (): boolean => handle.reading && !socket.destroyed && !socket.readableEnded
-  const rushed: RushedSocket = {
+  const rushed: ThrottledSocket = {
     readAtMs: -Infinity,
     hold: () => void (isRead() && handle.readStop()),
     release: () => void (isRead() && handle.readStart()),
@@ -77,7 +77,7 @@ export function readSocket(accepted: Socket, receiver: Receiver): Socket {
 class ClientSocket extends Socket {
   override destroy(error?: NodeJS.ErrnoException): this {
     if (error?.syscall !== 'read') return super.destroy(error)
-    TURNS.lane('closing').run(() => super.destroy(error))
+    SCHEDULER.lane('closing').run(() => super.destroy(error))
     return this
   }
 }

@@ -1,7 +1,7 @@
 import { KafkatsError } from '../../errors.ts'
 import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
 import { messageOf } from '../../platform/system-errors.ts'
-import type { Steps } from '../../storage/index.ts'
+import type { Steps } from '../../concurrency/steps.ts'
 
 /** Error code and message of one part of a response. */
 export interface ApiError {

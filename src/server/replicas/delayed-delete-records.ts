@@ -1,11 +1,11 @@
 import type { ErrorName } from '../../error-codes.ts'
-import { TURNS } from '../network/turns.ts'
+import { SCHEDULER } from '../../concurrency/scheduler.ts'
 import { whenAllHaveOutcomes } from './delayed-outcomes.ts'
 import type { ReplicaManager } from './replica-manager.ts'
 import type { Partition } from './partition.ts'
 
 /** Each append tries them again. Producers must not wait behind them. */
-const RETRIES = TURNS.lane('deletion retries')
+const RETRIES = SCHEDULER.lane('deletion retries')
 
 /** Records below `offset` were deleted from the leader's log. */
 export interface Deletion {

@@ -1,7 +1,7 @@
 import type { ErrorName } from '../../error-codes.ts'
 import type { Isolation } from '../../storage/index.ts'
-import { type InLane, inOwnTurn, mapInSlices } from '../network/slices.ts'
-import type { Lane } from '../network/turns.ts'
+import { type InLane, inOwnTurn, mapInSlices } from '../../concurrency/run-steps.ts'
+import type { Lane } from '../../concurrency/scheduler.ts'
 import type { FetchTarget } from './fetch-session.ts'
 import type { FollowerPosition } from './followers.ts'
 import type { Partition } from './partition.ts'
@@ -194,7 +194,7 @@ export function recordsBytes({ data }: ReadResult): number {
 }
 
 interface Waiter {
-  lane: Pick<Lane, 'wait' | 'enter'>
+  lane: Pick<Lane, 'defer' | 'admit'>
   /** Aborted when it is closed. */
   readonly signal?: AbortSignal
 }
@@ -279,7 +279,7 @@ export class DelayedFetch implements DelayedOperation {
   async #readAsNew(): Promise<readonly ReadResult[]> {
     this.#connection.lane = this.#longLane
     const { signal } = this.#connection
-    await new Promise<void>((goOn) => this.#longLane.enter(goOn, signal))
+    await new Promise<void>((goOn) => this.#longLane.admit(goOn, signal))
     if (signal?.aborted === true) return this.#parts.map(() => DROPPED)
     return this.#readAll({ hasEntered: true })
   }

@@ -1,15 +1,15 @@
 import { setMaxListeners } from 'node:events'
 import type { ErrorName } from '../../error-codes.ts'
-import type { Steps } from '../../storage/index.ts'
-import { inSlices, MANY_ELEMENTS } from '../network/slices.ts'
-import { type Lane, TURNS } from '../network/turns.ts'
+import type { Steps } from '../../concurrency/steps.ts'
+import { runSteps, MANY_ELEMENTS } from '../../concurrency/run-steps.ts'
+import { type Lane, SCHEDULER } from '../../concurrency/scheduler.ts'
 import type { ReplicaManager } from './replica-manager.ts'
 import { partitionKey, type Partition } from './partition.ts'
 import type { DelayedOperation } from './purgatory.ts'
 
 /** About the memory that a partition takes while it waits for its replicas. */
 export const WAITING_PARTITION_BYTES = 1024
-const BEGINNING = { lane: TURNS.lane('outcomes') }
+const BEGINNING = { lane: SCHEDULER.lane('outcomes') }
 
 /** What is waited for at one partition. `now` is the partition at that moment, or why this node does not serve it. */
 export interface AwaitedOutcome<T> {
@@ -45,7 +45,7 @@ export function whenAllHaveOutcomes<T>(
     }
     return Promise.all(pieces).then((outcomes) => outcomes.flat())
   }
-  return Promise.resolve(inSlices(BEGINNING, watchInSteps()))
+  return Promise.resolve(runSteps(BEGINNING, watchInSteps()))
 }
 
 class DelayedOutcomes<T> implements DelayedOperation {

@@ -1,6 +1,7 @@
 import type { MetadataChange, MetadataStore } from '../../internal-topics/metadata/image.ts'
-import type { ManagedLog, Steps } from '../../storage/index.ts'
-import { Lock } from '../lock.ts'
+import type { ManagedLog } from '../../storage/index.ts'
+import type { Steps } from '../../concurrency/steps.ts'
+import { Semaphore } from '../../concurrency/semaphore.ts'
 
 /** Kafka: server-common/ProducerIdsBlock.PRODUCER_ID_BLOCK_SIZE */
 const BLOCK_SIZE = 1000n
@@ -16,7 +17,7 @@ const MAX_SKIPPED = 1_000_000n
 export class ProducerIdManager {
   readonly #metadata: MetadataStore
   /** One of a crowd asks for the block. */
-  readonly #reserving = new Lock()
+  readonly #reserving = new Semaphore()
   #next = 0n
   #blockEnd = 0n
 

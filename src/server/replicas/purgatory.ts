@@ -1,4 +1,4 @@
-import { type Lane, TURN_MS, TURNS } from '../network/turns.ts'
+import { type Lane, TIME_SLICE_MS, SCHEDULER } from '../../concurrency/scheduler.ts'
 
 /** A request that waits for an event, or for its time to pass. */
 export interface DelayedOperation {
@@ -43,7 +43,7 @@ export class Purgatory {
   readonly #lane: Pick<Lane, 'run'>
 
   /** @param lane thousands may wait for the same event, or until the same moment */
-  constructor(lane: Pick<Lane, 'run'> = TURNS.lane('purgatory')) {
+  constructor(lane: Pick<Lane, 'run'> = SCHEDULER.lane('purgatory')) {
     this.#lane = lane
   }
 
@@ -149,7 +149,7 @@ export class Purgatory {
   #try(waiting: Waiting, then?: () => void, left = waiting.events?.size ?? 0): void {
     const { operation, events, lane } = waiting
     waiting.lane = waiting.laterLane
-    const endMs = performance.now() + TURN_MS
+    const endMs = performance.now() + TIME_SLICE_MS
     for (const key of events ?? []) {
       // The completion of another may have completed this one, too.
       if (!this.#waiting.has(waiting)) return

@@ -15,19 +15,19 @@ import {
   type LogAppend,
   type BrokerLogs,
   PreparationThread,
-  type Steps,
 } from '../../storage/index.ts'
+import type { Steps } from '../../concurrency/steps.ts'
 import { errorNameOf } from './api-error.ts'
-import { AppendBudget } from './append-budget.ts'
+import { AppendBudget } from '../memory/append-budget.ts'
 import { looksQuick, quickLimits, slowLimits, type BatchLimits } from './client-batches.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import type { Followers } from './followers.ts'
 import { keyIn, partitionKey, type Partition } from './partition.ts'
 import { Traffic } from '../metrics/traffic.ts'
 import { ProducerLimit } from './producer-limit.ts'
-import { LongWalks } from './long-walks.ts'
+import { BackgroundScans } from './background-scans.ts'
 import { Purgatory } from './purgatory.ts'
-import { SlowReads } from './slow-reads.ts'
+import { SlowReads } from '../scheduling/slow-reads.ts'
 
 /** Segments that go in one step. */
 const DELETED_AT_ONCE = 5
@@ -115,7 +115,7 @@ const WITHOUT_LOG_START: ReadonlySet<ErrorName> = new Set<ErrorName>([
  * Kafka: core/server/ReplicaManager.scala, core/cluster/Partition.scala
  */
 export class ReplicaManager {
-  readonly walks = new LongWalks()
+  readonly walks = new BackgroundScans()
   /** Fetches that wait for data, keyed by `topic-partition`. */
   readonly fetches = new Purgatory()
   readonly slowReads = new SlowReads()

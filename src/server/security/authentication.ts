@@ -5,10 +5,10 @@ import { MalformedMessageError } from '../../protocol/malformed-message-error.ts
 import type { Answer, Connection } from '../network/connection.ts'
 import type { RequestGate } from '../network/request-dispatcher.ts'
 import type { ClientSession, RequestContext } from '../network/request-context.ts'
-import { inLaterTurn } from '../network/slices.ts'
-import { TURNS } from '../network/turns.ts'
+import { inLaterTurn } from '../../concurrency/run-steps.ts'
+import { SCHEDULER } from '../../concurrency/scheduler.ts'
 import { AuthenticationAttempts } from './attempts.ts'
-import { CheckQueue } from './check-queue.ts'
+import { PasswordCheckQueue } from './password-check-queue.ts'
 import type { SaslExchange, SaslStep } from './sasl-exchange.ts'
 import { Users, type SaslMechanism, type SaslUser, type StoredVerifiers } from './users.ts'
 
@@ -53,9 +53,9 @@ export interface SaslAnswer {
 const NO_BYTES = Buffer.alloc(0)
 const REFUSED = { kind: 'failed', user: undefined } as const
 /** PLAIN derives a key in the threads that also sync files. One queue for all listeners leaves the other threads free. */
-const PLAIN_CHECKS = new CheckQueue()
+const PLAIN_CHECKS = new PasswordCheckQueue()
 /** Proofs cost little, and do not wait for those keys. */
-const SCRAM_CHECKS = new CheckQueue()
+const SCRAM_CHECKS = new PasswordCheckQueue()
 
 /**
  * The authentication of a listener; undefined if clients need not authenticate.
@@ -250,7 +250,7 @@ export class Authentication implements RequestGate {
 /** The timers of a crowd fire together. */
 async function pause(ms: number, options?: { readonly ref: boolean }): Promise<void> {
   await sleep(ms, undefined, options)
-  await inLaterTurn({ lane: TURNS.lane('failed logins') }, () => undefined)
+  await inLaterTurn({ lane: SCHEDULER.lane('failed logins') }, () => undefined)
 }
 
 function addressOf({ socket }: Connection): string {

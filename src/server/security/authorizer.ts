@@ -8,8 +8,7 @@ import {
   type Requester,
   type Resource,
 } from '../../internal-topics/metadata/access-control-list.ts'
-import type { Steps } from '../../storage/index.ts'
-import { undisturbed } from '../steps.ts'
+import { retryIfChanged, type Steps } from '../../concurrency/steps.ts'
 
 /** What the client of a request may do. */
 export interface Rights {
@@ -103,7 +102,7 @@ export class Authorizer {
       mayToAny: (operation, resource) =>
         may(operation, resource, 'hardcode')
           ? atOnce(true)
-          : undisturbed<boolean | undefined>(
+          : retryIfChanged<boolean | undefined>(
               () => [this.#list(), this.#list().revision],
               () => this.#list().allowsAny(requester, operation, resource),
               () => undefined,

@@ -26,7 +26,7 @@ import {
   type UntouchedFileSystem,
 } from '../../storage/index.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import { createFirstTopics, type FirstTopic } from '../first-topics.ts'
+import { createFirstTopics, type InitialTopic } from '../initial-topics.ts'
 import { adoptFolders, type FolderTopics } from '../metadata/folder-image.ts'
 import { ReopeningMetadataStore } from '../metadata/reopening-metadata-store.ts'
 import { KraftMetadataStore } from '../metadata/kraft-metadata-store.ts'
@@ -90,7 +90,7 @@ export interface StartPlanOptions {
   readonly level: number | undefined
   /** `node.id` of a new directory. */
   readonly nodeId?: number | undefined
-  readonly topics: Readonly<Record<string, FirstTopic>>
+  readonly topics: Readonly<Record<string, InitialTopic>>
   /** Start even if more is lost than kept. */
   readonly acceptLoss: boolean
   /** What the plan reads from: it knows later whether the directory is still the same. */

@@ -7,21 +7,21 @@ import {
   LogManager,
   type LogManagerOptions,
   parseLogConfig,
-  resultOf,
   UntouchedFileSystem,
 } from '../../storage/index.ts'
+import { awaitInSteps } from '../../concurrency/steps.ts'
 import { InvalidConfigError } from '../../errors.ts'
-import { BackgroundWork } from '../background-work.ts'
+import { BackgroundWork } from '../scheduling/background-work.ts'
 import { checkBrokerSettings } from '../config/broker-config-table.ts'
 import { BrokerConfig } from '../config/broker-config.ts'
-import type { BrokerServices } from '../handlers/broker-services.ts'
+import type { BrokerServices } from '../services.ts'
 import { ConfigDescriber } from '../topics/config-description.ts'
 import { ConfigManager } from '../topics/config-manager.ts'
 import { fetchSessionsOf } from '../replicas/fetch-session.ts'
 import { GroupCoordinator } from '../groups/coordinator.ts'
 import { apiHandlers } from '../handlers/index.ts'
-import { createFirstTopics } from '../first-topics.ts'
-import { Interceptors } from '../network/interceptors.ts'
+import { createFirstTopics } from '../initial-topics.ts'
+import { Interceptors } from '../interceptors/interceptors.ts'
 import { adoptFolders, imageOfFolders } from '../metadata/folder-image.ts'
 import { METADATA_FOLDER, readMetadataLog } from '../../internal-topics/metadata/log.ts'
 import { ReopeningMetadataStore, unlessStillFull } from '../metadata/reopening-metadata-store.ts'
@@ -36,12 +36,12 @@ import {
 } from '../../internal-topics/metadata/read-metadata-image.ts'
 import { levelOfRelease } from '../../internal-topics/metadata/releases.ts'
 import { ensureFree } from '../network/free-address.ts'
-import { OnlyNode } from '../nodes.ts'
+import { SingleNode } from '../nodes.ts'
 import { lossText, shortenedText, strayText } from './keep.ts'
 import { FolderChangedError, openPlanned } from './open.ts'
 import { planStart } from './plan.ts'
 import { retentionNotes } from './retention.ts'
-import { openRest, stepsInTurns } from './turns.ts'
+import { openRest, runInBackground } from '../scheduling/background.ts'
 import { clientQuotas } from '../quotas/client-quotas.ts'
 import { ProducerIdManager } from '../replicas/producer-id-manager.ts'
 import { ReplicaManager } from '../replicas/replica-manager.ts'
@@ -200,7 +200,7 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
       logs,
       lenientReplication: options.lenientReplication === true,
       metadata: store,
-      nodes: new OnlyNode(isLed, () => store.image),
+      nodes: new SingleNode(isLed, () => store.image),
       replicas,
       topics: manager,
       fetchSessions: fetchSessionsOf(config),
@@ -253,7 +253,7 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
       reopenFailed: function* () {
         // To its end also during a stop, which waits for it.
         if (store instanceof ReopeningMetadataStore && !store.isOpen)
-          yield* resultOf(stepsInTurns(store.retry(), () => false))
+          yield* awaitInSteps(runInBackground(store.retry(), () => false))
         yield* logs.reopenFailed((key, partition) => {
           groups.reopened(partition)
           replicas.reopened(key)

@@ -1,7 +1,8 @@
 import { MAX_INT32 } from '../../bytes/limits.ts'
 import type { ConfigValues } from '../../internal-topics/metadata/image.ts'
 import { InvalidConfigError } from '../../errors.ts'
-import { type ConfigProperties, inOneGo, parseLogConfig, type Steps } from '../../storage/index.ts'
+import { type ConfigProperties, parseLogConfig } from '../../storage/index.ts'
+import { eachInSteps, runToCompletion, type Steps } from '../../concurrency/steps.ts'
 import { BROKER_CONFIGS } from '../config/broker-config-table.ts'
 import { BrokerConfig } from '../config/broker-config.ts'
 import {
@@ -12,7 +13,6 @@ import {
 } from '../config/kafka-broker-settings.ts'
 import { atLeast, parseConfigValue, withoutBlanks } from '../config/type.ts'
 import { apiError, type ApiError } from '../replicas/api-error.ts'
-import { eachInSteps } from '../steps.ts'
 import { topicProperties } from './topic-manager.ts'
 
 type Changes = ReadonlyMap<string, string | undefined>
@@ -56,7 +56,7 @@ export function checkBroker(
   level: number,
 ): ApiError | undefined {
   const fault =
-    inOneGo(
+    runToCompletion(
       brokerFault(node, next, level, (name) => {
         const known = BROKER_CONFIGS.get(name)
         return known && !known.isDynamic

@@ -12,8 +12,7 @@ import { CLIENT_METRICS_CONFIGS } from '../config/client-metrics-config-table.ts
 import { groupConfigsAt } from '../config/group-config-table.ts'
 import type { ConfigValues, MetadataImage } from '../../internal-topics/metadata/image.ts'
 import { isShown, TOPIC_CONFIGS, topicConfigsAt } from '../config/topic-config-table.ts'
-import type { Steps } from '../../storage/index.ts'
-import { eachInSteps, mapInSteps, sortInSteps } from '../steps.ts'
+import { eachInSteps, mapInSteps, sortInSteps, type Steps } from '../../concurrency/steps.ts'
 
 /** The sources of a value. Kafka: common/requests/DescribeConfigsResponse.java, ConfigSource */
 export const CONFIG_SOURCES = {

@@ -1,5 +1,6 @@
 import { InvalidConfigError } from '../../errors.ts'
-import { type BrokerLogs, type Steps } from '../../storage/index.ts'
+import type { BrokerLogs } from '../../storage/index.ts'
+import type { Steps } from '../../concurrency/steps.ts'
 import {
   apiError,
   attemptedInSteps,

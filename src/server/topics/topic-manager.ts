@@ -3,18 +3,16 @@ import { randomUuid } from '../../bytes/uuid.ts'
 import { InvalidArgumentError, KafkatsError, StorageIoError } from '../../errors.ts'
 import {
   type ConfigProperties,
-  inOneGo,
   isOutOfSpace,
-  resultOf,
   type BrokerLogs,
   type Log,
-  type Steps,
   type TopicPartition,
 } from '../../storage/index.ts'
+import { runToCompletion, awaitInSteps, type Steps } from '../../concurrency/steps.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { isMissing, makeWayFor, reconcileFolders, type StrayFolder } from './folders.ts'
 import type { RequestContext } from '../network/request-context.ts'
-import { Lock } from '../lock.ts'
+import { Semaphore } from '../../concurrency/semaphore.ts'
 import { MetricNames } from './metric-names.ts'
 import type {
   ConfigValues,
@@ -60,7 +58,7 @@ export class TopicManager {
   /** What is left to do for deleted topics, by name. */
   readonly #deletions = new Map<string, Generator<void, void, void>>()
   /** Held while a topic of the coordinators is made. */
-  readonly #creations = new Map<InternalTopic, Lock>()
+  readonly #creations = new Map<InternalTopic, Semaphore>()
   /** Ids of topics with partitions whose directories could not be made. */
   readonly #lackingLogs = new Set<string>()
   /** Called for each deleted topic; does its work in steps. */
@@ -83,7 +81,9 @@ export class TopicManager {
 
   /** The caller has checked that the name is valid and free. Returns when the directories exist. */
   create(name: string, partitionCount: number, configs: ConfigValues): TopicImage {
-    const topic = inOneGo(this.createInSteps(newTopic(name, partitionCount, configs), 'at once'))
+    const topic = runToCompletion(
+      this.createInSteps(newTopic(name, partitionCount, configs), 'at once'),
+    )
     if (topic === undefined) throw new InvalidArgumentError(`there is a topic ${name} already`)
     return topic
   }
@@ -155,12 +155,12 @@ export class TopicManager {
 
   *#prepareCreation(partition: TopicPartition): Steps<void> {
     const prepared = this.#logs.prepareCreation(partition)
-    if (prepared !== undefined) yield* resultOf(prepared)
+    if (prepared !== undefined) yield* awaitInSteps(prepared)
   }
 
   *#whenDurable(topic: TopicImage, logs: readonly Log[]): Steps<void> {
     if (logs.length === 0 || !this.#exists(topic)) return
-    yield* resultOf(Promise.all(logs.flatMap(({ pending }) => pending ?? [])))
+    yield* awaitInSteps(Promise.all(logs.flatMap(({ pending }) => pending ?? [])))
     const file = logs.find(({ isOpen }) => !isOpen)?.dir
     if (file === undefined || !this.#exists(topic)) return
     throw new StorageIoError(`the topic id could not be written to ${file}`, { file })
@@ -185,7 +185,7 @@ export class TopicManager {
    * cluster it is there some time later.
    */
   *internal(name: InternalTopic): Steps<void> {
-    const lock = this.#creations.get(name) ?? new Lock()
+    const lock = this.#creations.get(name) ?? new Semaphore()
     this.#creations.set(name, lock)
     if (lock.isFull || !this.#metadata.image.topics.has(name))
       yield* lock.hold(this.#createInternal(name))
@@ -219,7 +219,7 @@ export class TopicManager {
 
   /** {@link deleteInSteps} without a pause. */
   delete(topic: TopicImage): void {
-    inOneGo(this.deleteInSteps(topic, 'at once'))
+    runToCompletion(this.deleteInSteps(topic, 'at once'))
   }
 
   /**
@@ -279,14 +279,14 @@ export class TopicManager {
   /** Ends when the topics that are deleted by now have lost their directories durably. */
   *finishDeletions(): Steps<void> {
     for (const name of [...this.#deletions.keys()]) yield* this.#finishDeletion(name)
-    yield* resultOf(this.#logs.syncRoot())
+    yield* awaitInSteps(this.#logs.syncRoot())
   }
 
   /** A clean stop leaves no half of a topic. */
   close(): void {
     for (const rest of this.#deletions.values()) {
       try {
-        inOneGo(rest)
+        runToCompletion(rest)
       } catch {
         // The next start sets aside what could not be.
       }
@@ -307,7 +307,7 @@ export class TopicManager {
 
   /** Removes the directories of deleted partitions before their time, once their new names are durable. */
   *#freeSpace(durability: Durability): Steps<void> {
-    if (durability !== 'at once') yield* resultOf(this.#logs.syncRoot())
+    if (durability !== 'at once') yield* awaitInSteps(this.#logs.syncRoot())
     try {
       yield* this.#logs.removeAllDeleted()
     } catch (error) {
@@ -340,7 +340,7 @@ export class TopicManager {
 
   /** @param partitionCount the new total, above the old one */
   addPartitions(topic: TopicImage, partitionCount: number): void {
-    inOneGo(this.addPartitionsInSteps(topic, partitionCount, 'at once'))
+    runToCompletion(this.addPartitionsInSteps(topic, partitionCount, 'at once'))
   }
 
   /**

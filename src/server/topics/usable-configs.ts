@@ -1,10 +1,10 @@
 import type { ConfigValues, MetadataImage } from '../../internal-topics/metadata/image.ts'
 import { metadataLevel } from '../../internal-topics/metadata/releases.ts'
 import { InvalidConfigError } from '../../errors.ts'
-import { type ConfigProperties, inOneGo, type Steps } from '../../storage/index.ts'
+import type { ConfigProperties } from '../../storage/index.ts'
+import { eachInSteps, runToCompletion, type Steps } from '../../concurrency/steps.ts'
 import { BROKER_CONFIGS } from '../config/broker-config-table.ts'
 import { type BrokerConfig, isServed } from '../config/broker-config.ts'
-import { eachInSteps } from '../steps.ts'
 import { kafkaBrokerFault, logFault, meantValue } from './config-checks.ts'
 import { topicProperties } from './topic-manager.ts'
 
@@ -40,7 +40,9 @@ export class UsableBrokerConfigs {
         if (!isServed(name)) return
         const fault =
           BROKER_CONFIGS.get(name)?.isDynamic === true
-            ? inOneGo(kafkaBrokerFault(node, new Map([[name, text]]), metadataLevel(features)))
+            ? runToCompletion(
+                kafkaBrokerFault(node, new Map([[name, text]]), metadataLevel(features)),
+              )
             : 'it cannot be altered while a broker runs'
         const whose = node === '' ? 'all brokers' : `broker ${node}`
         if (fault === undefined) usable.set(name, meantValue(name, text))

@@ -1,8 +1,8 @@
 import type { ErrorName } from '../../error-codes.ts'
-import { RestartableTimer, type Clock } from '../clock.ts'
-import { inSlices } from '../network/slices.ts'
-import { mapInSteps } from '../steps.ts'
-import { TURNS } from '../network/turns.ts'
+import { RestartableTimer, type Clock } from '../scheduling/clock.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
+import { mapInSteps } from '../../concurrency/steps.ts'
+import { SCHEDULER } from '../../concurrency/scheduler.ts'
 import { MARKING, type Places, type WriteMarkers } from './markers.ts'
 import { outcomeOf } from './transitions.ts'
 import { eachPartition, type Transaction } from './transaction.ts'
@@ -10,7 +10,7 @@ import { eachPartition, type Transaction } from './transaction.ts'
 const FIRST_RETRY_MS = 100
 const LONGEST_RETRY_MS = 5000
 /** Thousands may fail for as long as a setting stays, and sessions must still end on time. */
-const RETRIES = TURNS.lane('marker retries')
+const RETRIES = SCHEDULER.lane('marker retries')
 
 /** What an error of a marker means for the partition. Kafka: TransactionMarkerRequestCompletionHandler.scala */
 const DONE: ReadonlySet<ErrorName> = new Set([
@@ -82,7 +82,7 @@ export class TransactionCompletion {
       job.left = left
       if (this.#jobs.get(transaction.transactionalId) === job) this.#run(job)
     }
-    const listed = inSlices(
+    const listed = runSteps(
       MARKING,
       mapInSteps(eachPartition(transaction.partitions), (place) => place),
     )

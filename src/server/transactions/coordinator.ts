@@ -1,13 +1,13 @@
 import type { ErrorName } from '../../error-codes.ts'
 import { KafkatsError } from '../../errors.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import { guarded, RestartableTimer, SYSTEM_CLOCK, type Clock } from '../clock.ts'
+import { guarded, RestartableTimer, SYSTEM_CLOCK, type Clock } from '../scheduling/clock.ts'
 import { TopicPatterns } from '../groups/consumer/topic-patterns.ts'
 import type { GroupCoordinator } from '../groups/coordinator.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import type { ProducerIdManager } from '../replicas/producer-id-manager.ts'
 import { TransactionCompletion, type MarkerHold } from './completion.ts'
-import { coordinatorError } from '../replicas/coordinator-append.ts'
+import { coordinatorError } from '../coordinator/append.ts'
 import {
   addPartitions,
   complete,
@@ -23,8 +23,8 @@ import {
   type Refused,
 } from './transitions.ts'
 import { isLongName } from '../long-names.ts'
-import { TURN_MS } from '../network/turns.ts'
-import type { Steps } from '../../storage/index.ts'
+import { TIME_SLICE_MS } from '../../concurrency/scheduler.ts'
+import type { Steps } from '../../concurrency/steps.ts'
 import { listTransactions, type TransactionFilter } from './listing.ts'
 import { TransactionLog } from './log.ts'
 import {
@@ -299,14 +299,14 @@ export class TransactionCoordinator {
   *#abortEach(now: bigint): Generator<void, void, void> {
     let looked = 0
     let writes = 0
-    let endMs = this.#clock.now() + TURN_MS
+    let endMs = this.#clock.now() + TIME_SLICE_MS
     for (const [partition, transaction] of this.#table.loaded()) {
       // A write may have waited for the disk.
       const isLong = writes >= ABORT_WRITES_AT_ONCE || (writes > 0 && this.#clock.now() > endMs)
       if (++looked % IDS_AT_ONCE === 0 || isLong) {
         writes = 0
         yield
-        endMs = this.#clock.now() + TURN_MS
+        endMs = this.#clock.now() + TIME_SLICE_MS
       }
       if (!isTimedOut(transaction, now) || !this.#isCurrent(partition, transaction)) continue
       writes += 1 + partitionCount(transaction.partitions)
@@ -462,7 +462,7 @@ export class TransactionCoordinator {
   *#resume(partition: number, loaded: readonly Transaction[]): Generator<void, void, void> {
     if (this.#readOnly) return
     for (const transaction of loaded.filter(isPrepared)) {
-      if (this.#resumingMs > TURN_MS) {
+      if (this.#resumingMs > TIME_SLICE_MS) {
         yield
         this.#resumingMs = 0
       }

@@ -1,8 +1,7 @@
 import type { ErrorName } from '../../error-codes.ts'
 import { GroupRefusal } from '../groups/consumer/refusal.ts'
 import type { TopicPatterns } from '../groups/consumer/topic-patterns.ts'
-import { resultOf, type Steps } from '../../storage/index.ts'
-import { eachInSteps } from '../steps.ts'
+import { awaitInSteps, eachInSteps, type Steps } from '../../concurrency/steps.ts'
 import type { Transaction } from './transaction.ts'
 import { int64Key } from '../../collections/safe-key.ts'
 
@@ -54,7 +53,7 @@ export function* listTransactions(
       if (performance.now() > endMs) return 'INVALID_REGULAR_EXPRESSION'
       const some = listed.slice(from, from + IDS_AT_ONCE)
       const ids = some.map(({ transactionalId }) => transactionalId)
-      const [answer] = yield* resultOf(patterns.match([idPattern], ids))
+      const [answer] = yield* awaitInSteps(patterns.match([idPattern], ids))
       if (answer === undefined || 'fault' in answer) return 'INVALID_REGULAR_EXPRESSION'
       const matched = new Set(answer.topics)
       matching.push(...some.filter(({ transactionalId }) => matched.has(transactionalId)))

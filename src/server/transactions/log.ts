@@ -1,17 +1,13 @@
 import type { ErrorName } from '../../error-codes.ts'
 import type { CoordinatorRecord } from '../../protocol/coordinator-record.ts'
 import { BatchBuilder } from '../../records/batch-builder.ts'
-import type { Clock } from '../clock.ts'
-import { coordinatorPartition } from '../groups/coordinator-partition.ts'
+import type { Clock } from '../scheduling/clock.ts'
+import { coordinatorPartition } from '../coordinator/partition.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
-import {
-  appendInBatches,
-  coordinatorAppendError,
-  coordinatorError,
-} from '../replicas/coordinator-append.ts'
+import { appendInBatches, coordinatorAppendError, coordinatorError } from '../coordinator/append.ts'
 import type { PartitionAppends } from '../replicas/replica-manager.ts'
-import { weightOf } from '../groups/load-slices.ts'
-import { SlicedReader, type Replay } from '../groups/sliced-reader.ts'
+import { weightOf } from '../coordinator/loader.ts'
+import { CoordinatorLogReader, type Replay } from '../coordinator/log-reader.ts'
 import { readTransaction, transactionTombstone, type ReadTransaction } from './records.ts'
 import type { Transaction } from './transaction.ts'
 
@@ -134,7 +130,7 @@ export class TransactionLog {
   reader(
     partition: number,
     onRecord: (read: ReadTransaction | undefined, weight: number) => void,
-  ): SlicedReader {
+  ): CoordinatorLogReader {
     const replay: Replay = {
       batches: (startOffset) => {
         const target = this.#replicas.partition(TRANSACTIONS_TOPIC, partition)
@@ -152,6 +148,6 @@ export class TransactionLog {
         onRecord(readTransaction({ key, value }), weightOf({ key, value }))
       },
     }
-    return new SlicedReader(replay, () => this.#replicas.codecs)
+    return new CoordinatorLogReader(replay, () => this.#replicas.codecs)
   }
 }

@@ -1,18 +1,18 @@
 import { errorName, type ErrorName } from '../../error-codes.ts'
 import { buildEndTransactionMarker } from '../../records/batch-builder.ts'
-import type { Clock } from '../clock.ts'
+import type { Clock } from '../scheduling/clock.ts'
 import type { GroupCoordinator } from '../groups/coordinator.ts'
 import { OFFSETS_TOPIC } from '../groups/log.ts'
 import type { AppendResult, PartitionAppends, ReplicaManager } from '../replicas/replica-manager.ts'
-import { TURNS } from '../network/turns.ts'
+import { SCHEDULER } from '../../concurrency/scheduler.ts'
 import { partitionKey } from '../replicas/partition.ts'
-import { resultOf, type Steps } from '../../storage/index.ts'
-import { stepsInTurns } from '../start/turns.ts'
+import { awaitInSteps, type Steps } from '../../concurrency/steps.ts'
+import { runInBackground } from '../scheduling/background.ts'
 import type { Transaction } from './transaction.ts'
 import type { Outcome } from './transitions.ts'
 
 /** Thousands of transactions may end together. Retention and compaction must not wait behind them. */
-export const MARKING = { lane: TURNS.lane('markers') }
+export const MARKING = { lane: SCHEDULER.lane('markers') }
 /** Each takes a write. */
 const MARKERS_AT_ONCE = 100
 /** The tables of all logs may grow with a marker's producer. */
@@ -96,7 +96,7 @@ export class TransactionMarkers {
         return answers.every((each) => typeof each === 'string') ? answers : whenWritten(answers)
     }
     const steps = this.#writeInSteps(partitions.slice(answers.length), marker, answers)
-    return stepsInTurns(steps, () => false, MARKING.lane).then(() => whenWritten(answers))
+    return runInBackground(steps, () => false, MARKING.lane).then(() => whenWritten(answers))
   }
 
   *#writeInSteps(partitions: Places, marker: Marker, answers: Written[]): Steps<void> {
@@ -104,7 +104,7 @@ export class TransactionMarkers {
       yield this.#prepareOne(each)
       const written = this.write(each.topic, each.partition, marker)
       const waits = typeof written !== 'string' && this.#waitingCount > MANY_WAITING
-      answers.push(waits ? yield* resultOf(written) : written)
+      answers.push(waits ? yield* awaitInSteps(written) : written)
     }
   }
 
@@ -117,7 +117,7 @@ export class TransactionMarkers {
       const steps = function* (): Steps<void> {
         for (const each of few) yield prepareOne(each)
       }
-      return stepsInTurns(steps(), () => false, MARKING.lane)
+      return runInBackground(steps(), () => false, MARKING.lane)
     }
     const waits = few.flatMap((each) => prepareOne(each) ?? [])
     return waits.length === 0 ? undefined : Promise.all(waits)

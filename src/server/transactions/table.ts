@@ -1,13 +1,14 @@
 import type { ErrorName } from '../../error-codes.ts'
-import { loadIfSmall, PARTITIONS_A_SLICE, RECORDS_A_SLICE } from '../groups/load-slices.ts'
-import type { SlicedReader } from '../groups/sliced-reader.ts'
-import { isOfMachine, type Steps } from '../../storage/index.ts'
+import { loadIfSmall, PARTITIONS_PER_SLICE, RECORDS_PER_SLICE } from '../coordinator/loader.ts'
+import type { CoordinatorLogReader } from '../coordinator/log-reader.ts'
+import { isOfMachine } from '../../storage/index.ts'
+import type { Steps } from '../../concurrency/steps.ts'
 import type { TransactionLog } from './log.ts'
 import { sizeOfTransaction, type Transaction } from './transaction.ts'
 
 /** One partition of `__transaction_state`, as far as it has been read. */
 interface LoadedPartition {
-  readonly reader: SlicedReader
+  readonly reader: CoordinatorLogReader
   status: 'loading' | 'loaded' | 'failed'
   readonly transactions: Map<string, Transaction>
   /** See {@link sizeOfTransaction}. */
@@ -76,7 +77,7 @@ export class TransactionTable {
     if (partition === undefined) return 'COORDINATOR_NOT_AVAILABLE'
     if (!this.log.serves(partition)) return 'NOT_COORDINATOR'
     // Only the first request reads: hundreds of clients may ask again and again.
-    const found = this.#partitions.get(partition) ?? this.#load(partition, RECORDS_A_SLICE)
+    const found = this.#partitions.get(partition) ?? this.#load(partition, RECORDS_PER_SLICE)
     if (found.status === 'loading') this.#onWaiting()
     return this.#refusal(found) ?? partition
   }
@@ -128,8 +129,8 @@ export class TransactionTable {
 
   /** @returns whether all partitions are loaded */
   #loadSlice(): boolean {
-    const end = this.#read + RECORDS_A_SLICE
-    const most = this.#partitions.size + PARTITIONS_A_SLICE
+    const end = this.#read + RECORDS_PER_SLICE
+    const most = this.#partitions.size + PARTITIONS_PER_SLICE
     for (const partition of this.#served()) {
       const { status } = this.#load(partition, end - this.#read)
       if (status === 'loading' || this.#partitions.size >= most) return false
@@ -145,7 +146,7 @@ export class TransactionTable {
     ]) {
       if ((this.#partitions.get(partition)?.status ?? 'loading') !== 'loading') continue
       if (!this.log.serves(partition)) continue
-      this.#load(partition, RECORDS_A_SLICE).reader.unpack()
+      this.#load(partition, RECORDS_PER_SLICE).reader.unpack()
       return true
     }
     return false

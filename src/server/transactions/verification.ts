@@ -6,11 +6,11 @@ import { errorNameOf } from '../replicas/api-error.ts'
 import type { Partition } from '../replicas/partition.ts'
 import type { TransactionCoordinator } from './coordinator.ts'
 import type { ProducerIdAndEpoch } from './transitions.ts'
-import { inLaterTurn, mapInSlices } from '../network/slices.ts'
-import { TURNS } from '../network/turns.ts'
+import { inLaterTurn, mapInSlices } from '../../concurrency/run-steps.ts'
+import { SCHEDULER } from '../../concurrency/scheduler.ts'
 
-const RETRIES = { lane: TURNS.lane('verification retries') }
-const WIDE = { lane: TURNS.lane('wide verifications') }
+const RETRIES = { lane: SCHEDULER.lane('verification retries') }
+const WIDE = { lane: SCHEDULER.lane('wide verifications') }
 
 /** A producer that appends within its transaction. */
 export interface TransactionalProducer extends ProducerIdAndEpoch {

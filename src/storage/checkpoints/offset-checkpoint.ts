@@ -9,7 +9,7 @@ import {
   readCheckpointBytes,
 } from './text-checkpoint.ts'
 import { replaceFile, type FileSystem } from '../files/file-system.ts'
-import { inOneGo, type Steps } from '../segments/in-one-go.ts'
+import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
 
 /**
  * The four checkpoint files of a log root, with one offset for each partition: lines of `topic partition offset`.
@@ -53,7 +53,7 @@ export function writeOffsetCheckpoint(
   path: string,
   offsets: ReadonlyMap<string, bigint>,
 ): void {
-  replaceFile(fileSystem, path, Buffer.concat(inOneGo(encodeOffsetCheckpoint(offsets))))
+  replaceFile(fileSystem, path, Buffer.concat(runToCompletion(encodeOffsetCheckpoint(offsets))))
 }
 
 const LINES_PER_STEP = 500

@@ -4,11 +4,10 @@ import { BatchBuilder, writeRecordBatchHeader } from '../../records/batch-builde
 import { encodeAttributes } from '../../records/record-batch.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import { sizeOfRecordBody, type LogRecord } from '../../records/record.ts'
-import { BYTES_PER_STEP, type Steps } from '../segments/in-one-go.ts'
+import { awaitInSteps, BYTES_PER_STEP, type Steps } from '../../concurrency/steps.ts'
 import {
   COMPRESSED_PER_STEP,
   free,
-  resultOf,
   pauses,
   withUnpacked,
   type BatchCodecs,
@@ -146,7 +145,7 @@ function* rebuild(
   const isLarge = compressionType !== 'none' && builder.uncompressedSize > COMPRESSED_PER_STEP
   const compressed =
     isLarge && codecs !== undefined
-      ? yield* resultOf(codecs.compress(compressionType, builder.payload))
+      ? yield* awaitInSteps(codecs.compress(compressionType, builder.payload))
       : undefined
   const lastOffset = isV2 ? batch.lastOffset : undefined
   if (compressed === undefined || compressed.length <= BYTES_PER_STEP)

@@ -4,7 +4,7 @@ import type { Batch } from '../../records/batch.ts'
 import { batchAt } from '../../records/batches.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import type { LogRecord } from '../../records/record.ts'
-import type { Backlog } from '../flush/backlog.ts'
+import type { LogFlusher } from '../flush/log-flusher.ts'
 import {
   filterBatch,
   RECORDS_PER_STEP,
@@ -20,7 +20,7 @@ import type { ProducerState } from '../producers/state.ts'
 import type { BatchScanner } from '../segments/batch-scanner.ts'
 import { createCleanedSegment, replaceSegments, setSegmentModified } from '../segments/files.ts'
 import { readNextOffset } from '../segments/header-walks.ts'
-import type { Steps } from '../segments/in-one-go.ts'
+import type { Steps } from '../../concurrency/steps.ts'
 import type { LogSegment } from '../segments/segment.ts'
 import { pauses, withUnpacked, type BatchCodecs } from '../segments/unpacking.ts'
 
@@ -70,7 +70,7 @@ export class Cleaner {
   readonly #producerState: ProducerState
   readonly #logStartOffset: bigint
   readonly #params: CleanParams
-  readonly #backlog: Backlog | undefined
+  readonly #backlog: LogFlusher | undefined
   readonly #map: OffsetMap
   #isTakenBack = false
 
@@ -80,7 +80,7 @@ export class Cleaner {
     producerState: ProducerState,
     logStartOffset: bigint,
     params: CleanParams,
-    backlog?: Backlog,
+    backlog?: LogFlusher,
   ) {
     this.#backlog = backlog
     this.#local = local

@@ -3,8 +3,8 @@ import type { Batch } from '../../records/batch.ts'
 import { nothingAppended, type AppendInfo } from '../append/info.ts'
 import type { AppendPlan } from '../append/plan.ts'
 import { movePlan } from '../append/prepared.ts'
-import type { Backlog } from '../flush/backlog.ts'
-import { ownTurn } from '../flush/line.ts'
+import type { LogFlusher } from '../flush/log-flusher.ts'
+import { ownTurn } from '../../concurrency/serial-queue.ts'
 import { flush, roll, shouldRoll } from './roll.ts'
 import type { LogState } from './state.ts'
 import { PendingProducers } from '../producers/pending-producers.ts'
@@ -41,7 +41,7 @@ export function append(
 /** Whether {@link append} would wait for the disk before it writes, or pass an append that does. */
 function hasToWait(state: LogState, plan: AppendPlan): boolean {
   return (
-    state.waitingAppends.end !== undefined ||
+    state.waitingAppends.drained !== undefined ||
     changesEpochs(state, plan.batches) ||
     rolls(state, plan)
   )
@@ -54,14 +54,14 @@ function rolls({ local }: LogState, { bytes, maxTimestamp, lastOffset }: AppendP
 /** {@link append}, with a promise if a flush is due. A duplicate waits, too: its original may not be durable yet. */
 function appendAndFlush(
   state: LogState,
-  backlog: Backlog,
+  backlog: LogFlusher,
   plan: AppendPlan | undefined,
 ): AppendInfo | Promise<AppendInfo> {
   const info = append(state, plan, true)
   return state.isFlushDue ? afterFlush(backlog, info) : info
 }
 
-async function afterFlush(backlog: Backlog, info: AppendInfo): Promise<AppendInfo> {
+async function afterFlush(backlog: LogFlusher, info: AppendInfo): Promise<AppendInfo> {
   // Thousands may share it.
   await backlog.flush().finally(ownTurn)
   return info
@@ -100,7 +100,7 @@ function mover(state: LogState, plan: AppendPlan): () => AppendPlan {
 /** {@link appendAndFlush} after those that wait already, and after other threads have done what waits for the disk. */
 async function appendInLine(
   state: LogState,
-  backlog: Backlog,
+  backlog: LogFlusher,
   planAtEnd: () => AppendPlan | undefined,
   writesAhead: boolean,
   { leaderEpoch, beforeAppend }: PatientAppend,
@@ -129,7 +129,7 @@ async function appendInLine(
       }
     })
   }
-  const { info } = await state.waitingAppends.join(async () => {
+  const { info } = await state.waitingAppends.enqueue(async () => {
     beforeAppend?.()
     if (leaderEpoch > (state.leaderEpochs.latestEpoch ?? -1)) await backlog.beginEpoch(leaderEpoch)
     for (let isPrepared = false; ; isPrepared = true) {
@@ -203,7 +203,7 @@ export function prepareAppend(
       maxTimestamp: timestamp ?? state.context.now(),
       lastOffset: state.logEndOffset,
     })
-  if (state.waitingAppends.end === undefined && !isNewEpoch() && !mayRoll()) return undefined
+  if (state.waitingAppends.drained === undefined && !isNewEpoch() && !mayRoll()) return undefined
   const prepare = async (): Promise<void> => {
     if (!isWanted()) return
     state.ensureWritable()
@@ -211,11 +211,11 @@ export function prepareAppend(
     if (mayRoll()) await (isFlushed() ? prepareFlushedRoll(state) : prepareRoll(state, backlog))
   }
   // The append meets the same failure, and reports it.
-  return state.waitingAppends.join(prepare).catch(() => undefined)
+  return state.waitingAppends.enqueue(prepare).catch(() => undefined)
 }
 
 /** Does what takes long of a roll. For who has its turn in `waitingAppends`. */
-export async function prepareRoll(state: LogState, backlog: Backlog): Promise<void> {
+export async function prepareRoll(state: LogState, backlog: LogFlusher): Promise<void> {
   await prepareFlushedRoll(state)
   await backlog.prepareRoll()
 }

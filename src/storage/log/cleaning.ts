@@ -1,7 +1,7 @@
 import { KafkatsError, StorageIoError } from '../../errors.ts'
 import { Cleaner, type CleanParams, type CleanResult } from '../cleaner/cleaner.ts'
 import { isOutOfSpace } from '../files/io-errors.ts'
-import type { Steps } from '../segments/in-one-go.ts'
+import type { Steps } from '../../concurrency/steps.ts'
 import type { LogState } from './state.ts'
 
 /** What the caller decides of a pass. */

@@ -29,8 +29,8 @@ import {
 } from './append.ts'
 import { clean, type CleanRequest } from './cleaning.ts'
 import type { LogConfig } from '../config/log-config.ts'
-import { inOneGo, type Steps } from '../segments/in-one-go.ts'
-import { resultOf, type BatchCodecs } from '../segments/unpacking.ts'
+import { awaitInSteps, runToCompletion, type Steps } from '../../concurrency/steps.ts'
+import type { BatchCodecs } from '../segments/unpacking.ts'
 import { iterateBatches } from './iteration.ts'
 import type { LoadFinding } from '../opening/loader.ts'
 import { openLog, type OpenedLog } from '../opening/opener.ts'
@@ -95,7 +95,7 @@ export class Log {
    * `leader-epoch-checkpoint` or `partition.metadata` that cannot be read.
    */
   static open(dir: string, options: LogOptions = {}): Log {
-    return inOneGo(Log.openInSteps(dir, options))
+    return runToCompletion(Log.openInSteps(dir, options))
   }
 
   /** {@link open} in short steps. Who gives up throws an error into them, which closes their files. */
@@ -391,12 +391,12 @@ export class Log {
   *flushInSteps(): Steps<void> {
     const { backlog, isAsClosed } = this.#state
     if (backlog === undefined || isAsClosed) this.flush()
-    else yield* resultOf(backlog.flush())
+    else yield* awaitInSteps(backlog.flush())
   }
 
   /** Resolves when what waits for other threads now has ended, and never rejects; undefined if nothing does. */
   get pending(): Promise<void> | undefined {
-    return this.#state.waitingAppends.end ?? this.#state.backlog?.done
+    return this.#state.waitingAppends.drained ?? this.#state.backlog?.done
   }
 
   /** Resolves when the thread that writes for {@link appendPatiently} has room again; undefined if it has. All logs of a root share it. */
@@ -475,7 +475,7 @@ export class Log {
    * largest timestamp reaches it is searched, as in Kafka.
    */
   offsetForTimestamp(timestamp: bigint): OffsetForTimestamp | undefined {
-    return inOneGo(this.offsetForTimestampInSteps(timestamp))
+    return runToCompletion(this.offsetForTimestampInSteps(timestamp))
   }
 
   /** {@link offsetForTimestamp} in short steps: a batch may have a million records. @param codecs for large batches */
@@ -559,7 +559,7 @@ export class Log {
 
   /** One pass of the log cleaner; see `Cleaner`. */
   clean(params: CleanRequest): CleanResult {
-    const result = inOneGo(this.cleanInSteps(params))
+    const result = runToCompletion(this.cleanInSteps(params))
     assert(result !== undefined, 'nobody has ended the pass')
     return result
   }
@@ -575,7 +575,7 @@ export class Log {
 
   /** Forgets producers that have not written for `producer.id.expiration.ms` and have no open transaction. */
   removeExpiredProducers(): void {
-    inOneGo(this.producerState.removeExpiredProducers())
+    runToCompletion(this.producerState.removeExpiredProducers())
   }
 
   /**

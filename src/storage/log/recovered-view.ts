@@ -12,7 +12,7 @@ import { ForwardingFileSystem } from '../files/forwarding.ts'
 import { LOG_SUFFIX } from '../files/names.ts'
 import { type FileChange, OverlayFileSystem } from '../files/overlay-file-system.ts'
 import type { LogOptions } from '../opening/options.ts'
-import type { Steps } from '../segments/in-one-go.ts'
+import type { Steps } from '../../concurrency/steps.ts'
 import { Log } from './log.ts'
 
 /**

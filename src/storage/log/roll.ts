@@ -1,7 +1,6 @@
 import { maxSegmentMs } from '../config/log-config.ts'
-import type { Steps } from '../segments/in-one-go.ts'
+import { awaitInSteps, type Steps } from '../../concurrency/steps.ts'
 import type { LocalLog } from '../segments/local-log.ts'
-import { resultOf } from '../segments/unpacking.ts'
 import type { LogState } from './state.ts'
 
 /** The disk bounds how many segments of this size there are. */
@@ -60,7 +59,7 @@ export function roll(state: LogState, expectedNextOffset: bigint): void {
 /** See `Log.rollInSteps`. */
 export function* rollInSteps(state: LogState): Steps<void> {
   state.ensureWritable()
-  if (state.backlog !== undefined) yield* resultOf(state.backlog.prepareRoll())
+  if (state.backlog !== undefined) yield* awaitInSteps(state.backlog.prepareRoll())
   if (state.local.activeSegment.size > 0) roll(state, 0n)
   yield state.backlog?.done
 }

@@ -9,9 +9,8 @@ import {
   type RetainedLog,
 } from '../segments/retention.ts'
 import { deleteSegments } from '../segments/files.ts'
-import type { Steps } from '../segments/in-one-go.ts'
+import { awaitInSteps, type Steps } from '../../concurrency/steps.ts'
 import { learnTimestamps } from '../segments/timestamp-lookup.ts'
-import { resultOf } from '../segments/unpacking.ts'
 import type { LogSegment } from '../segments/segment.ts'
 
 /** Moves the log start forward; see `Log.incrementLogStartOffset`. */
@@ -83,11 +82,11 @@ export function* prepareDeletion(state: LogState, log: RetainedLog): Steps<void>
   if (count === local.segments.count && local.activeSegment.size > 0) {
     state.ensureWritable()
     // In the line of the appends, each of which would spoil the prepared snapshot.
-    const rolling = state.waitingAppends.join(async () => {
+    const rolling = state.waitingAppends.enqueue(async () => {
       await prepareRoll(state, backlog)
       if (deletableCount() === local.segments.count) roll(state, 0n)
     })
-    yield* resultOf(rolling)
+    yield* awaitInSteps(rolling)
   }
   yield backlog.done
 }

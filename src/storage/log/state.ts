@@ -1,6 +1,6 @@
 import { InvalidArgumentError, LogClosedError, StorageIoError } from '../../errors.ts'
-import { Backlog } from '../flush/backlog.ts'
-import { Line } from '../flush/line.ts'
+import { LogFlusher } from '../flush/log-flusher.ts'
+import { SerialQueue } from '../../concurrency/serial-queue.ts'
 import type { OffsetMetadata } from '../segments/fetch.ts'
 import type { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import { LocalLog } from '../segments/local-log.ts'
@@ -10,7 +10,7 @@ import type { Isolation, LogOptions } from '../opening/options.ts'
 import type { PartitionLock } from '../locks/partition-lock.ts'
 import type { ProducerState } from '../producers/state.ts'
 import { rebuildProducerState, type RebuildParams } from '../opening/producer-state-loader.ts'
-import { inOneGo, type Steps } from '../segments/in-one-go.ts'
+import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
 import type { SegmentContext } from '../segments/segment.ts'
 
 const REPLAY_PAUSE_MS = 60_000n
@@ -29,9 +29,9 @@ export class LogState {
   readonly local: LocalLog
   readonly leaderEpochs: LeaderEpochs
   /** Undefined if every call waits for the disk itself. */
-  readonly backlog: Backlog | undefined
+  readonly backlog: LogFlusher | undefined
   /** Appends of clients that wait for the disk, or behind one that does. */
-  readonly waitingAppends = new Line()
+  readonly waitingAppends = new SerialQueue()
   /** Up to where `flush.messages` has asked for a flush in another thread. */
   flushDueAt: bigint | undefined
   readonly #followsLogEnd: boolean
@@ -58,7 +58,7 @@ export class LogState {
     this.leaderEpochs = opened.leaderEpochs
     this.#producerState = opened.producerState
     this.#producerStateIsLoaded = opened.producerStateIsLoaded
-    this.backlog = options.aside && new Backlog(this, options.aside)
+    this.backlog = options.aside && new LogFlusher(this, options.aside)
     this.#lock = opened.lock
     this.#isAsClosed = opened.isAsClosed
     this.#logStartOffset = logStartOffset
@@ -105,7 +105,7 @@ export class LogState {
 
   /** Producers and transactions; opened read-only, the log is replayed for it when it is first asked for. */
   get producerState(): ProducerState {
-    if (!this.#producerStateIsLoaded) inOneGo(this.loadProducerState())
+    if (!this.#producerStateIsLoaded) runToCompletion(this.loadProducerState())
     return this.#producerState
   }
 
@@ -144,7 +144,7 @@ export class LogState {
     const { backlog } = this
     const syncLater =
       backlog && ((path: string) => backlog.segmentAdded(this.local.activeSegment.baseOffset, path))
-    inOneGo(this.#rebuilding(lastOffset, { hadNoProducers, syncLater }))
+    runToCompletion(this.#rebuilding(lastOffset, { hadNoProducers, syncLater }))
   }
 
   #rebuilding(

@@ -1,4 +1,4 @@
-import type { AsideOptions } from '../flush/backlog.ts'
+import type { AsideOptions } from '../flush/log-flusher.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import type { KafkaVersion } from '../config/kafka-version.ts'
 import type { ConfigProperties, LogConfig } from '../config/log-config.ts'

@@ -2,7 +2,7 @@ import { CorruptBatchError } from '../../errors.ts'
 import { JavaLongHashMap } from '../producers/java-long-hash-map.ts'
 import type { CompletedTxn, ProducerAppendInfo } from '../producers/append-info.ts'
 import { MANY_PRODUCERS, type ProducerState } from '../producers/state.ts'
-import type { Steps } from '../segments/in-one-go.ts'
+import type { Steps } from '../../concurrency/steps.ts'
 import type { LogSegment } from '../segments/segment.ts'
 import type { LogSegments } from '../segments/segments.ts'
 

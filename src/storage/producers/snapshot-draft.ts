@@ -1,5 +1,5 @@
 import { NO_SEQUENCE } from '../../records/batch.ts'
-import { inOneGo } from '../segments/in-one-go.ts'
+import { runToCompletion } from '../../concurrency/steps.ts'
 import type { JavaLongHashMap } from './java-long-hash-map.ts'
 import {
   encodeSnapshotEntries,
@@ -69,7 +69,7 @@ export class SnapshotDraft {
 
   /** All entries, in order. */
   pieces(): readonly Buffer[] {
-    inOneGo(this.encode())
+    runToCompletion(this.encode())
     const pieces = this.#pages.flatMap((page) => page?.pieces ?? [])
     if (this.#hasExpired) this.#pages.fill(undefined)
     this.isAwaited = this.#hasExpired = false

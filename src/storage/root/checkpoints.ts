@@ -8,10 +8,9 @@ import {
   REPLICATION_OFFSET_CHECKPOINT_NAME,
   writeOffsetCheckpoint,
 } from '../checkpoints/offset-checkpoint.ts'
-import type { RootCheckpoint } from '../flush/backlog.ts'
+import type { RootCheckpoint } from '../flush/log-flusher.ts'
 import type { DescriptorPool } from '../files/descriptor-pool.ts'
-import { inOneGo, type Steps } from '../segments/in-one-go.ts'
-import { resultOf } from '../segments/unpacking.ts'
+import { awaitInSteps, runToCompletion, type Steps } from '../../concurrency/steps.ts'
 import type { Compaction } from './compaction.ts'
 import type { Log } from '../log/log.ts'
 import { readRootCheckpoint } from './checkpoint-files.ts'
@@ -86,10 +85,13 @@ export class Checkpoints {
 
   /** Writes all of them; by default that of the cleaner only if it has entries. */
   write({ withCleaner } = { withCleaner: this.#compaction.offsets.size > 0 }): void {
-    this.#writeAtOnce([...inOneGo(this.#recovery()), ...inOneGo(this.#highWatermarks())])
+    this.#writeAtOnce([
+      ...runToCompletion(this.#recovery()),
+      ...runToCompletion(this.#highWatermarks()),
+    ])
     this.#names = this.#allNames()
     this.#earlierNames.clear()
-    if (withCleaner) inOneGo(this.writeSome('cleaner', false))
+    if (withCleaner) runToCompletion(this.writeSome('cleaner', false))
   }
 
   /** Writes all of them aside, and that of the cleaner. Afterwards no file names a partition that is gone. */
@@ -103,9 +105,9 @@ export class Checkpoints {
   *writeSome(kind: 'recovery' | 'cleaner', isAside: boolean): Steps<void> {
     const checkpoints = (): Steps<readonly Checkpoint[]> =>
       kind === 'recovery' ? this.#recovery() : this.#cleaned()
-    if (!isAside) return this.#writeAtOnce(inOneGo(checkpoints()))
+    if (!isAside) return this.#writeAtOnce(runToCompletion(checkpoints()))
     // A write that took the place of this one may have failed.
-    while (!this.#isClosed && !(yield* resultOf(this.#writeAside(checkpoints()))));
+    while (!this.#isClosed && !(yield* awaitInSteps(this.#writeAside(checkpoints()))));
   }
 
   async writeHighWatermarksAside(): Promise<void> {
@@ -117,7 +119,7 @@ export class Checkpoints {
     return {
       onSnapshot: (producerCount) => this.#onSnapshot(producerCount),
       isTooHigh: () => this.#isTooHigh(name),
-      lower: () => this.#writeAtOnce(inOneGo(this.#lowered(name))),
+      lower: () => this.#writeAtOnce(runToCompletion(this.#lowered(name))),
       lowerAside: async () => {
         await this.#writeAside(this.#lowered(name)).catch(() => undefined)
       },

@@ -1,6 +1,6 @@
 import { LogClosedError } from '../../errors.ts'
 import { isOutOfSpace } from '../files/io-errors.ts'
-import type { Steps } from '../segments/in-one-go.ts'
+import type { Steps } from '../../concurrency/steps.ts'
 import { type BatchCodecs, isOfMachine } from '../segments/unpacking.ts'
 import { cleanableRange, isOverdue, prepareCleanableRange } from '../log/cleanable.ts'
 import type { Log } from '../log/log.ts'

@@ -4,8 +4,7 @@ import type { DescriptorPool } from '../files/descriptor-pool.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { asideName, DELETE_FOLDER_SUFFIX, type FolderSuffix } from '../files/names.ts'
 import { removeTreeInSteps } from '../files/remove-tree.ts'
-import { forAllInSteps } from '../segments/for-all.ts'
-import type { Steps } from '../segments/in-one-go.ts'
+import { forAllInSteps, type Steps } from '../../concurrency/steps.ts'
 
 /** When a directory is tried again that could not be removed. */
 const REMOVE_AGAIN_MS = 60_000n

@@ -4,9 +4,8 @@ import { messageOf } from '../../platform/system-errors.ts'
 import type { ConfigProperties } from '../config/log-config.ts'
 import { descriptorShares } from '../files/open-file-limit.ts'
 import { partitionFolderName } from '../files/names.ts'
-import type { Steps } from '../segments/in-one-go.ts'
+import { forAll, forAllInSteps, type Steps } from '../../concurrency/steps.ts'
 import type { BatchCodecs } from '../segments/unpacking.ts'
-import { forAll, forAllInSteps } from '../segments/for-all.ts'
 import { JoinedMap } from './joined-map.ts'
 import type {
   Creation,

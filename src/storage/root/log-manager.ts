@@ -1,6 +1,6 @@
 import { join, resolve } from 'node:path'
 import { InvalidArgumentError, KafkatsError, LogClosedError } from '../../errors.ts'
-import { DiskQueue } from '../flush/disk-queue.ts'
+import { FlushQueue } from '../flush/flush-queue.ts'
 import { Closing } from './closing.ts'
 import { Compaction } from './compaction.ts'
 import { CLEAN_SHUTDOWN_NAME } from '../locks/data-root.ts'
@@ -16,7 +16,7 @@ import { pathIn } from '../files/path-in.ts'
 import { tryRemoveTree } from '../files/remove-tree.ts'
 import { parseLogConfig, type ConfigProperties } from '../config/log-config.ts'
 import { DeletedFolders, putAside } from './deleted-folders.ts'
-import { forAll } from '../segments/for-all.ts'
+import { forAll, runToCompletion, type Steps } from '../../concurrency/steps.ts'
 import { LogsOnDemand } from './logs-on-demand.ts'
 import type {
   Creation,
@@ -31,7 +31,6 @@ import { OpenLogs } from './open-logs.ts'
 import type { LogOptions } from '../opening/options.ts'
 import { type ReopenedLogs, reopenFailed, reopenFrom, reopeningOf, Retries } from './retries.ts'
 import { crowding } from '../segments/crowding.ts'
-import { inOneGo, type Steps } from '../segments/in-one-go.ts'
 import type { BatchCodecs } from '../segments/unpacking.ts'
 import { openRecoveredInMemory } from '../log/recovered-view.ts'
 import { topicIdIn } from '../checkpoints/damaged-files.ts'
@@ -82,7 +81,7 @@ export class LogManager {
   readonly #checkpoints: Checkpoints
   readonly #upkeep = new Upkeep(this.#logs)
   readonly #crowding = crowding(this.#logs, (notice) => this.#options.onCrowded?.(notice))
-  readonly #disk = new DiskQueue()
+  readonly #disk = new FlushQueue()
   readonly #retries = new Retries()
   /** Counts them: a log that opens in steps may miss one. */
   #configChanges = 0
@@ -263,7 +262,7 @@ export class LogManager {
       const aside = how.aside === true ? this.#asideOf(topic, name, topicId) : undefined
       const id = aside === undefined ? { topicId } : { knownTopicId: topicId, aside }
       // Without the checkpoints of the start: they may name a deleted partition of the same name.
-      return inOneGo(this.#open({ topic, partition }, { cleanShutdown: true, ...id }))
+      return runToCompletion(this.#open({ topic, partition }, { cleanShutdown: true, ...id }))
     } catch (error) {
       // Its remains would obstruct the next attempt.
       tryRemoveTree(this.#fs, pathIn(this.root, name))
@@ -371,7 +370,7 @@ export class LogManager {
   }
 
   removeExpiredProducers(): void {
-    inOneGo(this.removeExpiredProducersInSteps())
+    runToCompletion(this.removeExpiredProducersInSteps())
   }
 
   removeExpiredProducersInSteps(): Steps<void> {
@@ -449,7 +448,7 @@ export class LogManager {
       else if (known !== undefined) this.#offline.set(name, known)
       else if (waiting !== undefined) this.#waiting.set(name, waiting)
       else if (isLarge && ahead !== undefined && this.#canWait(ahead, name, partition)) continue
-      else inOneGo(this.#tryOpen(partition, this.#before.optionsOf(name)))
+      else runToCompletion(this.#tryOpen(partition, this.#before.optionsOf(name)))
     }
     if (this.#waiting.size === 0) this.#before.soundLogs = undefined
   }
@@ -469,7 +468,8 @@ export class LogManager {
     try {
       const known = { knownTopicId: partition.topicId, ...this.#before.optionsOf(name) }
       // After a power loss the same recovery follows. Only what takes bytes from a log needs its order on the disk.
-      const open = (): boolean => inOneGo(this.#tryOpen(partition, { refusesLoss: true, ...known }))
+      const open = (): boolean =>
+        runToCompletion(this.#tryOpen(partition, { refusesLoss: true, ...known }))
       if (this.#fs.syncLater(open)) return
     } catch (error) {
       if (error instanceof ChangeRefused) throw error
@@ -571,7 +571,7 @@ export class LogManager {
       isCrowded: this.#options.onCrowded && this.#crowding(name),
       beforeTruncation: (offset) => {
         if (this.#compaction.lowerTo(name, offset))
-          inOneGo(this.#checkpoints.writeSome('cleaner', false))
+          runToCompletion(this.#checkpoints.writeSome('cleaner', false))
       },
       ...options,
     })

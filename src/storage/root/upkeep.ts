@@ -1,6 +1,5 @@
 import { LogClosedError } from '../../errors.ts'
-import type { Steps } from '../segments/in-one-go.ts'
-import { forAllInSteps } from '../segments/for-all.ts'
+import { forAllInSteps, type Steps } from '../../concurrency/steps.ts'
 import type { Log } from '../log/log.ts'
 import type { ManagedLog } from './managed-log.ts'
 

@@ -20,7 +20,7 @@ import {
   PAGE_BYTES,
   releaseIoBuffer,
 } from '../files/io-buffer.ts'
-import { inOneGo, type Steps } from './in-one-go.ts'
+import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
 
 /** A batch this large is skipped by reading only its header, unless more is asked for: copying 8 KiB costs as much as a call. */
 const HOP_FROM_BYTES = 8 * 1024
@@ -137,7 +137,7 @@ export class BatchScanner {
     this.#lastSize = size
     const isWhole = size <= this.#wholeBytes
     if (isWhole && size > LARGEST_IN_WINDOW) {
-      return batchAt(inOneGo(this.#readLarge(position, size)), this.#name, position)
+      return batchAt(runToCompletion(this.#readLarge(position, size)), this.#name, position)
     }
     at = this.#ensure(position, isWhole ? Math.max(size, headerBytes) : headerBytes, hop)
     window = this.#bytes()
@@ -155,7 +155,7 @@ export class BatchScanner {
     const size = batch.sizeInBytes
     const position = this.#position - size
     if (size > LARGEST_IN_WINDOW)
-      return batchAt(inOneGo(this.#readLarge(position, size)), this.#name, position)
+      return batchAt(runToCompletion(this.#readLarge(position, size)), this.#name, position)
     const at = this.#ensure(position, size, false)
     return batchAt(this.#bytes().subarray(at, at + size), this.#name, position)
   }

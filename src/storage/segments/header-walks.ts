@@ -4,7 +4,7 @@ import { offsetAfter } from '../../records/batches.ts'
 import { MAGIC_VALUE_V2 } from '../../records/layout.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
 import type { BatchScanner } from './batch-scanner.ts'
-import type { Steps } from './in-one-go.ts'
+import type { Steps } from '../../concurrency/steps.ts'
 import type { OffsetIndex } from './offset-index.ts'
 import type { TimeIndex, TimestampOffset } from './time-index.ts'
 

@@ -12,7 +12,7 @@ import {
   type FileSuffix,
 } from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'
-import type { Steps } from './in-one-go.ts'
+import type { Steps } from '../../concurrency/steps.ts'
 import type { IndexOptions } from './index-file.ts'
 import { OffsetIndex } from './offset-index.ts'
 import type { SegmentContext } from './context.ts'

@@ -35,7 +35,7 @@ import {
   type VisitHeader,
 } from './header-walks.ts'
 import { SegmentIndexes } from './indexes.ts'
-import { BYTES_PER_STEP, inOneGo, type Steps } from './in-one-go.ts'
+import { BYTES_PER_STEP, runToCompletion, type Steps } from '../../concurrency/steps.ts'
 import { recoverSegment } from './recovery.ts'
 import type { TimeIndex, TimestampOffset } from './time-index.ts'
 import type { TransactionIndex } from './txn-index.ts'
@@ -284,7 +284,7 @@ export class LogSegment {
   /** The largest timestamp so far; after opening, that of the time index (read-only: and of the log after its last entry). */
   get maxTimestampSoFar(): TimestampOffset {
     return (this.#maxTimestampSoFar ??= this.#context.readOnly
-      ? inOneGo(readLargestTimestamp(this))
+      ? runToCompletion(readLargestTimestamp(this))
       : this.timeIndex.lastEntry)
   }
 
@@ -396,7 +396,7 @@ export class LogSegment {
    * offset of the index: then the two do not belong together, and Kafka does not look further.
    */
   readNextOffset(): bigint {
-    return inOneGo(readNextOffset(this))
+    return runToCompletion(readNextOffset(this))
   }
 
   /**
@@ -481,7 +481,7 @@ export class LogSegment {
     }
     this.#bytesSinceLastIndexEntry = 0
     if (this.maxTimestampSoFar.timestamp >= 0n) {
-      this.#maxTimestampSoFar = largest ?? inOneGo(readLargestTimestamp(this))
+      this.#maxTimestampSoFar = largest ?? runToCompletion(readLargestTimestamp(this))
     }
     return truncated
   }

@@ -1,7 +1,7 @@
 import type { Batch } from '../../records/batch.ts'
 import type { LogRecord } from '../../records/record.ts'
 import type { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
-import { inOneGo, type Steps } from './in-one-go.ts'
+import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
 import type { LogSegment } from './segment.ts'
 import { pauses, withUnpacked, type BatchCodecs } from './unpacking.ts'
 
@@ -95,7 +95,7 @@ export function findOffsetByTimestamp(
   timestamp: bigint,
   startOffset: bigint,
 ): OffsetForTimestamp | undefined {
-  return inOneGo(findOffsetInSteps(segment, timestamp, startOffset))
+  return runToCompletion(findOffsetInSteps(segment, timestamp, startOffset))
 }
 
 /** A segment may have millions of batches, and a batch a million records. The log may change meanwhile, so the file is held. */

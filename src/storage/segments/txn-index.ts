@@ -6,7 +6,7 @@ import {
   UnsupportedVersionError,
 } from '../../errors.ts'
 import type { FileSystem, OpenFile } from '../files/file-system.ts'
-import { inOneGo } from './in-one-go.ts'
+import { runToCompletion } from '../../concurrency/steps.ts'
 
 /**
  * One entry of a `.txnindex` file: an aborted transaction. 34 bytes, big-endian, no checksum.
@@ -225,7 +225,7 @@ export class TransactionIndex {
     const count = Math.min(this.#rising.count, this.#notedCount)
     const [last] = count === 0 ? [] : this.abortedTxns(count - 1)
     this.#rising = { count, marker: last?.lastOffset ?? -1n }
-    if (wasNoted) inOneGo(this.survey())
+    if (wasNoted) runToCompletion(this.survey())
   }
 
   /** The entries in order, from the one with this number on. */

@@ -9,7 +9,7 @@ import type { Batch, ReadRecordsOptions } from '../../records/batch.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import { LegacyBatch } from '../../records/legacy-message.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
-import { BYTES_PER_STEP, type Steps } from './in-one-go.ts'
+import { awaitInSteps, BYTES_PER_STEP, type Steps } from '../../concurrency/steps.ts'
 import type { LogRecord } from '../../records/record.ts'
 
 /** The batch that a payload is of. */
@@ -67,7 +67,7 @@ export function* withUnpacked<Result>(
   const small = smallPayload(batch)
   if (small !== undefined) return yield* use({ payload: small })
   const { compressionType, place, magic } = batch
-  const payload = yield* resultOf(
+  const payload = yield* awaitInSteps(
     codecs.decompress(compressionType, batch.compressedPayload(), { place, magic }),
   )
   try {
@@ -92,20 +92,4 @@ export function free({ buffer }: Buffer): void {
   const { port1 } = new MessageChannel()
   port1.close()
   port1.postMessage(null, [buffer as ArrayBuffer])
-}
-
-/** Waits for a promise between two steps. Throws what it rejects with. */
-export function* resultOf<Result>(promise: Promise<Result>): Steps<Result> {
-  let outcome: { readonly result: Result } | { readonly error: unknown } | undefined
-  yield promise.then(
-    (result) => {
-      outcome = { result }
-    },
-    (error: unknown) => {
-      outcome = { error }
-    },
-  )
-  if (outcome === undefined) throw new Error('the next step came before the promise was settled')
-  if ('error' in outcome) throw outcome.error
-  return outcome.result
 }

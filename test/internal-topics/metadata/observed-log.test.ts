@@ -9,7 +9,7 @@ import { METADATA_FOLDER } from '../../../src/internal-topics/metadata/log.ts'
 import { ObservedLog } from '../../../src/internal-topics/metadata/observed-log.ts'
 import { encodeMetadataRecord } from '../../../src/internal-topics/metadata/record-version.ts'
 import { batchesIn } from '../../../src/records/batches.ts'
-import { inOneGo } from '../../../src/storage/index.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { metadataLines, orderedMetadata } from '../../support/metadata-lines.ts'
 
@@ -38,18 +38,20 @@ describe('the log of real controllers', () => {
     const log = new ObservedLog()
     for (const batch of batchesIn(recorded('00000000000000000000.log'))) {
       // The high watermark follows an answer later.
-      inOneGo(log.appendInSteps(batch.buffer.subarray(0, batch.sizeInBytes), batch.baseOffset))
+      runToCompletion(
+        log.appendInSteps(batch.buffer.subarray(0, batch.sizeInBytes), batch.baseOffset),
+      )
       expect(log.committed.offset).toBe(batch.baseOffset)
     }
-    inOneGo(log.appendInSteps(Buffer.alloc(0), log.end.offset))
+    runToCompletion(log.appendInSteps(Buffer.alloc(0), log.end.offset))
     expect(log.committed).toEqual({ offset: 2089n, epoch: 2 })
     expect(orderedMetadata(metadataLines(log.state))).toEqual(theirs())
   })
 
   it('continues after a snapshot, which replaces everything before', () => {
     const log = new ObservedLog()
-    inOneGo(log.appendInSteps(topics(0n, 1, 'of-another-life'), 1n))
-    inOneGo(
+    runToCompletion(log.appendInSteps(topics(0n, 1, 'of-another-life'), 1n))
+    runToCompletion(
       log.restartInSteps(recorded('00000000000000002035-0000000002.checkpoint'), {
         offset: 2035n,
         epoch: 2,
@@ -58,7 +60,7 @@ describe('the log of real controllers', () => {
     const rest = [...batchesIn(recorded('00000000000000000000.log'))]
       .filter(({ baseOffset }) => baseOffset >= 2035n)
       .map((batch) => batch.buffer.subarray(0, batch.sizeInBytes))
-    inOneGo(log.appendInSteps(Buffer.concat(rest), 2089n))
+    runToCompletion(log.appendInSteps(Buffer.concat(rest), 2089n))
     expect(orderedMetadata(metadataLines(log.state))).toEqual(theirs())
   })
 })
@@ -66,12 +68,12 @@ describe('the log of real controllers', () => {
 describe('records that are not committed', () => {
   const log = (): ObservedLog => {
     const made = new ObservedLog()
-    inOneGo(made.appendInSteps(topics(0n, 1, 'a', 'b'), 2n))
-    inOneGo(made.appendInSteps(topics(2n, 1, 'c'), 2n))
-    inOneGo(
+    runToCompletion(made.appendInSteps(topics(0n, 1, 'a', 'b'), 2n))
+    runToCompletion(made.appendInSteps(topics(2n, 1, 'c'), 2n))
+    runToCompletion(
       made.appendInSteps(leaderChangeBatch({ baseOffset: 3n, epoch: 2, timestamp: 0n }, 7), 2n),
     )
-    inOneGo(made.appendInSteps(topics(4n, 2, 'd'), 2n))
+    runToCompletion(made.appendInSteps(topics(4n, 2, 'd'), 2n))
     return made
   }
 
@@ -92,7 +94,7 @@ describe('records that are not committed', () => {
     const observed = log()
     expect(observed.truncate(diverging)).toBe(true)
     expect(observed.end).toEqual(end)
-    inOneGo(observed.appendInSteps(topics(end.offset, 3, 'e'), end.offset + 1n))
+    runToCompletion(observed.appendInSteps(topics(end.offset, 3, 'e'), end.offset + 1n))
     expect(namesIn(observed)).toEqual(end.offset === 2n ? ['a', 'b', 'e'] : ['a', 'b', 'c', 'e'])
   })
 
@@ -105,22 +107,23 @@ describe('records that are not committed', () => {
 
 describe('what is refused', () => {
   it('a gap', () => {
-    const append = (): void => inOneGo(new ObservedLog().appendInSteps(topics(1n, 1, 'a'), 2n))
+    const append = (): void =>
+      runToCompletion(new ObservedLog().appendInSteps(topics(1n, 1, 'a'), 2n))
     expect(append).toThrow('a batch begins at offset 1 instead of 0')
   })
 
   it('a damaged batch', () => {
     const batch = topics(0n, 1, 'a')
     batch.writeUInt8(batch.readUInt8(batch.length - 3) ^ 1, batch.length - 3)
-    expect(() => inOneGo(new ObservedLog().appendInSteps(batch, 1n))).toThrow('crc')
+    expect(() => runToCompletion(new ObservedLog().appendInSteps(batch, 1n))).toThrow('crc')
   })
 
   it('a snapshot without its end', () => {
     const log = new ObservedLog()
-    inOneGo(log.appendInSteps(topics(0n, 1, 'a'), 1n))
+    runToCompletion(log.appendInSteps(topics(0n, 1, 'a'), 1n))
     const snapshot = recorded('00000000000000002035-0000000002.checkpoint')
     const restart = (): void =>
-      inOneGo(log.restartInSteps(snapshot.subarray(0, -10), { offset: 2035n, epoch: 2 }))
+      runToCompletion(log.restartInSteps(snapshot.subarray(0, -10), { offset: 2035n, epoch: 2 }))
     expect(restart).toThrow('the metadata snapshot at offset 2035 has no footer')
     expect(namesIn(log)).toEqual(['a'])
   })
@@ -128,7 +131,7 @@ describe('what is refused', () => {
 
 it('a snapshot is replayed in steps, and counts only after the last', () => {
   const log = new ObservedLog()
-  inOneGo(log.appendInSteps(topics(0n, 1, 'a'), 1n))
+  runToCompletion(log.appendInSteps(topics(0n, 1, 'a'), 1n))
   const snapshot = recorded('00000000000000002035-0000000002.checkpoint')
   const steps = log.restartInSteps(snapshot, { offset: 2035n, epoch: 2 })
   const seen = Array.from(steps, () => namesIn(log).join())

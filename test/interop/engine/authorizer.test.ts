@@ -8,7 +8,7 @@ import {
   RESOURCES,
 } from '../../../src/internal-topics/metadata/access-control-list.ts'
 import { Authorizer } from '../../../src/server/security/authorizer.ts'
-import { inOneGo } from '../../../src/storage/index.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
 import { KafkaOracle } from '../../support/kafka/oracle.ts'
 
 /** Any lists over few names, so that they meet; Kafka's StandardAuthorizer decides, too. */
@@ -68,7 +68,7 @@ test('allows what Kafka allows', async () => {
       const own = all.map(([user, host, operation, resource, name]) => {
         const rights = authorizer.rightsOf(user, host)
         return name === null
-          ? inOneGo(rights.mayToAny(operation, resource))
+          ? runToCompletion(rights.mayToAny(operation, resource))
           : rights.may(operation, resource, name)
       })
       expect(own).toEqual(allowed)

@@ -8,7 +8,7 @@ import { randomUuid } from '../../../src/bytes/uuid.ts'
 import { levelOfRelease } from '../../../src/internal-topics/metadata/releases.ts'
 import { GroupRefusal } from '../../../src/server/groups/consumer/refusal.ts'
 import type { GroupEvent } from '../../../src/server/groups/log.ts'
-import { inOneGo } from '../../../src/storage/index.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { jarPath, JUDGE, JUDGE_VERSION } from '../../support/kafka/oracle.ts'
 import { assignmentOf, classicPair, JOINING, TOPIC } from '../../support/server/classic-pair.ts'
@@ -54,11 +54,11 @@ function act(groups: GroupHarness, epochs: Map<string, number>, choose: Choose):
     () => joinAndSync(choose(SUBSCRIPTION, SUBSCRIPTION, choose(...MALFORMED))),
     () => coordinator.leave('g', [{ memberId, groupInstanceId: null }]),
     () => groups.clock.advance(choose(500, 5000, 50_000)),
-    () => inOneGo(coordinator.commitOffsets(ANY_COMMIT)),
+    () => runToCompletion(coordinator.commitOffsets(ANY_COMMIT)),
     choose<() => unknown>(
       () => groups.restart(),
       () => coordinator.expireOffsets(),
-      () => inOneGo(coordinator.delete('g')),
+      () => runToCompletion(coordinator.delete('g')),
     ),
   )()
 }

@@ -30,7 +30,7 @@ async function exported(
     onNote: (text) => {
       notes.push(text)
     },
-    breathe: () => undefined,
+    yieldToEventLoop: () => undefined,
     ...options,
   })
   return { result, notes }

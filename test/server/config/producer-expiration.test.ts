@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { type Broker, startBroker } from '../../../src/server/index.ts'
-import { inOneGo, type Log } from '../../../src/storage/index.ts'
+import type { Log } from '../../../src/storage/index.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const DAY_MS = 86_400_000
@@ -23,7 +24,7 @@ it('producers expire as the broker is set, at a start and after a change', async
   await using broker = await startBroker(options)
   const { logs, metadata } = broker.services
   const producersLeft = (): number => {
-    inOneGo(logs.removeExpiredProducersInSteps())
+    runToCompletion(logs.removeExpiredProducersInSteps())
     return logOf(broker).producerState.size
   }
   expect(producersLeft()).toBe(1)

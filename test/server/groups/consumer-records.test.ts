@@ -10,7 +10,7 @@ import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
 import { ZERO_UUID } from '../../../src/bytes/uuid.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
-import { inOneGo } from '../../../src/storage/index.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
 
 /**
  * The records that Kafka 4.1 wrote while members came and went (fixtures/coordinators/records.json), and those of the same
@@ -109,7 +109,7 @@ it('two members share topics, and leave', () => {
     each.heartbeat(group, memberId, epoch, options)
     each.restart()
   }
-  inOneGo(
+  runToCompletion(
     each.coordinator.commitOffsets({
       groupId: group,
       memberId: '',
@@ -130,7 +130,7 @@ it('two members share topics, and leave', () => {
     }),
   )
   each.restart()
-  expect(inOneGo(each.coordinator.delete(group))).toBe('NONE')
+  expect(runToCompletion(each.coordinator.delete(group))).toBe('NONE')
   expect(written(each)).toEqual(recorded('two members'))
 })
 

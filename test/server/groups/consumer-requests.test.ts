@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest'
-import { TURNS } from '../../../src/server/network/turns.ts'
+import { SCHEDULER } from '../../../src/concurrency/scheduler.ts'
 import { REQUEST_DEFAULTS } from '../../support/conversation.ts'
 import { callJson, type JsonObject } from '../../support/protocol/json-requests.ts'
 import type { RawClient } from '../../support/server/raw-client.ts'
@@ -128,7 +128,7 @@ it.each([
   [2000, 1],
 ])('a heartbeat of a group with %i topics enters the long lane %i times', async (length, times) => {
   const client = await connected(await served({ topics: { orders: {} } }))
-  using enter = vi.spyOn(TURNS.lane('long ConsumerGroupHeartbeat'), 'enter')
+  using enter = vi.spyOn(SCHEDULER.lane('long ConsumerGroupHeartbeat'), 'admit')
   let answer = await join(client, 'g')
   for (const subscribedTopicNames of [Array.from({ length }, (_, i) => `t${i}`), null]) {
     answer = await callJson(client, 'ConsumerGroupHeartbeat', 1, {
@@ -151,7 +151,7 @@ it.each([
 ] as const)('%s of a group with many offsets waits among the lists', async (api, request) => {
   const broker = await served()
   const client = await connected(broker)
-  using enter = vi.spyOn(TURNS.lane(`lists of ${api}`, { maxBegun: 1 }), 'enter')
+  using enter = vi.spyOn(SCHEDULER.lane(`lists of ${api}`, { maxBegun: 1 }), 'admit')
   for (const [times, count] of [100, 5000].entries()) {
     vi.spyOn(broker.services.groups, 'offsetCount').mockReturnValue(count)
     await callJson(client, api, 2, request)

@@ -7,9 +7,9 @@ import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
 import type { HeartbeatAnswer } from '../../../src/server/groups/consumer/membership.ts'
 import type { GroupProtocol } from '../../../src/server/groups/member.ts'
 import { offsetRecord } from '../../../src/server/groups/records.ts'
-import { coordinatorPartition } from '../../../src/server/groups/coordinator-partition.ts'
+import { coordinatorPartition } from '../../../src/server/coordinator/partition.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
-import { inOneGo } from '../../../src/storage/index.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
 
 const DAY_MS = 86_400_000
 
@@ -40,7 +40,7 @@ function commit(
     readonly apiVersion?: number
   } = {},
 ): ErrorName | readonly ErrorName[] {
-  return inOneGo(
+  return runToCompletion(
     coordinator.commitOffsets({
       groupId,
       memberId: options.memberId ?? '',
@@ -83,7 +83,7 @@ describe('offsets', () => {
     const offline = vi.spyOn(groups.replicas, 'partition').mockReturnValue('KAFKA_STORAGE_ERROR')
     const wanted = [{ topic: 'orders', partition: 0 }]
     expect(groups.coordinator.fetchOffsets('g', wanted, true)).toBe('NOT_COORDINATOR')
-    expect(inOneGo(groups.coordinator.listInSteps())).toEqual([])
+    expect(runToCompletion(groups.coordinator.listInSteps())).toEqual([])
     offline.mockRestore()
     expect(groups.coordinator.fetchOffsets('g', wanted, true)).toMatchObject([{ offset: 42n }])
   })
@@ -106,7 +106,7 @@ describe('offsets', () => {
     expect(groups.coordinator.fetchOffsets('g', wanted, true)).toEqual(expected)
     expect(groups.coordinator.fetchOffsets('g', undefined, true)).toEqual([expected[0]])
     expect(groups.coordinator.fetchOffsets('nobody', undefined, true)).toEqual([])
-    expect(inOneGo(groups.coordinator.listInSteps())).toEqual([
+    expect(runToCompletion(groups.coordinator.listInSteps())).toEqual([
       expect.objectContaining({ groupId: 'g', protocolType: '', state: 'Empty' }),
       expect.objectContaining({ groupId: 'h', protocolType: '', state: 'Empty' }),
     ])
@@ -167,7 +167,7 @@ describe('offsets', () => {
     expect(commit(groups, 'a', 2n, { metadata })).toEqual(['NONE'])
     expect(commit(groups, 'b', 1n, { metadata })).toEqual(['OFFSET_METADATA_TOO_LARGE'])
     expect(commit(groups, 'b', 1n, { metadata: '' })).toEqual(['NONE'])
-    expect(inOneGo(groups.coordinator.delete('a'))).toBe('NONE')
+    expect(runToCompletion(groups.coordinator.delete('a'))).toBe('NONE')
     expect(commit(groups, 'b', 2n, { metadata })).toEqual(['NONE'])
   })
 
@@ -180,7 +180,7 @@ describe('offsets', () => {
       expect.stringContaining('groups have committed 2 offsets, and new ones are refused'),
     ])
     expect(commit(groups, 'b', 2n)).toEqual(['NONE'])
-    expect(inOneGo(groups.coordinator.delete('a'))).toBe('NONE')
+    expect(runToCompletion(groups.coordinator.delete('a'))).toBe('NONE')
     expect(commit(groups, 'b', 1n, { topic: 'other' })).toEqual(['NONE'])
   })
 
@@ -189,13 +189,15 @@ describe('offsets', () => {
     const one = { topic: 'orders', offset: 1n, leaderEpoch: -1, metadata: '', topicId: ZERO_UUID }
     const offsets = Array.from({ length: 2500 }, (_, partition) => ({ ...one, partition }))
     const who = { groupId: 'g', memberId: '', groupInstanceId: null, generation: -1 }
-    inOneGo(groups.coordinator.commitOffsets({ ...who, retentionMs: -1n, apiVersion: 8, offsets }))
+    runToCompletion(
+      groups.coordinator.commitOffsets({ ...who, retentionMs: -1n, apiVersion: 8, offsets }),
+    )
     const asked = vi.spyOn(ClassicGroup.prototype, 'isSubscribedTo')
     groups.clock.advance(8 * DAY_MS)
     groups.coordinator.expireOffsets()
     expect(asked).toHaveBeenCalledTimes(3)
     expect(groups.batches().map(({ count }) => count)).toEqual([2500, 1000, 1000, 500, 1])
-    expect(inOneGo(groups.coordinator.listInSteps())).toEqual([])
+    expect(runToCompletion(groups.coordinator.listInSteps())).toEqual([])
   })
 
   it('of a group without members expire after their retention, and the group with them', () => {
@@ -207,9 +209,9 @@ describe('offsets', () => {
     groups.clock.advance(6 * DAY_MS + 600_000)
     expect([fetched(groups, 'g'), fetched(groups, 'g', 'other')]).toEqual([-1n, 2n])
     groups.clock.advance(DAY_MS)
-    expect(inOneGo(groups.coordinator.listInSteps())).toEqual([])
+    expect(runToCompletion(groups.coordinator.listInSteps())).toEqual([])
     groups.restart()
-    expect(inOneGo(groups.coordinator.listInSteps())).toEqual([])
+    expect(runToCompletion(groups.coordinator.listInSteps())).toEqual([])
   })
 
   it('of members do not expire, nor those of who has just left', () => {
@@ -231,7 +233,7 @@ describe('offsets', () => {
     expect(fetched(groups, 'g', 'orde')).toBe(1n)
     groups.clock.advance(1)
     groups.coordinator.expireOffsets()
-    expect(inOneGo(groups.coordinator.listInSteps())).toEqual([])
+    expect(runToCompletion(groups.coordinator.listInSteps())).toEqual([])
   })
 
   it('of a deleted topic are removed, in groups that were never used, too', () => {
@@ -257,15 +259,17 @@ describe('offsets', () => {
     commit(groups, 'g', 1n, { memberId, generation: 1, topic: 'orde' })
     commit(groups, 'g', 1n, { memberId, generation: 1, topic: 'other' })
     const all = ['orde', 'other', 'never'].map((topic) => ({ topic, partition: 0 }))
-    expect(inOneGo(groups.coordinator.deleteOffsets('g', all))).toEqual([
+    expect(runToCompletion(groups.coordinator.deleteOffsets('g', all))).toEqual([
       'GROUP_SUBSCRIBED_TO_TOPIC',
       'NONE',
       'NONE',
     ])
     groups.restart()
     expect([fetched(groups, 'g', 'orde'), fetched(groups, 'g', 'other')]).toEqual([1n, -1n])
-    expect(inOneGo(groups.coordinator.deleteOffsets('nobody', all))).toBe('GROUP_ID_NOT_FOUND')
-    expect(inOneGo(groups.coordinator.deleteOffsets('', all))).toBe('INVALID_GROUP_ID')
+    expect(runToCompletion(groups.coordinator.deleteOffsets('nobody', all))).toBe(
+      'GROUP_ID_NOT_FOUND',
+    )
+    expect(runToCompletion(groups.coordinator.deleteOffsets('', all))).toBe('INVALID_GROUP_ID')
   })
 })
 
@@ -385,12 +389,15 @@ describe('groups', () => {
     const groups = harness()
     const memberId = groups.stable('g')
     commit(groups, 'g', 1n, { memberId, generation: 1 })
-    expect(inOneGo(groups.coordinator.delete('g'))).toBe('NON_EMPTY_GROUP')
+    expect(runToCompletion(groups.coordinator.delete('g'))).toBe('NON_EMPTY_GROUP')
     groups.coordinator.leave('g', [{ memberId, groupInstanceId: null }])
-    expect(inOneGo(groups.coordinator.delete('g'))).toBe('NONE')
-    expect(inOneGo(groups.coordinator.delete('g'))).toBe('GROUP_ID_NOT_FOUND')
+    expect(runToCompletion(groups.coordinator.delete('g'))).toBe('NONE')
+    expect(runToCompletion(groups.coordinator.delete('g'))).toBe('GROUP_ID_NOT_FOUND')
     groups.restart()
-    expect([inOneGo(groups.coordinator.listInSteps()), fetched(groups, 'g')]).toEqual([[], -1n])
+    expect([runToCompletion(groups.coordinator.listInSteps()), fetched(groups, 'g')]).toEqual([
+      [],
+      -1n,
+    ])
   })
 
   it.each([
@@ -430,7 +437,7 @@ describe('groups', () => {
     groups.stable('b')
     expect(groups.join('a')?.error).toBe('GROUP_MAX_SIZE_REACHED')
     groups.restart()
-    inOneGo(groups.coordinator.listInSteps())
+    runToCompletion(groups.coordinator.listInSteps())
     expect(groups.join('a')?.error).toBe('GROUP_MAX_SIZE_REACHED')
     expect(groups.failures.splice(0)).toHaveLength(2)
   })
@@ -477,7 +484,7 @@ describe('groups', () => {
     const before = groups.batches().length
     groups.clock.advance(60_000)
     expect(groups.batches()).toHaveLength(before + 1)
-    expect(inOneGo(groups.coordinator.listInSteps())).toMatchObject([
+    expect(runToCompletion(groups.coordinator.listInSteps())).toMatchObject([
       { groupId: 'a', state: 'Empty' },
     ])
   })
@@ -493,8 +500,8 @@ describe('groups', () => {
     expect(coordinator.heartbeat('g', beat)).toBe('COORDINATOR_NOT_AVAILABLE')
     expect(commit(groups, 'g', 1n)).toBe('COORDINATOR_NOT_AVAILABLE')
     expect(coordinator.fetchOffsets('g', undefined, false)).toBe('COORDINATOR_NOT_AVAILABLE')
-    expect(inOneGo(coordinator.listInSteps())).toBe('COORDINATOR_NOT_AVAILABLE')
-    expect(inOneGo(coordinator.delete('g'))).toBe('COORDINATOR_NOT_AVAILABLE')
+    expect(runToCompletion(coordinator.listInSteps())).toBe('COORDINATOR_NOT_AVAILABLE')
+    expect(runToCompletion(coordinator.delete('g'))).toBe('COORDINATOR_NOT_AVAILABLE')
     expect(coordinator.leave('g', [])).toEqual({ error: 'COORDINATOR_NOT_AVAILABLE', members: [] })
   })
 
@@ -507,7 +514,7 @@ describe('groups', () => {
     expect(fetched(groups, 'g')).toBe(1n)
     expect(commit(groups, 'g', 5n)).toEqual(['NONE'])
     groups.stable('h')
-    expect(inOneGo(groups.coordinator.delete('h'))).toBe('NON_EMPTY_GROUP')
+    expect(runToCompletion(groups.coordinator.delete('h'))).toBe('NON_EMPTY_GROUP')
     // However old the backup is.
     groups.clock.advance(30 * DAY_MS)
     expect(fetched(groups, 'g')).toBe(5n)
@@ -529,7 +536,7 @@ it('many records are read a slice at a time, and who asks meanwhile waits', () =
   }))
   const request = { groupId: 'g', memberId: '', groupInstanceId: null, generation: -1 }
   for (let i = 0; i < 45; i++) {
-    inOneGo(
+    runToCompletion(
       groups.coordinator.commitOffsets({ ...request, retentionMs: -1n, apiVersion: 8, offsets }),
     )
   }
@@ -541,13 +548,13 @@ it('many records are read a slice at a time, and who asks meanwhile waits', () =
   expect(fetched(groups, 'g')).toBe(5n)
   groups.restart()
   expect(coordinator).not.toBe(groups.coordinator)
-  expect(inOneGo(groups.coordinator.listInSteps())).toBe('COORDINATOR_LOAD_IN_PROGRESS')
+  expect(runToCompletion(groups.coordinator.listInSteps())).toBe('COORDINATOR_LOAD_IN_PROGRESS')
   const beat = { memberId: 'm', groupInstanceId: null, generation: 1 }
   expect(groups.coordinator.heartbeat('g', beat)).toBe('NONE')
   // In the background too.
   groups.coordinator.start()
   groups.clock.advance(0)
-  expect(inOneGo(groups.coordinator.listInSteps())).toHaveLength(1)
+  expect(runToCompletion(groups.coordinator.listInSteps())).toHaveLength(1)
   expect(fetched(groups, 'g')).toBe(5n)
 })
 
@@ -560,5 +567,5 @@ it('groups are listed 200 at a time', () => {
   }
   for (let i = 0; i < 201; i++) groups.heartbeat(`g${i}`, 'x', 0, joining)
   expect([...groups.coordinator.listInSteps()]).toHaveLength(1)
-  expect(inOneGo(groups.coordinator.listInSteps())).toHaveLength(201)
+  expect(runToCompletion(groups.coordinator.listInSteps())).toHaveLength(201)
 })

@@ -4,8 +4,8 @@ import { randomUuid, ZERO_UUID } from '../../../src/bytes/uuid.ts'
 import { ERROR_CODES } from '../../../src/error-codes.ts'
 import type { GroupCoordinator } from '../../../src/server/groups/coordinator.ts'
 import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
-import { SlicedReader } from '../../../src/server/groups/sliced-reader.ts'
-import { inOneGo } from '../../../src/storage/index.ts'
+import { CoordinatorLogReader } from '../../../src/server/coordinator/log-reader.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 import { served } from '../../support/server/served.ts'
@@ -28,7 +28,7 @@ function commit(groups: GroupCoordinator, groupId: string, topic: string, offset
     ...{ retentionMs: -1n, apiVersion: 8 },
     offsets: [{ topic, partition: 0, offset, leaderEpoch: -1, metadata: '', topicId: ZERO_UUID }],
   })
-  return inOneGo(steps)[0] === 'NONE'
+  return runToCompletion(steps)[0] === 'NONE'
 }
 
 function committed(groups: GroupCoordinator, groupId: string, topic: string): unknown {
@@ -175,7 +175,7 @@ it('a start clears a partition while others are still being read', () => {
   const { coordinator, clock } = groups
   expect(committed(coordinator, 'a', 'orders')).toBe(7n)
   // Each slice takes a while, and none is the last.
-  const read = vi.spyOn(SlicedReader.prototype, 'read').mockImplementation(() => {
+  const read = vi.spyOn(CoordinatorLogReader.prototype, 'read').mockImplementation(() => {
     clock.set(clock.now() + 10)
     return false
   })
@@ -236,7 +236,7 @@ it('offsets with the id of the topic that has the name now are neither hidden no
     return { topic: 'orders', partition, offset: 7n, leaderEpoch: -1, metadata: '', topicId }
   })
   const committer = { groupId: 'a', memberId: '', groupInstanceId: null, generation: -1 }
-  inOneGo(
+  runToCompletion(
     groups.coordinator.commitOffsets({ ...committer, retentionMs: -1n, apiVersion: 8, offsets }),
   )
   groups.createTopic('orders', newId, 3)

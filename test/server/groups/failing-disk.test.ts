@@ -5,9 +5,10 @@ import { StorageIoError } from '../../../src/errors.ts'
 import type { GroupCoordinator } from '../../../src/server/groups/coordinator.ts'
 import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
 import type { CommitRequest } from '../../../src/server/groups/offsets.ts'
-import type { BrokerServices } from '../../../src/server/handlers/broker-services.ts'
+import type { BrokerServices } from '../../../src/server/services.ts'
 import type { ReplicaManager } from '../../../src/server/replicas/replica-manager.ts'
-import { inOneGo, type Log } from '../../../src/storage/index.ts'
+import type { Log } from '../../../src/storage/index.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 import { served } from '../../support/server/served.ts'
 
@@ -34,7 +35,7 @@ function logOf(groups: GroupCoordinator, replicas: ReplicaManager): Log {
 it('a partition that the disk does not give is read again, and is not taken for empty', () => {
   const groups = new GroupHarness()
   onTestFinished(() => groups.close())
-  inOneGo(groups.coordinator.commitOffsets(commitOf(7n)))
+  runToCompletion(groups.coordinator.commitOffsets(commitOf(7n)))
   groups.restart()
   const { coordinator, replicas, clock } = groups
   const read = vi.spyOn(logOf(coordinator, replicas), 'batches').mockImplementation(() => {
@@ -54,7 +55,7 @@ it('a partition that the disk does not give is read again, and is not taken for 
 function afterTransaction({ groups, transactions }: BrokerServices, offset: bigint): unknown {
   const producer = { producerId: 5n, producerEpoch: 0 }
   const request = { ...commitOf(offset), ...producer }
-  expect(inOneGo(groups.commitTransactionalOffsets(request))).toEqual(['NONE'])
+  expect(runToCompletion(groups.commitTransactionalOffsets(request))).toEqual(['NONE'])
   const marker = { ...producer, coordinatorEpoch: 0, outcome: 'COMMIT' } as const
   expect(transactions.writeMarker(OFFSETS_TOPIC, groups.partitionFor('g'), marker)).toBe('NONE')
   return committed(groups)
@@ -68,7 +69,8 @@ async function servedGroup(): Promise<BrokerServices> {
   }
   const { services } = await served({ brokerConfig, topics: { orders: {} } })
   services.topics.create(OFFSETS_TOPIC, 2, new Map())
-  for (const offset of [1n, 2n, 3n]) inOneGo(services.groups.commitOffsets(commitOf(offset)))
+  for (const offset of [1n, 2n, 3n])
+    runToCompletion(services.groups.commitOffsets(commitOf(offset)))
   expect(committed(services.groups)).toBe(3n)
   return services
 }
@@ -111,7 +113,8 @@ it('damage is forgotten with a topic that had more partitions than the default',
 it('groups and their offsets are forgotten in steps with their topic', async () => {
   const { groups, topics, metadata } = await servedGroup()
   const request = commitOf(1n)
-  for (let i = 0; i < 20; i++) inOneGo(groups.commitOffsets({ ...request, groupId: `g${i}` }))
+  for (let i = 0; i < 20; i++)
+    runToCompletion(groups.commitOffsets({ ...request, groupId: `g${i}` }))
   let steps = 0
   topics.onDelete = ({ name }) => {
     steps = [...groups.topicsDeleted([name])].length
@@ -129,7 +132,8 @@ it.each([
 ])('groups get no old offsets from a partition with a damaged $what', ({ position }) => {
   const groups = new GroupHarness()
   onTestFinished(() => groups.close())
-  for (const offset of [1n, 2n, 3n]) inOneGo(groups.coordinator.commitOffsets(commitOf(offset)))
+  for (const offset of [1n, 2n, 3n])
+    runToCompletion(groups.coordinator.commitOffsets(commitOf(offset)))
   const file = logOf(groups.coordinator, groups.replicas).segments[0]?.logPath ?? ''
   const sound = readFileSync(file)
   const damaged = Buffer.from(sound)

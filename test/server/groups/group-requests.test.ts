@@ -42,9 +42,10 @@ import {
   type SyncGroupResponse,
 } from '../../../src/protocol/messages/sync-group-response.ts'
 import { ZERO_UUID } from '../../../src/protocol/reader.ts'
-import { requestLane, TURNS } from '../../../src/server/network/turns.ts'
+import { SCHEDULER } from '../../../src/concurrency/scheduler.ts'
+import { requestLane } from '../../../src/server/scheduling/lanes.ts'
 import { startBroker, type Broker, type BrokerOptions } from '../../../src/server/index.ts'
-import { inOneGo, type Steps } from '../../../src/storage/index.ts'
+import { runToCompletion, type Steps } from '../../../src/concurrency/steps.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
@@ -504,7 +505,7 @@ it('a join that has waited behind a heartbeat gives its frame back while it wait
       },
       1,
     )
-  for (const memberEpoch of [0, -1]) inOneGo(heartbeat(memberEpoch))
+  for (const memberEpoch of [0, -1]) runToCompletion(heartbeat(memberEpoch))
   const held = heartbeat(0)
   held.next()
   const joins = vi.spyOn(groups, 'join')
@@ -539,7 +540,7 @@ it.each([
       metadata: 'm'.repeat(chars),
     }
     await sync(client, 3, 'large', member)
-    inOneGo(
+    runToCompletion(
       broker.services.groups.commitOffsets({
         ...{ groupId: 'large', memberId: member.memberId, groupInstanceId: null, generation: 1 },
         ...{ retentionMs: -1n, apiVersion: 8 },
@@ -553,10 +554,10 @@ it.each([
       return fetchOffsets(own, 8, groupId, { all: true })
     }
     const lane =
-      chars > 0 ? TURNS.lane('offsets with metadata') : requestLane(APIS[api].key, 20_000)
-    const enter = vi.spyOn(lane, 'enter')
+      chars > 0 ? SCHEDULER.lane('offsets with metadata') : requestLane(APIS[api].key, 20_000)
+    const enter = vi.spyOn(lane, 'admit')
     opened.push(() => enter.mockRestore())
-    const goOn = lane.stop()
+    const goOn = lane.pause()
     const long = ask('large')
     try {
       await expect.poll(() => enter.mock.calls.length).toBe(1)

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { randomUuid } from '../../../src/bytes/uuid.ts'
 import type { DescribedConsumerGroup } from '../../../src/server/groups/description.ts'
-import { inOneGo } from '../../../src/storage/index.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 
 const JOIN = {
@@ -48,7 +48,7 @@ it('a join during which a member is taken out writes what a join after that does
   const answer = plain.heartbeat('g', 'b', 0, JOIN)
   atEachPause((groups, rest) => {
     groups.clock.advance(SESSION_MS)
-    expect(inOneGo(rest)).toEqual(answer)
+    expect(runToCompletion(rest)).toEqual(answer)
     expect(groups.batches()).toEqual(plain.batches())
   })
 })
@@ -57,7 +57,7 @@ it('a topic that is created during a join is assigned by the next heartbeat', ()
   atEachPause((groups, rest) => {
     const topicId = randomUuid()
     groups.createTopic('pay', topicId, 1)
-    groups.heartbeat('g', 'b', inOneGo(rest).memberEpoch)
+    groups.heartbeat('g', 'b', runToCompletion(rest).memberEpoch)
     expect(described(groups).members.some(({ target }) => target.has(topicId))).toBe(true)
   })
 })
@@ -65,14 +65,14 @@ it('a topic that is created during a join is assigned by the next heartbeat', ()
 it('a join is refused if another group has taken the last place meanwhile', () => {
   atEachPause((groups, rest) => {
     groups.heartbeat('other', 'c', 0, JOIN)
-    expect(() => inOneGo(rest)).toThrow('maximum capacity')
+    expect(() => runToCompletion(rest)).toThrow('maximum capacity')
   }, 2)
 })
 
 it('a coordinator that is closed during a join writes nothing more', () => {
   atEachPause((groups, rest) => {
     groups.coordinator.close()
-    expect(() => inOneGo(rest)).toThrow(
+    expect(() => runToCompletion(rest)).toThrow(
       expect.objectContaining({ code: 'COORDINATOR_NOT_AVAILABLE' }),
     )
     expect(groups.batches()).toHaveLength(1)
@@ -110,11 +110,11 @@ it('heartbeats wait in order, also behind a refused one, and keep their sessions
   const [, second, third] = [joining, unknown, known].map((steps) => steps.next().value)
   expect([second, third]).toEqual([expect.any(Promise), expect.any(Promise)])
   groups.clock.advance(SESSION_MS)
-  expect(inOneGo(joining).memberEpoch).toBe(2)
+  expect(runToCompletion(joining).memberEpoch).toBe(2)
   await second
-  expect(() => inOneGo(unknown)).toThrow('is not a member')
+  expect(() => runToCompletion(unknown)).toThrow('is not a member')
   await third
-  expect(inOneGo(known).assignment?.get(ORDERS)).toHaveLength(2)
+  expect(runToCompletion(known).assignment?.get(ORDERS)).toHaveLength(2)
 })
 
 it('a heartbeat that changes nothing takes no pause', () => {
@@ -141,7 +141,7 @@ it('a classic member makes a classic group if the last consumer is taken out dur
   const steps = groups.coordinator.join(request, (answer) => answers.push(answer))
   expect(steps.next().done).toBe(false)
   groups.clock.advance(SESSION_MS)
-  inOneGo(steps)
+  runToCompletion(steps)
   groups.clock.advance(0)
   expect(answers).toMatchObject([{ error: 'NONE', generation: 1 }])
   expect(groups.coordinator.describeConsumerGroup('g')).toBe('classic')
@@ -159,7 +159,7 @@ it('an upgrade during which a static member comes back has its new id', () => {
     const [groups, steps] = upgrading()
     for (let i = 0; i < pause; i++) steps.next()
     const { memberId } = groups.join('classic', { groupInstanceId: 'i' }) ?? {}
-    inOneGo(steps)
+    runToCompletion(steps)
     const group = groups.coordinator.describeConsumerGroup('classic')
     const ids = typeof group === 'object' ? group.members.map((each) => each.memberId) : group
     expect(new Set(ids)).toEqual(new Set(['b', memberId]))

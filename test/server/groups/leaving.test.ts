@@ -4,7 +4,7 @@ import { randomUuid } from '../../../src/bytes/uuid.ts'
 import { PatternResolver } from '../../../src/server/groups/consumer/pattern-resolver.ts'
 import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
 import { parseLogConfig } from '../../../src/storage/config/log-config.ts'
-import { inOneGo } from '../../../src/storage/index.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 
 const range = (length: number): string[] => Array.from({ length }, (_, i) => String(i))
@@ -23,7 +23,7 @@ it('members of a consumer group that name many topics leave a few at a time', ()
   const steps = groups.coordinator.leaveInSteps('g', leaving)
   steps.next()
   expect(groups.coordinator.describeConsumerGroup('g')).toHaveProperty('members.length', 3)
-  const errors = inOneGo(steps).members.map(({ error }) => error)
+  const errors = runToCompletion(steps).members.map(({ error }) => error)
   expect(errors).toEqual([...range(5).map(() => 'NONE'), 'UNKNOWN_MEMBER_ID'])
   expect(groups.coordinator.describeConsumerGroup('g')).toHaveProperty('state', 'Empty')
 })
@@ -36,7 +36,9 @@ it('so do static members of a classic group that name many protocols', () => {
   const steps = groups.coordinator.leaveInSteps('g', leaving)
   steps.next()
   expect(groups.coordinator.describe('g')).toHaveProperty('members.length', 50)
-  expect(inOneGo(steps).members.map(({ error }) => error)).toEqual(leaving.map(() => 'NONE'))
+  expect(runToCompletion(steps).members.map(({ error }) => error)).toEqual(
+    leaving.map(() => 'NONE'),
+  )
 })
 
 it.each([

@@ -16,7 +16,8 @@ import type { JoinRequest } from '../../../src/server/groups/membership.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 import { GroupLog, OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
-import { inOneGo, parseLogConfig } from '../../../src/storage/index.ts'
+import { parseLogConfig } from '../../../src/storage/index.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
 
 function harness(options: ConstructorParameters<typeof GroupHarness>[0] = {}): GroupHarness {
   const groups = new GroupHarness(options)
@@ -70,11 +71,11 @@ it('the ids of groups are bounded, each and all together', () => {
     apiVersion: 8,
   }
   const create = (groupId: string): unknown =>
-    inOneGo(groups.coordinator.commitOffsets({ ...who, groupId, offsets: [] }))
+    runToCompletion(groups.coordinator.commitOffsets({ ...who, groupId, offsets: [] }))
   expect(create(`${idOf(0)}x`)).toBe('POLICY_VIOLATION')
   for (let i = 0; i < 32_768; i++) create(idOf(i))
   expect(create('g')).toBe('POLICY_VIOLATION')
-  inOneGo(groups.coordinator.delete(idOf(0)))
+  runToCompletion(groups.coordinator.delete(idOf(0)))
   expect(create('g')).toEqual([])
 })
 
@@ -113,7 +114,7 @@ function joinError(groups: GroupHarness, says: Partial<JoinRequest>): string | u
     },
     ...says,
   }
-  inOneGo(groups.coordinator.join(request, (answer) => (error = answer.error)))
+  runToCompletion(groups.coordinator.join(request, (answer) => (error = answer.error)))
   return error
 }
 
@@ -125,7 +126,7 @@ it.each<[string, Partial<JoinRequest>]>([
 ])('a classic member with a long %s leaves nothing behind', (_, says) => {
   const groups = harness()
   expect(joinError(groups, says)).toBe('UNKNOWN_SERVER_ERROR')
-  expect(inOneGo(groups.coordinator.listInSteps())).toEqual([])
+  expect(runToCompletion(groups.coordinator.listInSteps())).toEqual([])
 })
 
 const JOINING = { rebalanceTimeoutMs: 1000, subscribedTopicNames: ['t'], topicPartitions: [] }
@@ -194,7 +195,7 @@ it.each([
   groups.heartbeat('g', 'm', 0, JOINING)
   for (let i = early; i < count; i++) expect(joinError(groups, { protocols })).toBe('NONE')
   groups.heartbeat('g', 'm', -1)
-  expect(inOneGo(groups.coordinator.listInSteps())).toMatchObject([{ type }])
+  expect(runToCompletion(groups.coordinator.listInSteps())).toMatchObject([{ type }])
 })
 
 it('a classic member replaces the last consumer of a group that does not fit a batch', () => {
@@ -204,7 +205,7 @@ it('a classic member replaces the last consumer of a group that does not fit a b
   for (let i = 0; i < 2; i++) expect(joinError(groups, { protocols })).toBe('NONE')
   groups.heartbeat('g', 'm', -2, { instanceId: 's' })
   expect(joinError(groups, { protocols, groupInstanceId: 's' })).toBe('NONE')
-  expect(inOneGo(groups.coordinator.listInSteps())).toMatchObject([{ type: 'consumer' }])
+  expect(runToCompletion(groups.coordinator.listInSteps())).toMatchObject([{ type: 'consumer' }])
 })
 
 it('the partitions of a group count for its downgrade', () => {
@@ -214,7 +215,7 @@ it('the partitions of a group count for its downgrade', () => {
   const protocols = [{ name: 'range', metadata: subscription(['t'], 'x'.repeat(300_000)) }]
   for (let i = 0; i < 6; i++) expect(joinError(groups, { protocols })).toBe('NONE')
   groups.heartbeat('g', 'm', -1)
-  expect(inOneGo(groups.coordinator.listInSteps())).toMatchObject([{ type: 'consumer' }])
+  expect(runToCompletion(groups.coordinator.listInSteps())).toMatchObject([{ type: 'consumer' }])
 })
 
 it('the protocols of many classic members of a consumer group are compared in steps', () => {
@@ -319,7 +320,7 @@ it('a commit makes no batch above 8 MiB, whatever the topic allows', () => {
   const offset = { topic: 't', partition: 0, offset: 1n, leaderEpoch: -1, metadata: '' }
   const commit = (length: number): unknown => {
     const offsets = Array.from({ length }, () => ({ ...offset, topicId: randomUuid() }))
-    return inOneGo(groups.coordinator.commitOffsets({ ...who, apiVersion: 8, offsets }))
+    return runToCompletion(groups.coordinator.commitOffsets({ ...who, apiVersion: 8, offsets }))
   }
   expect(commit(2000)).toEqual(Array.from({ length: 2000 }, () => 'NONE'))
   expect(commit(9000)).toBe('UNKNOWN_SERVER_ERROR')
@@ -409,7 +410,7 @@ it.each(['deleted', 'written again'])(
     groups.coordinator.leave('g', [{ memberId, groupInstanceId: null }])
     append.mockRestore()
     expect(groups.join('other')?.error).toBe(FULL)
-    if (end === 'deleted') inOneGo(groups.coordinator.delete('g'))
+    if (end === 'deleted') runToCompletion(groups.coordinator.delete('g'))
     else groups.clock.advance(5000)
     expect(groups.join('other')?.error).toBe('NONE')
   },
@@ -546,7 +547,9 @@ it('no targets are computed for more than ten million subscriptions that are not
   const membership = { ...membershipWith(group, { updated }), topicsOf: () => matched }
   const image = { ...emptyImage('', 1), topics }
   const options = { updated, replaced: undefined, epoch: 1, image, fallbackAssignor: 'uniform' }
-  expect(() => inOneGo(computeTargets(group, membership, options))).toThrow('not all to the same')
+  expect(() => runToCompletion(computeTargets(group, membership, options))).toThrow(
+    'not all to the same',
+  )
 })
 
 it('a large subscription counts beside the one that replaces it, until its generation ends', () => {

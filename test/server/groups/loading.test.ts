@@ -5,7 +5,7 @@ import { writeGroupRecord } from '../../../src/protocol/coordinator-record.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
 import { GroupTable } from '../../../src/server/groups/table.ts'
-import { inOneGo } from '../../../src/storage/index.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 
 /** With a batch of so many offsets of the group `g` for each count. */
@@ -19,7 +19,7 @@ function harness(counts: readonly number[]): GroupHarness {
       ...{ retentionMs: -1n, apiVersion: 8 },
       offsets: Array.from({ length }, (_, partition) => ({ ...said, partition })),
     })
-    inOneGo(steps)
+    runToCompletion(steps)
   }
   return groups
 }

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { groupHash, topicHash } from '../../../src/server/groups/consumer/metadata-hash.ts'
-import { inOneGo } from '../../../src/storage/index.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 
 /** Topics with what `Utils.computeTopicHash` and `computeGroupHash` of Kafka 4.1.0 make of them. */
@@ -34,5 +34,5 @@ it.each(recorded)('topics in rack $rack hash as in Kafka', ({ rack, topics, grou
     }),
   )
   expect([...hashes.values()].map(String)).toEqual(topics.map((topic) => topic.hash))
-  expect(String(inOneGo(groupHash(hashes)))).toBe(hash)
+  expect(String(runToCompletion(groupHash(hashes)))).toBe(hash)
 })

@@ -10,7 +10,7 @@ import { emptyImage } from '../../../src/server/metadata/apply-change.ts'
 import { MemoryMetadataStore } from '../../../src/server/metadata/memory-metadata-store.ts'
 import { groupMetrics } from '../../../src/server/metrics/broker.ts'
 import { ALL_RIGHTS } from '../../../src/server/security/authorizer.ts'
-import { inOneGo, type Steps } from '../../../src/storage/index.ts'
+import { runToCompletion, type Steps } from '../../../src/concurrency/steps.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 
 function harness(maxOffsets = 10_000): GroupHarness {
@@ -35,14 +35,14 @@ function request(length: number, topic = 'orders'): CommitRequest {
 function interrupted<Result>(steps: Steps<Result>, meanwhile: () => unknown): Result {
   expect(steps.next().done).toBe(false)
   meanwhile()
-  return inOneGo(steps)
+  return runToCompletion(steps)
 }
 
 /** Now and after a restart. */
 function expectOffsets(groups: GroupHarness, count: number): void {
   expect(groups.coordinator.fetchOffsets('g', undefined, false)).toHaveLength(count)
   groups.restart()
-  expect(inOneGo(groups.coordinator.listIds())).toBeInstanceOf(Array)
+  expect(runToCompletion(groups.coordinator.listIds())).toBeInstanceOf(Array)
   expect(groups.coordinator.fetchOffsets('g', undefined, false)).toHaveLength(count)
 }
 
@@ -57,7 +57,7 @@ it('a commit writes only what there is still room for', () => {
   const groups = harness(500)
   const { coordinator } = groups
   const errors = interrupted(coordinator.commitOffsets(request(500)), () =>
-    inOneGo(coordinator.commitOffsets(request(1, 'pay'))),
+    runToCompletion(coordinator.commitOffsets(request(1, 'pay'))),
   )
   expect(errors.slice(-2)).toEqual(['NONE', 'POLICY_VIOLATION'])
   expectOffsets(groups, 500)
@@ -135,7 +135,7 @@ it.each(['delete', 'deleteOffsets'] as const)(
   '%s is refused for the moment if the group commits in every pause',
   (how) => {
     const groups = harness()
-    const commit = (): unknown => inOneGo(groups.coordinator.commitOffsets(request(500)))
+    const commit = (): unknown => runToCompletion(groups.coordinator.commitOffsets(request(500)))
     commit()
     const steps: Steps<unknown> = groups.coordinator[how]('g', request(500).offsets)
     expect(harassed(steps, commit)).toBe('COORDINATOR_LOAD_IN_PROGRESS')
@@ -158,7 +158,7 @@ it('a commit whose room shrinks in every pause is refused for the moment', () =>
   const { coordinator } = groups
   let count = 0
   const commit = (): unknown =>
-    inOneGo(coordinator.commitOffsets({ ...request(1), groupId: `h${count++}` }))
+    runToCompletion(coordinator.commitOffsets({ ...request(1), groupId: `h${count++}` }))
   expect(harassed(coordinator.commitOffsets(request(500)), commit)).toBe(
     'COORDINATOR_LOAD_IN_PROGRESS',
   )
@@ -170,14 +170,14 @@ it('a commit with a long group id is encoded only as far as a batch reaches', ()
   const append = vi.spyOn(BatchBuilder.prototype, 'append')
   onTestFinished(() => append.mockRestore())
   const steps = coordinator.commitOffsets({ ...request(1000), groupId: 'g'.repeat(32_000) })
-  expect(inOneGo(steps)).toBe('POLICY_VIOLATION')
+  expect(runToCompletion(steps)).toBe('POLICY_VIOLATION')
   expect(append).toHaveBeenCalledTimes(33)
 })
 
 it('the pending offsets of each transaction count against the limit', () => {
   const { coordinator } = harness(2)
   const errors = [1n, 2n, 3n, 1n].flatMap((producerId) =>
-    inOneGo(
+    runToCompletion(
       coordinator.commitTransactionalOffsets({ ...request(1), producerId, producerEpoch: 0 }),
     ),
   )
@@ -188,7 +188,7 @@ it('transactions overlap in 20,000 offsets at most, and others go on', () => {
   const { coordinator } = harness(100_000)
   const commit = (producerId: bigint, asked = request(5000)): unknown => {
     const steps = coordinator.commitTransactionalOffsets({ ...asked, producerId, producerEpoch: 0 })
-    const errors = inOneGo(steps)
+    const errors = runToCompletion(steps)
     return typeof errors === 'string' ? errors : errors[0]
   }
   for (const producerId of [1n, 2n, 3n, 4n, 5n, 5n]) expect(commit(producerId)).toBe('NONE')
@@ -200,31 +200,35 @@ it('transactions overlap in 20,000 offsets at most, and others go on', () => {
 
 it('a large transaction that is aborted frees its room although nobody looks at its group', () => {
   const { coordinator, clock } = harness(500)
-  inOneGo(
+  runToCompletion(
     coordinator.commitTransactionalOffsets({ ...request(500), producerId: 1n, producerEpoch: 0 }),
   )
   coordinator.transactionEnded(coordinator.partitionFor('g'), 1n, 'ABORT')
   clock.advance(0)
-  expect(inOneGo(coordinator.commitOffsets({ ...request(1), groupId: 'h' }))).toEqual(['NONE'])
+  expect(runToCompletion(coordinator.commitOffsets({ ...request(1), groupId: 'h' }))).toEqual([
+    'NONE',
+  ])
 })
 
 it('the metrics read each offset of a group when its turn has come', () => {
   const { coordinator: groups, logs } = harness()
-  inOneGo(groups.commitOffsets(request(500)))
+  runToCompletion(groups.commitOffsets(request(500)))
   const [, offsets] = groupMetrics({ groups, logs }, ['g'])
   const partitions: unknown[] = []
   for (const sample of offsets?.samples ?? []) {
     if (sample === undefined || partitions.push(sample.labels?.['partition']) > 1) continue
     // The first comes back, and is not there twice.
-    inOneGo(groups.deleteOffsets('g', request(499).offsets))
-    inOneGo(groups.commitOffsets(request(1)))
+    runToCompletion(groups.deleteOffsets('g', request(499).offsets))
+    runToCompletion(groups.commitOffsets(request(1)))
   }
   expect(partitions).toEqual([0, 499])
 })
 
 it('the metrics take a large transaction over in steps', () => {
   const { coordinator: groups, logs } = harness()
-  inOneGo(groups.commitTransactionalOffsets({ ...request(2000), producerId: 1n, producerEpoch: 0 }))
+  runToCompletion(
+    groups.commitTransactionalOffsets({ ...request(2000), producerId: 1n, producerEpoch: 0 }),
+  )
   groups.transactionEnded(groups.partitionFor('g'), 1n, 'COMMIT')
   const [, offsets] = groupMetrics({ groups, logs }, ['g'])
   const counts = Array.from(offsets?.samples ?? [], () => groups.offsetCount('g'))
@@ -233,14 +237,14 @@ it('the metrics take a large transaction over in steps', () => {
 
 it('the offsets of a group that is deleted are looked up in steps', () => {
   const { coordinator } = harness()
-  inOneGo(
+  runToCompletion(
     coordinator.commitTransactionalOffsets({ ...request(2000), producerId: 1n, producerEpoch: 0 }),
   )
   using lookUps = vi.spyOn(OffsetStore.prototype, 'get')
   const steps = coordinator.delete('g')
   steps.next()
   expect(lookUps.mock.calls.length).toBeLessThanOrEqual(200)
-  expect(inOneGo(steps)).toBe('NONE')
+  expect(runToCompletion(steps)).toBe('NONE')
 })
 
 it('the keys of a group include those that a transaction commits meanwhile', () => {
@@ -259,8 +263,8 @@ it('the keys of a group include those that a transaction commits meanwhile', () 
 it('a group is deleted with what was committed meanwhile', () => {
   const groups = harness()
   const { coordinator } = groups
-  inOneGo(coordinator.commitOffsets(request(500)))
-  const commit = (): unknown => inOneGo(coordinator.commitOffsets(request(1, 'pay')))
+  runToCompletion(coordinator.commitOffsets(request(500)))
+  const commit = (): unknown => runToCompletion(coordinator.commitOffsets(request(1, 'pay')))
   expect(interrupted(coordinator.delete('g'), commit)).toBe('NONE')
   expectOffsets(groups, 0)
 })
@@ -269,7 +273,7 @@ it.each(['delete', 'deleteOffsets'] as const)(
   '%s is refused if a member has joined meanwhile',
   (how) => {
     const groups = harness()
-    inOneGo(groups.coordinator.commitOffsets(request(500)))
+    runToCompletion(groups.coordinator.commitOffsets(request(500)))
     const steps: Steps<unknown> = groups.coordinator[how]('g', request(500).offsets)
     expect(interrupted(steps, () => groups.stable('g', { protocolType: 'connect' }))).toBe(
       'NON_EMPTY_GROUP',
@@ -281,8 +285,9 @@ it.each(['delete', 'deleteOffsets'] as const)(
 it('all offsets of a group show which are pending', () => {
   const { coordinator } = harness()
   const producer = { producerId: 5n, producerEpoch: 0 }
-  for (const topic of ['orders', 'pay']) inOneGo(coordinator.commitOffsets(request(1500, topic)))
-  inOneGo(coordinator.commitTransactionalOffsets({ ...request(1, 'pay'), ...producer }))
+  for (const topic of ['orders', 'pay'])
+    runToCompletion(coordinator.commitOffsets(request(1500, topic)))
+  runToCompletion(coordinator.commitTransactionalOffsets({ ...request(1, 'pay'), ...producer }))
   const all = coordinator.fetchOffsets('g', undefined, true)
   expect(all.slice(1499, 1502)).toMatchObject([
     { topic: 'orders', partition: 1499, offset: 7n },
@@ -293,15 +298,15 @@ it('all offsets of a group show which are pending', () => {
 
 it('10,000 offsets of a group are those of one moment', () => {
   const { coordinator } = harness(30_000)
-  for (const topic of 'ab') inOneGo(coordinator.commitOffsets(request(5000, topic)))
+  for (const topic of 'ab') runToCompletion(coordinator.commitOffsets(request(5000, topic)))
   expect(coordinator.fetchOffsetsInSteps('g', undefined, true).next().value).toHaveLength(10_000)
 })
 
 it('an expiry that takes longer than its interval comes to the last group', () => {
   const { coordinator, clock } = harness()
   for (let i = 0; i < 20; i++)
-    inOneGo(coordinator.commitOffsets({ ...request(1), groupId: `g${i}` }))
-  inOneGo(coordinator.commitOffsets({ ...request(1), retentionMs: 1n }))
+    runToCompletion(coordinator.commitOffsets({ ...request(1), groupId: `g${i}` }))
+  runToCompletion(coordinator.commitOffsets({ ...request(1), retentionMs: 1n }))
   // Each step waits a minute for its turn.
   const after = clock.after.bind(clock)
   clock.after = (delayMs, run) => after(Math.max(delayMs, 60_000), run)
@@ -313,7 +318,7 @@ it('an expiry that takes longer than its interval comes to the last group', () =
 it('a transaction that ends while another is settled is settled in steps, too', () => {
   const { coordinator } = harness()
   const transact = (producerId: bigint): void => {
-    inOneGo(
+    runToCompletion(
       coordinator.commitTransactionalOffsets({
         ...request(1000, `t${producerId}`),
         producerId,
@@ -329,7 +334,7 @@ it('a transaction that ends while another is settled is settled in steps, too', 
 
 it('a deletion does not collect more keys than a batch could hold', () => {
   const groups = harness()
-  inOneGo(groups.coordinator.commitOffsets(request(5000)))
+  runToCompletion(groups.coordinator.commitOffsets(request(5000)))
   using limit = vi.spyOn(GroupLog.prototype, 'maxBatchBytes').mockReturnValue(1000)
   expect(groups.coordinator.delete('g').next()).toEqual({
     done: true,
@@ -337,15 +342,15 @@ it('a deletion does not collect more keys than a batch could hold', () => {
   })
   limit.mockRestore()
   expect(groups.coordinator.offsetCount('g')).toBe(5000)
-  expect(inOneGo(groups.coordinator.delete('g'))).toBe('NONE')
+  expect(runToCompletion(groups.coordinator.delete('g'))).toBe('NONE')
 })
 
 it('a fetch of more than 10,000 offsets pauses, and notices that its group has gone', () => {
   const { coordinator } = harness(30_000)
-  for (const topic of 'abc') inOneGo(coordinator.commitOffsets(request(9000, topic)))
+  for (const topic of 'abc') runToCompletion(coordinator.commitOffsets(request(9000, topic)))
   const fetch = (): Steps<unknown> => coordinator.fetchOffsetsInSteps('g', undefined, true)
   expect(
-    interrupted(fetch(), () => inOneGo(coordinator.commitOffsets(request(1, 'c')))),
+    interrupted(fetch(), () => runToCompletion(coordinator.commitOffsets(request(1, 'c')))),
   ).toHaveLength(27_000)
   const resign = (): void => coordinator.leaderChanged(coordinator.partitionFor('g'))
   expect(interrupted(fetch(), resign)).toBe('COORDINATOR_LOAD_IN_PROGRESS')

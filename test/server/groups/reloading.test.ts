@@ -3,8 +3,8 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { randomUuid, ZERO_UUID } from '../../../src/bytes/uuid.ts'
 import { TopicPatterns } from '../../../src/server/groups/consumer/topic-patterns.ts'
 import { GroupTable, type Group } from '../../../src/server/groups/table.ts'
-import { TURNS } from '../../../src/server/network/turns.ts'
-import { inOneGo } from '../../../src/storage/index.ts'
+import { SCHEDULER } from '../../../src/concurrency/scheduler.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
 import { classicPair, JOINING, TOPIC } from '../../support/server/classic-pair.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 
@@ -60,7 +60,7 @@ it('the topics of an expression are not written if its member leaves while they 
     })
   })
   do await nextTurn()
-  while (TURNS.lane('background').isReady)
+  while (SCHEDULER.lane('background').isReady)
   expect(groups.batches()).toHaveLength(count)
   expect(groups.failures).toEqual([])
 })
@@ -118,7 +118,9 @@ function commit(groups: GroupHarness, groupId: string): void {
   const offset = { topic: 'orders', partition: 0, offset: 7n, leaderEpoch: -1, metadata: '' }
   const who = { groupId, memberId: '', groupInstanceId: null, generation: -1 }
   const offsets = [{ ...offset, topicId: ZERO_UUID }]
-  inOneGo(groups.coordinator.commitOffsets({ ...who, retentionMs: -1n, apiVersion: 8, offsets }))
+  runToCompletion(
+    groups.coordinator.commitOffsets({ ...who, retentionMs: -1n, apiVersion: 8, offsets }),
+  )
 }
 
 it('the end of a load concerns only groups with members', () => {

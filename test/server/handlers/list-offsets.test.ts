@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
-import { TURNS } from '../../../src/server/network/turns.ts'
+import { SCHEDULER } from '../../../src/concurrency/scheduler.ts'
 import { PreparationThread } from '../../../src/storage/append/preparation-thread.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'
 import { connected, served } from '../../support/server/served.ts'
@@ -51,7 +51,7 @@ it.each([
   [-2, 0],
 ])('the target %i enters the lane of searches %i times', async (timestamp, times) => {
   const client = await connected(await served({ topics: { orders: {} } }))
-  using enter = vi.spyOn(TURNS.lane('long ListOffsets'), 'enter')
+  using enter = vi.spyOn(SCHEDULER.lane('long ListOffsets'), 'admit')
   const partitions = [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp }]
   const request = { replicaId: -1, isolationLevel: 0, topics: [{ name: 'orders', partitions }] }
   expect(await callJson(client, 'ListOffsets', 7, request)).toHaveProperty(

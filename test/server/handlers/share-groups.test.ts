@@ -4,7 +4,7 @@ import {
   type CoordinatorRecord,
   writeGroupRecord,
 } from '../../../src/protocol/coordinator-record.ts'
-import { inOneGo } from '../../../src/storage/index.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
 import { JOINING } from '../../support/server/classic-pair.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 import {
@@ -65,7 +65,7 @@ function shareTombstonesOf(groups: GroupHarness): string[] {
 
 it('a share group is deleted in the order that Kafka can load', () => {
   const groups = harness(shareGroupRecords('g', 1))
-  expect(inOneGo(groups.coordinator.delete('g'))).toBe('NONE')
+  expect(runToCompletion(groups.coordinator.delete('g'))).toBe('NONE')
   expect(shareTombstonesOf(groups)).toEqual([
     'ShareGroupCurrentMemberAssignment',
     'ShareGroupTargetAssignmentMember',
@@ -81,7 +81,7 @@ it('a share group does not expire, and takes neither members nor offsets', () =>
   groups.coordinator.expireOffsets()
   expect(groups.join('g')?.error).toBe('INCONSISTENT_GROUP_PROTOCOL')
   expect(() => groups.heartbeat('g', 'm', 0, JOINING)).toThrow('g is not a consumer group')
-  expect(inOneGo(groups.coordinator.commitOffsets(ANY_COMMIT))).toBe('GROUP_ID_NOT_FOUND')
+  expect(runToCompletion(groups.coordinator.commitOffsets(ANY_COMMIT))).toBe('GROUP_ID_NOT_FOUND')
   expect(groups.batches()).toHaveLength(1)
 })
 
@@ -92,7 +92,7 @@ it('a share group with state, or with more than 4000 records, is not deleted', (
     0,
   )
   for (const records of [[state], shareGroupRecords('g', 1400)])
-    expect(inOneGo(harness(records).coordinator.delete('g'))).toBe('POLICY_VIOLATION')
+    expect(runToCompletion(harness(records).coordinator.delete('g'))).toBe('POLICY_VIOLATION')
 })
 
 it.each([

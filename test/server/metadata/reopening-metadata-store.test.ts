@@ -11,7 +11,8 @@ import {
   unlessStillFull,
 } from '../../../src/server/metadata/reopening-metadata-store.ts'
 import { storageIoError } from '../../../src/storage/files/io-errors.ts'
-import { inOneGo, type Log, type Steps } from '../../../src/storage/index.ts'
+import type { Log } from '../../../src/storage/index.ts'
+import { runToCompletion, type Steps } from '../../../src/concurrency/steps.ts'
 import { HeldSyncs } from '../../storage/flush/held-syncs.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { FaultFileSystem } from '../../support/fault-file-system.ts'
@@ -42,7 +43,7 @@ it('metadata is served while its log cannot be written, and changes when it can'
   expect([...first.image.topics.keys()]).toEqual(['a'])
   // A start fails in the same way, and has the metadata that it read before.
   const second = ReopeningMetadataStore.open(opening, first.image)
-  inOneGo(second.retry())
+  runToCompletion(second.retry())
   expect([...second.image.topics.keys()]).toEqual(['a'])
   fs.failWhen(undefined)
   isThere = false
@@ -62,7 +63,7 @@ it('begins no other log in a directory that is being copied back', () => {
   renameSync(dir, away)
   expect(() => store.apply(creationOf('refused'))).toThrow(StorageIoError)
   mkdirSync(dir)
-  inOneGo(store.retry())
+  runToCompletion(store.retry())
   expect(readdirSync(dir)).toEqual([])
   cpSync(away, dir, { recursive: true })
   expect(() => store.apply(creationOf('b'))).toThrow('may not have ended')
@@ -83,7 +84,7 @@ it('a change whose sync failed while the directory was away does not count when 
     this.ensureInPlace()
   })
   expect(() => store.apply(creationOf('refused'))).toThrow(StorageIoError)
-  inOneGo(store.retry())
+  runToCompletion(store.retry())
   renameSync(away, dir)
   expect([...store.apply(creationOf('b')).topics.keys()]).toEqual(['b'])
   store.close()
@@ -201,7 +202,7 @@ it('a lock that the failing disk has kept does not keep its own process out', ()
   )
   fs.failWhen((operation) => operation === 'sync' || operation === 'truncate')
   expect(() => store.apply(creationOf('a'))).toThrow(StorageIoError)
-  inOneGo(store.retry())
+  runToCompletion(store.retry())
   fs.failWhen(undefined)
   store.apply(creationOf('b'))
   expect(store.image.topics.has('b')).toBe(true)
@@ -219,7 +220,7 @@ it('a directory that was moved away and back takes changes again, and has none t
   const store = ReopeningMetadataStore.open(opening, undefined)
   renameSync(dir, away)
   expect(() => store.apply(creationOf('a'))).toThrow(StorageIoError)
-  inOneGo(store.retry())
+  runToCompletion(store.retry())
   renameSync(away, dir)
   expect([...store.apply(creationOf('b')).topics.keys()]).toEqual(['b'])
   store.close()
@@ -239,9 +240,9 @@ it.each(['retry', 'close'] as const)(
     const { topicId } = store.apply(creationOf('a')).topics.get('a') ?? expect.fail('no topic')
     fs.failWhen((operation) => operation === 'sync' || operation === 'truncate')
     expect(() => store.apply([{ kind: 'delete-topic', topicId }])).toThrow(StorageIoError)
-    if (next === 'retry') inOneGo(store.retry())
+    if (next === 'retry') runToCompletion(store.retry())
     fs.failWhen(undefined)
-    if (next === 'retry') inOneGo(store.retry())
+    if (next === 'retry') runToCompletion(store.retry())
     else expect(() => store.close()).toThrow('is closed')
     expect([...store.image.topics.keys()]).toEqual(['a'])
     expect([...open(fs.processDeath()).image.topics.keys()]).toEqual(['a'])
@@ -264,7 +265,7 @@ it.each([
   const counts = [{}, { ms: 2000 }, { bytes: 4096 }, { ms: 61_000 }, { ms: 62_000 }].map(
     (change) => {
       disk = { ...disk, ...change }
-      expect(() => inOneGo(guarded(false))).toThrow(code)
+      expect(() => runToCompletion(guarded(false))).toThrow(code)
       return open.mock.calls.length
     },
   )

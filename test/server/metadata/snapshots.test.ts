@@ -11,14 +11,10 @@ import { KraftMetadataStore } from '../../../src/server/metadata/kraft-metadata-
 import { ReopeningMetadataStore } from '../../../src/server/metadata/reopening-metadata-store.ts'
 import { MetadataSnapshots } from '../../../src/server/metadata/snapshots.ts'
 import { writeSnapshot } from '../../../src/server/metadata/write-snapshot.ts'
-import { stepsInTurns } from '../../../src/server/start/turns.ts'
+import { runInBackground } from '../../../src/server/scheduling/background.ts'
 import { ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
-import {
-  diskFileSystem,
-  type OpenFile,
-  segmentBases,
-  type Steps,
-} from '../../../src/storage/index.ts'
+import { diskFileSystem, type OpenFile, segmentBases } from '../../../src/storage/index.ts'
+import type { Steps } from '../../../src/concurrency/steps.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
@@ -188,8 +184,8 @@ it('a broker takes them, finishes deletions first, and starts from them', async 
   const finishDeletions = vi.spyOn(topics, 'finishDeletions')
   // A deletion that stands still after its record.
   const deletion = topics.deleteInSteps(metadata.image.topics.get('gone') ?? expect.fail())
-  await stepsInTurns(deletion, () => !metadata.image.topics.has('gone'))
-  await stepsInTurns(topics.finishDeletions(), () => false)
+  await runInBackground(deletion, () => !metadata.image.topics.has('gone'))
+  await runInBackground(topics.finishDeletions(), () => false)
   expect(readdirSync(dir).filter((name) => /^gone-\d$/.test(name))).toEqual([])
   await expect.poll(() => offsetsIn(dir).snapshots.length, { timeout: 20_000 }).toBeGreaterThan(0)
   expect(finishDeletions.mock.calls.length).toBeGreaterThan(1)

@@ -9,8 +9,8 @@ import { serveApi } from '../../../src/server/network/api-handler.ts'
 import { FileRecords } from '../../../src/server/network/file-records.ts'
 import type { RequestContext } from '../../../src/server/network/request-context.ts'
 import { lengthOf } from '../../../src/server/network/response.ts'
-import { inLaterTurn } from '../../../src/server/network/slices.ts'
-import { TURNS } from '../../../src/server/network/turns.ts'
+import { inLaterTurn } from '../../../src/concurrency/run-steps.ts'
+import { SCHEDULER } from '../../../src/concurrency/scheduler.ts'
 import { fill } from '../../../src/server/network/whole-response.ts'
 import { DescriptorPool } from '../../../src/storage/files/descriptor-pool.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
@@ -35,7 +35,7 @@ it('a file that is closed while a long answer is written is sent all the same', 
     handle: () => ({ responses: [{ topic: 'orders', partitions }] }),
   })
   reader.limitElements(handler.maxElements)
-  const context = { apiVersion, connection: { lane: TURNS.lane('test') } } as RequestContext
+  const context = { apiVersion, connection: { lane: SCHEDULER.lane('test') } } as RequestContext
   const answer = await handler.handle(reader, context, 1)
   if (typeof answer === 'string') expect.fail(answer)
 
@@ -65,12 +65,12 @@ it.each([
     responseBytes: () => each.responseBytes ?? 0,
     takesLong: () => each.takesLong === true,
     handle: (_, { connection }) => {
-      expect(connection.lane).toBe(each.responseBytes === undefined ? lane.wide : long)
+      expect(connection.lane).toBe(each.responseBytes === undefined ? lane.large : long)
       if (each.waitsForOthers === true) connection.releaseFrame()
       return new Promise<{ responses: [] }>((done) => waiting.push(() => done({ responses: [] })))
     },
   })
-  const [lane, long] = [TURNS.lane('elements'), TURNS.lane('long ListGroups')]
+  const [lane, long] = [SCHEDULER.lane('elements'), SCHEDULER.lane('long ListGroups')]
   const answers = Array.from({ length: each.count }, async () => {
     const connection = {
       lane,
@@ -80,11 +80,11 @@ it.each([
     const context = { apiVersion, connection } as RequestContext
     const { reader } = readRequestStart(frame.subarray(4))
     reader.limitElements(handler.maxElements)
-    return new Promise((done) => lane.enter(() => done(handler.handle(reader, context, 1))))
+    return new Promise((done) => lane.admit(() => done(handler.handle(reader, context, 1))))
   })
   const idle = async (): Promise<void> => {
     do await nextTurn()
-    while (lane.isReady || lane.wide.isReady || long.isReady)
+    while (lane.isReady || lane.large.isReady || long.isReady)
   }
   let answered = 0
   while (answered < answers.length) {
@@ -117,11 +117,11 @@ it.each([
         return { responses: [] }
       },
     })
-    const lane = TURNS.lane('all')
+    const lane = SCHEDULER.lane('all')
     const context = { apiVersion, connection: { lane } } as RequestContext
     const answer = handler.handle(readRequestStart(frame.subarray(4)).reader, context, 1)
     let hasBegun = false
-    const next = new Promise<void>((begin) => lane.enter(begin)).then(() => (hasBegun = true))
+    const next = new Promise<void>((begin) => lane.admit(begin)).then(() => (hasBegun = true))
     for (let i = 0; i < 5; i++) await nextTurn()
     expect(hasBegun).toBe(false)
     end()
@@ -140,7 +140,7 @@ it('a large request whose client leaves waits for its place no longer', async ()
   })
   const left = new AbortController()
   const connection = {
-    lane: TURNS.lane('leaving'),
+    lane: SCHEDULER.lane('leaving'),
     signal: left.signal,
     onRelease: () => undefined,
   }
@@ -155,7 +155,7 @@ it('a large request whose client leaves waits for its place no longer', async ()
 }, 10_000)
 
 it('above the budget wide requests wait until any has ended, and others of their lane pass', async () => {
-  const lane = TURNS.lane('mixed')
+  const lane = SCHEDULER.lane('mixed')
   const seen: number[] = []
   const waiting: (() => void)[] = []
   const handler = serveApi({
@@ -172,7 +172,7 @@ it('above the budget wide requests wait until any has ended, and others of their
       writeRequest(LIST_GROUPS_REQUEST, header, request).subarray(4),
     )
     reader.limitElements(length)
-    await new Promise<void>((goOn) => lane.enter(goOn))
+    await new Promise<void>((goOn) => lane.admit(goOn))
     return handler.handle(reader, { apiVersion: 4, connection: { lane } } as RequestContext, 1)
   })
   const narrow = (): number[] => seen.filter((length) => length < 990)
@@ -187,7 +187,7 @@ it('above the budget wide requests wait until any has ended, and others of their
 it('lists of all are made one at a time, and leave the lanes that they came by', async () => {
   const header = { apiVersion: 4, correlationId: 1, clientId: null }
   const frame = writeRequest(LIST_GROUPS_REQUEST, header, { statesFilter: [], typesFilter: [] })
-  const lanes = ['a', 'b', 'c'].map((name) => TURNS.lane(name))
+  const lanes = ['a', 'b', 'c'].map((name) => SCHEDULER.lane(name))
   const steps: unknown[] = []
   const handler = serveApi({
     ...{ api: APIS.ListGroups, request: LIST_GROUPS_REQUEST, response: FETCH_RESPONSE },

@@ -8,7 +8,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { Handshakes } from '../../../src/server/network/tls/handshakes.ts'
 import { HelloSizes } from '../../../src/server/network/tls/hellos.ts'
 import { PieceCutter } from '../../../src/server/network/tls/pieces.ts'
-import { TURN_MS, TURNS } from '../../../src/server/network/turns.ts'
+import { TIME_SLICE_MS, SCHEDULER } from '../../../src/concurrency/scheduler.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
 import {
@@ -69,7 +69,7 @@ it('a turn that has no time left decrypts no more, and nothing is lost', async (
     chunks.push(chunk)
     if (inTurn++ === 0) setImmediate(() => (inTurn = 0))
     mostInTurn = Math.max(mostInTurn, inTurn)
-    TURNS.spend(TURN_MS)
+    SCHEDULER.charge(TIME_SLICE_MS)
   })
   client.socket.end(Buffer.concat([client.keyUpdate(), byteByByte(client, sent)]))
   await once(accepted, 'end')
@@ -180,8 +180,8 @@ it.each([
 ])('a client that %s while its hello waits is closed before its turn', async (_, act, expected) => {
   const reasons: string[] = []
   const socket = await plainSocket(await listen(vi.fn(), reasons))
-  onTestFinished(TURNS.lane('handshakes').stop())
-  using enter = vi.spyOn(TURNS.lane('handshakes'), 'enter')
+  onTestFinished(SCHEDULER.lane('handshakes').pause())
+  using enter = vi.spyOn(SCHEDULER.lane('handshakes'), 'admit')
   socket.write(helloOf())
   await expect.poll(() => enter.mock.calls.length).toBe(1)
   act(socket)
@@ -251,7 +251,7 @@ it('a client that was quiet for over a second is decrypted apart from those at w
   await nextTurn()
   let ms = Math.ceil(performance.now())
   const now = vi.spyOn(performance, 'now').mockImplementation(() => ms)
-  const waking = vi.spyOn(TURNS.lane('waking decryptions'), 'mayGoOn')
+  const waking = vi.spyOn(SCHEDULER.lane('waking decryptions'), 'canContinue')
   onTestFinished(() => {
     for (const spy of [now, waking]) spy.mockRestore()
   })

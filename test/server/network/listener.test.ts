@@ -5,15 +5,15 @@ import { join } from 'node:path'
 import { setImmediate as turn } from 'node:timers/promises'
 import { Worker } from 'node:worker_threads'
 import { afterEach, expect, it, vi } from 'vitest'
-import type { RequestHandler } from '../../../src/server/network/connection.ts'
+import type { Connection, RequestHandler } from '../../../src/server/network/connection.ts'
 import { freeBuffer } from '../../../src/bytes/free-buffer.ts'
 import { Listener, type ListenerOptions } from '../../../src/server/network/listener.ts'
-import { RequestBudget } from '../../../src/server/network/request-budget.ts'
-import { requestLane, TURNS } from '../../../src/server/network/turns.ts'
+import { RequestMemoryPool } from '../../../src/server/memory/request-memory-pool.ts'
+import { SCHEDULER } from '../../../src/concurrency/scheduler.ts'
+import { requestLane } from '../../../src/server/scheduling/lanes.ts'
 import { DescriptorPool } from '../../../src/storage/files/descriptor-pool.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
-import type { Connection } from '../../../src/server/network/connection.ts'
 
 const MIB = 1_048_576
 const opened: (() => Promise<void> | void)[] = []
@@ -34,7 +34,7 @@ async function listen(
     limits: { maxFrameBytes: MIB, idleMs: 600_000, stalledMs: 60_000 },
     maxConnections: 1000,
     maxConnectionsPerAddress: 1000,
-    budget: new RequestBudget(8 * MIB),
+    budget: new RequestMemoryPool(8 * MIB),
     maxResponseBytes: 64 * MIB,
     handler,
     ...options,
@@ -321,7 +321,7 @@ it('closes what is idle, not what waits for its answer', async () => {
 })
 
 it('a full budget stops reading, and everything continues after it', async () => {
-  const budget = new RequestBudget(1_000_000)
+  const budget = new RequestMemoryPool(1_000_000)
   const answers: (() => void)[] = []
   const listener = await listen(
     (frame) =>
@@ -359,7 +359,7 @@ async function sendInTurns(clients: readonly Client[], bytes: number): Promise<v
 }
 
 it('answers a crowd whose frames together are larger than the budget and arrive in pieces', async () => {
-  const budget = new RequestBudget(MIB)
+  const budget = new RequestMemoryPool(MIB)
   const listener = await listen(() => ({ parts: [framed('done')] }), { budget })
   const clients = Array.from({ length: 24 }, () => new Client(listener))
   await sendInTurns(clients, 300_000)
@@ -368,7 +368,7 @@ it('answers a crowd whose frames together are larger than the budget and arrive 
 })
 
 it('large frames that stall do not keep smaller ones out', async () => {
-  const budget = new RequestBudget(MIB)
+  const budget = new RequestMemoryPool(MIB)
   const listener = await listen(() => ({ parts: [framed('done')] }), { budget })
   const slow = Array.from({ length: 5 }, () => new Client(listener))
   for (const { socket } of slow) socket.write(framed(Buffer.alloc(900_000)).subarray(0, 300_000))
@@ -381,7 +381,7 @@ it('large frames that stall do not keep smaller ones out', async () => {
 })
 
 it('a connection that waits for memory is not swept; one that is too slow is, if others wait', async () => {
-  const budget = new RequestBudget(MIB)
+  const budget = new RequestMemoryPool(MIB)
   const listener = await listen(() => ({ parts: [framed('done')] }), { budget })
   const frame = framed(Buffer.alloc(900_000))
   const first = new Client(listener)
@@ -448,8 +448,8 @@ it('sends the ranges of more files than may be open, also beside readers that ha
 })
 
 it('clients that have not authenticated share separate memory, and do not wait for it', async () => {
-  const budget = new RequestBudget(MIB)
-  const unauthenticatedBudget = new RequestBudget(MIB, { maxWaiting: 0 })
+  const budget = new RequestMemoryPool(MIB)
+  const unauthenticatedBudget = new RequestMemoryPool(MIB, { maxWaiting: 0 })
   const listener = await listen(
     (frame, connection) => {
       if (frame.toString() === 'login') connection.authenticated(MIB)
@@ -499,9 +499,9 @@ it('takes no more connections than it may, in all and from one address', async (
 it('a connection that is reset does not wait for its lane', async () => {
   const listener = await listen(echo)
   const lane = requestLane(0, 2, true)
-  const enter = vi.spyOn(lane, 'enter')
+  const enter = vi.spyOn(lane, 'admit')
   opened.push(() => enter.mockRestore())
-  const goOn = lane.stop()
+  const goOn = lane.pause()
   const client = new Client(listener)
   client.send(Buffer.of(0, 0))
   await expect.poll(() => enter.mock.calls.length).toBe(1)
@@ -520,7 +520,7 @@ it.each([
   ['keeps its place with records', 0, false],
 ])('a client that has closed its side before a stopped lane %s', async (_, apiKey, isClosed) => {
   const listener = await listen(echo)
-  opened.push(requestLane(apiKey, 2, true).stop())
+  opened.push(requestLane(apiKey, 2, true).pause())
   const client = new Client(listener)
   client.send(Buffer.of(0, apiKey))
   client.socket.end()
@@ -531,7 +531,7 @@ it.each([
 })
 
 it('a connection that is reset counts, with its frame, until its request has ended', async () => {
-  const budget = new RequestBudget(8 * MIB)
+  const budget = new RequestMemoryPool(8 * MIB)
   const handled: { connection: Connection; end: () => void }[] = []
   const listener = await listen(
     (_, connection) => new Promise((done) => handled.push({ connection, end: () => done('none') })),
@@ -598,7 +598,7 @@ it('keeps no descriptor of a client that vanished', async () => {
 })
 
 it('keeps nothing that a client sends after the last answer, and ends the connection in time', async () => {
-  const budget = new RequestBudget(8 * MIB)
+  const budget = new RequestMemoryPool(8 * MIB)
   const listener = await listen((frame) => ({ parts: [framed(frame)], thenClose: true }), {
     budget,
   })
@@ -771,15 +771,15 @@ it('a connection returns to the lane of short requests step by step', async () =
 
 it('a long answer begins in the lane of sending if that is busy', async () => {
   const listener = await listen(sized)
-  const sending = TURNS.lane('sending')
-  const mayGoOn = vi.spyOn(sending, 'mayGoOn').mockReturnValue(false)
+  const sending = SCHEDULER.lane('sending')
+  const canContinue = vi.spyOn(sending, 'canContinue').mockReturnValue(false)
   const sentBytes: unknown[] = []
-  const wait = vi.spyOn(sending, 'wait').mockImplementation((work) => {
+  const wait = vi.spyOn(sending, 'defer').mockImplementation((work) => {
     sentBytes.push([...listener.connections][0]?.socket.bytesWritten)
     work()
   })
   opened.push(
-    () => mayGoOn.mockRestore(),
+    () => canContinue.mockRestore(),
     () => wait.mockRestore(),
   )
   const client = new Client(listener)

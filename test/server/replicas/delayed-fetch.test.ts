@@ -2,7 +2,7 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { expect, it, vi } from 'vitest'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
-import { TURNS } from '../../../src/server/network/turns.ts'
+import { SCHEDULER } from '../../../src/concurrency/scheduler.ts'
 import {
   DelayedFetch,
   readFetch,
@@ -49,7 +49,7 @@ it('an append reads the one partition that it changed, and others only when ther
   const { replicas, parts, partitionOf } = await servedParts(PARTITIONS)
   let results: Promise<readonly ReadResult[]> | undefined
   const limits = { minBytes: 2000, maxBytes: 1_000_000, isolation: 'read_uncommitted' } as const
-  const connection = { lane: TURNS.lane('test') }
+  const connection = { lane: SCHEDULER.lane('test') }
   const found = await readFetch({ replicas, connection }, parts, limits, ({ results: all }) => all)
   const operation = new DelayedFetch({
     ...{ replicas, connection, parts, found },
@@ -79,7 +79,7 @@ it('many partitions are read in turns, and what is appended between them is foun
   const { replicas, parts, partitionOf } = await servedParts(1001)
   const limits = { minBytes: 1, maxBytes: 1_000_000, isolation: 'read_uncommitted' } as const
   const waiting: (() => void)[] = []
-  const lane = { wait: (work: () => void): void => void waiting.push(work) }
+  const lane = { defer: (work: () => void): void => void waiting.push(work) }
   const connection = { lane }
   const read = readFetch({ replicas, connection }, parts, limits, (all) => all)
   // All are read in these turns, and the last one, in which the answer is made, is still to come.
@@ -96,7 +96,7 @@ it('is answered at once if what was appended between its turns takes long to rea
   const { replicas, parts, partitionOf } = await servedParts(PARTITIONS)
   const limits = { minBytes: 1e6, maxBytes: 1e6, isolation: 'read_uncommitted' } as const
   const waiting: (() => void)[] = []
-  const lane = { wait: (work: () => void): void => void waiting.push(work) }
+  const lane = { defer: (work: () => void): void => void waiting.push(work) }
   const reads = vi.spyOn(replicas, 'read')
   const now = vi.spyOn(performance, 'now').mockImplementation(() => 6 * reads.mock.calls.length)
   const read = readFetch({ replicas, connection: { lane } }, parts, limits, (all) => all)
@@ -133,8 +133,8 @@ it.each([1, 2])(
     const limits = { minBytes: 1, maxBytes: 1e6, isolation: 'read_committed' } as const
     const entering: (() => void)[] = []
     const lane = {
-      wait: (work: () => void): void => void setImmediate(work),
-      enter: (work: () => void): void => void entering.push(work),
+      defer: (work: () => void): void => void setImmediate(work),
+      admit: (work: () => void): void => void entering.push(work),
     }
     const connection = { lane }
     const found = await readFetch({ replicas, connection }, parts, limits, (all) => all.results)
@@ -195,7 +195,7 @@ it('an answer is full with 20,000 aborted transactions', async () => {
     return { ...result, data: data && { ...data, abortedTransactions } }
   }
   const limits = { minBytes: 1e6, maxBytes: 1e6, isolation: 'read_committed' } as const
-  const connection = { lane: TURNS.lane('test') }
+  const connection = { lane: SCHEDULER.lane('test') }
   const { results, isComplete } = await readFetch(
     { replicas, connection },
     parts,
@@ -224,8 +224,8 @@ it.each([
     const client = await connected(broker)
     replicas.slowReads.isSlow = () => speed === 'slow'
     if (when === 'after') abortMany(replicas, partition, 101)
-    const lane = TURNS.lane('aborted transactions')
-    const [enter, goOn] = [vi.spyOn(lane, 'enter'), lane.stop()]
+    const lane = SCHEDULER.lane('aborted transactions')
+    const [enter, goOn] = [vi.spyOn(lane, 'admit'), lane.pause()]
     const epochs = { currentLeaderEpoch: -1, lastFetchedEpoch: -1 }
     const partitions = [
       { partition: 0, fetchOffset: 0, partitionMaxBytes: 1e6, logStartOffset: -1, ...epochs },
@@ -256,7 +256,12 @@ it('the last step of a fetch asks no log for its last stable offset', async () =
   using reads = vi.spyOn(replicas, 'read')
   using asked = vi.spyOn(partitionOf(0).log, 'lastStableOffset', 'get')
   const limits = { minBytes: 1, maxBytes: 1, isolation: 'read_committed' } as const
-  await readFetch({ replicas, connection: { lane: TURNS.lane('test') } }, parts, limits, vi.fn())
+  await readFetch(
+    { replicas, connection: { lane: SCHEDULER.lane('test') } },
+    parts,
+    limits,
+    vi.fn(),
+  )
   expect(asked.mock.invocationCallOrder.at(-1)).toBeLessThan(reads.mock.invocationCallOrder[1] ?? 0)
 })
 
@@ -264,7 +269,7 @@ it('looks only once at a log whose producers are being replayed', async () => {
   const { replicas, parts } = await servedParts(PARTITIONS)
   const looks = vi.spyOn(replicas.walks, 'hasProducers').mockReturnValue(false)
   const limits = { minBytes: 1, maxBytes: 1e6, isolation: 'read_uncommitted' } as const
-  const connection = { lane: TURNS.lane('test') }
+  const connection = { lane: SCHEDULER.lane('test') }
   expect(await readFetch({ replicas, connection }, parts, limits, (all) => all.isComplete)).toBe(
     true,
   )

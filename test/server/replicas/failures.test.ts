@@ -25,7 +25,7 @@ import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { batchesIn } from '../../../src/records/batches.ts'
 import { startBroker, type Broker } from '../../../src/server/index.ts'
 import type { Log } from '../../../src/storage/index.ts'
-import { inOneGo } from '../../../src/storage/segments/in-one-go.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
 import type { RawClient } from '../../support/server/raw-client.ts'
 import { connected, served } from '../../support/server/served.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
@@ -338,10 +338,10 @@ describe('a file that is removed while it is sent', () => {
       if (how.includes('compacted')) {
         logOf(broker, 'orders-0').roll()
         expect(await produce(client, Buffer.from('last'))).toBe(0)
-        expect(inOneGo(logs.cleanDirty())).toEqual(['orders-0'])
+        expect(runToCompletion(logs.cleanDirty())).toEqual(['orders-0'])
       } else {
         topics.delete(metadata.image.topics.get('orders') ?? expect.fail('no topic'))
-        inOneGo(logs.removeAllDeleted())
+        runToCompletion(logs.removeAllDeleted())
       }
       // Takes the numbers of the descriptors that were closed.
       for (let i = 0; i < 5; i++) expect(await create(client, `other-${i}`)).toBe(0)

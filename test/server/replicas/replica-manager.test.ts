@@ -4,7 +4,7 @@ import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import type { CompressionType } from '../../../src/records/compression.ts'
 import { ReopeningMetadataStore } from '../../../src/server/metadata/reopening-metadata-store.ts'
 import type { Partition } from '../../../src/server/replicas/partition.ts'
-import { inOneGo } from '../../../src/storage/index.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
 import { served } from '../../support/server/served.ts'
 
 function batchOf(
@@ -158,7 +158,7 @@ it('a batch that waits for the thread does not follow one of a later leader epoc
   const slowly = replicas.appendFromClient(before, batchOf(4001), {})
   if (typeof slowly !== 'function' || !(metadata instanceof ReopeningMetadataStore)) expect.fail()
   metadata.log?.abandon()
-  inOneGo(metadata.retry())
+  runToCompletion(metadata.retry())
   expect(current().leaderEpoch).toBe(before.leaderEpoch + 1)
   expect(replicas.append(current(), batchOf(1)).errorCode).toBe(0)
   expect((await slowly()).errorCode).toBe(ERROR_CODES.NOT_LEADER_OR_FOLLOWER)

@@ -12,7 +12,7 @@ import {
   Authorizer,
   type Rights,
 } from '../../../src/server/security/authorizer.ts'
-import { inOneGo, type Steps } from '../../../src/storage/index.ts'
+import { runToCompletion, type Steps } from '../../../src/concurrency/steps.ts'
 
 const [TOPIC, CLUSTER] = [2, 4]
 const [DENY, ALLOW] = [2, 3]
@@ -89,7 +89,7 @@ test('a list that has changed decides as one that has always been so', () => {
   const decisions = (list: AccessControlList): readonly unknown[] => {
     const requester = { principal: 'User:ada', host: '10.0.0.7' }
     const each = names.map((name) => list.allows(requester, 'read', 'topic', name))
-    return [list.size, ...each, inOneGo(list.allowsAny(requester, 'read', 'topic'))]
+    return [list.size, ...each, runToCompletion(list.allowsAny(requester, 'read', 'topic'))]
   }
   const changes = fc.array(fc.oneof(any, fc.record({ id: fc.constantFrom('1', '2', '3', '4') })))
   fc.assert(
@@ -139,7 +139,7 @@ test.each([
     true,
   ],
 ])('a user may write to some topic: %j', (entries, expected) => {
-  expect(inOneGo(rightsOf(entries).mayToAny('write', 'topic'))).toBe(expected)
+  expect(runToCompletion(rightsOf(entries).mayToAny('write', 'topic'))).toBe(expected)
 })
 
 test('operations are a set of bits', () => {
@@ -168,7 +168,7 @@ it('a look-up reads no entry of another user', () => {
   const list = new AccessControlList(others)
   const requester = { principal: 'User:u7', host: '10.0.0.7' }
   expect(list.allows(requester, 'read', 'topic', 'orders')).toBe(true)
-  expect(inOneGo(list.allowsAny(requester, 'read', 'topic'))).toBe(true)
+  expect(runToCompletion(list.allowsAny(requester, 'read', 'topic'))).toBe(true)
   expect(reads).toBeLessThanOrEqual(4)
 })
 
@@ -182,7 +182,9 @@ it('the search for any right ends at the first that is not denied', () => {
     },
   }))
   const requester = { principal: 'User:ada', host: '10.0.0.7' }
-  expect(inOneGo(new AccessControlList(entries).allowsAny(requester, 'read', 'topic'))).toBe(true)
+  expect(
+    runToCompletion(new AccessControlList(entries).allowsAny(requester, 'read', 'topic')),
+  ).toBe(true)
   expect(reads).toBeLessThanOrEqual(2)
 })
 
@@ -223,7 +225,7 @@ it.each([
     entry({ resourceName: last }),
   ])
   const slice = vi.spyOn(String.prototype, 'slice')
-  const answer = inOneGo(
+  const answer = runToCompletion(
     list.allowsAny({ principal: 'User:ada', host: '10.0.0.7' }, 'read', 'topic'),
   )
   const cuts = slice.mock.calls.length
@@ -240,7 +242,7 @@ it('the search for any right takes steps, begins again after a change, and gives
   const search = (): Steps<boolean | undefined> =>
     authorizer.rightsOf('ada', '10.0.0.7').mayToAny('read', 'topic')
   expect([...search()]).toHaveLength(2)
-  expect(inOneGo(search())).toBe(false)
+  expect(runToCompletion(search())).toBe(false)
   const disturbed = search()
   for (const { id } of permissions.slice(0, 3)) {
     disturbed.next()
@@ -250,7 +252,7 @@ it('the search for any right takes steps, begins again after a change, and gives
   const steps = search()
   steps.next()
   list.delete(denial.id)
-  expect(inOneGo(steps)).toBe(true)
+  expect(runToCompletion(steps)).toBe(true)
 })
 
 it('a look-up compares a name with few of the prefixes that fit', () => {

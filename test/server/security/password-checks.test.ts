@@ -1,7 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { expect, it, vi } from 'vitest'
 import type { RequestContext } from '../../../src/server/network/request-context.ts'
-import { TURNS } from '../../../src/server/network/turns.ts'
+import { SCHEDULER } from '../../../src/concurrency/scheduler.ts'
 import { AuthenticationAttempts } from '../../../src/server/security/attempts.ts'
 import { Authentication } from '../../../src/server/security/authentication.ts'
 import { ScramExchange, verifierOfSalted } from '../../../src/server/security/scram.ts'
@@ -109,7 +109,7 @@ it.each(['ada', 'unknown'])(
 )
 
 it('failed logins wait for their turns after the delay', async () => {
-  const wait = vi.spyOn(TURNS.lane('failed logins'), 'wait')
+  const wait = vi.spyOn(SCHEDULER.lane('failed logins'), 'defer')
   atEndOfTest(() => wait.mockRestore())
   await new Logins().plain('ada', 'wrong')
   expect(wait).toHaveBeenCalled()

@@ -3,7 +3,7 @@ import { connect } from 'node:tls'
 import { expect, it, vi } from 'vitest'
 import type { Answer, Connection } from '../../../src/server/network/connection.ts'
 import { Listener, type ListenerOptions } from '../../../src/server/network/listener.ts'
-import { RequestBudget } from '../../../src/server/network/request-budget.ts'
+import { RequestMemoryPool } from '../../../src/server/memory/request-memory-pool.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
@@ -19,8 +19,8 @@ async function listen(options: Partial<ListenerOptions> = {}): Promise<Listener>
     limits: { maxFrameBytes: MIB, idleMs: 600_000, stalledMs: 60_000 },
     maxConnections: 100,
     maxConnectionsPerAddress: 100,
-    budget: new RequestBudget(MIB),
-    unauthenticatedBudget: new RequestBudget(MIB, { maxWaiting: 0 }),
+    budget: new RequestMemoryPool(MIB),
+    unauthenticatedBudget: new RequestMemoryPool(MIB, { maxWaiting: 0 }),
     maxResponseBytes: MIB,
     handler: () => ({ parts: [FRAME] }),
     ...options,
@@ -44,7 +44,7 @@ async function stranger(options: Partial<ListenerOptions> = {}): Promise<[RawCli
 }
 
 it('a small frame may come in pieces while strangers have all the memory', async () => {
-  const unauthenticatedBudget = new RequestBudget(MIB, { maxWaiting: 0 })
+  const unauthenticatedBudget = new RequestMemoryPool(MIB, { maxWaiting: 0 })
   unauthenticatedBudget.hold(MIB / 2)
   unauthenticatedBudget.admit(MIB / 2, () => undefined)
   const [client, connection] = await stranger({ unauthenticatedBudget })

@@ -5,7 +5,8 @@ import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import type { Broker } from '../../../src/server/index.ts'
 import type { Partition } from '../../../src/server/replicas/partition.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
-import { inOneGo, type LogManager } from '../../../src/storage/index.ts'
+import type { LogManager } from '../../../src/storage/index.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
 import { served } from '../../support/server/served.ts'
 
 function ordersOf({ services }: Broker): Partition {
@@ -44,7 +45,7 @@ it.each([['before'], ['after']])(
     expect([...second.logs.offline.keys()]).toEqual(['orders-0'])
     vi.restoreAllMocks()
     const logs = second.services.logs as LogManager
-    const reopen = (): void => inOneGo(logs.reopenFailed(() => undefined))
+    const reopen = (): void => runToCompletion(logs.reopenFailed(() => undefined))
     if (when === 'before') reopen()
     second.services.topics.create('orders', 1, new Map())
     reopen()

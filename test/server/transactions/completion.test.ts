@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { guarded, SYSTEM_CLOCK } from '../../../src/server/clock.ts'
+import { guarded, SYSTEM_CLOCK } from '../../../src/server/scheduling/clock.ts'
 import { TransactionCompletion } from '../../../src/server/transactions/completion.ts'
 import type { Transaction } from '../../../src/server/transactions/transaction.ts'
 

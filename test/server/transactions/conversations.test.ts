@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { SYSTEM_CLOCK, type Clock } from '../../../src/server/clock.ts'
+import { SYSTEM_CLOCK, type Clock } from '../../../src/server/scheduling/clock.ts'
 import { likeRecorded, Names, REQUEST_DEFAULTS } from '../../support/conversation.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { callJson, type JsonObject } from '../../support/protocol/json-requests.ts'

@@ -11,7 +11,7 @@ import {
   resumed,
   type Produced,
 } from '../../support/transaction-history.ts'
-import { inOneGo } from '../../../src/storage/index.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
 
 const opened: TransactionHarness[] = []
 afterEach(() => {
@@ -70,7 +70,7 @@ class Session {
     const request = { ...producer, transactionalId: id }
     const error = harness.verify(request, { partition, baseSequence: -1 }, true)
     if (error !== 'NONE') return
-    const outcome = inOneGo(
+    const outcome = runToCompletion(
       harness.groups.commitTransactionalOffsets({
         ...producer,
         groupId: GROUP,

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { TransactionLog } from '../../../src/server/transactions/log.ts'
+import { TransactionLog, TRANSACTIONS_TOPIC } from '../../../src/server/transactions/log.ts'
 import { ProducerLimit } from '../../../src/server/replicas/producer-limit.ts'
 import { writeTransactionRecord } from '../../../src/protocol/coordinator-record.ts'
 import { ZERO_UUID } from '../../../src/protocol/reader.ts'
@@ -7,13 +7,12 @@ import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
 import type { ProducerAnswer } from '../../../src/server/transactions/coordinator.ts'
 import type { ProducerIdAndEpoch } from '../../../src/server/transactions/transitions.ts'
-import { TRANSACTIONS_TOPIC } from '../../../src/server/transactions/log.ts'
 import { transactionRecord } from '../../../src/server/transactions/records.ts'
 import { isPrepared, type Transaction } from '../../../src/server/transactions/transaction.ts'
 import { TransactionHarness } from '../../support/transaction-harness.ts'
 import { historyOf } from '../../support/transaction-history.ts'
-import { inOneGo } from '../../../src/storage/index.ts'
-import { inSlices } from '../../../src/server/network/slices.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
+import { runSteps } from '../../../src/concurrency/run-steps.ts'
 
 const opened: TransactionHarness[] = []
 afterEach(() => {
@@ -383,7 +382,7 @@ describe('offsets in a transaction', () => {
       },
     ]
     const member = { groupId, memberId: '', groupInstanceId: null, generation: -1, apiVersion: 5 }
-    const outcome = inOneGo(
+    const outcome = runToCompletion(
       made.groups.commitTransactionalOffsets({ ...member, ...producer, offsets }),
     )
     expect(outcome).toEqual(['NONE'])
@@ -430,8 +429,8 @@ describe('listing', () => {
     durationMs = -1n,
   ): Promise<unknown> => {
     const filter = { states: [], producerIds: [], durationMs, idPattern }
-    const listed = await inSlices(
-      { lane: { wait: (work) => void setImmediate(work) } },
+    const listed = await runSteps(
+      { lane: { defer: (work) => void setImmediate(work) } },
       made.coordinator.list(filter),
     )
     return typeof listed === 'string' ? listed : listed.map((each) => each.transactionalId).sort()

@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest'
 import { ERROR_CODES } from '../../../src/error-codes.ts'
 import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
-import { TURNS } from '../../../src/server/network/turns.ts'
+import { SCHEDULER } from '../../../src/concurrency/scheduler.ts'
 import { isTimedOut } from '../../../src/server/transactions/transitions.ts'
 import { PreparationThread } from '../../../src/storage/index.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
@@ -76,7 +76,7 @@ it('so are offsets', async () => {
 
 it('a batch of a transaction with many topics waits in a lane of its own', async () => {
   const { broker, client, producer } = await openTransaction()
-  const enter = vi.spyOn(TURNS.lane('long Produce'), 'enter')
+  const enter = vi.spyOn(SCHEDULER.lane('long Produce'), 'admit')
   atEndOfTest(() => enter.mockRestore())
   for (const [baseSequence, length] of [1, 101].entries()) {
     const partitions = new Map(Array.from({ length }, (_, i) => [`t${i}`, new Set([0])]))
@@ -97,7 +97,7 @@ it('a batch of a transaction with many topics waits in a lane of its own', async
 
 it('many transactions are described among the lists', async () => {
   const { client } = await openTransaction()
-  using enter = vi.spyOn(TURNS.lane('lists of DescribeTransactions', { maxBegun: 1 }), 'enter')
+  using enter = vi.spyOn(SCHEDULER.lane('lists of DescribeTransactions', { maxBegun: 1 }), 'admit')
   const transactionalIds = Array.from({ length: 101 }, (_, i) => `${i}`)
   const answer = await callJson(client, 'DescribeTransactions', 0, { transactionalIds })
   expect(answer['transactionStates']).toHaveLength(101)

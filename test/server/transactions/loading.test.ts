@@ -3,7 +3,7 @@ import { writeRecordBatchHeader } from '../../../src/records/batch-builder.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../../src/records/layout.ts'
 import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
 import { TRANSACTIONS_TOPIC } from '../../../src/server/transactions/log.ts'
-import { inOneGo } from '../../../src/storage/index.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
 import { TransactionHarness } from '../../support/transaction-harness.ts'
 
 const ALL = { states: [], producerIds: [], durationMs: -1n, idPattern: null }
@@ -23,7 +23,10 @@ function harness(partitions: number): TransactionHarness {
 
 it('a listing reads only some of many empty partitions', () => {
   const { groups, coordinator } = harness(70)
-  const list = (): unknown[] => [inOneGo(groups.listIds()), inOneGo(coordinator.list(ALL))]
+  const list = (): unknown[] => [
+    runToCompletion(groups.listIds()),
+    runToCompletion(coordinator.list(ALL)),
+  ]
   expect(list()).toEqual([LOADING, LOADING])
   expect(list()).toEqual([[], []])
 })
@@ -35,7 +38,7 @@ it('a listing reads the 50 partitions of a new topic, some in each step', () => 
     asked.mockClear()
     expect(steps.next().done).toBe(false)
     expect(new Set(asked.mock.calls.map(([, partition]) => partition)).size).toBe(8)
-    expect(inOneGo<unknown>(steps)).toEqual([])
+    expect(runToCompletion<unknown>(steps)).toEqual([])
   }
 })
 
@@ -48,8 +51,8 @@ it('markers in the log of transactions count for a slice, also those of several 
     outcome: 'ABORT',
   } as const
   for (let i = 0; i < 6000; i++) void coordinator.writeMarker(TRANSACTIONS_TOPIC, i % 2, marker)
-  expect(inOneGo(coordinator.list(ALL))).toBe(LOADING)
-  expect(inOneGo(coordinator.list(ALL))).toEqual([])
+  expect(runToCompletion(coordinator.list(ALL))).toBe(LOADING)
+  expect(runToCompletion(coordinator.list(ALL))).toEqual([])
 })
 
 it('batches that compaction has emptied count for a slice, also those of several partitions', () => {
@@ -70,7 +73,10 @@ it('batches that compaction has emptied count for a slice, also those of several
     }
     partition.log.updateHighWatermark(3000n)
   }
-  const list = (): unknown[] => [inOneGo(groups.listIds()), inOneGo(coordinator.list(ALL))]
+  const list = (): unknown[] => [
+    runToCompletion(groups.listIds()),
+    runToCompletion(coordinator.list(ALL)),
+  ]
   expect(list()).toEqual([LOADING, LOADING])
   expect(list()).toEqual([[], []])
 })

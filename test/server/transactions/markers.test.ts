@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
-import { SYSTEM_CLOCK } from '../../../src/server/clock.ts'
+import { SYSTEM_CLOCK } from '../../../src/server/scheduling/clock.ts'
 import type { AppendResult } from '../../../src/server/replicas/replica-manager.ts'
 import { TransactionMarkers } from '../../../src/server/transactions/markers.ts'
 import { ManualClock } from '../../support/manual-clock.ts'

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { AbortReader } from '../../../src/storage/cleaner/abort-reader.ts'
-import { inOneGo } from '../../../src/storage/index.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
 import type { AbortedTxn } from '../../../src/storage/segments/txn-index.ts'
 
 /** @param producers by offset: each begins and aborts transactions in turns */
@@ -42,7 +42,7 @@ it('each aborted transaction is given once, in time, and few ahead of it', () =>
           most,
         )
         for (let offset = startOffset; offset < upperBound + 3n; offset += 3n) {
-          inOneGo(reader.catchUp(offset))
+          runToCompletion(reader.catchUp(offset))
           expect(wanted.filter((txn) => txn.firstOffset <= offset && !given.includes(txn))).toEqual(
             [],
           )
@@ -65,6 +65,6 @@ it('none is missed behind one whose stable offset is that of the end of its appe
     firstMarker: 0n,
     indexesFrom: () => [all.toReversed()],
   }
-  inOneGo(new AbortReader(transactions, range, 2).catchUp(20n))
+  runToCompletion(new AbortReader(transactions, range, 2).catchUp(20n))
   expect(given).toHaveLength(10)
 })

@@ -3,7 +3,7 @@ import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { batchAt } from '../../../src/records/batches.ts'
 import { compress, decompress } from '../../../src/records/compression.ts'
 import { type BatchFilter, filterBatch } from '../../../src/storage/cleaner/batch-filter.ts'
-import { BYTES_PER_STEP, inOneGo } from '../../../src/storage/segments/in-one-go.ts'
+import { BYTES_PER_STEP, runToCompletion } from '../../../src/concurrency/steps.ts'
 import type { BatchCodecs } from '../../../src/storage/segments/unpacking.ts'
 
 const KEEPS_ALL: BatchFilter = {
@@ -57,7 +57,7 @@ it('keeps just the chosen records of a long batch', () => {
   const builder = new BatchBuilder()
   for (const time of offsets) builder.append(time, { key: null, value: Buffer.of(1) })
   const filter: BatchFilter = { ...KEEPS_ALL, retainsRecord: (_, { offset }) => isChosen(offset) }
-  const bytes = inOneGo(filterBatch(batchAt(builder.build() ?? Buffer.alloc(0)), filter))
+  const bytes = runToCompletion(filterBatch(batchAt(builder.build() ?? Buffer.alloc(0)), filter))
   const left = Array.from(batchAt(bytes ?? Buffer.alloc(0)).records(), ({ offset }) => offset)
   expect(left).toEqual(offsets.filter(isChosen))
 })

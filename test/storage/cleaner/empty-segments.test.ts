@@ -1,7 +1,8 @@
 import { expect, it, vi } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { AbortReader } from '../../../src/storage/cleaner/abort-reader.ts'
-import { inOneGo, Log } from '../../../src/storage/index.ts'
+import { Log } from '../../../src/storage/index.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
 import { LogSegment } from '../../../src/storage/segments/segment.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
@@ -18,7 +19,7 @@ function emptied(): Log {
     log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
     log.roll()
   }
-  inOneGo(log.cleanInSteps(ALL))
+  runToCompletion(log.cleanInSteps(ALL))
   expect(log.segments.findIndex(({ size }) => size > 0)).toBe(9)
   return log
 }
@@ -26,7 +27,7 @@ function emptied(): Log {
 it('compaction reads no aborted transactions for empty segments', () => {
   const log = emptied()
   using reads = vi.spyOn(AbortReader.prototype, 'givePart')
-  inOneGo(log.cleanInSteps(ALL))
+  runToCompletion(log.cleanInSteps(ALL))
   // For the map of keys, and for the segment with a batch.
   expect(reads).toHaveBeenCalledTimes(2)
 })

@@ -3,7 +3,8 @@ import { join } from 'node:path'
 import fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
-import { inOneGo, Log } from '../../../src/storage/index.ts'
+import { Log } from '../../../src/storage/index.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const START = 1_800_000_000_000n
@@ -73,7 +74,7 @@ function outcomeOf({ steps, lost, cut, logStart, stride }: Case, isPrepared: boo
   }
   if (logStart > 0n) log.incrementLogStartOffset(log.updateHighWatermark(logStart))
   const offset = log.logEndOffset > cut ? log.logEndOffset - cut : 0n
-  if (isPrepared) inOneGo(log.approachTruncation(offset, () => true, stride))
+  if (isPrepared) runToCompletion(log.approachTruncation(offset, () => true, stride))
   else if (offset < log.logStartOffset) log.deleteOldSegments()
   log.truncateTo(offset)
   const outcome = {
@@ -132,7 +133,7 @@ it('a long truncation ends where it is when it is not wanted any more', () => {
     join(temporaryFolder(), 'orders-0'),
     new Array<Step[]>(6).fill([ROLL, BATCH]).flat(),
   )
-  inOneGo(log.approachTruncation(1n, () => log.logEndOffset > 4n, SHORT))
+  runToCompletion(log.approachTruncation(1n, () => log.logEndOffset > 4n, SHORT))
   expect(log.logEndOffset).toBe(4n)
   log.close()
 })
@@ -141,7 +142,7 @@ it('a stop at which all producers have expired does not hide an open transaction
   const old = { ...BATCH, time: -2n * 86_400_000n }
   const marker: Step = { ...old, kind: 'marker' }
   const log = play(join(temporaryFolder(), 'orders-0'), [old, marker, ROLL, marker, ROLL, BATCH])
-  inOneGo(log.approachTruncation(1n, () => true, SHORT))
+  runToCompletion(log.approachTruncation(1n, () => true, SHORT))
   expect(log.producerState.isEmpty).toBe(true)
   log.truncateTo(1n)
   expect(log.lastStableOffset).toBe(0n)
@@ -162,7 +163,7 @@ it('a preparation that retention disturbs begins again', () => {
   const steps = log.approachTruncation(3n, () => true)
   expect(steps.next().done).toBe(false)
   log.deleteRecords(1n)
-  inOneGo(steps)
+  runToCompletion(steps)
   const replay = vi.spyOn(log.producerState, 'prepareUpdate')
   log.truncateTo(3n)
   expect(replay).not.toHaveBeenCalled()

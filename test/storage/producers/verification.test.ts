@@ -7,7 +7,7 @@ import {
 } from '../../../src/errors.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import { Log } from '../../../src/storage/index.ts'
-import { inOneGo } from '../../../src/storage/segments/in-one-go.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const PRODUCER_ID = 7n
@@ -136,7 +136,7 @@ describe('a transactional batch', () => {
     const steps = producerState.removeExpiredProducers()
     steps.next()
     expect(producerState.verificationCount).toBeGreaterThan(0)
-    inOneGo(steps)
+    runToCompletion(steps)
     expect(producerState.verificationCount).toBe(0)
   })
 

@@ -7,7 +7,8 @@ import { DescriptorPool } from '../../../src/storage/files/descriptor-pool.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import type { OpenFile, OpenMode } from '../../../src/storage/files/file-system.ts'
 import { ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
-import { inOneGo, type ConfigProperties, type Log, type Steps } from '../../../src/storage/index.ts'
+import type { ConfigProperties, Log } from '../../../src/storage/index.ts'
+import { runToCompletion, type Steps } from '../../../src/concurrency/steps.ts'
 import { Checkpoints } from '../../../src/storage/root/checkpoints.ts'
 import { Compaction } from '../../../src/storage/root/compaction.ts'
 import { LogManager } from '../../../src/storage/root/log-manager.ts'
@@ -120,7 +121,7 @@ it("a compaction may write the cleaner's checkpoint at once while that is writte
   log.roll()
   const name = 'cleaner-offset-checkpoint'
   fs.onAhead = (synced) => {
-    if (synced === `${name}.tmp`) inOneGo(logs.cleanDirty())
+    if (synced === `${name}.tmp`) runToCompletion(logs.cleanDirty())
   }
   await logs.checkpoint()
   expect(readFileSync(join(root, name), 'utf8')).toBe('0\n1\norders 0 5\n')

@@ -1,7 +1,8 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { BatchBuilder, buildEndTransactionMarker, type Log } from '../../../src/index.ts'
-import { inOneGo, LogManager, type Steps } from '../../../src/storage/index.ts'
+import { LogManager } from '../../../src/storage/index.ts'
+import { runToCompletion, type Steps } from '../../../src/concurrency/steps.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const CONFIG = {
@@ -61,7 +62,7 @@ async function play(events: readonly Event[]): Promise<void> {
     trim: () => log.lastStableOffset > 0n && log.deleteRecords(log.lastStableOffset - 1n),
     checkpoint: () => logs.checkpoint(),
     compact: () => {
-      inOneGo(round ?? logs.cleanDirty())
+      runToCompletion(round ?? logs.cleanDirty())
       round = undefined
     },
     step: () => {

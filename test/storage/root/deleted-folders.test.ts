@@ -1,7 +1,8 @@
 import { mkdirSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { DescriptorPool, diskFileSystem, inOneGo } from '../../../src/storage/index.ts'
+import { DescriptorPool, diskFileSystem } from '../../../src/storage/index.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
 import { DeletedFolders } from '../../../src/storage/root/deleted-folders.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
@@ -12,6 +13,6 @@ it('the oldest go before their time if too many wait', () => {
     mkdirSync(join(root, name))
     deleted.add(name, 1000n)
   }
-  inOneGo(deleted.removeDue(0n))
+  runToCompletion(deleted.removeDue(0n))
   expect(readdirSync(root)).toEqual(['c', 'd'])
 })

@@ -17,7 +17,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it, vi } from 'vitest'
 import { CompressionFailedError, StorageIoError } from '../../../src/errors.ts'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
-import { inOneGo, type Log } from '../../../src/storage/index.ts'
+import type { Log } from '../../../src/storage/index.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { ForwardingFile, ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
 import { storageIoError } from '../../../src/storage/files/io-errors.ts'
@@ -92,7 +93,7 @@ function orders(manager: LogManager): Log {
 
 function reopened(manager: LogManager): string[] {
   const names: string[] = []
-  inOneGo(manager.reopenFailed((name) => names.push(name)))
+  runToCompletion(manager.reopenFailed((name) => names.push(name)))
   return names
 }
 
@@ -156,9 +157,9 @@ describe('a full disk', () => {
     expect(trimming.next().done).toBe(false)
     // Nobody else opens it meanwhile.
     const closed = orders(manager)
-    expect([reopened(manager), inOneGo(manager.makeSpace(ORDERS, 6n))]).toEqual([[], false])
+    expect([reopened(manager), runToCompletion(manager.makeSpace(ORDERS, 6n))]).toEqual([[], false])
     expect(orders(manager)).toBe(closed)
-    expect(inOneGo(trimming)).toBe(false)
+    expect(runToCompletion(trimming)).toBe(false)
     expect(orders(manager).logStartOffset).toBe(5n)
     expect(orders(manager).segments.length).toBeLessThan(segments)
     manager.abandon()
@@ -259,7 +260,7 @@ describe('a partition directory', () => {
       for (let i = 0; i < moment; i++)
         if (steps.next().done === true) return expect(moment).toBeGreaterThan(5)
       renameSync(log.dir, join(root, 'elsewhere'))
-      expect(() => [inOneGo(steps), log.ensureInPlace()]).toThrow(StorageIoError)
+      expect(() => [runToCompletion(steps), log.ensureInPlace()]).toThrow(StorageIoError)
       expect(reopened(manager)).toEqual([])
       renameSync(join(root, 'elsewhere'), log.dir)
       clock.now += 60_000n
@@ -289,7 +290,7 @@ describe('a partition directory', () => {
     for (const name of readdirSync(join(root, 'orders-0'))) rmSync(join(root, 'kept', name))
     // Deleting the topic takes the link away, not what it leads to.
     manager.delete([{ topic: 'orders', partition: 1 }])
-    inOneGo(manager.removeAllDeleted())
+    runToCompletion(manager.removeAllDeleted())
     expect(readdirSync(root).filter((name) => name.startsWith('orders'))).toEqual(['orders-0'])
     expect(readdirSync(join(root, 'kept'))).toEqual(['file'])
     manager.close()
@@ -312,7 +313,7 @@ describe('a failed log that is opened again in steps', () => {
       const steps = manager.reopenFailed(() => undefined)
       const isOver = Array.from({ length: pauses }, () => steps.next().done).includes(true)
       const check = isOver ? () => expect(pauses).toBeGreaterThan(4) : meanwhile(manager, root)
-      inOneGo(steps)
+      runToCompletion(steps)
       check()
       manager.abandon()
       if (isOver) return
@@ -359,7 +360,7 @@ describe('a directory in the place of one that is open', () => {
       const path = join(entry.parentPath, entry.name)
       return [path, entry.isFile() && readFileSync(path).subarray(0, 2000).toString('hex')]
     })
-  const retain = (manager: LogManager): unknown => inOneGo(manager.deleteOldSegments())
+  const retain = (manager: LogManager): unknown => runToCompletion(manager.deleteOldSegments())
 
   it.each<[string, string, (manager: LogManager) => unknown]>([
     ['orders-0', 'retention', retain],
@@ -414,7 +415,7 @@ it.each([false, true])(
     })
     expect(() => manager.delete([ORDERS])).toThrow('full')
     if (isAgain) expect(manager.create(ORDERS, TOPIC_ID).log.logEndOffset).toBe(0n)
-    inOneGo(manager.removeAllDeleted())
+    runToCompletion(manager.removeAllDeleted())
     expect(readdirSync(root).filter((name) => name.startsWith('orders'))).toEqual(
       isAgain ? ['orders-0'] : [],
     )
@@ -438,6 +439,6 @@ it.each([
   await expect(async () => {
     for (const step of manager.cleanDirty({ compress: fail, decompress: fail })) await step
   }).rejects.toBe(error)
-  expect(inOneGo(manager.cleanDirty())).toEqual(next)
+  expect(runToCompletion(manager.cleanDirty())).toEqual(next)
   manager.close()
 })

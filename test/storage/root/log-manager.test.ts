@@ -16,7 +16,7 @@ import { Log } from '../../../src/storage/index.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { storageIoError } from '../../../src/storage/files/io-errors.ts'
 import type { FileSystem } from '../../../src/storage/files/file-system.ts'
-import { inOneGo } from '../../../src/storage/segments/in-one-go.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
 import { LogManager, type LogManagerOptions } from '../../../src/storage/root/log-manager.ts'
 import { FIXTURES } from '../../support/fixtures.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
@@ -175,7 +175,7 @@ it('deletes by a rename, and the files when their time has come, after a crash t
   expect(aside()[0]).toMatch(/^orders-0\.[0-9a-f]{32}-delete$/)
   // A new topic of that name starts from nothing.
   expect(manager.create({ topic: 'orders', partition: 0 }, TOPIC_ID).log.logEndOffset).toBe(0n)
-  inOneGo(manager.removeDeleted())
+  runToCompletion(manager.removeDeleted())
   expect(aside()).toHaveLength(2)
   now += 60_000n
   const steps = manager.removeDeleted()
@@ -183,14 +183,14 @@ it('deletes by a rename, and the files when their time has come, after a crash t
   steps.next()
   expect(aside()).toHaveLength(2)
   // On a full disk another removal passes it.
-  inOneGo(manager.removeAllDeleted())
-  inOneGo(steps)
+  runToCompletion(manager.removeAllDeleted())
+  runToCompletion(steps)
   expect(aside()).toEqual([])
   manager.delete([{ topic: 'orders', partition: 0 }])
   manager.abandon()
   const again = open(root, options)
   expect(again.logs.size).toBe(0)
-  inOneGo(again.removeDeleted())
+  runToCompletion(again.removeDeleted())
   expect(aside()).toEqual([])
   again.close()
 })
@@ -200,12 +200,12 @@ it('flushes after flush.ms, and counts from the first change', () => {
   let now = NOW
   const manager = open(root, { now: () => now, configOf: () => ({ 'flush.ms': '1000' }) })
   const { log } = manager.create({ topic: 'orders', partition: 0 }, TOPIC_ID)
-  inOneGo(manager.flushDirtyInSteps())
+  runToCompletion(manager.flushDirtyInSteps())
   append(log, 'a')
-  inOneGo(manager.flushDirtyInSteps())
+  runToCompletion(manager.flushDirtyInSteps())
   expect(log.recoveryPoint).toBe(0n)
   now += 1000n
-  inOneGo(manager.flushDirtyInSteps())
+  runToCompletion(manager.flushDirtyInSteps())
   expect(log.recoveryPoint).toBe(1n)
   manager.close()
 })
@@ -227,17 +227,17 @@ it('deletes old segments and compacts by the settings of each topic', async () =
     append(state, `value ${i}`)
     append(orders, `value ${i}`)
   }
-  expect(inOneGo(manager.deleteOldSegments())).toBe(0)
+  expect(runToCompletion(manager.deleteOldSegments())).toBe(0)
   const last = valuesOf(state).length
-  expect(inOneGo(manager.cleanDirty())).toEqual(['state-0'])
+  expect(runToCompletion(manager.cleanDirty())).toEqual(['state-0'])
   expect(valuesOf(state).length).toBeLessThan(last)
   expect(valuesOf(state).at(-1)).toBe('value 19')
-  expect(inOneGo(manager.cleanDirty())).toEqual([])
+  expect(runToCompletion(manager.cleanDirty())).toEqual([])
   expect(readFileSync(join(root, 'cleaner-offset-checkpoint'), 'utf8')).toMatch(
     /^0\n1\nstate 0 \d+\n$/,
   )
   now += 100_000n
-  expect(inOneGo(manager.deleteOldSegments())).toBeGreaterThan(5)
+  expect(runToCompletion(manager.deleteOldSegments())).toBeGreaterThan(5)
   await manager.checkpoint()
   expect(orders.logStartOffset).toBeGreaterThan(5n)
   manager.close()
@@ -258,9 +258,9 @@ it('compacts all logs that need it, also while others are deleted', () => {
   const steps = manager.cleanDirty()
   expect(steps.next().done).toBe(false)
   manager.delete([{ topic: 'state', partition: 2 }])
-  expect(inOneGo(steps)).toEqual(['state-0', 'state-1'])
+  expect(runToCompletion(steps)).toEqual(['state-0', 'state-1'])
   fill(2)
-  expect(inOneGo(manager.cleanDirty())).toEqual(['state-2'])
+  expect(runToCompletion(manager.cleanDirty())).toEqual(['state-2'])
   manager.close()
 })
 
@@ -303,7 +303,7 @@ it('does not compact a log whose transaction index ends in very many zeros', () 
   before.close()
   writeFileSync(join(log.dir, `${'0'.repeat(20)}.txnindex`), Buffer.alloc(400_000))
   const manager = open(root, { configOf: () => ({ 'cleanup.policy': 'compact' }) })
-  expect(() => inOneGo(manager.cleanDirty())).toThrow('do not rise')
+  expect(() => runToCompletion(manager.cleanDirty())).toThrow('do not rise')
   expect(valuesOf(logOf(manager, 'state-0'))).toEqual(['a', 'b'])
   manager.close()
 })
@@ -315,7 +315,7 @@ it('takes a MiB for the keys of a small log, whatever is allowed, and frees it',
   for (let i = 0; i < 20; i++) append(log, `value ${i}`)
   const alloc = vi.spyOn(Buffer, 'alloc')
   onTestFinished(() => alloc.mockRestore())
-  expect(inOneGo(manager.cleanDirty())).toEqual(['orders-0'])
+  expect(runToCompletion(manager.cleanDirty())).toEqual(['orders-0'])
   const sizes = alloc.mock.calls.map(([size]) => size)
   expect(Math.max(...sizes)).toBeLessThanOrEqual(2 ** 20)
   expect(alloc.mock.results[sizes.indexOf(Math.max(...sizes))]?.value).toHaveLength(0)
@@ -335,7 +335,7 @@ it('does not compact a log whose policy has changed while it waited for its turn
   manager.updateConfig('second', { ...config, 'cleanup.policy': 'delete' })
   const second = logOf(manager, 'second-0')
   for (let i = 0; i < 20; i++) append(second, `later ${i}`)
-  const cleaned = inOneGo(steps)
+  const cleaned = runToCompletion(steps)
   expect([valuesOf(second).length, cleaned]).toEqual([40, ['first-0']])
   manager.close()
 })
@@ -392,7 +392,7 @@ describe('settings that are altered while logs are open', () => {
     expect(() => append(first, 'x'.repeat(200))).toThrow('max.message.bytes')
     append(other, 'x'.repeat(200))
     manager.updateConfig('orders', { 'retention.bytes': '0' })
-    expect(inOneGo(manager.deleteOldSegments())).toBe(2)
+    expect(runToCompletion(manager.deleteOldSegments())).toBe(2)
     manager.close()
   })
 
@@ -521,15 +521,15 @@ describe('a log that fails', () => {
     const good = manager.create({ topic: 'good', partition: 0 }, TOPIC_ID).log
     for (const log of [bad, good]) append(log, 'a', 'b')
     broken.folder = 'bad-0'
-    inOneGo(manager.flushDirtyInSteps())
+    runToCompletion(manager.flushDirtyInSteps())
     now += 100n
-    expect(() => inOneGo(manager.flushDirtyInSteps())).toThrow('the disk is full')
+    expect(() => runToCompletion(manager.flushDirtyInSteps())).toThrow('the disk is full')
     expect(good.recoveryPoint).toBe(2n)
     good.roll()
     append(good, 'c')
-    expect(inOneGo(manager.cleanDirty())).toEqual(['good-0'])
+    expect(runToCompletion(manager.cleanDirty())).toEqual(['good-0'])
     now += 10_000n
-    expect(inOneGo(manager.deleteOldSegments())).toBeGreaterThan(0)
+    expect(runToCompletion(manager.deleteOldSegments())).toBeGreaterThan(0)
     broken.folder = undefined
     manager.abandon()
   })
@@ -546,7 +546,7 @@ describe('a log that fails', () => {
     const bytes = readFileSync(path)
     bytes[bytes.length - 1] = 0xff
     writeFileSync(path, bytes)
-    expect(() => inOneGo(manager.cleanDirty())).toThrow('ends inside a varint')
+    expect(() => runToCompletion(manager.cleanDirty())).toThrow('ends inside a varint')
     append(log, 'c')
     expect(log.logEndOffset).toBe(3n)
     manager.abandon()

@@ -3,7 +3,8 @@ import { join } from 'node:path'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
-import { type ConfigProperties, inOneGo, type Log, LogManager } from '../../../src/storage/index.ts'
+import { type ConfigProperties, type Log, LogManager } from '../../../src/storage/index.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { runs } from '../../support/part.ts'
 
@@ -41,7 +42,7 @@ const COMPACTED = {
 function compactedKeys(logs: LogManager): string {
   for (const letters of ['aAbcd', 'e']) {
     append(orders(logs), letters)
-    inOneGo(logs.cleanDirty())
+    runToCompletion(logs.cleanDirty())
   }
   let left = ''
   for (const batch of orders(logs).batches()) {
@@ -54,7 +55,7 @@ it('what follows a truncation is compacted, after a crash too', () => {
   const open = opener(temporaryFolder(), COMPACTED)
   const before = open()
   append(before.create(ORDERS, TOPIC_ID).log, 'xyz')
-  inOneGo(before.cleanDirty())
+  runToCompletion(before.cleanDirty())
   orders(before).truncateTo(1n)
   before.abandon()
   const logs = open()
@@ -72,7 +73,7 @@ it.each(['a checkpoint', 'a restart'])(
       logs = open()
     }
     append(logs.create(ORDERS, TOPIC_ID).log, 'xyz')
-    inOneGo(logs.cleanDirty())
+    runToCompletion(logs.cleanDirty())
     logs.delete([ORDERS])
     if (between === 'a checkpoint') await logs.checkpoint()
     else restart()
@@ -95,9 +96,9 @@ it('a log that comes back from being offline does not begin where its deleted na
   append(logs.create(ORDERS, TOPIC_ID).log, 'abc')
   orders(logs).abandon()
   renameSync(join(root, 'orders-0'), join(root, 'elsewhere'))
-  inOneGo(logs.reopenFailed(() => undefined))
+  runToCompletion(logs.reopenFailed(() => undefined))
   renameSync(join(root, 'elsewhere'), join(root, 'orders-0'))
-  inOneGo(logs.reopenFailed(() => undefined))
+  runToCompletion(logs.reopenFailed(() => undefined))
   expect([orders(logs).logStartOffset, orders(logs).logEndOffset]).toEqual([0n, 3n])
   logs.close()
 })
@@ -123,10 +124,10 @@ it.each(['at once', 'after a restart'])(
     orders(logs).deleteRecords(4n)
     orders(logs).abandon()
     renameSync(join(root, 'orders-0'), join(root, 'elsewhere'))
-    inOneGo(logs.reopenFailed(() => undefined))
+    runToCompletion(logs.reopenFailed(() => undefined))
     await logs.checkpoint()
     renameSync(join(root, 'elsewhere'), join(root, 'orders-0'))
-    if (when === 'at once') inOneGo(logs.reopenFailed(() => undefined))
+    if (when === 'at once') runToCompletion(logs.reopenFailed(() => undefined))
     else {
       logs.close()
       logs = open()
@@ -170,7 +171,7 @@ it('whatever was noted of a log, only appends, deletions and truncations change 
           if (key === key.toLowerCase()) expected.add(key)
           else expected.delete(key.toLowerCase())
         }
-      } else if (what === 'clean') inOneGo(logs.cleanDirty())
+      } else if (what === 'clean') runToCompletion(logs.cleanDirty())
       else if (what === 'trim') log.deleteRecords(middle)
       else if (what === 'truncate') log.truncateTo(middle)
       else if (what === 'create again') {
@@ -184,7 +185,7 @@ it('whatever was noted of a log, only appends, deletions and truncations change 
           ['away', 'orders-0'],
         ] as const) {
           renameSync(join(root, from), join(root, to))
-          inOneGo(logs.reopenFailed(() => undefined))
+          runToCompletion(logs.reopenFailed(() => undefined))
         }
       } else if (what !== 'checkpoint') {
         if (what === 'kill') logs.abandon()

@@ -2,7 +2,8 @@ import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'n
 import { expect, it, vi } from 'vitest'
 import { InvalidRecordError, KafkatsError, StorageIoError } from '../../../src/errors.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
-import { inOneGo, type Log } from '../../../src/storage/index.ts'
+import type { Log } from '../../../src/storage/index.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
 import { Compaction } from '../../../src/storage/root/compaction.ts'
 import { LogManager } from '../../../src/storage/root/log-manager.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
@@ -40,8 +41,8 @@ it('compacts a log that is not dirty enough after max.compaction.lag.ms, once', 
   addSegments(create(manager, 'young'), [NOW - 1000n])
   addSegments(create(manager, 'timeless'), [-1n, 0n])
   addSegments(create(manager, 'overdue'), [NOW, NOW - 1001n])
-  expect(inOneGo(manager.cleanDirty())).toEqual(['overdue-0'])
-  expect(inOneGo(manager.cleanDirty())).toEqual([])
+  expect(runToCompletion(manager.cleanDirty())).toEqual(['overdue-0'])
+  expect(runToCompletion(manager.cleanDirty())).toEqual([])
 })
 
 it('retention reaches the next log while expired records keep coming', () => {
@@ -58,11 +59,11 @@ it.each(['ends', 'fails'])('retention waits until a pass of compaction %s', (out
   const log = addSegments(create(manager, 'state'), [1n, 2n, 3n])
   const steps = manager.cleanDirty()
   for (let i = 0; i < 5; i++) steps.next()
-  expect(inOneGo(manager.deleteOldSegments())).toBe(0)
-  if (outcome === 'ends') expect(inOneGo(steps)).toEqual(['state-0'])
+  expect(runToCompletion(manager.deleteOldSegments())).toBe(0)
+  if (outcome === 'ends') expect(runToCompletion(steps)).toEqual(['state-0'])
   else {
     steps.throw(new InvalidRecordError('unreadable'))
-    expect(() => inOneGo(steps)).toThrow('unreadable')
+    expect(() => runToCompletion(steps)).toThrow('unreadable')
   }
   expect(log.logStartOffset).toBe(3n)
 })
@@ -81,14 +82,14 @@ it("writes the cleaner's checkpoint less often if it is long, and at the end", (
     if (kind === 'cleaner') written.push(offsets.size)
     yield
   })
-  inOneGo(compaction.cleanDirty(NOW))
+  runToCompletion(compaction.cleanDirty(NOW))
   expect(written).toEqual([253, 254])
 })
 
 it("a cut into what is compacted writes only the cleaner's checkpoint", () => {
   const manager = open({ 'cleanup.policy': 'compact' })
   const log = addSegments(create(manager, 'orders'), [NOW, NOW])
-  inOneGo(manager.cleanDirty())
+  runToCompletion(manager.cleanDirty())
   log.truncateTo(1n)
   expect(readFileSync(`${manager.root}/cleaner-offset-checkpoint`, 'utf8')).toBe(
     '0\n1\norders 0 1\n',
@@ -101,7 +102,7 @@ it("a stop writes what the cleaner's checkpoint lacks", () => {
   addSegments(create(manager, 'orders'), [NOW, NOW])
   const obstacle = `${manager.root}/cleaner-offset-checkpoint.tmp`
   mkdirSync(obstacle)
-  expect(() => inOneGo(manager.cleanDirty())).toThrow(obstacle)
+  expect(() => runToCompletion(manager.cleanDirty())).toThrow(obstacle)
   rmdirSync(obstacle)
   manager.close()
   expect(readFileSync(`${manager.root}/cleaner-offset-checkpoint`, 'utf8')).toContain('orders 0 2')
@@ -123,7 +124,7 @@ it('a compaction without space is tried again after pauses that double, up to an
   const tried: number[] = []
   for (let minute = 0; minute < 200; minute++) {
     try {
-      inOneGo(compaction.cleanDirty(NOW + BigInt(minute * 60_000)))
+      runToCompletion(compaction.cleanDirty(NOW + BigInt(minute * 60_000)))
     } catch {
       tried.push(minute)
     }
@@ -147,7 +148,7 @@ it('no wrong bit in the size of a batch lets a compaction drop the batches behin
     const bytes = readFileSync(path)
     bytes.writeInt32BE(bytes.readInt32BE(at) ^ (1 << bit), at)
     writeFileSync(path, bytes)
-    expect(() => inOneGo(manager.cleanDirty()), `bit ${bit}`).toThrow(KafkatsError)
+    expect(() => runToCompletion(manager.cleanDirty()), `bit ${bit}`).toThrow(KafkatsError)
     expect(readFileSync(path)).toEqual(bytes)
   }
 })

@@ -13,8 +13,8 @@ import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import type { FileSystem, OpenFile, OpenMode } from '../../../src/storage/files/file-system.ts'
 import { ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
 import { Log } from '../../../src/storage/log/log.ts'
-import { inOneGo, type Steps } from '../../../src/storage/segments/in-one-go.ts'
-import { BYTES_PER_STEP } from '../../../src/storage/segments/in-one-go.ts'
+import { runToCompletion, type Steps } from '../../../src/concurrency/steps.ts'
+import { BYTES_PER_STEP } from '../../../src/concurrency/steps.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const NOW = 1_767_225_600_000n
@@ -66,7 +66,7 @@ describe.each(['gzip', 'snappy', 'lz4', 'zstd'] as const)('a large batch of %s',
   test('is compacted to the same bytes beside the event loop', async () => {
     const [direct, beside] = [openLog(codec), openLog(codec)]
     const range = { firstDirtyOffset: 0n, firstUncleanableOffset: 5n }
-    const expected = inOneGo(direct.cleanInSteps(range))
+    const expected = runToCompletion(direct.cleanInSteps(range))
     const { result, waits } = await finish(beside.cleanInSteps({ ...range, codecs: thread }))
     expect(result).toEqual(expected)
     // To map its keys, to filter its records, to write what is left, and for the disk. Twice for its file.
@@ -227,7 +227,7 @@ test('many small batches are searched for a time in steps, also if their file is
   log.roll()
   log.incrementLogStartOffset(5001n)
   expect(log.deleteOldSegments()).toBe(1)
-  expect(inOneGo(steps)?.offset).toBe(5000n)
+  expect(runToCompletion(steps)?.offset).toBe(5000n)
   log.close()
 })
 
@@ -261,6 +261,6 @@ test('the time indexes of many segments are opened some at a time', () => {
     opened = 0
     expect([steps.next().done, opened]).toEqual([false, expected])
   }
-  expect(inOneGo(steps)?.offset).toBe(110n)
+  expect(runToCompletion(steps)?.offset).toBe(110n)
   log.close()
 })

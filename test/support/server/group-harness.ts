@@ -1,5 +1,5 @@
-import type { MetadataImage } from '../../../src/internal-topics/metadata/image.ts'
-import { GroupLog } from '../../../src/server/groups/log.ts'
+import type { MetadataImage, MetadataStore } from '../../../src/internal-topics/metadata/image.ts'
+import { GroupLog, OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
 import { BrokerConfig } from '../../../src/server/config/broker-config.ts'
 import type { JoinAnswer, SyncAnswer } from '../../../src/server/groups/answers.ts'
 import type {
@@ -7,20 +7,14 @@ import type {
   HeartbeatRequest,
 } from '../../../src/server/groups/consumer/membership.ts'
 import { GroupCoordinator } from '../../../src/server/groups/coordinator.ts'
-import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
 import type { JoinRequest } from '../../../src/server/groups/membership.ts'
 import { emptyImage } from '../../../src/server/metadata/apply-change.ts'
 import { MemoryMetadataStore } from '../../../src/server/metadata/memory-metadata-store.ts'
-import type { MetadataStore } from '../../../src/internal-topics/metadata/image.ts'
 import { ReplicaManager } from '../../../src/server/replicas/replica-manager.ts'
 import { TopicManager } from '../../../src/server/topics/topic-manager.ts'
 import { randomUuid } from '../../../src/bytes/uuid.ts'
-import {
-  inOneGo,
-  LogManager,
-  type ConfigProperties,
-  type Steps,
-} from '../../../src/storage/index.ts'
+import { LogManager, type ConfigProperties } from '../../../src/storage/index.ts'
+import { runToCompletion, type Steps } from '../../../src/concurrency/steps.ts'
 import { ManualClock } from '../manual-clock.ts'
 import { temporaryFolder } from '../folders/temporary.ts'
 
@@ -60,7 +54,7 @@ export class GroupHarness {
       replicas: this.replicas,
       config: this.#config,
     })
-    inOneGo(topics.internal(OFFSETS_TOPIC))
+    runToCompletion(topics.internal(OFFSETS_TOPIC))
     this.#metadata.apply([{ kind: 'set-feature', name: 'group.version', level: 1 }])
     this.coordinator = this.#open(false)
   }
@@ -114,7 +108,7 @@ export class GroupHarness {
 
   /** A heartbeat of a member of a consumer group; what is left out has not changed. */
   heartbeat(...heartbeat: Parameters<GroupHarness['heartbeatInSteps']>): HeartbeatAnswer {
-    return inOneGo(this.heartbeatInSteps(...heartbeat))
+    return runToCompletion(this.heartbeatInSteps(...heartbeat))
   }
 
   heartbeatInSteps(
@@ -178,7 +172,7 @@ export class GroupHarness {
       clientHost: '/127.0.0.1',
       ...options,
     }
-    inOneGo(this.coordinator.join(request, (given) => (answer = given)))
+    runToCompletion(this.coordinator.join(request, (given) => (answer = given)))
     this.clock.advance(0)
     return answer
   }

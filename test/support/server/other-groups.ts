@@ -5,7 +5,7 @@ import {
 } from '../../../src/protocol/coordinator-record.ts'
 import type { GroupRecord } from '../../../src/protocol/messages/group-records.ts'
 import type { CommitRequest } from '../../../src/server/groups/offsets.ts'
-import { inOneGo } from '../../../src/storage/index.ts'
+import { runToCompletion } from '../../../src/concurrency/steps.ts'
 import type { GroupHarness } from './group-harness.ts'
 
 /** The streams group `g` in epoch 1. */
@@ -30,7 +30,7 @@ export function leaveBehind(groups: GroupHarness, records: readonly CoordinatorR
   const log = groups.groupLog()
   log.append(log.partitionFor('g'), records)
   groups.restart()
-  while (inOneGo(groups.coordinator.listIds()) === 'COORDINATOR_LOAD_IN_PROGRESS');
+  while (runToCompletion(groups.coordinator.listIds()) === 'COORDINATOR_LOAD_IN_PROGRESS');
 }
 
 /** What Kafka writes for a share group, in its order. One without members has no target. */

@@ -8,7 +8,7 @@ import { hashSetOrder, javaStringHash, TimelineMap } from '../../../collections/
 import { lastingCopy } from '../../../bytes/lasting-copy.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
 import { sizeOfProtocols } from '../member.ts'
-import { coordinatorHash } from '../coordinator-partition.ts'
+import { coordinatorHash } from '../../coordinator/partition.ts'
 import {
   LEAVING,
   MEMBER_STATES,
@@ -84,7 +84,7 @@ export class ConsumerGroup {
   isResolving = false
   /** Raised by each commit of offsets. */
   commitCount = 0
-  /** For `Occupancy`: called with each record. */
+  /** For `GroupUsage`: called with each record. */
   onChange: ((group: ConsumerGroup) => void) | undefined
 
   constructor(groupId: string) {

@@ -1,4 +1,4 @@
-import type { Steps } from '../../../storage/index.ts'
+import type { Steps } from '../../../concurrency/steps.ts'
 
 interface Place {
   readonly memberId: string

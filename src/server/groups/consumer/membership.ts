@@ -1,16 +1,18 @@
-import { partitionCountOf } from '../../../assignors/assignment.ts'
-import { isSameAssignment, type Assignment } from '../../../assignors/assignment.ts'
+import {
+  type Assignment,
+  isSameAssignment,
+  partitionCountOf,
+} from '../../../assignors/assignment.ts'
 import { randomUuid } from '../../../bytes/uuid.ts'
 import type { ConsumerGroupHeartbeatRequest } from '../../../protocol/messages/consumer-group-heartbeat-request.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
-import type { Clock } from '../../clock.ts'
+import type { Clock } from '../../scheduling/clock.ts'
 import type { MetadataImage } from '../../../internal-topics/metadata/image.ts'
 import type { ClassicGroup } from '../classic-group.ts'
 import { leavingAtOnce } from '../leaving.ts'
 import { groupTombstone } from '../records.ts'
 import type { GroupTable } from '../table.ts'
-import type { Steps } from '../../../storage/index.ts'
-import { undisturbed } from '../../steps.ts'
+import { retryIfChanged, type Steps } from '../../../concurrency/steps.ts'
 import { TOO_LARGE, type GroupBatch } from '../log.ts'
 import { admit, staticMemberOf, unknownMember } from './admission.ts'
 import { advance } from './advance.ts'
@@ -145,7 +147,7 @@ export class ConsumerMembership {
       }
       return refuseChangingGroup()
     }
-    return this.#queue.inOrder(request, undisturbed(stateOf, work, refuse))
+    return this.#queue.inOrder(request, retryIfChanged(stateOf, work, refuse))
   }
 
   *#handle(request: HeartbeatRequest): Steps<HeartbeatAnswer> {
@@ -281,7 +283,7 @@ export class ConsumerMembership {
     const { table, maxProtocolBytes } = this.options
     if (table.protocolBytes <= maxProtocolBytes) return
     const limit = 'the members of all groups have too many partitions, and get no more'
-    table.tellLimit(limit, 'stop some consumers')
+    table.warnOnce(limit, 'stop some consumers')
     const isMember = table.find(group.groupId) === group && group.members.has(before.memberId)
     if (isMember) this.restartSession(group, before)
     throw new GroupRefusal('COORDINATOR_LOAD_IN_PROGRESS', 'Groups have too many partitions.')

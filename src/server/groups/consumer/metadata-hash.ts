@@ -1,8 +1,7 @@
 import { loadPackage } from '../../../platform/lazy-packages.ts'
 import { parseUuid, UUID_BYTES } from '../../../bytes/uuid.ts'
 import type { TopicImage } from '../../../internal-topics/metadata/image.ts'
-import type { Steps } from '../../../storage/index.ts'
-import { eachInSteps, sortInSteps } from '../../steps.ts'
+import { eachInSteps, sortInSteps, type Steps } from '../../../concurrency/steps.ts'
 
 type Xxh3 = (input: Uint8Array) => bigint
 

@@ -1,10 +1,9 @@
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
-import type { Clock } from '../../clock.ts'
+import type { Clock } from '../../scheduling/clock.ts'
 import type { MetadataImage } from '../../../internal-topics/metadata/image.ts'
-import type { Steps } from '../../../storage/index.ts'
-import { inSlices } from '../../network/slices.ts'
-import { TURNS } from '../../network/turns.ts'
-import { filterInSteps, undisturbed } from '../../steps.ts'
+import { filterInSteps, retryIfChanged, type Steps } from '../../../concurrency/steps.ts'
+import { runSteps } from '../../../concurrency/run-steps.ts'
+import { SCHEDULER } from '../../../concurrency/scheduler.ts'
 import type { GroupTable } from '../table.ts'
 import type { ConsumerGroup } from './group.ts'
 import { isSameSet, patternOf, sizeOfNames, type ConsumerMember } from './member.ts'
@@ -23,7 +22,7 @@ const MAX_MATCHED = { topics: 20_000, chars: 1_000_000 }
 const MAX_ALONE = { topics: 25_000, chars: 2_000_000 }
 /** Of a group's expressions together. They are copied to a thread in one step, and no batch of a group has room for more. */
 const MAX_PATTERN_CHARS = 8 * 1024 * 1024
-const BACKGROUND = { lane: TURNS.lane('background') }
+const BACKGROUND = { lane: SCHEDULER.lane('background') }
 
 /**
  * Which topics the regular expressions of groups match. They are searched in the background: the first answer to a new
@@ -151,7 +150,7 @@ export class PatternResolver {
     if (patterns.reduce((sum, { length }) => sum + length, 0) > MAX_PATTERN_CHARS) {
       const limit =
         'the regular expressions of a group are too long together, and match no new topics'
-      this.#table.tellLimit(limit, 'give its consumers the same one')
+      this.#table.warnOnce(limit, 'give its consumers the same one')
       return
     }
     const found = { version: this.#metadataOffset(), timestamp: BigInt(this.#clock.now()) }
@@ -166,7 +165,7 @@ export class PatternResolver {
       .then(async (answers) => {
         if (answers.some((answer) => 'fault' in answer && answer.fault === TOO_MANY_MATCHES)) {
           const limit = 'the regular expressions of a group match too many topics together'
-          this.#table.tellLimit(
+          this.#table.warnOnce(
             `${limit}, and some match no new ones`,
             'give its consumers the same one, or one that matches fewer',
           )
@@ -184,10 +183,10 @@ export class PatternResolver {
             yield
           }
         }
-        await inSlices(BACKGROUND, takeAnswers(group))
+        await runSteps(BACKGROUND, takeAnswers(group))
         const stateOf = (): readonly unknown[] => this.#table.stateOf(groupId)
         const write = (): Steps<void> => this.#write(groupId, resolved)
-        await inSlices(BACKGROUND, undisturbed(stateOf, write, refuseChangingGroup))
+        await runSteps(BACKGROUND, retryIfChanged(stateOf, write, refuseChangingGroup))
         this.#resolving.delete(groupId)
       })
       .catch((error: unknown) => {
@@ -207,7 +206,7 @@ export class PatternResolver {
       return true
     }
     const limit = 'groups subscribe to too many topics, and regular expressions match no new ones'
-    this.#table.tellLimit(limit, 'stop some consumers')
+    this.#table.warnOnce(limit, 'stop some consumers')
     return false
   }
 

@@ -6,7 +6,7 @@ import {
   javaUuidHash,
 } from '../../../collections/java-order.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
-import type { Steps } from '../../../storage/index.ts'
+import type { Steps } from '../../../concurrency/steps.ts'
 import type { ConsumerMember } from './member.ts'
 
 /**

@@ -1,6 +1,5 @@
 import type { MetadataImage, TopicImage } from '../../../internal-topics/metadata/image.ts'
-import { inOneGo, type Steps } from '../../../storage/index.ts'
-import { eachInSteps } from '../../steps.ts'
+import { eachInSteps, runToCompletion, type Steps } from '../../../concurrency/steps.ts'
 import type { ConsumerGroup } from './group.ts'
 import { patternOf, type ConsumerMember } from './member.ts'
 import { groupHash, topicHash } from './metadata-hash.ts'
@@ -70,7 +69,7 @@ export function* subscribedTopics(
 
 /** Kafka: modern/ModernGroup.java, computeMetadataHash */
 export function metadataHashOf(membership: Membership, image: MetadataImage): bigint {
-  return inOneGo(metadataHashInSteps(membership, image))
+  return runToCompletion(metadataHashInSteps(membership, image))
 }
 
 export function* metadataHashInSteps(membership: Membership, image: MetadataImage): Steps<bigint> {

@@ -1,4 +1,4 @@
-import { RestartableTimer, type Clock } from '../../clock.ts'
+import { RestartableTimer, type Clock } from '../../scheduling/clock.ts'
 
 /** The time limits of one member; who exceeds one is taken out of the group. */
 export class MemberTimers {

@@ -4,7 +4,7 @@ import type { TLSSocket } from 'node:tls'
 import { acceptsHello, type HelloBudget, helloIn, HelloSizes, MAX_HELLO_BYTES } from './hellos.ts'
 import { type Piece, PIECE_BYTES, PieceCutter } from './pieces.ts'
 import { readSocket } from '../socket-reader.ts'
-import { type Lane, TURNS } from '../turns.ts'
+import { type Lane, SCHEDULER } from '../../../concurrency/scheduler.ts'
 
 /** A piece with more is not what producers and consumers send, and takes longer. */
 const FEW_RECORDS = 5
@@ -21,13 +21,13 @@ const READ_MS = 0.05
 
 const NOTHING = Buffer.alloc(0)
 
-const HANDSHAKES = TURNS.lane('handshakes')
-const HELLOS = TURNS.lane('hellos')
-const CLOSING = TURNS.lane('closing')
-const SHORT = TURNS.lane('short decryptions')
-const WAKING = TURNS.lane('waking decryptions')
-const LONG = TURNS.lane('long decryptions')
-const DENSE = TURNS.lane('dense decryptions')
+const HANDSHAKES = SCHEDULER.lane('handshakes')
+const HELLOS = SCHEDULER.lane('hellos')
+const CLOSING = SCHEDULER.lane('closing')
+const SHORT = SCHEDULER.lane('short decryptions')
+const WAKING = SCHEDULER.lane('waking decryptions')
+const LONG = SCHEDULER.lane('long decryptions')
+const DENSE = SCHEDULER.lane('dense decryptions')
 
 type Done = (error?: Error | null) => void
 
@@ -134,11 +134,11 @@ export class EncryptedStream extends Duplex {
 
   /** Thousands may send their hellos, or more behind them, byte by byte. */
   #lookInTurn(): void {
-    if (HELLOS.mayGoOn()) return this.#lookForHello()
+    if (HELLOS.canContinue()) return this.#lookForHello()
     this.#socket.pause()
-    HELLOS.wait(() => {
+    HELLOS.defer(() => {
       if (this.destroyed || this.#stage === 'begun' || this.#stage === 'refused') return
-      TURNS.spend(READ_MS)
+      SCHEDULER.charge(READ_MS)
       this.#socket.resume()
       this.#lookForHello()
     })
@@ -180,7 +180,7 @@ export class EncryptedStream extends Duplex {
       if (this.destroyed) return
       const { bytes } = (this.#piece ??= this.#cutter.next(this.#rest))
       const lane = this.#laneOf(this.#piece)
-      if (isDue || lane.mayGoOn()) {
+      if (isDue || lane.canContinue()) {
         const piece = this.#rest.subarray(0, bytes)
         this.#piece = undefined
         this.#rest = piece.length < this.#rest.length ? this.#rest.subarray(bytes) : NOTHING
@@ -190,9 +190,9 @@ export class EncryptedStream extends Duplex {
         this.push(piece)
       } else {
         this.#isWaiting = true
-        lane.wait(() => {
+        lane.defer(() => {
           this.#isWaiting = false
-          TURNS.handOver(() => this.#passOn({ isDue: true }))
+          SCHEDULER.handOver(() => this.#passOn({ isDue: true }))
         })
       }
     }

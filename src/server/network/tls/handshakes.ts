@@ -9,7 +9,7 @@ import {
 } from 'node:tls'
 import { EncryptedStream } from './encrypted-stream.ts'
 import { HelloBudget } from './hellos.ts'
-import { TURN_MS, TURNS } from '../turns.ts'
+import { TIME_SLICE_MS, SCHEDULER } from '../../../concurrency/scheduler.ts'
 
 /** How long a client may take for its first message, and then for the rest of the handshake. */
 const HANDSHAKE_MS = 10_000
@@ -47,7 +47,7 @@ export class Handshakes {
     if (this.#begun.size > this.#mostBegun) oldest?.destroy()
     this.#server.emit('connection', stream)
     // The rest of the handshake follows when the client answers.
-    TURNS.spend(TURN_MS)
+    SCHEDULER.charge(TIME_SLICE_MS)
   }
 
   /**
@@ -99,7 +99,7 @@ export class Handshakes {
       onHello: () => {
         clearTimeout(timer)
         this.#waiting.add(stream)
-        TURNS.lane('handshakes').enter(this.#beginNext)
+        SCHEDULER.lane('handshakes').admit(this.#beginNext)
       },
       onRefusal: this.#onFailure,
     })

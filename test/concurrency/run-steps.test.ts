@@ -1,0 +1,116 @@
+import { expect, it } from 'vitest'
+import { runSteps, mapInSlices, mapPartitionsInSlices } from '../../src/concurrency/run-steps.ts'
+
+/** A clock that only the work moves, and turns that come by hand. */
+class Loop {
+  readonly #waiting: (() => void)[] = []
+  #ms = 0
+  readonly now = (): number => this.#ms
+  readonly lane = {
+    defer: (work: () => void): void => void this.#waiting.push(work),
+  }
+
+  pass(ms: number): void {
+    this.#ms += ms
+  }
+
+  /** @returns whether anything waited */
+  turn(): boolean {
+    const work = this.#waiting.shift()
+    work?.()
+    return work !== undefined
+  }
+}
+
+it('short work is done at once', () => {
+  const loop = new Loop()
+  const work = (item: number): number => {
+    loop.pass(0.2)
+    return item * 2
+  }
+  expect(mapInSlices(loop, [1, 2, 3], work, (results) => results, loop.now)).toEqual([2, 4, 6])
+  expect(mapInSlices(loop, [], work, (results) => results, loop.now)).toEqual([])
+  expect(loop.turn()).toBe(false)
+})
+
+it('steps wait for a turn after each 2 ms, and a failure is theirs', async () => {
+  const loop = new Loop()
+  function* steps(count: number): Generator<void, number, void> {
+    for (let i = 0; i < count; i++) {
+      loop.pass(0.8)
+      yield
+    }
+    if (count === 7) throw new Error('seven')
+    return count
+  }
+  expect(runSteps(loop, steps(2), loop.now)).toBe(2)
+  const long = runSteps(loop, steps(8), loop.now)
+  let turns = 0
+  while (loop.turn()) turns++
+  expect([await long, turns]).toEqual([8, 2])
+  const failed = runSteps(loop, steps(7), loop.now)
+  while (loop.turn());
+  await expect(failed).rejects.toThrow('seven')
+})
+
+it('partitions keep their topics', async () => {
+  const topics = [
+    { name: 'a', partitions: [0, 1] },
+    { name: 'b', partitions: [] },
+    { name: 'c', partitions: [5] },
+  ]
+  const work = (partition: number, { name }: { readonly name: string }): string => name + partition
+  const loop = new Loop()
+  const results = mapPartitionsInSlices(loop, topics, work, (all) => all)
+  while (loop.turn());
+  expect(await results).toEqual([['a0', 'a1'], [], ['c5']])
+})
+
+it('long work waits for a turn after each 2 ms, and keeps its order', async () => {
+  const loop = new Loop()
+  let done = 0
+  const work = (item: number): number => {
+    loop.pass(0.8)
+    done++
+    return item
+  }
+  const items = Array.from({ length: 10 }, (_, i) => i)
+  const result = mapInSlices(loop, items, work, (results) => results, loop.now)
+  const turns = [done]
+  while (loop.turn()) turns.push(done)
+  // The result is built in a turn of its own.
+  expect(turns).toEqual([3, 6, 9, 10, 10])
+  expect(result).toBeInstanceOf(Promise)
+  expect(await result).toEqual(items)
+})
+
+it('requests that take long at the same time take turns', () => {
+  const loop = new Loop()
+  const done: string[] = []
+  for (const name of ['a', 'b']) {
+    const work = (item: number): void => {
+      loop.pass(20)
+      done.push(`${name}${item}`)
+    }
+    void mapInSlices(loop, [1, 2, 3], work, () => 'done', loop.now)
+  }
+  while (loop.turn()) continue
+  expect(done).toEqual(['a1', 'b1', 'a2', 'b2', 'a3', 'b3'])
+})
+
+it('one item that takes long is not a reason to wait', () => {
+  const loop = new Loop()
+  const work = (): void => loop.pass(1000)
+  expect(mapInSlices(loop, [1], work, () => 'done', loop.now)).toBe('done')
+})
+
+it('what fails in a later slice rejects', async () => {
+  const loop = new Loop()
+  const work = (item: number): void => {
+    loop.pass(20)
+    if (item === 3) throw new Error('third')
+  }
+  const result = mapInSlices(loop, [1, 2, 3], work, () => 'done', loop.now)
+  while (loop.turn()) continue
+  await expect(result).rejects.toThrow('third')
+})
