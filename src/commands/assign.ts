@@ -8,6 +8,7 @@ import {
 } from '../operations/assign/simulation.ts'
 import { assignText, changeText } from '../render/assign-text.ts'
 import { InvalidArgumentError } from '../errors.ts'
+import { commaList } from '../text/comma-list.ts'
 
 const MAX_PARTITIONS = 10_000
 
@@ -85,7 +86,7 @@ uniform or range. A round is a rebalance, or one heartbeat of each member.`
     const steps = simulate({
       protocol,
       assignor,
-      members: [...new Set(flags.members.split(',').filter((id) => id !== ''))],
+      members: [...new Set(commaList(flags.members))],
       topics: new Map(flags.topic.map(topicOf)),
       changes: (flags.then ?? []).map(changeOf),
     })
@@ -103,7 +104,7 @@ uniform or range. A round is a rebalance, or one heartbeat of each member.`
 }
 
 function topicOf(text: string): [name: string, count: number] {
-  const [, name, digits] = /^([^:]+):(\d+)$/.exec(text) ?? []
+  const [, name, digits] = /^([^:]*[^: ]) *: *(\d+)$/.exec(text.trim()) ?? []
   const count = Number(digits)
   if (name !== undefined && count <= MAX_PARTITIONS) return [name, count]
   throw new InvalidArgumentError(`${JSON.stringify(text)} is not a topic with its partitions`, {
@@ -112,7 +113,7 @@ function topicOf(text: string): [name: string, count: number] {
 }
 
 function changeOf(text: string): GroupChange {
-  const [, sign, memberId] = /^([+-])(.+)$/.exec(text) ?? []
+  const [, sign, memberId] = /^([+-]) *(.+)$/.exec(text.trim()) ?? []
   if (memberId !== undefined) return { kind: sign === '+' ? 'join' : 'leave', memberId }
   const [topic, count] = topicOf(text)
   return { kind: 'partitions', topic, count }

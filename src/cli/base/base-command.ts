@@ -9,9 +9,9 @@ import {
 } from '../errors.ts'
 import { damageNotes } from '../../operations/locate/damage-notes.ts'
 import { stringify } from '../../render/json.ts'
-import { wrap } from '../../render/wrap.ts'
 import { addressHint } from '../address-hint.ts'
 import { nearestFlag } from '../nearest-command.ts'
+import { printNote } from '../note.ts'
 import { guardStandardStreams, wantsColor } from '../output.ts'
 
 export { EXIT, exitStatusFor, type ExitStatus } from '../errors.ts'
@@ -65,7 +65,7 @@ export abstract class BaseCommand<T = void> extends Command {
 
   /** A note on stderr: something that the user should know and that is not an error. */
   protected note(text: string): void {
-    process.stderr.write(`${wrap(`Note: ${text}`, settings.columns ?? 80)}\n`)
+    printNote(text)
   }
 
   /** Notes which files beside the logs are damaged, for a command that does without them. */

@@ -1,6 +1,9 @@
 import { Flags } from '@oclif/core'
 import { readFileSync } from 'node:fs'
 import { InvalidArgumentError } from '../../errors.ts'
+import { commaList } from '../../text/comma-list.ts'
+import { readTextFile } from '../../text/text-file.ts'
+import { printNote } from '../note.ts'
 
 const MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'] as const
 const PROTOCOLS = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL'] as const
@@ -138,12 +141,13 @@ export function clusterTargetOf(flags: ClusterFlags): ClusterTarget | undefined 
 
 /** Throws InvalidArgumentError for an invalid address. */
 export function connectionOf(bootstrap: string, flags: ConnectionFlags): Connection {
-  if (!bootstrap.split(',').every((address) => ADDRESS.test(address))) {
+  const addresses = commaList(bootstrap)
+  if (addresses.length === 0 || !addresses.every((address) => ADDRESS.test(address))) {
     throw new InvalidArgumentError(
       `"${bootstrap}" is not the address of a broker: give --bootstrap-server HOST:PORT`,
     )
   }
-  return { bootstrap, ...credentialsOf(flags) }
+  return { bootstrap: addresses.join(), ...credentialsOf(flags) }
 }
 
 export function credentialsOf(flags: ConnectionFlags): Credentials {
@@ -156,7 +160,7 @@ export function credentialsOf(flags: ConnectionFlags): Credentials {
         : {
             mechanism: flags['sasl-mechanism'] ?? 'SCRAM-SHA-512',
             user,
-            password: readFileSync(file, 'utf8').replace(/\r?\n$/, ''),
+            password: readTextFile(file, printNote).replace(/\n$/, ''),
           },
   }
 }

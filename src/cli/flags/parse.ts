@@ -1,4 +1,5 @@
 import { InvalidArgumentError } from '../../errors.ts'
+import { parseDateTime } from '../../text/date-time.ts'
 
 const INT64_MAX = 2n ** 63n - 1n
 const INT64_MIN = -(2n ** 63n)
@@ -30,9 +31,6 @@ export function parseSize(text: string): number {
   }
   return bytes
 }
-
-const ISO_TIME =
-  /^(\d{4})-(\d{2})-(\d{2})(?:[T ](\d{2}):(\d{2})(?::(\d{2})(?:[.,](\d{1,9}))?)?(Z|[+-]\d{2}(?::?\d{2})?)?)?$/i
 
 const RELATIVE_TIME = /^(?:-(\d+)(ms|s|m|h|d|w)|(\d+) ?(ms|s|m|h|d|w) ago)$/
 
@@ -69,9 +67,8 @@ export function parseTime(text: string, now: () => bigint = () => BigInt(Date.no
     const ms = now() - BigInt(count) * (MS_OF_UNIT[unit] ?? 0n)
     if (ms >= INT64_MIN) return ms
   }
-  const match = ISO_TIME.exec(trimmed)
-  const ms = match === null ? Number.NaN : isoToMs(match)
-  if (Number.isNaN(ms)) {
+  const ms = parseDateTime(trimmed)
+  if (ms === undefined) {
     throw new InvalidArgumentError(
       `"${text}" is not a time: give milliseconds since 1970, ISO 8601 such as 2026-01-31T12:00:00Z, or a time before now such as -1h or "2d ago"`,
     )
@@ -94,36 +91,6 @@ function refuseOtherUnit(text: string, value: bigint): void {
     `"${text}" looks like ${found.unit} since 1970, but times are milliseconds`,
     { hint: `${ms} is ${new Date(Number(ms)).toISOString()}` },
   )
-}
-
-function isoToMs(match: RegExpExecArray): number {
-  const [, year, month, day, hour = '0', minute = '0', second = '0', fraction = '', zone = 'Z'] =
-    match
-  const ms = Number(fraction.padEnd(3, '0').slice(0, 3))
-  const time = Date.UTC(
-    Number(year),
-    Number(month) - 1,
-    Number(day),
-    Number(hour),
-    Number(minute),
-    Number(second),
-    ms,
-  )
-  // Date.UTC carries over what is out of range: the 30th of February would become the 2nd of March.
-  const date = new Date(time)
-  const same =
-    date.getUTCFullYear() === Number(year) &&
-    date.getUTCMonth() + 1 === Number(month) &&
-    date.getUTCDate() === Number(day) &&
-    date.getUTCHours() === Number(hour) &&
-    date.getUTCMinutes() === Number(minute) &&
-    date.getUTCSeconds() === Number(second)
-  if (!same) return Number.NaN
-  if (zone.toUpperCase() === 'Z') return time
-  const sign = zone.startsWith('-') ? -1 : 1
-  const [hours = '', minutes = ''] = [zone.slice(1, 3), zone.slice(3).replace(':', '')]
-  if (Number(hours) > 23 || Number(minutes) > 59) return Number.NaN
-  return time - sign * (Number(hours) * 60 + Number(minutes)) * 60_000
 }
 
 /** An offset of the log, 0 to 2^63-1. */

@@ -2,6 +2,7 @@ import { Flags } from '@oclif/core'
 import { DECODERS, decoderOf, type Decoder } from '../../operations/decode/decoder.ts'
 import { decodedSource } from '../../operations/decode/source.ts'
 import type { RecordSource } from '../../operations/read/record-source.ts'
+import { printNote } from '../note.ts'
 
 /** How keys and values are decoded; spread them into `flags`. */
 export const decoderFlags = {
@@ -51,7 +52,7 @@ export async function decodingOf(
     name: string | undefined,
     schema: string | undefined,
   ): Promise<Decoder> | undefined =>
-    name === undefined ? undefined : decoderOf(name, { schema, registry })
+    name === undefined ? undefined : decoderOf(name, { schema, registry, onNote: printNote })
   const key = await create(flags['key-decoder'], flags['key-schema'])
   const value = await create(flags['value-decoder'], flags['value-schema'])
   if (key === undefined && value === undefined) return (sources) => sources

@@ -2,10 +2,12 @@ import type { Interfaces } from '@oclif/core'
 import { readFileSync } from 'node:fs'
 import { InvalidArgumentError } from '../../errors.ts'
 import type { BrokerSettings } from '../../server/index.ts'
+import { readTextFile } from '../../text/text-file.ts'
 import { controllerCredentialsOf, credentialsOf } from '../flags/cluster.ts'
 import { NOT_OF_MEMBERS, type serveFlags } from '../flags/serve.ts'
 import { parseHostPort } from '../flags/host-port.ts'
 import { parseConfig } from '../flags/parse.ts'
+import { printNote } from '../note.ts'
 
 export type ServeFlags = Interfaces.InferredFlags<typeof serveFlags>
 
@@ -62,6 +64,6 @@ async function secretsOf(flags: ServeFlags): Promise<Pick<BrokerSettings, 'sasl'
       : { cert: readFileSync(cert), key: readFileSync(key) }
   if (file === undefined) return { tls }
   const { parseUsers } = await import('../../server/index.ts')
-  const users = parseUsers(readFileSync(file, 'utf8'), file)
+  const users = parseUsers(readTextFile(file, printNote), file)
   return { tls, sasl: { users, allowCleartextPasswords: flags['allow-cleartext-passwords'] } }
 }

@@ -44,6 +44,7 @@ export interface DecoderOptions {
   /** A file, a directory of schemas by id, or the URL of a registry. For Protobuf `#Message` may follow a file. */
   readonly schema: string | undefined
   readonly registry: string | undefined
+  readonly onNote?: ((text: string) => void) | undefined
 }
 
 /**
@@ -119,10 +120,10 @@ interface Schemas {
   readonly message?: string | undefined
 }
 
-function schemasOf(name: DecoderName, { schema, registry }: DecoderOptions): Schemas {
+function schemasOf(name: DecoderName, { schema, registry, onNote }: DecoderOptions): Schemas {
   if (schema !== undefined) {
     const [path = '', message] = name === 'protobuf' ? schema.split('#') : [schema]
-    const source = schemasIn(path)
+    const source = schemasIn(path, onNote)
     return { source, message, file: statSync(path).isDirectory() ? undefined : path }
   }
   if (registry !== undefined) return { source: schemasAt(registry) }

@@ -1,7 +1,8 @@
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { existsSync, readdirSync, statSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../errors.ts'
 import { messageOf } from '../../platform/system-errors.ts'
+import { readTextFile } from '../../text/text-file.ts'
 
 /** A schema as text, with those that it refers to. */
 export interface Schema {
@@ -20,8 +21,8 @@ const MAX_REFERENCES = 100
  * A file for all records, or a directory with a file for each id, such as `7.avsc`. What a `.proto` file imports is looked for in its directory
  * and in those above, because a file does not say where the paths of its imports begin.
  */
-export function schemasIn(path: string): SchemaSource {
-  const read = (file: string): Promise<Schema> => Promise.resolve(readSchema(file))
+export function schemasIn(path: string, onNote?: (text: string) => void): SchemaSource {
+  const read = (file: string): Promise<Schema> => Promise.resolve(readSchema(file, onNote))
   if (!existsSync(path)) throw new InvalidArgumentError(`${path}: no such schema`, { file: path })
   if (!statSync(path).isDirectory()) return () => read(path)
   return (id) => {
@@ -37,9 +38,13 @@ export function schemasIn(path: string): SchemaSource {
 const IMPORT = /(?:^|;)\s*import\s+(?:public\s+|weak\s+)?"([^"]+)"/gm
 
 /** @param importedBy files that wait for this one, which it does not read again */
-function readSchema(path: string, importedBy: readonly string[] = []): Schema {
+function readSchema(
+  path: string,
+  onNote: ((text: string) => void) | undefined,
+  importedBy: readonly string[] = [],
+): Schema {
   const file = resolve(path)
-  const text = readFileSync(file, 'utf8')
+  const text = readTextFile(file, onNote)
   const waiting = [...importedBy, file]
   const names = file.endsWith('.proto')
     ? [...text.matchAll(IMPORT)].map(([, name = '']) => name)
@@ -47,7 +52,7 @@ function readSchema(path: string, importedBy: readonly string[] = []): Schema {
   const references = names.flatMap((name) => {
     const found = findImport(dirname(file), name)
     const isNew = found !== undefined && !waiting.includes(found)
-    return isNew ? [{ name, schema: readSchema(found, waiting) }] : []
+    return isNew ? [{ name, schema: readSchema(found, onNote, waiting) }] : []
   })
   return { text, references }
 }

@@ -1,6 +1,7 @@
 import { NEWEST_LEVEL } from '../../internal-topics/metadata/releases.ts'
 import { CorruptCheckpointError, InvalidConfigError } from '../../errors.ts'
 import { type ConfigProperties, parseProperties } from '../../storage/index.ts'
+import { byteOrderMarkProblem } from '../../text/charset.ts'
 import type { Endpoint } from '../network/listener.ts'
 import type { SaslOptions } from '../security/authentication.ts'
 import { isServed, overridden } from './broker-config.ts'
@@ -87,16 +88,22 @@ export function readServerProperties(
   options: ServerPropertiesOptions,
 ): ServerProperties {
   const { file } = options
+  const markProblem = byteOrderMarkProblem(Buffer.from(text.slice(0, 4), 'latin1'))
   let inFile: ConfigProperties = {}
   try {
     inFile = Object.fromEntries(parseProperties(text))
-    return interpret(inFile, options)
+    const found = interpret(inFile, options)
+    if (markProblem === undefined) return found
+    const note = `${file}: its first line has no effect, because ${markProblem}`
+    return { ...found, notes: [note, ...found.notes] }
   } catch (error) {
     if (!(error instanceof InvalidConfigError || error instanceof CorruptCheckpointError))
       throw error
     // What is missing may be there, misspelt.
     const hints = [
-      ...unknownNote(Object.keys(inFile).filter((name) => !isKafkas(name))),
+      ...(markProblem === undefined
+        ? unknownNote(Object.keys(inFile).filter((name) => !isKafkas(name)))
+        : [markProblem]),
       error.hint,
     ]
     const hint = hints.filter((each) => each !== undefined).join('; ')

@@ -3,6 +3,7 @@ import { hostname } from 'node:os'
 import { rootCertificates } from 'node:tls'
 import { InvalidArgumentError, InvalidConfigError } from '../../errors.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
+import { readSmallFile } from '../../text/text-file.ts'
 import type { TlsIdentity } from '../broker-options.ts'
 import type { Endpoint } from '../network/listener.ts'
 import type { SaslOptions } from '../security/authentication.ts'
@@ -62,7 +63,7 @@ export interface BrokerSettings {
 export function withServerProperties(given: BrokerSettings, file: string): BrokerSettings {
   const { listen, nodeId, controllers, rack } = given
   // A file of Java properties has one byte a character.
-  const found = readServerProperties(readFileSync(file, 'latin1'), {
+  const found = readServerProperties(readSmallFile(file).toString('latin1'), {
     file,
     hasTls: given.tls !== undefined,
     hasUsers: given.sasl !== undefined,

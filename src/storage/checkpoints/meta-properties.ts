@@ -1,4 +1,5 @@
 import { CorruptCheckpointError } from '../../errors.ts'
+import { byteOrderMarkProblem } from '../../text/charset.ts'
 import { parseInt32, quoted } from './text-checkpoint.ts'
 import { replaceFile, type FileSystem } from '../files/file-system.ts'
 
@@ -27,9 +28,10 @@ const MAX_META_PROPERTIES_BYTES = 1024 * 1024
  * @throws StorageIoError when there is no such file
  */
 export function readMetaProperties(fileSystem: FileSystem, path: string): MetaProperties {
-  const properties = readProperties(fileSystem, path)
+  const bytes = fileSystem.readFile(path, MAX_META_PROPERTIES_BYTES)
+  const properties = parseProperties(bytes.toString('latin1'), path)
   const fail = (message: string): CorruptCheckpointError =>
-    new CorruptCheckpointError(message, { file: path })
+    new CorruptCheckpointError(message, { file: path, hint: byteOrderMarkProblem(bytes) })
   const numberOf = (key: string): number | undefined => {
     const value = properties.get(key)
     if (value === undefined) return undefined
@@ -62,24 +64,44 @@ export function parseProperties(text: string, file?: string): Map<string, string
   const properties = new Map<string, string>()
   const lines = text.split(/\r\n|\n|\r/)
   for (let i = 0; i < lines.length; i++) {
-    let line = (lines[i] ?? '').replace(/^[ \t\f]+/, '')
-    if (line === '' || line.startsWith('#') || line.startsWith('!')) continue
+    const first = withoutIndent(lines[i] ?? '')
+    if (first === '' || first.startsWith('#') || first.startsWith('!')) continue
     // Nothing is continued: the next line stands alone.
-    if (line === '\\' && i + 1 < lines.length) continue
-    while (/(?:^|[^\\])(?:\\\\)*\\$/.test(line) && i + 1 < lines.length) {
-      i++
-      line = line.slice(0, -1) + (lines[i] ?? '').replace(/^[ \t\f]+/, '')
+    if (first === '\\' && i + 1 < lines.length) continue
+    let line = ''
+    let last = first
+    while (isContinued(last) && i + 1 < lines.length) {
+      line += last.slice(0, -1)
+      last = withoutIndent(lines[++i] ?? '')
     }
-    const parts =
-      /^(?<key>(?:\\.|[^\\:= \t\f])*)(?:[ \t\f]*[:=]?[ \t\f]*)(?<value>.*)$/s.exec(line)?.groups ??
-      {}
-    if (/(?:^|[^\\])(?:\\\\)*\\u(?![0-9a-fA-F]{4})/.test(line)) {
+    line += last
+    if (/\\u(?![0-9a-fA-F]{4})/.test(line.replaceAll('\\\\', '  '))) {
       const fault = `line ${i + 1} has \\u without four hexadecimal digits`
       throw new CorruptCheckpointError(fault, { file })
     }
-    properties.set(unescape(parts['key'] ?? ''), unescape(parts['value'] ?? ''))
+    const keyEnd = endOfKey(line)
+    const value = line.slice(keyEnd).replace(/^[ \t\f]*[:=]?[ \t\f]*/, '')
+    properties.set(unescape(line.slice(0, keyEnd)), unescape(value))
   }
   return properties
+}
+
+function withoutIndent(line: string): string {
+  return line.replace(/^[ \t\f]+/, '')
+}
+
+/** A line continues if it ends with an odd number of backslashes. */
+function isContinued(line: string): boolean {
+  let count = 0
+  while (line[line.length - 1 - count] === '\\') count++
+  return count % 2 === 1
+}
+
+/** A key ends at the first separator that no backslash escapes. */
+function endOfKey(line: string): number {
+  let at = 0
+  while (at < line.length && !':= \t\f'.includes(line.charAt(at))) at += line[at] === '\\' ? 2 : 1
+  return at
 }
 
 function unescape(text: string): string {

@@ -1,4 +1,5 @@
 import { CorruptCheckpointError, StorageIoError } from '../../errors.ts'
+import { byteOrderMarkProblem } from '../../text/charset.ts'
 import { type FileSystem, replaceFile } from '../files/file-system.ts'
 
 /**
@@ -76,7 +77,8 @@ export function* checkpointLines(
   if (versionLine === undefined) return
   const version = parseInt32(versionLine)
   if (version !== VERSION) {
-    throw fail(`line 1 must be version ${VERSION}, not ${quoted(versionLine)}`)
+    const wrong = `line 1 must be version ${VERSION}, not ${quoted(versionLine)}`
+    throw fail(byteOrderMarkProblem(bytes) ?? wrong)
   }
   if (countLine === undefined) return
   const count = parseInt32(countLine)
@@ -149,7 +151,7 @@ export function decodeUtf8(bytes: Uint8Array, fail: (message: string) => Error):
   try {
     return UTF8.decode(bytes)
   } catch {
-    throw fail('the file is not UTF-8 text')
+    throw fail(byteOrderMarkProblem(bytes) ?? 'the file is not UTF-8 text')
   }
 }
 

@@ -1,0 +1,76 @@
+import { closeSync, openSync, readSync } from 'node:fs'
+import { gunzipSync } from 'node:zlib'
+import { InvalidArgumentError } from '../errors.ts'
+import { messageOf } from '../platform/system-errors.ts'
+import { CharsetError, Utf8Converter } from './charset.ts'
+
+/** The most that a file may have which is read as a whole: a schema, settings, users or a password. */
+export const MAX_SMALL_FILE_BYTES = 16 * 1024 * 1024
+
+const CHUNK_BYTES = 65_536
+
+/** Whether these first bytes of a file are those of gzip. */
+export function isGzip(bytes: Uint8Array): boolean {
+  return bytes[0] === 0x1f && bytes[1] === 0x8b && bytes[2] === 0x08
+}
+
+/**
+ * The text of a small file as people save it: in UTF-8 or UTF-16 with or without a byte order mark, or in Windows-1252, and perhaps
+ * compressed with gzip. Every line of the result ends with `\n`, whatever it ended with in the file.
+ *
+ * Throws InvalidArgumentError for a file of over 16 MiB or in several charsets, and what the system throws for one that cannot be read.
+ *
+ * @param onNote called if the charset had to be guessed
+ */
+export function readTextFile(path: string, onNote?: (text: string) => void): string {
+  const bytes = unzipped(readSmallFile(path), path)
+  const converter = new Utf8Converter({
+    onWindows1252: () => onNote?.(`${path} is not UTF-8, so it is read as Windows-1252`),
+  })
+  let text = ''
+  try {
+    for (const part of converter.push(bytes)) text += part.toString()
+    for (const part of converter.end()) text += part.toString()
+  } catch (error) {
+    if (!(error instanceof CharsetError)) throw error
+    throw new InvalidArgumentError(`${path}, line ${text.split('\n').length}: ${error.message}`, {
+      file: path,
+      cause: error,
+      hint: 'save the whole file as UTF-8',
+    })
+  }
+  return text.replace(/\r\n?/g, '\n')
+}
+
+/** The bytes of a file or a pipe. Throws InvalidArgumentError as soon as there are over 16 MiB. */
+export function readSmallFile(path: string): Buffer {
+  const fd = openSync(path, 'r')
+  try {
+    const chunks: Buffer[] = []
+    const chunk = Buffer.allocUnsafe(CHUNK_BYTES)
+    for (let size = 0; size <= MAX_SMALL_FILE_BYTES;) {
+      const count = readSync(fd, chunk)
+      if (count === 0) return Buffer.concat(chunks)
+      chunks.push(Buffer.from(chunk.subarray(0, count)))
+      size += count
+    }
+  } catch (error) {
+    // The error of a read does not name its file, as that of an open does.
+    throw error instanceof Error ? Object.assign(error, { path }) : error
+  } finally {
+    closeSync(fd)
+  }
+  throw new InvalidArgumentError(`${path} has more than 16 MiB, the limit for such a file`, {
+    file: path,
+  })
+}
+
+function unzipped(bytes: Buffer, path: string): Buffer {
+  if (!isGzip(bytes)) return bytes
+  try {
+    return gunzipSync(bytes, { maxOutputLength: MAX_SMALL_FILE_BYTES })
+  } catch (cause) {
+    const message = `${path} is compressed with gzip and cannot be unpacked: ${messageOf(cause)}`
+    throw new InvalidArgumentError(message, { file: path, cause })
+  }
+}
