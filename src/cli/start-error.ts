@@ -5,7 +5,7 @@ import {
   messageOf,
   systemErrorReason,
 } from '../platform/system-errors.ts'
-import { formatHostPort, type HostPort } from './flags/host-port.ts'
+import { formatHostPort, type HostPort } from '../text/host-port.ts'
 
 const LISTEN_CALLS = ['listen', 'bind', 'getaddrinfo']
 

@@ -1,7 +1,7 @@
 import { Args, Flags } from '@oclif/core'
 import { RootCommand } from '../cli/base/root-command.ts'
 import { controllerFlags, credentialsOf } from '../cli/flags/cluster.ts'
-import { parseHostPort } from '../cli/flags/host-port.ts'
+import { parseHostPort } from '../text/host-port.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import {
   type ClusterMetadata,

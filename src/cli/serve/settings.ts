@@ -5,7 +5,7 @@ import type { BrokerSettings } from '../../server/index.ts'
 import { readTextFile } from '../../text/text-file.ts'
 import { controllerCredentialsOf, credentialsOf } from '../flags/cluster.ts'
 import { NOT_OF_MEMBERS, type serveFlags } from '../flags/serve.ts'
-import { parseHostPort } from '../flags/host-port.ts'
+import { parseHostPort } from '../../text/host-port.ts'
 import { parseConfig } from '../flags/parse.ts'
 import { printNote } from '../note.ts'
 

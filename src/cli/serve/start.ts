@@ -1,7 +1,7 @@
 import type { MemberOptions } from '../../cluster-broker/member.ts'
 import type { Broker, BrokerOptions, BrokerSettings } from '../../server/index.ts'
 import { reasonOf } from '../errors.ts'
-import { formatHostPort, parseHostPort } from '../flags/host-port.ts'
+import { formatHostPort, parseHostPort } from '../../text/host-port.ts'
 import type { LogLines } from '../log-lines.ts'
 import { parseConfig, parseFirstTopic } from '../flags/parse.ts'
 import { startError } from '../start-error.ts'

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { parseHostPort } from '../../../src/cli/flags/host-port.ts'
+import { parseHostPort } from '../../../src/text/host-port.ts'
 import {
   type ClusterImage,
   ObservedMetadata,

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { parseHostPort } from '../../../src/cli/flags/host-port.ts'
+import { parseHostPort } from '../../../src/text/host-port.ts'
 import { LIST_OFFSETS } from '../../../src/client/exchanges.ts'
 import { NodeConnection } from '../../../src/client/node-connection.ts'
 import { ERROR_CODES } from '../../../src/error-codes.ts'

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { jaasOptions } from '../../../src/server/config/jaas.ts'
+import { jaasOptions } from '../../src/text/jaas.ts'
 
 const SETTING = 'plain.sasl.jaas.config'
 

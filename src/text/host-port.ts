@@ -1,4 +1,4 @@
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError } from '../errors.ts'
 
 /** An address of a machine: `host` is a name or an IP address without brackets. */
 export interface HostPort {

@@ -1,4 +1,4 @@
-import { InvalidConfigError } from '../../errors.ts'
+import { InvalidConfigError } from '../errors.ts'
 
 const ENTRY = /^\s*[\w.$]+\s+\w+\s+(?<options>.*?)\s*;\s*$/s
 const OPTION =
