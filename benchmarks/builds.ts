@@ -2,7 +2,8 @@
  * Two builds of kafkats side by side: CPU seconds of whole commands on the same data, the builds in turn within each
  * round. Ends with status 1 if the second build takes over 10 % more for a row, both by the lowest of each and by the
  * median of the rounds' ratios: one lucky run of a virtual machine moves the lowest, other work moves the median. Run by
- * `npm run bench:builds -- BEFORE AFTER`, two folders after `npm run build`.
+ * `npm run bench:builds -- BEFORE AFTER`, two directories after `npm run build`. The rows of `bench:commands` are among
+ * its rows; those that import Parquet need Python, because DuckDB writes their input.
  */
 import { spawnSync } from 'node:child_process'
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
@@ -10,10 +11,12 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { parseSize } from '../src/cli/flags/parse.ts'
+import { Inputs } from './commands/inputs.ts'
+import { COMMAND_ROWS } from './commands/rows.ts'
 import { makePartition } from './peers/data.ts'
 import { median, threeDigits } from './peers/statistics.ts'
 
-const HELP = `npm run bench:builds -- BEFORE AFTER [--runs 7] [--size 512MiB] [--only NAME,NAME]`
+const HELP = `npm run bench:builds -- BEFORE AFTER [--runs 7] [--size 512MiB] [--rows 200000] [--only NAME,NAME]`
 /** Most that a row may grow. */
 const TOLERANCE = 1.1
 /** Runs inside the command's process, and prints the CPU time of all its threads as the last line of stderr. */
@@ -21,32 +24,46 @@ const METER = `data:text/javascript,process.on('exit',()=>{const{userCPUTime:u,s
 
 interface Row {
   readonly name: string
-  readonly args: readonly string[]
-  /** The command changes the folder: each run gets a new copy without indexes. */
-  readonly writes?: boolean
+  /** Prepares what one run needs, and returns its arguments. */
+  readonly args: () => readonly string[]
+}
+
+function emptied(dir: string): string {
+  rmSync(dir, { recursive: true, force: true })
+  mkdirSync(dir)
+  return dir
+}
+
+/** A new copy of a partition without its indexes, for a command that changes it. */
+function copyOfLogs(partition: string, copy: string): string {
+  emptied(copy)
+  for (const name of readdirSync(partition).filter((name) => name.endsWith('.log'))) {
+    cpSync(join(partition, name), join(copy, name))
+  }
+  return copy
 }
 
 function rowsFor(partition: string, copy: string, size: string): readonly Row[] {
   const records = ['--record-size', '100', '--records-per-batch', '160', '--json']
   return [
-    { name: 'start', args: ['--version'] },
-    { name: 'verify', args: ['verify', partition] },
-    { name: 'verify-deep', args: ['verify', '--deep', partition] },
-    { name: 'read', args: ['read', '--format', 'ndjson', partition] },
+    { name: 'start', args: () => ['--version'] },
+    { name: 'verify', args: () => ['verify', partition] },
+    { name: 'verify-deep', args: () => ['verify', '--deep', partition] },
+    { name: 'read', args: () => ['read', '--format', 'ndjson', partition] },
     {
       name: 'dump',
-      args: ['dump', '--format', 'kafka', '--deep-iteration', '--print-data-log', partition],
+      args: () => ['dump', '--format', 'kafka', '--deep-iteration', '--print-data-log', partition],
     },
-    { name: 'recover', args: ['recover', '--no-backup', copy], writes: true },
+    { name: 'recover', args: () => ['recover', '--no-backup', copyOfLogs(partition, copy)] },
     {
       name: 'write-batches',
-      args: ['bench', 'write', '--from', 'batches', '--size', size, '--json'],
+      args: () => ['bench', 'write', '--from', 'batches', '--size', size, '--json'],
     },
     {
       name: 'write-records',
-      args: ['bench', 'write', '--from', 'records', '--size', size, ...records],
+      args: () => ['bench', 'write', '--from', 'records', '--size', size, ...records],
     },
-    { name: 'read-records', args: ['bench', 'read', '--size', size, ...records] },
+    { name: 'read-records', args: () => ['bench', 'read', '--size', size, ...records] },
   ]
 }
 
@@ -69,6 +86,7 @@ const { values, positionals } = parseArgs({
   options: {
     runs: { type: 'string', default: '7' },
     size: { type: 'string', default: '512MiB' },
+    rows: { type: 'string', default: '200000' },
     only: { type: 'string' },
     help: { type: 'boolean', default: false },
   },
@@ -90,22 +108,21 @@ try {
   const copy = join(folder, 'copy-0')
   const only = values.only?.split(',')
   console.log(
-    `${'row'.padEnd(14)} ${'before'.padStart(8)} ${'after'.padStart(8)}   ratio  median   (CPU seconds, lowest of ${values.runs}; median ratio)`,
+    `${'row'.padEnd(16)} ${'before'.padStart(8)} ${'after'.padStart(8)}   ratio  median   (CPU seconds, lowest of ${values.runs}; median ratio)`,
   )
-  for (const row of rowsFor(partition, copy, values.size)) {
+  const kafkats = join(before, 'bin/run.js')
+  const inputs = new Inputs({ dir: folder, rows: Number(values.rows), kafkats })
+  const commands = COMMAND_ROWS.map(({ id, args }) => ({
+    name: id,
+    args: () => args({ inputs, output: emptied(join(folder, 'output')) }),
+  }))
+  for (const row of [...rowsFor(partition, copy, values.size), ...commands]) {
     if (only?.includes(row.name) === false) continue
     const rounds: [number, number][] = []
     for (let run = 0; run < Number(values.runs); run++) {
       const round: [number, number] = [Number.NaN, Number.NaN]
       for (const i of run % 2 === 0 ? ([0, 1] as const) : ([1, 0] as const)) {
-        if (row.writes === true) {
-          rmSync(copy, { recursive: true, force: true })
-          mkdirSync(copy)
-          for (const name of readdirSync(partition).filter((name) => name.endsWith('.log'))) {
-            cpSync(join(partition, name), join(copy, name))
-          }
-        }
-        round[i] = cpuOf(i === 0 ? before : after, row.args)
+        round[i] = cpuOf(i === 0 ? before : after, row.args())
       }
       rounds.push(round)
     }
@@ -116,7 +133,7 @@ try {
     const isSlower = Math.min(ratio, typical) > TOLERANCE
     if (isSlower) slower++
     console.log(
-      `${row.name.padEnd(14)} ${threeDigits(was).padStart(8)} ${threeDigits(is).padStart(8)}  ${ratio.toFixed(2).padStart(6)}  ${typical.toFixed(2).padStart(6)}${isSlower ? '  slower' : ''}`,
+      `${row.name.padEnd(16)} ${threeDigits(was).padStart(8)} ${threeDigits(is).padStart(8)}  ${ratio.toFixed(2).padStart(6)}  ${typical.toFixed(2).padStart(6)}${isSlower ? '  slower' : ''}`,
     )
   }
 } finally {

@@ -30,6 +30,7 @@ const TOOL_EXTRAS = [
 ]
 /** The distribution has log4j here, which takes longer to start. */
 const QUIET = '-Dorg.slf4j.simpleLogger.defaultLogLevel=error'
+const TOOL = [...TOOL_OPTIONS, ...COMMON_OPTIONS, ...TOOL_EXTRAS, QUIET]
 
 /** Programs to compare with, ready to be started. */
 export interface Peers {
@@ -58,10 +59,7 @@ export function makePeers(dir: string): Peers {
   const dist = join(ROOT, 'dist')
   if (!existsSync(join(dist, 'index.js'))) throw new Error('there is no dist/: run "npm run build"')
   const native = makeLimits(dir)
-  const classPath = execFileSync('bash', [join(ROOT, 'test/interop/oracle/setup.sh')], {
-    encoding: 'utf8',
-    stdio: ['ignore', 'pipe', 'inherit'],
-  }).trim()
+  const classPath = kafkaClassPath()
   const source = join(HERE, 'KafkaPeers.java')
   execFileSync('javac', ['-nowarn', '-proc:none', '-cp', classPath, '-d', dir, source], {
     stdio: 'inherit',
@@ -71,18 +69,30 @@ export function makePeers(dir: string): Peers {
   const compilerOptions = { module: ts.ModuleKind.ESNext, target: ts.ScriptTarget.ES2023 }
   writeFileSync(side, ts.transpileModule(script, { compilerOptions }).outputText)
   const withPeers = ['-cp', `${classPath}:${dir}`]
-  const tool = [...TOOL_OPTIONS, ...COMMON_OPTIONS, ...TOOL_EXTRAS, QUIET]
   return {
     ...native,
     side: [side, dist],
     kafkats: join(ROOT, 'bin/run.js'),
     java: {
       classPath,
-      dumpLog: [...tool, '-cp', classPath, 'kafka.tools.DumpLogSegments'],
-      tool: [...tool, ...withPeers, 'KafkaPeers'],
+      dumpLog: dumpLogArguments(classPath),
+      tool: [...TOOL, ...withPeers, 'KafkaPeers'],
       engine: [...ENGINE_OPTIONS, ...COMMON_OPTIONS, QUIET, ...withPeers, 'KafkaPeers'],
     },
   }
+}
+
+/** Kafka's jars. The first call fetches them with Maven. */
+export function kafkaClassPath(): string {
+  return execFileSync('bash', [join(ROOT, 'test/interop/oracle/setup.sh')], {
+    encoding: 'utf8',
+    stdio: ['ignore', 'pipe', 'inherit'],
+  }).trim()
+}
+
+/** The arguments of `java` that kafka-dump-log.sh passes. */
+export function dumpLogArguments(classPath: string): string[] {
+  return [...TOOL, '-cp', classPath, 'kafka.tools.DumpLogSegments']
 }
 
 function makeLimits(dir: string): Pick<Peers, 'limits' | 'native'> {

@@ -1,0 +1,54 @@
+import { median, threeDigits } from '../peers/statistics.ts'
+import { reached, type Cells } from '../peers/tables.ts'
+import { COMMAND_ROWS } from './rows.ts'
+
+/** One run of a whole process. */
+export interface Run {
+  /** Seconds by the clock. */
+  readonly wall: number
+  /** Seconds of user and system time, of all threads. */
+  readonly CPU: number
+  /** The largest resident set. */
+  readonly megabytes: number
+}
+
+/** The runs of a row, in the order of the rounds. */
+export interface RowResult {
+  readonly rows: number
+  readonly kafkats: readonly Run[]
+  readonly peer: readonly Run[]
+}
+
+/** What `results.json` holds. */
+export interface CommandResults {
+  readonly machine: string
+  /** ISO 8601. */
+  readonly takenAt: string
+  readonly results: Readonly<Record<string, RowResult>>
+}
+
+/** The table of medians. */
+export function cellsOf({ results }: CommandResults): Cells {
+  const rows = COMMAND_ROWS.flatMap(({ id, work, peer }) => {
+    const result = results[id]
+    if (result === undefined) return []
+    const figure = (runs: readonly Run[], name: keyof Run) => median(runs.map((run) => run[name]))
+    const by = peer?.by ?? 'CPU'
+    const [own, other] = [figure(result.kafkats, by), figure(result.peer, by)]
+    return [
+      [
+        ...[work, peer?.name ?? '–', by, result.rows.toLocaleString('en-US')],
+        ...[own, other, own / other].map(threeDigits),
+        String(peer?.atMost ?? '–'),
+        reached(peer && own / other <= peer.atMost),
+        threeDigits(figure(result.kafkats, 'megabytes')),
+      ],
+    ]
+  })
+  const figures = ['rows', 'kafkats, s', 'peer, s', 'times as long', 'target', 'reached', 'MB']
+  return { head: ['work', 'peer', 'time', ...figures], texts: 3, rows }
+}
+
+export function originOf({ machine, takenAt }: CommandResults): string {
+  return `Command: \`npm run bench:commands -- --record\`, on ${takenAt.slice(0, 10)}; medians of interleaved runs.\nMachine: ${machine}.`
+}
