@@ -1,5 +1,5 @@
 import type { Steps } from '../concurrency/steps.ts'
-import { isOfCluster } from './replica-fetcher/following.ts'
+import { isOfCluster } from './replica-fetcher/replica-fetcher.ts'
 
 /** How items become a request. */
 export interface BatchingRules<Item, Answer> {

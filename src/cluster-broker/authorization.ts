@@ -2,7 +2,7 @@ import { ERROR_CODES } from '../error-codes.ts'
 import { InvalidArgumentError, InvalidConfigError } from '../errors.ts'
 import type { BrokerConfig } from '../server/config/broker-config.ts'
 import { Authorizer } from '../server/security/authorizer.ts'
-import type { ControllerLink } from './controller-link.ts'
+import type { ControllerChannel } from './controller-channel.ts'
 import { DESCRIBE_ACLS } from './exchanges.ts'
 import type { ClusterImage } from './metadata.ts'
 
@@ -19,7 +19,7 @@ const ANY = 1
 export async function authorizerOf(
   config: BrokerConfig,
   now: () => ClusterImage,
-  link: ControllerLink,
+  link: ControllerChannel,
 ): Promise<Authorizer | undefined> {
   const name = config.get('authorizer.class.name')
   if (name !== '' && name !== STANDARD_AUTHORIZER) {
@@ -37,7 +37,7 @@ export async function authorizerOf(
 }
 
 /** Controllers with an authorizer may refuse to tell their lists. */
-async function haveAuthorizer(link: ControllerLink): Promise<boolean> {
+async function haveAuthorizer(link: ControllerChannel): Promise<boolean> {
   const everything = {
     ...{ resourceTypeFilter: ANY, resourceNameFilter: null, patternTypeFilter: ANY },
     ...{ principalFilter: null, hostFilter: null, operation: ANY, permissionType: ANY },

@@ -3,7 +3,7 @@ import { coordinatorHandler } from '../server/handlers/find-coordinator.ts'
 import type { ApiHandler } from '../server/network/api-handler.ts'
 import { TRANSACTIONS_TOPIC } from '../server/transactions/log.ts'
 import { type ClusterImage, coordinatorOf } from './metadata.ts'
-import type { MissingTopics } from './missing-topics.ts'
+import type { AutoTopicCreationManager } from './auto-topic-creation-manager.ts'
 import { endpointOf } from './nodes.ts'
 
 const TOPICS = { group: OFFSETS_TOPIC, transaction: TRANSACTIONS_TOPIC } as const
@@ -16,7 +16,7 @@ const NOT_YET = ['COORDINATOR_NOT_AVAILABLE', 'The coordinator is not available.
 export function coordinatorsHandler(options: {
   readonly now: () => ClusterImage
   readonly listenerName: string
-  readonly missing: MissingTopics
+  readonly missing: AutoTopicCreationManager
 }): ApiHandler {
   const { listenerName, missing } = options
   return coordinatorHandler((kind, key) => {

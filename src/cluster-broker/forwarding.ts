@@ -17,7 +17,7 @@ import type { Answer } from '../server/network/connection.ts'
 import type { RequestContext } from '../server/network/request-context.ts'
 import type { Lane } from '../concurrency/scheduler.ts'
 import { Semaphore } from '../concurrency/semaphore.ts'
-import { type ControllerLink, isNotController } from './controller-link.ts'
+import { type ControllerChannel, isNotController } from './controller-channel.ts'
 import { ENVELOPE } from './exchanges.ts'
 
 /** What controllers decide alone. */
@@ -50,7 +50,10 @@ const PRINCIPAL_TYPE = 'User'
  *
  * Kafka: core/server/ForwardingManager.scala, common/requests/EnvelopeRequest.java
  */
-export function forwardingHandlers(link: ControllerLink, image: () => MetadataImage): ApiHandler[] {
+export function forwardingHandlers(
+  link: ControllerChannel,
+  image: () => MetadataImage,
+): ApiHandler[] {
   // What the controllers do not know would come back unanswered.
   const lastVersion = (api: Api): number =>
     Math.min(api.advertised[1], link.lastVersionOf(api.key) ?? api.advertised[1])
@@ -110,7 +113,7 @@ function unreadHandler(api: Api, forward: Forward): ApiHandler {
 }
 
 /** For requests whose answers may be much longer. A decoded one must not wait so: it may itself have stopped its lane. */
-function withinBudget(link: ControllerLink): Forward {
+function withinBudget(link: ControllerChannel): Forward {
   const places = new Map<Lane, Semaphore>()
   return async (context, frame) => {
     const { connection, requestBytes } = context
@@ -130,7 +133,7 @@ function withinBudget(link: ControllerLink): Forward {
 }
 
 async function askControllers(
-  link: ControllerLink,
+  link: ControllerChannel,
   context: RequestContext,
   frame: Buffer,
   giveUpMs = FORWARDING_MS,

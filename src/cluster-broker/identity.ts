@@ -16,14 +16,14 @@ import {
   readRootCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,
 } from '../storage/index.ts'
-import type { ControllerLink } from './controller-link.ts'
+import type { ControllerChannel } from './controller-channel.ts'
 import { DESCRIBE_QUORUM } from './exchanges.ts'
 import type { ClusterImage } from './metadata.ts'
 import { UNKNOWN_DIRECTORIES } from './nodes.ts'
-import { REGISTRATION_MS } from './registration.ts'
+import { REGISTRATION_MS } from './broker-lifecycle-manager.ts'
 
 /** Which broker a log directory belongs to. */
-export interface MemberIdentity {
+export interface BrokerIdentity {
   readonly clusterId: string
   readonly nodeId: number
   readonly directoryId: string
@@ -35,7 +35,7 @@ export interface MemberIdentity {
  * Reads whose log directory it is, and changes nothing.
  * @throws InvalidArgumentError if it belongs to another cluster or node, or to a cluster of its own
  */
-function identityOf(root: string, clusterId: string, nodeId: number): MemberIdentity {
+function identityOf(root: string, clusterId: string, nodeId: number): BrokerIdentity {
   const path = join(root, META_PROPERTIES_NAME)
   if (!disk.exists(path)) return { clusterId, nodeId, directoryId: randomUuid(), isNew: true }
   const own = readMetaProperties(disk, path)
@@ -70,7 +70,7 @@ export function identitiesOf(
   roots: readonly string[],
   clusterId: string,
   nodeId: number,
-): readonly (MemberIdentity & { readonly path: string })[] {
+): readonly (BrokerIdentity & { readonly path: string })[] {
   const all = roots.map((path) => ({ path, ...identityOf(path, clusterId, nodeId) }))
   for (const [i, { path, directoryId }] of all.entries()) {
     if (all.slice(0, i).some((each) => resolve(each.path) === resolve(path))) {
@@ -151,7 +151,7 @@ const METADATA_PARTITION = { topicName: METADATA_TOPIC, partitions: [{ partition
 export async function refuseControllersId(
   nodeId: number,
   registered: readonly number[],
-  link: Pick<ControllerLink, 'send'>,
+  link: Pick<ControllerChannel, 'send'>,
 ): Promise<void> {
   const partitionOf = ({ topics }: DescribeQuorumResponse): PartitionData | undefined =>
     topics[0]?.partitions[0]

@@ -13,9 +13,9 @@ import { partitionKey } from '../server/replicas/partition.ts'
 import { eachInSteps, type Steps } from '../concurrency/steps.ts'
 import { TRANSACTIONS_TOPIC } from '../server/transactions/log.ts'
 import { MARKING, type Places, type WriteMarkers } from '../server/transactions/markers.ts'
-import { areReplicated } from './coordinator-answers.ts'
+import { areReplicated } from './coordinator-responses.ts'
 import { WRITE_MARKERS } from './exchanges.ts'
-import type { LeaderLinks } from './leader-links.ts'
+import type { BrokerConnections } from './broker-connections.ts'
 import { type ClusterImage, partitionsOf } from './metadata.ts'
 
 /** Of one request. A broker closes the connection above `kafkats.max.request.partitions`, which counts markers and topics, too. */
@@ -51,7 +51,7 @@ export interface MarkersToLeaders {
  */
 export function markersToLeaders(options: {
   readonly now: () => ClusterImage
-  readonly links: LeaderLinks
+  readonly links: BrokerConnections
   readonly nodeId: number
   readonly own: () => Pick<BrokerServices, 'replicas' | 'transactions'>
 }): MarkersToLeaders {

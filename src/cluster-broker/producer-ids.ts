@@ -1,7 +1,7 @@
 import { ERROR_CODES, errorName } from '../error-codes.ts'
 import { BrokerUnreachableError } from '../errors.ts'
 import { refusal } from '../client/refusal.ts'
-import { type ControllerLink, isNotController } from './controller-link.ts'
+import { type ControllerChannel, isNotController } from './controller-channel.ts'
 import { PRODUCER_IDS } from './exchanges.ts'
 
 interface Block {
@@ -19,7 +19,7 @@ const FEW = 100n
  * Kafka: coordinator/transaction/RPCProducerIdManager.java
  */
 export class ProducerIds {
-  readonly #link: ControllerLink
+  readonly #link: ControllerChannel
   readonly #identity: () => { readonly brokerId: number; readonly brokerEpoch: bigint }
   readonly #onFailure: (error: unknown) => void
   #block: Block = { next: 0n, end: 0n }
@@ -27,7 +27,7 @@ export class ProducerIds {
   #isAsking = false
 
   constructor(
-    link: ControllerLink,
+    link: ControllerChannel,
     identity: () => { readonly brokerId: number; readonly brokerEpoch: bigint },
     onFailure: (error: unknown) => void,
   ) {

@@ -1,6 +1,6 @@
 import type { Metric, Sample } from '../server/metrics/text.ts'
 import type { LogManager } from '../storage/index.ts'
-import type { LedPartition } from './led-partition.ts'
+import type { LeaderPartition } from './leader-partition.ts'
 import type { Roles } from './roles.ts'
 
 /**
@@ -13,7 +13,7 @@ export function* replicationMetrics(
   { offline }: Pick<LogManager, 'offline'>,
 ): Generator<Metric, void, void> {
   const all = [...led.values()]
-  const count = (is: (partition: LedPartition) => boolean): number => all.filter(is).length
+  const count = (is: (partition: LeaderPartition) => boolean): number => all.filter(is).length
   const gauges = [
     ['leadercount', 'Partitions that this broker leads.', all.length],
     [
@@ -78,6 +78,6 @@ export function* replicationMetrics(
   }
 }
 
-function isUnderReplicated({ state: { isr, replicas } }: LedPartition): boolean {
+function isUnderReplicated({ state: { isr, replicas } }: LeaderPartition): boolean {
   return isr.length < replicas.length
 }

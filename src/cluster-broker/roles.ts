@@ -24,10 +24,10 @@ import {
   type TopicPartition,
 } from '../storage/index.ts'
 import type { Steps } from '../concurrency/steps.ts'
-import type { DirectoryAssignment } from './directory-assignments.ts'
-import type { Fetchers } from './fetchers.ts'
-import type { IsrChanges } from './isr-changes.ts'
-import { type IsrChange, LedPartition } from './led-partition.ts'
+import type { DirectoryAssignment } from './assignments-manager.ts'
+import type { ReplicaFetcherManager } from './replica-fetcher-manager.ts'
+import type { AlterPartitionManager } from './alter-partition-manager.ts'
+import { type IsrChange, LeaderPartition } from './leader-partition.ts'
 import type { ClusterImage } from './metadata.ts'
 
 /** At partitions or topics for which there is nothing to do. */
@@ -41,8 +41,8 @@ export interface RolesOptions {
   readonly config: BrokerConfig
   readonly logs: LogDirectories
   readonly replicas: ReplicaManager
-  readonly fetchers: Fetchers
-  readonly isrChanges: IsrChanges
+  readonly fetchers: ReplicaFetcherManager
+  readonly isrChanges: AlterPartitionManager
   readonly onFailure: (task: string, error: unknown) => void
   /** The disk that has a partition, or else the error's file, fails: this node must not lead what is on it any more. */
   readonly onDiskFailure: (error: unknown, partition?: TopicPartition) => void
@@ -131,7 +131,7 @@ class Replica extends PartitionCopy {
  */
 export class Roles {
   readonly #options: RolesOptions
-  readonly #led = new Map<string, LedPartition>()
+  readonly #led = new Map<string, LeaderPartition>()
   readonly #followed = new Map<string, Replica>()
   /** The partition epochs that were applied. */
   readonly #applied = new Map<
@@ -186,7 +186,7 @@ export class Roles {
   }
 
   /** The partitions that this node leads, by `topic-partition`. */
-  get led(): ReadonlyMap<string, LedPartition> {
+  get led(): ReadonlyMap<string, LeaderPartition> {
     return this.#led
   }
 
@@ -352,7 +352,7 @@ export class Roles {
     }
     known?.resign()
     const { nodeId, config, replicas, isrChanges } = this.#options
-    const led: LedPartition = new LedPartition({
+    const led: LeaderPartition = new LeaderPartition({
       nodeId,
       log,
       state,

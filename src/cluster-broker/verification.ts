@@ -12,9 +12,9 @@ import {
   type CoordinatorQuestion,
   ownCoordinator,
 } from '../server/transactions/verification.ts'
-import { areReplicated } from './coordinator-answers.ts'
+import { areReplicated } from './coordinator-responses.ts'
 import { ADD_PARTITIONS } from './exchanges.ts'
-import type { LeaderLinks } from './leader-links.ts'
+import type { BrokerConnections } from './broker-connections.ts'
 import { type ClusterImage, coordinatorOf } from './metadata.ts'
 
 /** Of the requests that wait for one coordinator: they take the memory for requests, which other producers need, too. */
@@ -32,7 +32,7 @@ const ANSWERING = { lane: SCHEDULER.lane('verification') }
  */
 export function clusterCoordinator(
   now: () => ClusterImage,
-  links: LeaderLinks,
+  links: BrokerConnections,
   { replicas, transactions }: Pick<BrokerServices, 'replicas' | 'transactions'>,
 ): CoordinatorQuestion {
   const own = ownCoordinator(transactions)
@@ -64,7 +64,7 @@ export function clusterCoordinator(
  * Kafka: core/server/AddPartitionsToTxnManager.java
  */
 function remoteCoordinator(
-  links: LeaderLinks,
+  links: BrokerConnections,
 ): (brokerId: number, ...question: Parameters<CoordinatorQuestion>) => Promise<ErrorName[]> {
   const batcher = new RequestBatcher({
     ...ANSWERING,

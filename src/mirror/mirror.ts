@@ -7,8 +7,12 @@ import { InvalidArgumentError, type KafkatsError } from '../errors.ts'
 import { BackgroundWork } from '../server/scheduling/background-work.ts'
 import { BrokerConfig } from '../server/config/broker-config.ts'
 import { TopicPatterns } from '../server/groups/consumer/topic-patterns.ts'
-import { Bell } from '../client/replica-fetcher/bell.ts'
-import { Following, isOfCluster, isPassing } from '../client/replica-fetcher/following.ts'
+import { Condition } from '../concurrency/condition.ts'
+import {
+  ReplicaFetcher,
+  isOfCluster,
+  isPassing,
+} from '../client/replica-fetcher/replica-fetcher.ts'
 import { runToCompletion } from '../concurrency/steps.ts'
 import { MirrorFolder, originOf } from './folder.ts'
 import { MirroredOffsets } from './groups.ts'
@@ -160,8 +164,8 @@ class Mirroring {
   readonly #folder: MirrorFolder
   readonly #selection: Selection
   readonly #options: MirrorOptions
-  readonly #following: Following
-  readonly #bell = new Bell()
+  readonly #following: ReplicaFetcher
+  readonly #changed = new Condition()
   readonly #offsets: MirroredOffsets | undefined
   /** What the groups have committed when that was read last. */
   #commits: GroupCommits | undefined
@@ -181,7 +185,7 @@ class Mirroring {
     this.#selection = selection
     this.#options = options
     if (!selection.internal) this.#offsets = new MirroredOffsets(folder.offsetsLog())
-    this.#following = new Following({
+    this.#following = new ReplicaFetcher({
       cluster,
       once,
       giveUpMs,
@@ -192,7 +196,7 @@ class Mirroring {
       },
       onStale: () => {
         this.#isStale = true
-        this.#bell.ring()
+        this.#changed.notifyAll()
       },
     })
   }
@@ -211,7 +215,7 @@ class Mirroring {
 
   async run(catalog: Catalog): Promise<void> {
     const { signal, once = false } = this.#options
-    const onAbort = (): void => this.#bell.ring()
+    const onAbort = (): void => this.#changed.notifyAll()
     signal?.addEventListener('abort', onAbort)
     const background = BackgroundWork.start({
       logs: this.#folder.logs,
@@ -250,7 +254,7 @@ class Mirroring {
         if (!isOfCluster(error) || !isPassing(error) || Date.now() >= giveUpAt) throw error
       }
       known = undefined
-      await this.#bell.wait(FIRST_RETRY_MS)
+      await this.#changed.wait(FIRST_RETRY_MS)
     }
   }
 
@@ -262,7 +266,7 @@ class Mirroring {
     while (!this.#isOver) {
       const left = refreshedAt + (this.#isStale ? retryMs : refreshMs) - Date.now()
       if (left > 0) {
-        await this.#bell.wait(left)
+        await this.#changed.wait(left)
         continue
       }
       retryMs = this.#isStale ? Math.min(retryMs * 2, LAST_RETRY_MS) : FIRST_RETRY_MS

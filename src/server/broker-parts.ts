@@ -3,14 +3,14 @@ import type { BackgroundWork } from './scheduling/background-work.ts'
 import type { BrokerServices } from './services.ts'
 import type { Metric } from './metrics/text.ts'
 import type { Interceptors } from './interceptors/interceptors.ts'
-import type { Entrance } from './listen.ts'
+import type { BoundListener } from './listen.ts'
 
 /** What a running broker consists of. */
-export interface BrokerParts extends Entrance {
+export interface BrokerParts extends BoundListener {
   readonly services: BrokerServices
   readonly logs: BrokerLogs
   /** Further listeners. */
-  readonly moreEntrances?: readonly Entrance[] | undefined
+  readonly moreEntrances?: readonly BoundListener[] | undefined
   readonly background: BackgroundWork
   readonly interceptors: Interceptors
   readonly openMs: number

@@ -14,7 +14,7 @@ import { closeEach, openRest } from './scheduling/background.ts'
 import type { MarkerHold } from './transactions/completion.ts'
 import type { BrokerOptions } from './broker-options.ts'
 import type { BrokerParts } from './broker-parts.ts'
-import type { Entrance } from './listen.ts'
+import type { BoundListener } from './listen.ts'
 import { startSingleNode } from './start/single-node.ts'
 
 const CLOSE_GRACE_MS = 5000
@@ -24,7 +24,7 @@ export class Broker {
   readonly services: BrokerServices
   readonly #logs: BrokerLogs
   readonly #listener: Listener
-  readonly #entrances: readonly Entrance[]
+  readonly #entrances: readonly BoundListener[]
   readonly #background: BackgroundWork
   #metrics: MetricsEndpoint | undefined
   readonly #interceptors: Interceptors
@@ -170,7 +170,7 @@ export class Broker {
   }
 }
 
-function countsOf(entrances: readonly Entrance[]): BrokerCounts {
+function countsOf(entrances: readonly BoundListener[]): BrokerCounts {
   let connections = 0
   const requests = new Map<string, number>()
   for (const { listener, dispatcher } of entrances) {

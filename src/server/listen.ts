@@ -19,7 +19,7 @@ const HANDSHAKE_HINTS = [
 ] as const
 
 /** A listener, and what answers its clients. */
-export interface Entrance {
+export interface BoundListener {
   readonly listener: Listener
   readonly dispatcher: RequestDispatcher
 }

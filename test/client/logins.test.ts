@@ -7,7 +7,7 @@ import { served } from '../../benchmarks/attack/member/peer.ts'
 import { libraryOptions } from '../../src/client/credentials.ts'
 import { clientLibrary } from '../../src/client/library.ts'
 import { NodeConnection } from '../../src/client/node-connection.ts'
-import { LeaderLinks } from '../../src/cluster-broker/leader-links.ts'
+import { BrokerConnections } from '../../src/cluster-broker/broker-connections.ts'
 import type { ClusterImage } from '../../src/cluster-broker/metadata.ts'
 import { readRequestStart } from '../../src/protocol/frame.ts'
 import { API_VERSIONS_REQUEST } from '../../src/protocol/messages/api-versions-request.ts'
@@ -79,7 +79,7 @@ test.each([
 test('a connection that a broker has closed leaves no timer, and the next request gets a new one', async () => {
   const { address, sockets } = await peer(DAY_MS)
   const brokers = new Map([[3, { endPoints: [{ name: 'A', ...address }] }]])
-  const links = new LeaderLinks(() => ({ brokers }) as unknown as ClusterImage, 'A', { sasl })
+  const links = new BrokerConnections(() => ({ brokers }) as unknown as ClusterImage, 'A', { sasl })
   await links.send(3, VERSIONS, REQUEST)
   expect(vi.getTimerCount()).toBe(1)
   sockets[0]?.destroy()

@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import { AccessControlList } from '../../src/internal-topics/metadata/access-control-list.ts'
 import { errorName } from '../../src/error-codes.ts'
-import { type MemberOptions, startMember } from '../../src/cluster-broker/member.ts'
+import { type ClusterBrokerOptions, startClusterBroker } from '../../src/cluster-broker/start.ts'
 import type { AccessControlEntryRecord } from '../../src/protocol/messages/access-control-entry-record.ts'
 import type { Broker } from '../../src/server/broker.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
@@ -19,9 +19,9 @@ const [READ, CREATE, DESCRIBE, CLUSTER_ACTION] = [3, 5, 8, 9]
 async function startIn(
   controller: MiniController,
   settings: Readonly<Record<string, string>> = {},
-  options: Partial<MemberOptions> = {},
+  options: Partial<ClusterBrokerOptions> = {},
 ): Promise<Broker> {
-  const broker = await startMember({
+  const broker = await startClusterBroker({
     ...{ dir: temporaryFolder(), port: 0, nodeId: NODE, controllers: [controller.address] },
     brokerConfig: { 'broker.heartbeat.interval.ms': '50', ...settings },
     ...options,

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { ControllerLink } from '../../src/cluster-broker/controller-link.ts'
+import { ControllerChannel } from '../../src/cluster-broker/controller-channel.ts'
 import { ENVELOPE } from '../../src/cluster-broker/exchanges.ts'
 import { APIS } from '../../src/protocol/api-keys.ts'
 import { ENVELOPE_RESPONSE } from '../../src/protocol/messages/envelope-response.ts'
@@ -48,7 +48,7 @@ function envelopesOf({ mock }: { mock: { calls: unknown[][] } }): number[] {
 
 test('requests whose clients have left wait no longer for the controllers', async () => {
   const { controller, broker, elect } = await duringElection()
-  using ask = vi.spyOn(ControllerLink.prototype, 'send')
+  using ask = vi.spyOn(ControllerChannel.prototype, 'send')
   const asked = []
   for (const name of ['first', 'second', 'third', 'fourth']) {
     asked.push(await create(broker, name))
@@ -68,7 +68,7 @@ test('requests whose clients have left wait no longer for the controllers', asyn
 
 test('at most 32 MiB of requests wait for the controllers', async () => {
   const { broker, elect } = await duringElection()
-  using ask = vi.spyOn(ControllerLink.prototype, 'send')
+  using ask = vi.spyOn(ControllerChannel.prototype, 'send')
   const asked = []
   for (const name of ['a', 'b', 'c', 'd']) asked.push(await create(broker, name, 511))
   await expect.poll(() => envelopesOf(ask)).toHaveLength(4)
@@ -120,7 +120,7 @@ test('a long answer of the controllers arrives unchanged', async () => {
   const broker = await started(controller)
   const long = Buffer.alloc(9e6, 'eleven byte')
   controller.editAnswer = () => long
-  using ask = vi.spyOn(ControllerLink.prototype, 'send')
+  using ask = vi.spyOn(ControllerChannel.prototype, 'send')
   await (
     await create(broker, 'long')
   ).answer

@@ -3,7 +3,7 @@ import { RequestBatcher } from '../../src/client/request-batcher.ts'
 import { ERROR_CODES } from '../../src/error-codes.ts'
 import { BrokerUnreachableError } from '../../src/errors.ts'
 import { WRITE_MARKERS } from '../../src/cluster-broker/exchanges.ts'
-import { LeaderLinks } from '../../src/cluster-broker/leader-links.ts'
+import { BrokerConnections } from '../../src/cluster-broker/broker-connections.ts'
 import type { Broker } from '../../src/server/broker.ts'
 import { NODE, started } from '../support/kafka/mini-cluster.ts'
 import { MiniController } from '../support/kafka/mini-controller.ts'
@@ -41,7 +41,7 @@ test('a queued marker goes to the new leader alone, and one that is sent is wait
   let answer = (): void => undefined
   const answered = new Promise((resolve) => (answer = () => resolve({ markers: [] })))
   let requestCount = 0
-  using ask = vi.spyOn(LeaderLinks.prototype, 'send')
+  using ask = vi.spyOn(BrokerConnections.prototype, 'send')
   ask.mockImplementation((_leader, exchange) => {
     if (!Object.is(exchange, WRITE_MARKERS))
       return Promise.reject(new BrokerUnreachableError('gone'))

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { ControllerLink } from '../../src/cluster-broker/controller-link.ts'
+import { ControllerChannel } from '../../src/cluster-broker/controller-channel.ts'
 import { ENVELOPE } from '../../src/cluster-broker/exchanges.ts'
 import { started } from '../support/kafka/mini-cluster.ts'
 import { MiniController } from '../support/kafka/mini-controller.ts'
@@ -12,7 +12,7 @@ test('a block of producer ids arrives while the request of a client waits for th
   const { producerIds } = broker.services
   await expect.poll(() => producerIds.next()).toBeTypeOf('bigint')
   controller.isSilent = true
-  using ask = vi.spyOn(ControllerLink.prototype, 'send')
+  using ask = vi.spyOn(ControllerChannel.prototype, 'send')
   const topics = [
     { name: 'orders', numPartitions: 1, replicationFactor: 1, assignments: [], configs: [] },
   ]

@@ -2,7 +2,7 @@ import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promi
 import { describe, expect, test, vi } from 'vitest'
 import { MetadataObserver } from '../../src/client/metadata-observer.ts'
 import { ERROR_CODES } from '../../src/error-codes.ts'
-import { LeaderLinks } from '../../src/cluster-broker/leader-links.ts'
+import { BrokerConnections } from '../../src/cluster-broker/broker-connections.ts'
 import { Roles } from '../../src/cluster-broker/roles.ts'
 import type { Broker } from '../../src/server/broker.ts'
 import { whenReplicated } from '../../src/server/replicas/delayed-produce.ts'
@@ -367,7 +367,7 @@ test('follows the first replicas of a large topic before the last are created', 
   const controller = await MiniController.start()
   controller.addBroker(3, 1)
   const { logs } = (await started(controller)).services
-  using ask = vi.spyOn(LeaderLinks.prototype, 'send')
+  using ask = vi.spyOn(BrokerConnections.prototype, 'send')
   const never = new Promise<void>(() => undefined)
   vi.spyOn(logs, 'prepareCreation').mockImplementation(({ partition }) =>
     partition === 90 ? never : undefined,

@@ -1,7 +1,7 @@
 import { type Admin, Kafka, logLevel, type Producer } from 'kafkajs'
 import { beforeAll, expect, test } from 'vitest'
 import type { Credentials } from '../../src/client/credentials.ts'
-import { type MemberOptions, startMember } from '../../src/cluster-broker/member.ts'
+import { type ClusterBrokerOptions, startClusterBroker } from '../../src/cluster-broker/start.ts'
 import type { Broker } from '../../src/server/broker.ts'
 import { SCRAM_TYPES, scramVerifier } from '../../src/server/security/scram.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
@@ -43,9 +43,9 @@ async function controllerWithUsers(): Promise<MiniController> {
 async function started(
   controller: MiniController,
   nodeId: number,
-  options: Partial<MemberOptions>,
+  options: Partial<ClusterBrokerOptions>,
 ): Promise<Broker> {
-  const broker = await startMember({
+  const broker = await startClusterBroker({
     ...{ dir: temporaryFolder(), port: 0, nodeId, controllers: [controller.address] },
     brokerConfig: { 'broker.heartbeat.interval.ms': '50' },
     controllerCredentials: {},
@@ -147,7 +147,7 @@ test('a further listener can be open to everybody, if that is intended', async (
 test('refuses to start with half of what a protocol needs', async () => {
   const controller = await MiniController.start()
   const { cert: tlsCa } = certificate
-  const refusals: [Partial<MemberOptions>, string][] = [
+  const refusals: [Partial<ClusterBrokerOptions>, string][] = [
     [{ tls: certificate }, 'the connections to the other brokers need TLS, too'],
     [{ credentials: { tlsCa } }, 'this one has no certificate'],
     [{ sasl: { users: [] } }, 'this broker has to log in to the others, too'],

@@ -3,10 +3,10 @@ import { PartitionCopy } from '../../src/client/replica-fetcher/partition-copy.t
 import { MetadataState } from '../../src/internal-topics/metadata/state.ts'
 import { ERROR_CODES } from '../../src/error-codes.ts'
 import { BrokerUnreachableError } from '../../src/errors.ts'
-import type { ControllerLink } from '../../src/cluster-broker/controller-link.ts'
-import { IsrChanges } from '../../src/cluster-broker/isr-changes.ts'
-import { LeaderLinks } from '../../src/cluster-broker/leader-links.ts'
-import { LedPartition } from '../../src/cluster-broker/led-partition.ts'
+import type { ControllerChannel } from '../../src/cluster-broker/controller-channel.ts'
+import { AlterPartitionManager } from '../../src/cluster-broker/alter-partition-manager.ts'
+import { BrokerConnections } from '../../src/cluster-broker/broker-connections.ts'
+import { LeaderPartition } from '../../src/cluster-broker/leader-partition.ts'
 import { markersToLeaders } from '../../src/cluster-broker/markers.ts'
 import type { ObservedMetadata } from '../../src/cluster-broker/metadata.ts'
 import { clusterCoordinator } from '../../src/cluster-broker/verification.ts'
@@ -83,7 +83,7 @@ test.each([
   const { controller, broker } = await member()
   const records = Buffer.concat(range(sizes.batches).map((offset) => recordAt(BigInt(offset))))
   const highWatermark = BigInt(sizes.batches)
-  using ask = vi.spyOn(LeaderLinks.prototype, 'send')
+  using ask = vi.spyOn(BrokerConnections.prototype, 'send')
   ask.mockImplementationOnce((_leader, _exchange, request) => {
     const responses = (request as FetchRequest).topics.map(({ topicId, partitions }) => ({
       topicId,
@@ -135,7 +135,7 @@ test('asks a leader for the markers of large transactions in pieces', async () =
   controller.createTopic('orders', [3], undefined, 4500)
   controller.createTopic('__transaction_state', [NODE])
   await expect.poll(() => replicas.partition('__transaction_state', 0)).toHaveProperty('log')
-  const links = new LeaderLinks(() => metadata.now, 'PLAINTEXT', {})
+  const links = new BrokerConnections(() => metadata.now, 'PLAINTEXT', {})
   const sizes: number[] = []
   vi.spyOn(links, 'send').mockImplementation((_leader, _exchange, request) => {
     const markers = (request as WriteTxnMarkersRequest).markers.map(({ producerId, topics }) => ({
@@ -172,7 +172,7 @@ test('a wait for replicas looks only at the partition that has got on', async ()
   const partitions = await Promise.all(range(50).map((index) => led(broker, index)))
   for (const partition of partitions) replicas.append(partition, recordAt(0n))
   const appends = [...partitions, ...partitions].map((partition) => ({ partition, endOffset: 1n }))
-  using looks = vi.spyOn(LedPartition.prototype, 'replicationOf')
+  using looks = vi.spyOn(LeaderPartition.prototype, 'replicationOf')
   const errors = whenReplicated(replicas, appends, 60_000)
   for (const { followers } of partitions) {
     followers?.fetched({ brokerId: 3, brokerEpoch: -1n, fetchOffset: 1n, logStartOffset: 0n })
@@ -187,10 +187,12 @@ test('a wait for the replicas of many partitions begins in turns', async () => {
   controller.createTopic('orders', [NODE, 3])
   const partition = await led(broker, 0)
   const work = meter()
-  using looks = vi.spyOn(LedPartition.prototype, 'replicationOf').mockImplementation((offset) => {
-    work.count()
-    return offset % 7n === 0n ? 'NONE' : 'NOT_ENOUGH_REPLICAS_AFTER_APPEND'
-  })
+  using looks = vi
+    .spyOn(LeaderPartition.prototype, 'replicationOf')
+    .mockImplementation((offset) => {
+      work.count()
+      return offset % 7n === 0n ? 'NONE' : 'NOT_ENOUGH_REPLICAS_AFTER_APPEND'
+    })
   const appends = range(3500).map((offset) => ({ partition, endOffset: BigInt(offset) }))
   const errors = await whenReplicated(broker.services.replicas, appends, 60_000)
   expect(errors.map((error) => error === 'NONE')).toEqual(range(3500).map((i) => i % 7 === 0))
@@ -203,7 +205,7 @@ test('tells many partitions in turns how far a follower is', async () => {
   controller.createTopic('orders', [NODE, 3], undefined, 50)
   await led(broker, 49)
   const work = meter()
-  using fetched = vi.spyOn(LedPartition.prototype, 'fetched').mockImplementation(() => {
+  using fetched = vi.spyOn(LeaderPartition.prototype, 'fetched').mockImplementation(() => {
     work.count()
     return undefined
   })
@@ -232,7 +234,9 @@ test('looks for followers that lag in turns', async () => {
   controller.createTopic('orders', [NODE], undefined, 50)
   await led(await started(controller), 49)
   const work = meter()
-  using checks = vi.spyOn(LedPartition.prototype, 'checkLag').mockImplementation(() => work.count())
+  using checks = vi
+    .spyOn(LeaderPartition.prototype, 'checkLag')
+    .mockImplementation(() => work.count())
   await expect.poll(() => new Set(checks.mock.contexts).size).toBe(50)
   expect(work.mostInATurn).toBeLessThan(10)
 })
@@ -244,12 +248,17 @@ test('proposes the in-sync replicas of many partitions in pieces', async () => {
     const partitions = topics[0]?.partitions.map((each) => ({ ...each, errorCode: 0 }))
     return Promise.resolve({ errorCode: 0, topics: [{ topicId: 'id', partitions }] })
   }
-  const link = { send } as unknown as ControllerLink
-  const changes = new IsrChanges({ link, nodeId: NODE, brokerEpoch: () => 1n, onFailure: vi.fn() })
+  const link = { send } as unknown as ControllerChannel
+  const changes = new AlterPartitionManager({
+    link,
+    nodeId: NODE,
+    brokerEpoch: () => 1n,
+    onFailure: vi.fn(),
+  })
   const proposing = {
     accepted: () => undefined,
     proposal: { isr: [], leaderEpoch: 0, partitionEpoch: 0 },
-  } as unknown as LedPartition
+  } as unknown as LeaderPartition
   for (const partition of range(2500)) changes.submit({ topicId: 'id', partition, led: proposing })
   await expect.poll(() => sizes).toEqual([1000, 1000, 500])
 })
@@ -319,7 +328,7 @@ test('reports in turns the replicas whose leader stays away', async () => {
 test('tells producers in turns that their coordinator is gone', async () => {
   const { broker } = await member()
   const metadata = broker.services.metadata as ObservedMetadata
-  const links = new LeaderLinks(() => metadata.now, 'PLAINTEXT', {})
+  const links = new BrokerConnections(() => metadata.now, 'PLAINTEXT', {})
   vi.spyOn(links, 'send').mockRejectedValue(new BrokerUnreachableError('gone'))
   const ask = clusterCoordinator(() => metadata.now, links, broker.services)
   const producer = { transactionalId: 't', producerId: 1n, producerEpoch: 0 }
@@ -337,7 +346,7 @@ test('tells producers in turns that their coordinator is gone', async () => {
 test('refuses producers while 32 MiB wait for their coordinator, and takes them again afterwards', async () => {
   const { broker } = await member()
   const metadata = broker.services.metadata as ObservedMetadata
-  const links = new LeaderLinks(() => metadata.now, 'PLAINTEXT', {})
+  const links = new BrokerConnections(() => metadata.now, 'PLAINTEXT', {})
   let answer = (): void => undefined
   const answered = new Promise<void>((resolve) => (answer = resolve))
   vi.spyOn(links, 'send').mockReturnValue(
@@ -381,7 +390,7 @@ test('once many partitions wait, only batches that would wait for a silent follo
   const { fetches } = broker.services.replicas
   controller.createTopic('orders', [NODE, 3])
   const { log } = await led(broker, 0)
-  using isSilent = vi.spyOn(LedPartition.prototype, 'isOneBehind', 'get').mockReturnValue(true)
+  using isSilent = vi.spyOn(LeaderPartition.prototype, 'isOneBehind', 'get').mockReturnValue(true)
   const request = (count: number, acks: number, timeoutMs = 0): ProduceRequest => {
     const partitionData = range(count).map((index) => ({ index, records: recordAt(0n) }))
     return {
@@ -503,7 +512,7 @@ test.each([
       append.mockImplementation(counting)
       return completed
     }
-    using ask = vi.spyOn(LeaderLinks.prototype, 'send')
+    using ask = vi.spyOn(BrokerConnections.prototype, 'send')
     using scanner = vi.spyOn(LogSegment.prototype, 'scanner')
     using cut = vi.spyOn(LogSegment.prototype, 'truncateTo')
     for (const data of [{ records: Buffer.concat(batches) }, { records: null, ...refused }]) {
@@ -546,7 +555,7 @@ test.each([
     return builder.build() ?? expect.fail('no batch')
   })
   const work = meter()
-  using ask = vi.spyOn(LeaderLinks.prototype, 'send')
+  using ask = vi.spyOn(BrokerConnections.prototype, 'send')
   using remove = vi.spyOn(LogSegment.prototype, 'deleteFiles')
   remove.mockImplementation(() => work.count())
   for (const data of [{ records: Buffer.concat(batches) }, { records: null, ...refused }]) {

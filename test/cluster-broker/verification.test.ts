@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import { ERROR_CODES } from '../../src/error-codes.ts'
 import { BrokerUnreachableError } from '../../src/errors.ts'
-import { LeaderLinks } from '../../src/cluster-broker/leader-links.ts'
+import { BrokerConnections } from '../../src/cluster-broker/broker-connections.ts'
 import type { ObservedMetadata } from '../../src/cluster-broker/metadata.ts'
 import { clusterCoordinator } from '../../src/cluster-broker/verification.ts'
 import type { AddPartitionsToTxnRequest } from '../../src/protocol/messages/add-partitions-to-txn-request.ts'
@@ -22,7 +22,7 @@ async function withRemote(failure?: Error): Promise<{
 }> {
   const { services } = await started(await MiniController.start())
   const metadata = services.metadata as ObservedMetadata
-  const links = new LeaderLinks(() => metadata.now, 'PLAINTEXT', {})
+  const links = new BrokerConnections(() => metadata.now, 'PLAINTEXT', {})
   const requests: string[][] = []
   vi.spyOn(links, 'send').mockImplementation((_broker, _exchange, request) => {
     const { transactions } = request as AddPartitionsToTxnRequest

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { LeaderLinks } from '../../src/cluster-broker/leader-links.ts'
+import { BrokerConnections } from '../../src/cluster-broker/broker-connections.ts'
 import { markersToLeaders } from '../../src/cluster-broker/markers.ts'
 import type { ObservedMetadata } from '../../src/cluster-broker/metadata.ts'
 import type { Transaction } from '../../src/server/transactions/transaction.ts'
@@ -13,7 +13,7 @@ test('while 100,000 markers wait, only small transactions get theirs', async () 
   const now = () => (broker.services.metadata as ObservedMetadata).now
   for (const name of ['orders', '__transaction_state']) controller.createTopic(name, [NODE])
   await expect.poll(() => replicas.partition('__transaction_state', 0)).toHaveProperty('log')
-  const links = new LeaderLinks(now, 'PLAINTEXT', {})
+  const links = new BrokerConnections(now, 'PLAINTEXT', {})
   const { write } = markersToLeaders({ now, links, nodeId: NODE, own: () => broker.services })
   const marker = {
     producerId: 1n,

@@ -51,7 +51,7 @@ export const controllerFlags = {
 }
 
 /** How a broker connects to the other nodes of its cluster; spread them into `flags`. */
-export const memberFlags = {
+export const clusterBrokerFlags = {
   ...nodeConnectionFlags,
   'controller-protocol': Flags.option({
     summary: 'Protocol of the controllers [default: that of the brokers].',

@@ -1,5 +1,5 @@
 import { Flags } from '@oclif/core'
-import { memberFlags } from './cluster.ts'
+import { clusterBrokerFlags } from './cluster.ts'
 import { configFlag } from './common.ts'
 import { LOG_FORMATS } from '../log-lines.ts'
 import { parseFirstTopic } from './parse.ts'
@@ -10,7 +10,7 @@ export const DEFAULT_LISTEN = '127.0.0.1:9092'
 export const FREE_PORT = '127.0.0.1:0'
 
 /** What a broker of a cluster has no use for. */
-export const NOT_OF_MEMBERS = ['read-only', 'adopt', 'release-version', 'topic'] as const
+export const SINGLE_NODE_FLAGS = ['read-only', 'adopt', 'release-version', 'topic'] as const
 
 const addressFlag = Flags.custom<HostPort>({
   helpValue: 'HOST:PORT',
@@ -69,7 +69,7 @@ export const serveFlags = {
     helpValue: 'HOST:PORT',
     helpGroup: 'CLUSTER',
     relationships: [{ type: 'some', flags: ['node-id', 'config-file'] }],
-    exclusive: [...NOT_OF_MEMBERS],
+    exclusive: [...SINGLE_NODE_FLAGS],
   }),
   'node-id': Flags.integer({
     summary: 'Id of this broker in the cluster.',
@@ -85,7 +85,7 @@ export const serveFlags = {
     helpGroup: 'CLUSTER',
     relationships: [{ type: 'some', flags: ['bootstrap-controller', 'config-file'] }],
   }),
-  ...memberFlags,
+  ...clusterBrokerFlags,
   'ready-file': Flags.string({
     summary: 'Write HOST:PORT to FILE when ready; FILE is removed at the end.',
     helpValue: 'FILE',

@@ -4,7 +4,7 @@ import { InvalidArgumentError } from '../../errors.ts'
 import type { BrokerSettings } from '../../server/index.ts'
 import { readTextFile } from '../../text/text-file.ts'
 import { controllerCredentialsOf, credentialsOf } from '../flags/cluster.ts'
-import { NOT_OF_MEMBERS, type serveFlags } from '../flags/serve.ts'
+import { SINGLE_NODE_FLAGS, type serveFlags } from '../flags/serve.ts'
 import { parseHostPort } from '../../text/host-port.ts'
 import { parseConfig } from '../flags/parse.ts'
 import { printNote } from '../note.ts'
@@ -37,7 +37,7 @@ export async function settingsOf(
     file === undefined
       ? own
       : (await import('../../server/index.ts')).withServerProperties(own, file)
-  const unfit = NOT_OF_MEMBERS.find((name) => flags[name] !== undefined && flags[name] !== false)
+  const unfit = SINGLE_NODE_FLAGS.find((name) => flags[name] !== undefined && flags[name] !== false)
   if (settings.controllers !== undefined && unfit !== undefined) {
     throw new InvalidArgumentError(`--${unfit} is not for a broker of a cluster`, {
       file,

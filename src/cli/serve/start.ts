@@ -1,4 +1,4 @@
-import type { MemberOptions } from '../../cluster-broker/member.ts'
+import type { ClusterBrokerOptions } from '../../cluster-broker/start.ts'
 import type { Broker, BrokerOptions, BrokerSettings } from '../../server/index.ts'
 import { reasonOf } from '../errors.ts'
 import { formatHostPort, parseHostPort } from '../../text/host-port.ts'
@@ -35,7 +35,7 @@ export async function startServed(
   }
   try {
     if (controllers !== undefined && nodeId !== undefined) {
-      const member: MemberOptions = {
+      const member: ClusterBrokerOptions = {
         ...common,
         controllers,
         nodeId,
@@ -51,7 +51,7 @@ export async function startServed(
           onFatal()
         },
       }
-      return await (await import('../../cluster-broker/member.ts')).startMember(member)
+      return await (await import('../../cluster-broker/start.ts')).startClusterBroker(member)
     }
     const topics = (flags.topic ?? []).map(parseFirstTopic)
     const { Broker } = await import('../../server/index.ts')

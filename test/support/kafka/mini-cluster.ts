@@ -1,7 +1,7 @@
 import { type Admin, Kafka, logLevel, type Producer } from 'kafkajs'
 import { Cluster } from '../../../src/client/cluster.ts'
 import { fetchFollowing } from '../../../src/client/replica-fetcher/replica-fetch.ts'
-import { type MemberOptions, startMember } from '../../../src/cluster-broker/member.ts'
+import { type ClusterBrokerOptions, startClusterBroker } from '../../../src/cluster-broker/start.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import type { Broker } from '../../../src/server/broker.ts'
 import { atEndOfTest } from '../cleanup.ts'
@@ -16,7 +16,7 @@ export const FAST = { 'broker.heartbeat.interval.ms': '50', 'replica.lag.time.ma
 /** A member of the controller's cluster. Ends with the test. */
 export async function started(
   controller: MiniController,
-  options: Partial<MemberOptions> = {},
+  options: Partial<ClusterBrokerOptions> = {},
 ): Promise<Broker> {
   const broker = await startedAlone(controller, options)
   atEndOfTest(() => broker.close())
@@ -26,9 +26,9 @@ export async function started(
 /** The test closes it. */
 export function startedAlone(
   controller: MiniController,
-  options: Partial<MemberOptions> = {},
+  options: Partial<ClusterBrokerOptions> = {},
 ): Promise<Broker> {
-  return startMember({
+  return startClusterBroker({
     dir: temporaryFolder(),
     port: 0,
     controllers: [controller.address],

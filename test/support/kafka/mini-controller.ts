@@ -1,5 +1,5 @@
 import { randomUuid, ZERO_UUID } from '../../../src/bytes/uuid.ts'
-import { Bell } from '../../../src/client/replica-fetcher/bell.ts'
+import { Condition } from '../../../src/concurrency/condition.ts'
 import {
   metadataBatch,
   snapshotBatches,
@@ -64,7 +64,7 @@ const LEADER = { leaderId: CONTROLLER, leaderEpoch: EPOCH }
 export class MiniController {
   readonly #log: Buffer[] = []
   readonly #topicNames = new Set<string>()
-  readonly #written = new Bell()
+  readonly #written = new Condition()
   #port = 0
   #snapshot: { readonly bytes: Buffer; readonly endOffset: bigint } | undefined
   /** Who has read the metadata; −1 is nobody. */
@@ -135,7 +135,7 @@ export class MiniController {
       const value = encodeMetadataRecord(record, LEVEL)
       this.#log.push(metadataBatch({ baseOffset, epoch: EPOCH, timestamp: 0n }, [value]))
     }
-    this.#written.ring()
+    this.#written.notifyAll()
     return first
   }
 

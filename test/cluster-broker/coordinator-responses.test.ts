@@ -2,7 +2,10 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { expect, it } from 'vitest'
-import { answeredWhenReplicated, groupsOf } from '../../src/cluster-broker/coordinator-answers.ts'
+import {
+  respondingWhenReplicated,
+  groupsOf,
+} from '../../src/cluster-broker/coordinator-responses.ts'
 import { APIS } from '../../src/protocol/api-keys.ts'
 import type { ProtocolReader } from '../../src/protocol/reader.ts'
 import type { BrokerServices } from '../../src/server/services.ts'
@@ -32,7 +35,7 @@ it('keeps neither frame nor body of a request that waits for other members', asy
     groups: { partitionFor: () => 0 },
     replicas: { partition: () => 'NOT_LEADER_OR_FOLLOWER' },
   }
-  const [handler] = answeredWhenReplicated(
+  const [handler] = respondingWhenReplicated(
     [{ api: APIS.SyncGroup, handle } as ApiHandler],
     services as unknown as BrokerServices,
   )

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { ERROR_CODES } from '../../src/error-codes.ts'
-import type { ControllerLink } from '../../src/cluster-broker/controller-link.ts'
-import { Registration } from '../../src/cluster-broker/registration.ts'
+import type { ControllerChannel } from '../../src/cluster-broker/controller-channel.ts'
+import { BrokerLifecycleManager } from '../../src/cluster-broker/broker-lifecycle-manager.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
 
 const OPTIONS = {
@@ -28,9 +28,9 @@ test('a log directory that fails while a heartbeat is on its way is reported at 
       shouldShutDown: false,
     })
   }
-  const registration = await Registration.make({
+  const registration = await BrokerLifecycleManager.make({
     ...OPTIONS,
-    link: { send } as unknown as ControllerLink,
+    link: { send } as unknown as ControllerChannel,
     directoryIds: ['gone', 'other'],
   })
   atEndOfTest(() => registration.stop())
@@ -45,9 +45,9 @@ test('a start that meets the registration of an earlier run says what it waits f
     const errorCode = reasons.length === 0 ? ERROR_CODES.DUPLICATE_BROKER_REGISTRATION : 0
     return Promise.resolve({ errorCode, brokerEpoch: 7n })
   }
-  const { brokerEpoch } = await Registration.make({
+  const { brokerEpoch } = await BrokerLifecycleManager.make({
     ...OPTIONS,
-    link: { send } as unknown as ControllerLink,
+    link: { send } as unknown as ControllerChannel,
     heartbeatMs: 50,
     onWait: (reason) => reasons.push(reason),
   })
@@ -63,9 +63,9 @@ test('a broker reports a failed log directory before it asks to be unfenced', as
     if (offlineLogDirs.length > 0) wishes.push(wantFence)
     return Promise.resolve({ errorCode: 0, brokerEpoch: 1n, isCaughtUp: true, isFenced: wantFence })
   }
-  const registration = await Registration.make({
+  const registration = await BrokerLifecycleManager.make({
     ...OPTIONS,
-    link: { send } as unknown as ControllerLink,
+    link: { send } as unknown as ControllerChannel,
   })
   atEndOfTest(() => registration.stop())
   await registration.catchUp()

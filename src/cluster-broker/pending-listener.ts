@@ -1,12 +1,12 @@
 import type { BrokerOptions } from '../server/broker-options.ts'
-import { type Entrance, listen, type ListenerShares } from '../server/listen.ts'
+import { type BoundListener, listen, type ListenerShares } from '../server/listen.ts'
 import type { BrokerConfig } from '../server/config/broker-config.ts'
 import type { RequestDispatcher } from '../server/network/request-dispatcher.ts'
 import { SECURITY_PROTOCOLS, securityProtocolOf } from '../server/security/protocol.ts'
-import type { RegisteredListener } from './registration.ts'
+import type { RegisteredListener } from './broker-lifecycle-manager.ts'
 
 /** A listener that has a name in the cluster. */
-export interface MemberListener extends Pick<
+export interface NamedListener extends Pick<
   BrokerOptions,
   'advertised' | 'allowAnonymous' | 'host' | 'port' | 'sasl' | 'tls'
 > {
@@ -14,19 +14,19 @@ export interface MemberListener extends Pick<
 }
 
 /** A listener that is open before anything can answer its clients: their requests wait for that. */
-export interface WaitingEntrance {
-  readonly options: MemberListener
+export interface PendingListener {
+  readonly options: NamedListener
   readonly registered: RegisteredListener
   /** Begins to answer. */
-  readonly serve: (dispatcher: RequestDispatcher) => Entrance
+  readonly serve: (dispatcher: RequestDispatcher) => BoundListener
   readonly close: () => Promise<void>
 }
 
-export async function openEntrance(
-  options: MemberListener & Pick<BrokerOptions, 'onFailure' | 'onTaskFailure'>,
+export async function openPendingListener(
+  options: NamedListener & Pick<BrokerOptions, 'onFailure' | 'onTaskFailure'>,
   config: BrokerConfig,
   shares: ListenerShares,
-): Promise<WaitingEntrance> {
+): Promise<PendingListener> {
   let begin: (dispatcher: RequestDispatcher) => void = () => undefined
   const ready = new Promise<RequestDispatcher>((done) => (begin = done))
   const dispatcher: Pick<RequestDispatcher, 'dispatch'> = {

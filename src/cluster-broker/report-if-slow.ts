@@ -5,7 +5,7 @@ const PATIENCE_MS = 2000
  * Says what a step of the start waits for if it takes long.
  * @param reason is asked when it does
  */
-export async function explained<T>(
+export async function reportIfSlow<T>(
   step: Promise<T>,
   reason: () => string,
   onWait: (reason: string) => void,

@@ -5,8 +5,8 @@ import { FETCH } from '../../src/client/exchanges.ts'
 import { NodeConnection } from '../../src/client/node-connection.ts'
 import { refusal } from '../../src/client/refusal.ts'
 import { BrokerUnreachableError } from '../../src/errors.ts'
-import { ControllerLink } from '../../src/cluster-broker/controller-link.ts'
-import { LeaderLinks } from '../../src/cluster-broker/leader-links.ts'
+import { ControllerChannel } from '../../src/cluster-broker/controller-channel.ts'
+import { BrokerConnections } from '../../src/cluster-broker/broker-connections.ts'
 import type { ClusterImage } from '../../src/cluster-broker/metadata.ts'
 import type { FetchRequest } from '../../src/protocol/messages/fetch-request.ts'
 import { ENVELOPE } from '../../src/cluster-broker/exchanges.ts'
@@ -19,11 +19,11 @@ const REFUSAL = refusal('SASL_AUTHENTICATION_FAILED', 'not now')
 
 const LINKS = {
   broker: (): (() => Promise<unknown>) => {
-    const links = new LeaderLinks(() => IMAGE, ADDRESS.name, {})
+    const links = new BrokerConnections(() => IMAGE, ADDRESS.name, {})
     return () => links.send(3, FETCH, REQUEST)
   },
   controller: (): (() => Promise<unknown>) => {
-    const link = new ControllerLink(() => ADDRESS, {})
+    const link = new ControllerChannel(() => ADDRESS, {})
     return () => link.send(FETCH, REQUEST, { isElsewhere: () => false, giveUpMs: 0 })
   },
 }
@@ -84,7 +84,9 @@ test.each(
     const { address, credentials, reached } = await silent(stage)
     const broker = { endPoints: [{ ...ADDRESS, ...address }], fenced: false, brokerEpoch: 1n }
     const image = { brokers: new Map([[3, broker]]) } as unknown as ClusterImage
-    const links = new LeaderLinks(() => image, ADDRESS.name, credentials, { answerMs: 600_000 })
+    const links = new BrokerConnections(() => image, ADDRESS.name, credentials, {
+      answerMs: 600_000,
+    })
     const answer = links.send(3, ENVELOPE, LETTER)
     links.dropOutdated()
     await Promise.race([reached, answer])
@@ -100,7 +102,7 @@ test.each(STAGES.slice(1))(
   async (stage) => {
     const { address, reached } = await silent(stage)
     let leader = address
-    const link = new ControllerLink(() => leader, {}, { timeoutMs: 600_000 })
+    const link = new ControllerChannel(() => leader, {}, { timeoutMs: 600_000 })
     const answer = link.send(ENVELOPE, LETTER, { isElsewhere: () => false, giveUpMs: Infinity })
     await reached
     using open = vi.spyOn(NodeConnection, 'open')
@@ -115,7 +117,7 @@ test('requests that wait for a controller together give up together', async () =
   let now = 0
   using clock = vi.spyOn(performance, 'now')
   clock.mockImplementation(() => now)
-  const link = new ControllerLink(() => void (now += 1000), {})
+  const link = new ControllerChannel(() => void (now += 1000), {})
   const ask = (): Promise<unknown> =>
     link.send(FETCH, REQUEST, { isElsewhere: () => false, giveUpMs: 3000 })
   await Promise.allSettled([ask(), ask(), ask()])

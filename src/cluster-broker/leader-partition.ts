@@ -38,7 +38,7 @@ export type ReplicatedLog = Pick<
   | 'updateHighWatermark'
 >
 
-export interface LedPartitionOptions {
+export interface LeaderPartitionOptions {
   readonly nodeId: number
   readonly log: ReplicatedLog
   readonly state: PartitionState
@@ -67,9 +67,9 @@ export interface LedPartitionOptions {
  *
  * Kafka: core/cluster/Partition.scala
  */
-export class LedPartition implements Followers {
+export class LeaderPartition implements Followers {
   readonly log: ReplicatedLog
-  readonly #options: LedPartitionOptions
+  readonly #options: LeaderPartitionOptions
   readonly #followers = new Map<number, Follower>()
   /** Where the log ended when this node became leader. */
   readonly #epochStart: bigint
@@ -78,7 +78,7 @@ export class LedPartition implements Followers {
   #proposed: readonly number[] | undefined
   #hasResigned = false
 
-  constructor(options: LedPartitionOptions) {
+  constructor(options: LeaderPartitionOptions) {
     const { log, state } = options
     this.#options = options
     this.log = log

@@ -3,15 +3,15 @@ import { ERROR_CODES, errorName, type ErrorName } from '../error-codes.ts'
 import { BrokerUnreachableError } from '../errors.ts'
 import type { TopicData } from '../protocol/messages/alter-partition-request.ts'
 import type { AlterPartitionResponse } from '../protocol/messages/alter-partition-response.ts'
-import type { ControllerLink } from './controller-link.ts'
+import type { ControllerChannel } from './controller-channel.ts'
 import { ALTER_PARTITION } from './exchanges.ts'
-import type { LedPartition } from './led-partition.ts'
+import type { LeaderPartition } from './leader-partition.ts'
 
 /** A led partition with its place in the cluster. */
 export interface PlacedPartition {
   readonly topicId: string
   readonly partition: number
-  readonly led: LedPartition
+  readonly led: LeaderPartition
 }
 
 /** Partitions of one request, whose answer is taken in one turn. */
@@ -34,8 +34,8 @@ const DECLINED: readonly ErrorName[] = ['INELIGIBLE_REPLICA', 'OPERATION_NOT_ATT
  *
  * Kafka: core/server/AlterPartitionManager.scala
  */
-export class IsrChanges {
-  readonly #link: ControllerLink
+export class AlterPartitionManager {
+  readonly #link: ControllerChannel
   readonly #nodeId: number
   readonly #brokerEpoch: () => bigint
   readonly #onFailure: (error: unknown) => void
@@ -44,7 +44,7 @@ export class IsrChanges {
   #isStopped = false
 
   constructor(options: {
-    readonly link: ControllerLink
+    readonly link: ControllerChannel
     readonly nodeId: number
     readonly brokerEpoch: () => bigint
     readonly onFailure: (error: unknown) => void

@@ -1,13 +1,13 @@
-/** Waiting that somebody else can end. */
-export class Bell {
+/** A condition variable: callers wait until another one notifies them, or until their time is over. */
+export class Condition {
   readonly #waiting = new Set<() => void>()
 
   /** Ends every {@link wait}. */
-  ring(): void {
+  notifyAll(): void {
     for (const end of [...this.#waiting]) end()
   }
 
-  /** Resolves after some time, or when the bell rings. */
+  /** Resolves at the next {@link notifyAll}, or after `ms` at the latest. */
   wait(ms: number): Promise<void> {
     return new Promise((done) => {
       const end = (): void => {

@@ -34,7 +34,7 @@ const WATCH_MS = 1000
  *
  * Kafka: core/server/NodeToControllerChannelManagerImpl.scala
  */
-export class ControllerLink {
+export class ControllerChannel {
   readonly #leader: () => Address | undefined
   readonly #credentials: Credentials
   readonly #timeoutMs: number | undefined

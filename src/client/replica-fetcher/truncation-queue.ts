@@ -1,14 +1,14 @@
-import { Bell } from './bell.ts'
+import { Condition } from '../../concurrency/condition.ts'
 
 /** Nobody waits longer for a cut. */
-export const SHORT_CUT_MS = 50
+export const SHORT_TRUNCATION_MS = 50
 /** Each has a second copy of its partition's producers. */
 const MAX_AT_ONCE = 4
 
 /** Cuts of copies in their order. The next begins when one ends or turns out to be long. */
-export class CutQueue {
+export class TruncationQueue {
   readonly #running = new Set<Promise<void>>()
-  readonly #bell = new Bell()
+  readonly #changed = new Condition()
   #lastBegun = Promise.resolve()
   #size = 0
 
@@ -24,10 +24,10 @@ export class CutQueue {
       const running = cut().then(() => {
         this.#size--
         this.#running.delete(running)
-        this.#bell.ring()
+        this.#changed.notifyAll()
       })
       this.#running.add(running)
-      do await this.#bell.wait(SHORT_CUT_MS)
+      do await this.#changed.wait(SHORT_TRUNCATION_MS)
       while (this.#running.size >= MAX_AT_ONCE)
     })
   }

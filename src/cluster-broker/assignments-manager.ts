@@ -3,7 +3,7 @@ import { refusal } from '../client/refusal.ts'
 import { ERROR_CODES, errorName } from '../error-codes.ts'
 import { BrokerUnreachableError } from '../errors.ts'
 import type { DirectoryData } from '../protocol/messages/assign-replicas-to-dirs-request.ts'
-import { type ControllerLink, isNotController } from './controller-link.ts'
+import { type ControllerChannel, isNotController } from './controller-channel.ts'
 import { ASSIGN_DIRECTORIES } from './exchanges.ts'
 
 /** Where a replica is. */
@@ -26,8 +26,8 @@ const ANSWER_MS = 30_000
  *
  * Kafka: server/AssignmentsManager.java
  */
-export class DirectoryAssignments {
-  readonly #link: ControllerLink
+export class AssignmentsManager {
+  readonly #link: ControllerChannel
   readonly #broker: { readonly brokerId: number; readonly brokerEpoch: bigint }
   readonly #onFailure: (error: unknown) => void
   readonly #waiting = new Map<string, DirectoryAssignment>()
@@ -35,7 +35,7 @@ export class DirectoryAssignments {
   #isStopped = false
 
   constructor(options: {
-    readonly link: ControllerLink
+    readonly link: ControllerChannel
     readonly brokerId: number
     readonly brokerEpoch: bigint
     readonly onFailure: (error: unknown) => void

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { expect, test } from 'vitest'
-import { openEntrance } from '../../src/cluster-broker/entrance.ts'
+import { openPendingListener } from '../../src/cluster-broker/pending-listener.ts'
 import { sharesOf } from '../../src/server/listen.ts'
 import { BrokerConfig } from '../../src/server/config/broker-config.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
@@ -12,7 +12,7 @@ test('the requests of all listeners have the memory that one broker may take', a
   const config = new BrokerConfig()
   const shares = sharesOf(config, 2)
   for (const name of ['INSIDE', 'OUTSIDE']) {
-    const entrance = await openEntrance({ name, port: 0 }, config, shares)
+    const entrance = await openPendingListener({ name, port: 0 }, config, shares)
     atEndOfTest(() => entrance.close())
     const client = connect(entrance.registered.port, '127.0.0.1')
     atEndOfTest(() => void client.destroy())

@@ -1,8 +1,8 @@
 import { expect, test, vi } from 'vitest'
 import { ERROR_CODES } from '../../src/error-codes.ts'
-import type { ControllerLink } from '../../src/cluster-broker/controller-link.ts'
-import { IsrChanges } from '../../src/cluster-broker/isr-changes.ts'
-import type { LedPartition } from '../../src/cluster-broker/led-partition.ts'
+import type { ControllerChannel } from '../../src/cluster-broker/controller-channel.ts'
+import { AlterPartitionManager } from '../../src/cluster-broker/alter-partition-manager.ts'
+import type { LeaderPartition } from '../../src/cluster-broker/leader-partition.ts'
 
 test.each([
   ['met an unexpected error', 0],
@@ -16,10 +16,15 @@ test.each([
     .fn()
     .mockResolvedValueOnce(answerOf(ERROR_CODES.UNKNOWN_SERVER_ERROR, answered))
     .mockResolvedValue(answerOf(0))
-  const link = { send } as unknown as ControllerLink
-  const changes = new IsrChanges({ link, nodeId: 1, brokerEpoch: () => 1n, onFailure: vi.fn() })
+  const link = { send } as unknown as ControllerChannel
+  const changes = new AlterPartitionManager({
+    link,
+    nodeId: 1,
+    brokerEpoch: () => 1n,
+    onFailure: vi.fn(),
+  })
   const led = { proposal: { isr: [], leaderEpoch: 0, partitionEpoch: 0 }, accepted: vi.fn() }
-  changes.submit({ topicId: 'id', partition: 0, led: led as unknown as LedPartition })
+  changes.submit({ topicId: 'id', partition: 0, led: led as unknown as LeaderPartition })
   // No timer runs meanwhile.
   for (let i = 0; i < 100; i++) await Promise.resolve()
   expect(send).toHaveBeenCalledTimes(1)

@@ -22,7 +22,7 @@ interface Link {
 }
 
 /** Connections to the other brokers, one each, by what the metadata says of them. */
-export class LeaderLinks implements Brokers {
+export class BrokerConnections implements Brokers {
   readonly bootstrap = 'the cluster'
   readonly #now: () => ClusterImage
   readonly #listenerName: string

@@ -4,7 +4,7 @@ import { randomUuid } from '../../src/bytes/uuid.ts'
 import type { Brokers } from '../../src/client/cluster.ts'
 import { PartitionCopy } from '../../src/client/replica-fetcher/partition-copy.ts'
 import { BrokerUnreachableError } from '../../src/errors.ts'
-import { Fetchers } from '../../src/cluster-broker/fetchers.ts'
+import { ReplicaFetcherManager } from '../../src/cluster-broker/replica-fetcher-manager.ts'
 import type { FetchRequest } from '../../src/protocol/messages/fetch-request.ts'
 import { Log } from '../../src/storage/index.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
@@ -35,12 +35,12 @@ class SilentLeader implements Brokers {
 }
 
 function following(): {
-  fetchers: Fetchers
+  fetchers: ReplicaFetcherManager
   links: SilentLeader[]
   add: (from: number, to: number) => void
 } {
   const links: SilentLeader[] = []
-  const fetchers = new Fetchers(
+  const fetchers = new ReplicaFetcherManager(
     { replicaId: 2, replicaEpoch: 1n },
     () => {
       const link = new SilentLeader()
@@ -104,7 +104,7 @@ test('tells of an error that ends a fetcher', async () => {
     dropOutdated: () => undefined,
   })
   const told: unknown[] = []
-  const fetchers = new Fetchers(
+  const fetchers = new ReplicaFetcherManager(
     { replicaId: 2, replicaEpoch: 1n },
     () => link,
     (each) => told.push(each),

@@ -1,14 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { randomUuid } from '../bytes/uuid.ts'
-import { Bell } from '../client/replica-fetcher/bell.ts'
+import { Condition } from '../concurrency/condition.ts'
 import { refusal } from '../client/refusal.ts'
 import { SUPPORTED_FEATURES } from '../internal-topics/metadata/releases.ts'
 import { ERROR_CODES, errorName, type ErrorName } from '../error-codes.ts'
 import { BrokerRefusedError, BrokerUnreachableError } from '../errors.ts'
 import type { Endpoint } from '../server/network/listener.ts'
-import { type ControllerLink, isNotController } from './controller-link.ts'
+import { type ControllerChannel, isNotController } from './controller-channel.ts'
 import { HEARTBEAT, REGISTRATION } from './exchanges.ts'
-import { explained } from './patience.ts'
+import { reportIfSlow } from './report-if-slow.ts'
 
 /** What a new start meets while the session of the one before is not over. */
 const PASSING: readonly ErrorName[] = ['DUPLICATE_BROKER_REGISTRATION', 'NOT_CONTROLLER']
@@ -27,8 +27,8 @@ export interface RegisteredListener extends Endpoint {
   readonly securityProtocol: number
 }
 
-export interface RegistrationOptions {
-  readonly link: ControllerLink
+export interface LifecycleOptions {
+  readonly link: ControllerChannel
   readonly nodeId: number
   readonly clusterId: string
   /** Of the log directories. */
@@ -57,10 +57,10 @@ interface HeartbeatState {
  *
  * Kafka: core/server/BrokerLifecycleManager.scala
  */
-export class Registration {
-  readonly #options: RegistrationOptions
+export class BrokerLifecycleManager {
+  readonly #options: LifecycleOptions
   readonly brokerEpoch: bigint
-  readonly #bell = new Bell()
+  readonly #changed = new Condition()
   /** What the next heartbeat asks for. */
   #wish: 'fenced' | 'unfenced' | 'shut-down' = 'fenced'
   #state: HeartbeatState = { isCaughtUp: false, isFenced: true, mayStop: false }
@@ -70,19 +70,19 @@ export class Registration {
   #reportedCount = 0
   #beating: Promise<void> | undefined
   /** Ended by each answer. */
-  readonly #answered = new Bell()
+  readonly #answered = new Condition()
 
-  private constructor(options: RegistrationOptions, brokerEpoch: bigint) {
+  private constructor(options: LifecycleOptions, brokerEpoch: bigint) {
     this.#options = options
     this.brokerEpoch = brokerEpoch
   }
 
   /** @throws BrokerRefusedError, BrokerUnreachableError */
-  static make(options: RegistrationOptions): Promise<Registration> {
+  static make(options: LifecycleOptions): Promise<BrokerLifecycleManager> {
     const most = `for at most ${REGISTRATION_MS / 1000} s`
     let refused: ErrorName | undefined
-    return explained(
-      Registration.#make(options, (name) => (refused = name)),
+    return reportIfSlow(
+      BrokerLifecycleManager.#make(options, (name) => (refused = name)),
       () =>
         refused === 'DUPLICATE_BROKER_REGISTRATION'
           ? `the controllers still count broker ${options.nodeId} as running: waiting ${most} until the session of an earlier run is over`
@@ -92,9 +92,9 @@ export class Registration {
   }
 
   static async #make(
-    options: RegistrationOptions,
+    options: LifecycleOptions,
     onRefusal: (name: ErrorName) => void,
-  ): Promise<Registration> {
+  ): Promise<BrokerLifecycleManager> {
     const { link, nodeId, listeners, heartbeatMs } = options
     const incarnationId = randomUuid()
     const until = performance.now() + REGISTRATION_MS
@@ -118,7 +118,8 @@ export class Registration {
         },
         { isElsewhere: isNotController, giveUpMs: REGISTRATION_MS },
       )
-      if (errorCode === ERROR_CODES.NONE) return new Registration(options, brokerEpoch ?? -1n)
+      if (errorCode === ERROR_CODES.NONE)
+        return new BrokerLifecycleManager(options, brokerEpoch ?? -1n)
       const name = errorName(errorCode)
       if (!PASSING.includes(name) || performance.now() > until) {
         throw refusal(name, `the controllers do not register broker ${nodeId}`, {
@@ -139,7 +140,7 @@ export class Registration {
   /** Takes the broker into service. */
   enterService(): Promise<void> {
     this.#wish = 'unfenced'
-    this.#bell.ring()
+    this.#changed.notifyAll()
     return this.#until(({ isFenced }) => !isFenced, 'the controllers take this broker into service')
   }
 
@@ -148,13 +149,13 @@ export class Registration {
     const reached = async (): Promise<void> => {
       while (!isReached(this.#state) && !this.#isStopped) await this.#answered.wait(ANSWER_MS)
     }
-    return explained(reached(), () => `waiting until ${event}`, this.#options.onWait)
+    return reportIfSlow(reached(), () => `waiting until ${event}`, this.#options.onWait)
   }
 
   /** Lets the controllers move what the broker leads; resolves when they have, or after five minutes. */
   async leaveService(): Promise<void> {
     this.#wish = 'shut-down'
-    this.#bell.ring()
+    this.#changed.notifyAll()
     const until = performance.now() + SHUTDOWN_MS
     while (!this.#state.mayStop && !this.#isStopped && performance.now() < until) {
       await this.#answered.wait(ANSWER_MS)
@@ -164,14 +165,14 @@ export class Registration {
   /** Log directories have failed: the controllers let other brokers lead what is in them. @param ids of all that have */
   directoriesFailed(ids: readonly string[]): void {
     this.#failedDirectories = ids
-    this.#bell.ring()
+    this.#changed.notifyAll()
   }
 
   /** Ends the heartbeats. */
   async stop(): Promise<void> {
     this.#isStopped = true
-    this.#bell.ring()
-    this.#answered.ring()
+    this.#changed.notifyAll()
+    this.#answered.notifyAll()
     await this.#beating
   }
 
@@ -183,11 +184,11 @@ export class Registration {
       const wish = isEarly && this.#wish === 'unfenced' ? 'fenced' : this.#wish
       const isAnswered = await this.#ask(wish)
       if (isAnswered) this.#reportedCount = failed.length
-      this.#answered.ring()
+      this.#answered.notifyAll()
       if (this.#isStopped) return
       // What was wished for meanwhile is asked at once, and what has failed is reported.
       if (isAnswered && (wish !== this.#wish || failed !== this.#failedDirectories)) continue
-      await this.#bell.wait(this.#pauseMs(isAnswered))
+      await this.#changed.wait(this.#pauseMs(isAnswered))
     }
   }
 

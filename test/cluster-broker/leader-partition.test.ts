@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { PartitionState } from '../../src/internal-topics/metadata/partition-state.ts'
-import { LedPartition } from '../../src/cluster-broker/led-partition.ts'
+import { LeaderPartition } from '../../src/cluster-broker/leader-partition.ts'
 
 const LEADER = 1
 const MAX_LAG_MS = 100
@@ -45,7 +45,7 @@ function leading(
     updateHighWatermark: (offset: bigint) => (world.highWatermark = offset),
     assignEpochStartOffset: () => undefined,
   }
-  const led = new LedPartition({
+  const led = new LeaderPartition({
     nodeId: LEADER,
     log,
     state: { ...STATE, ...options.state },
@@ -66,7 +66,7 @@ function leading(
   return { led, world, append, fetch }
 }
 
-const proposed = ({ proposal }: LedPartition): readonly number[] | undefined =>
+const proposed = ({ proposal }: LeaderPartition): readonly number[] | undefined =>
   proposal?.isr.map(({ brokerId }) => brokerId)
 
 test('after its epoch neither a late fetch nor a late answer of the controllers moves the high watermark', () => {

@@ -7,7 +7,7 @@ import { ADD_OFFSETS_TO_TXN_RESPONSE } from '../../src/protocol/messages/add-off
 import { TXN_OFFSET_COMMIT_REQUEST } from '../../src/protocol/messages/txn-offset-commit-request.ts'
 import { TXN_OFFSET_COMMIT_RESPONSE } from '../../src/protocol/messages/txn-offset-commit-response.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
-import { MissingTopics } from '../../src/cluster-broker/missing-topics.ts'
+import { AutoTopicCreationManager } from '../../src/cluster-broker/auto-topic-creation-manager.ts'
 import type { CreateTopicsRequest } from '../../src/protocol/messages/create-topics-request.ts'
 import { BrokerConfig } from '../../src/server/config/broker-config.ts'
 import type { Broker } from '../../src/server/broker.ts'
@@ -74,7 +74,7 @@ test('topics that clients ask for are created by the controllers, in the name of
 
 /** What the controllers are asked to create, and how they answer. */
 function slowControllers(): {
-  readonly missing: MissingTopics
+  readonly missing: AutoTopicCreationManager
   readonly asked: readonly string[][]
   readonly answers: readonly (() => void)[]
 } {
@@ -90,7 +90,7 @@ function slowControllers(): {
       })
     },
   }
-  const missing = new MissingTopics({
+  const missing = new AutoTopicCreationManager({
     link,
     config: new BrokerConfig(),
     onFailure: () => undefined,

@@ -9,7 +9,7 @@ import type { CreateTopicsResponse } from '../protocol/messages/create-topics-re
 import type { BrokerConfig, BrokerSetting } from '../server/config/broker-config.ts'
 import type { RequestContext } from '../server/network/request-context.ts'
 import { type InternalTopic, internalTopic } from '../server/topics/internal-topics.ts'
-import { type ControllerLink, isNotController } from './controller-link.ts'
+import { type ControllerChannel, isNotController } from './controller-channel.ts'
 import { CREATE_TOPICS, ENVELOPE } from './exchanges.ts'
 import { envelopeOf } from './forwarding.ts'
 
@@ -28,15 +28,15 @@ const REPLICAS: Readonly<Record<InternalTopic, BrokerSetting>> = {
  *
  * Kafka: core/server/AutoTopicCreationManager.scala
  */
-export class MissingTopics {
-  readonly #link: Pick<ControllerLink, 'send' | 'lastVersionOf'>
+export class AutoTopicCreationManager {
+  readonly #link: Pick<ControllerChannel, 'send' | 'lastVersionOf'>
   readonly #config: BrokerConfig
   readonly #onFailure: (error: unknown) => void
   /** What many ask for is created once. */
   readonly #creating = new Set<string>()
 
   constructor(options: {
-    readonly link: Pick<ControllerLink, 'send' | 'lastVersionOf'>
+    readonly link: Pick<ControllerChannel, 'send' | 'lastVersionOf'>
     readonly config: BrokerConfig
     readonly onFailure: (error: unknown) => void
   }) {

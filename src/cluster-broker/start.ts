@@ -46,29 +46,33 @@ import {
 } from '../storage/index.ts'
 import type { Authorizer } from '../server/security/authorizer.ts'
 import { authorizerOf, refuseNewLists } from './authorization.ts'
-import { ControllerLink } from './controller-link.ts'
-import { DirectoryAssignments } from './directory-assignments.ts'
-import { answeredWhenReplicated } from './coordinator-answers.ts'
+import { ControllerChannel } from './controller-channel.ts'
+import { AssignmentsManager } from './assignments-manager.ts'
+import { respondingWhenReplicated } from './coordinator-responses.ts'
 import { coordinatorsHandler } from './coordinators.ts'
-import { type MemberListener, openEntrance, type WaitingEntrance } from './entrance.ts'
-import { Fetchers } from './fetchers.ts'
+import {
+  type NamedListener,
+  openPendingListener,
+  type PendingListener,
+} from './pending-listener.ts'
+import { ReplicaFetcherManager } from './replica-fetcher-manager.ts'
 import { forwardingHandlers } from './forwarding.ts'
 import { identitiesOf, refuseControllersId, refuseMissingDisk, stoppedEpoch } from './identity.ts'
-import { IsrChanges } from './isr-changes.ts'
-import { LeaderLinks } from './leader-links.ts'
+import { AlterPartitionManager } from './alter-partition-manager.ts'
+import { BrokerConnections } from './broker-connections.ts'
 import { markersToLeaders } from './markers.ts'
 import { type ClusterImage, ObservedMetadata } from './metadata.ts'
-import { MissingTopics } from './missing-topics.ts'
+import { AutoTopicCreationManager } from './auto-topic-creation-manager.ts'
 import { ClusterNodes } from './nodes.ts'
-import { explained } from './patience.ts'
+import { reportIfSlow } from './report-if-slow.ts'
 import { ProducerIds } from './producer-ids.ts'
-import { Registration } from './registration.ts'
+import { BrokerLifecycleManager } from './broker-lifecycle-manager.ts'
 import { replicationMetrics } from './replication-metrics.ts'
 import { Roles } from './roles.ts'
 import { protectionOf } from './security-protocol.ts'
 import { clusterCoordinator } from './verification.ts'
 
-export interface MemberOptions extends Pick<
+export interface ClusterBrokerOptions extends Pick<
   BrokerOptions,
   | 'advertised'
   | 'allowAnonymous'
@@ -93,7 +97,7 @@ export interface MemberOptions extends Pick<
   /** `inter.broker.listener.name`, as all brokers of the cluster have it; the name of its security protocol unless given. */
   readonly listenerName?: string | undefined
   /** Further listeners, for clients that do not use that between brokers. */
-  readonly clientListeners?: readonly MemberListener[] | undefined
+  readonly clientListeners?: readonly NamedListener[] | undefined
   /** How to log in to the other nodes. Then the listener takes logins, too, of `sasl` and of the users in the metadata. */
   readonly credentials?: Credentials | undefined
   /** The same for the controllers, whose listener may be protected in another way; as for brokers unless given. */
@@ -122,7 +126,7 @@ const DELETION_SLICES = 100
  * Kafka: core/server/BrokerServer.scala
  * @throws InvalidArgumentError, BrokerUnreachableError, BrokerRefusedError before anything in the directory has changed
  */
-export async function startMember(options: MemberOptions): Promise<Broker> {
+export async function startClusterBroker(options: ClusterBrokerOptions): Promise<Broker> {
   const { dir, nodeId, controllers } = options
   const { onTaskFailure = () => undefined, onWait = () => undefined } = options
   const { credentials = {}, controllerCredentials = credentials } = options
@@ -136,7 +140,7 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
   // While no client waits.
   if (credentials.tlsCa !== undefined) secureContextOf(credentials.tlsCa)
   const { host, port, advertised, allowAnonymous, tls } = options
-  const listeners: readonly MemberListener[] = [
+  const listeners: readonly NamedListener[] = [
     { host, port, advertised, allowAnonymous, tls, sasl, name: listenerName },
     ...(options.clientListeners ?? []),
   ]
@@ -154,7 +158,7 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
     if (!hasFailed) options.onFatal?.(error)
     hasFailed = true
   }
-  const metadata = await explained(
+  const metadata = await reportIfSlow(
     ObservedMetadata.open({
       ...controllerCredentials,
       controllers,
@@ -173,26 +177,26 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
     // Or the controllers would refuse a second broker of this id, after a minute.
     for (const root of dirs) if (diskFileSystem.exists(root)) ensureNoBroker(diskFileSystem, root)
     const leader = (): Address | undefined => metadata.controller
-    const controllerLinks: ControllerLink[] = []
+    const controllerLinks: ControllerChannel[] = []
     const closeLinks = (): Promise<unknown> =>
       Promise.all(controllerLinks.map((link) => link.close()))
     toClose.push(closeLinks)
-    const linkFor = (timeoutMs?: number): ControllerLink => {
-      const link = new ControllerLink(leader, controllerCredentials, { timeoutMs })
+    const linkFor = (timeoutMs?: number): ControllerChannel => {
+      const link = new ControllerChannel(leader, controllerCredentials, { timeoutMs })
       controllerLinks.push(link)
       return link
     }
     await refuseControllersId(nodeId, metadata.controllerIds, linkFor())
     const authorizer = await authorizerOf(config, () => metadata.now, linkFor())
-    const entrances: WaitingEntrance[] = []
+    const entrances: PendingListener[] = []
     toClose.push(() => Promise.all(entrances.map((entrance) => entrance.close())))
     const shares = sharesOf(config, listeners.length)
     for (const each of listeners) {
       const { onFailure } = options
       const observed = { ...each, onFailure, onTaskFailure }
-      entrances.push(await openEntrance(observed, config, shares))
+      entrances.push(await openPendingListener(observed, config, shares))
     }
-    const registration = await Registration.make({
+    const registration = await BrokerLifecycleManager.make({
       link: linkFor(),
       nodeId,
       clusterId: metadata.clusterId,
@@ -257,16 +261,18 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
     replicas.onReadFailure = (partition, error) => diskFailed(error, partition)
     const now = (): ClusterImage => metadata.now
     // A question must not wait behind a fetch that waits for records.
-    const questions = new LeaderLinks(now, listenerName, credentials)
+    const questions = new BrokerConnections(now, listenerName, credentials)
     // Nor behind markers, which wait for replicas.
-    const markerLinks = new LeaderLinks(now, listenerName, credentials, { answerMs: MARKERS_MS })
-    const isrChanges = new IsrChanges({
+    const markerLinks = new BrokerConnections(now, listenerName, credentials, {
+      answerMs: MARKERS_MS,
+    })
+    const isrChanges = new AlterPartitionManager({
       link: linkFor(),
       nodeId,
       brokerEpoch: () => brokerEpoch,
       onFailure: failed('in-sync replicas'),
     })
-    const assignments = new DirectoryAssignments({
+    const assignments = new AssignmentsManager({
       link: linkFor(),
       brokerId: nodeId,
       brokerEpoch,
@@ -275,7 +281,11 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
     toClose.push(() => assignments.stop())
     const link = linkFor(FORWARDING_MS)
     await link.connect()
-    const missing = new MissingTopics({ link, config, onFailure: failed('missing topics') })
+    const missing = new AutoTopicCreationManager({
+      link,
+      config,
+      onFailure: failed('missing topics'),
+    })
     const markers = markersToLeaders({ now, links: markerLinks, nodeId, own: () => services })
     const services: BrokerServices = servicesOf({
       ...{ config, metadata, logs, replicas, questions, writeMarkers: markers.write, missing },
@@ -295,9 +305,9 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
       config,
       logs,
       replicas,
-      fetchers: new Fetchers(
+      fetchers: new ReplicaFetcherManager(
         { replicaId: nodeId, replicaEpoch: brokerEpoch },
-        (pause) => new LeaderLinks(now, listenerName, credentials, { pause }),
+        (pause) => new BrokerConnections(now, listenerName, credentials, { pause }),
         failed('replica fetcher'),
       ),
       isrChanges,
@@ -348,7 +358,7 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
       findDeleted,
     )
     const interceptors = new Interceptors()
-    const dispatcherOf = ({ options: own }: WaitingEntrance): RequestDispatcher => {
+    const dispatcherOf = ({ options: own }: PendingListener): RequestDispatcher => {
       const { name } = own
       const others = [
         ...forwardingHandlers(link, () => metadata.image),
@@ -366,7 +376,7 @@ export async function startMember(options: MemberOptions): Promise<Broker> {
       const node = { ...services.node, listenerName: name }
       const seen = { ...services, node, nodes: new ClusterNodes(now, name) }
       const handlers = apiHandlers(seen, gate, others)
-      return new RequestDispatcher(answeredWhenReplicated(handlers, services), {
+      return new RequestDispatcher(respondingWhenReplicated(handlers, services), {
         gate,
         interceptors,
         authorizer,
@@ -436,11 +446,11 @@ function servicesOf(parts: {
   readonly metadata: ObservedMetadata
   readonly logs: LogDirectories
   readonly replicas: ReplicaManager
-  readonly questions: LeaderLinks
+  readonly questions: BrokerConnections
   readonly writeMarkers: WriteMarkers
-  readonly producerIdLink: ControllerLink
-  readonly missing: MissingTopics
-  readonly options: MemberOptions
+  readonly producerIdLink: ControllerChannel
+  readonly missing: AutoTopicCreationManager
+  readonly options: ClusterBrokerOptions
   readonly listenerName: string
   readonly authorizer: Authorizer | undefined
 }): BrokerServices {

@@ -37,7 +37,7 @@ const REPLICATION_MS = 5000
  * Kafka: coordinator/common/runtime/CoordinatorRuntime.java, whose events wait for the high watermark;
  * coordinator/transaction/TransactionStateManager.scala (appendTransactionToLog)
  */
-export function answeredWhenReplicated(
+export function respondingWhenReplicated(
   handlers: readonly ApiHandler[],
   services: Pick<BrokerServices, 'groups' | 'replicas' | 'transactions'>,
 ): readonly ApiHandler[] {

@@ -4,7 +4,7 @@ import { expect, type Mock, test, vi } from 'vitest'
 import { randomUuid } from '../../src/bytes/uuid.ts'
 import type { Brokers } from '../../src/client/cluster.ts'
 import { LIST_OFFSETS } from '../../src/client/exchanges.ts'
-import { Following } from '../../src/client/replica-fetcher/following.ts'
+import { ReplicaFetcher } from '../../src/client/replica-fetcher/replica-fetcher.ts'
 import { PartitionCopy } from '../../src/client/replica-fetcher/partition-copy.ts'
 import type { ReplicaIdentity } from '../../src/client/replica-fetcher/replica-fetch.ts'
 import { refusal } from '../../src/client/refusal.ts'
@@ -32,7 +32,7 @@ test('a partition that failed is followed again, also if the clock is set back m
   }
   const log = Log.open(join(temporaryFolder(), 'orders-0'))
   const copy = new PartitionCopy({ topic: 'orders', partition: 0, topicId: randomUuid(), log })
-  const following = new Following({
+  const following = new ReplicaFetcher({
     ...{ cluster, once: false, giveUpMs: 0, bytesPerSecond: undefined },
     ...{ onBytes: () => undefined, onStale: () => undefined },
   })
@@ -64,7 +64,7 @@ test.each([
     const log = Log.open(join(temporaryFolder(), 'orders-0'))
     const copy = new PartitionCopy({ topic: 'orders', partition: 0, topicId: randomUuid(), log })
     copy.leader = 1
-    const following = new Following({
+    const following = new ReplicaFetcher({
       ...{ cluster, once: false, giveUpMs: 0, bytesPerSecond: undefined },
       ...{ onBytes: () => undefined, onStale: () => undefined },
       replica: { replicaId: 2, replicaEpoch: 1n },
@@ -104,7 +104,7 @@ test.each([
   const copy = new PartitionCopy({ topic: 'orders', partition: 0, topicId, log, endsAtSync: true })
   copy.leader = copy.leaderEpoch = 2
   const ends: bigint[] = []
-  const following = new Following({
+  const following = new ReplicaFetcher({
     cluster: { bootstrap: '', send, leadersOf: vi.fn(), close: () => Promise.resolve() },
     ...{ once: true, giveUpMs: 0, bytesPerSecond: undefined },
     ...{ onBytes: () => undefined, onStale: () => undefined },
@@ -128,7 +128,7 @@ function refused(
   answers: readonly object[],
   prepareCut?: () => Promise<void>,
   replica?: ReplicaIdentity,
-): { following: Following; log: Log | undefined; asked: string[]; send: Mock } {
+): { following: ReplicaFetcher; log: Log | undefined; asked: string[]; send: Mock } {
   const topicId = randomUuid()
   const asked: string[] = []
   const send = vi.fn().mockImplementation(async (_, exchange, { topics }: FetchRequest) => {
@@ -155,7 +155,7 @@ function refused(
     }))
     return { responses: [{ topicId, partitions }] }
   })
-  const following = new Following({
+  const following = new ReplicaFetcher({
     cluster: { bootstrap: '', send, leadersOf: () => Promise.resolve([1]), close: vi.fn() },
     ...{ once: false, giveUpMs: 0, bytesPerSecond: undefined },
     ...{ onBytes: () => undefined, onStale: () => undefined },

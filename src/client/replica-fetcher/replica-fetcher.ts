@@ -10,8 +10,8 @@ import {
 } from '../../errors.ts'
 import type { PartitionData } from '../../protocol/messages/fetch-response.ts'
 import { batchesIn } from '../../records/batches.ts'
-import { Bell } from './bell.ts'
-import { CutQueue, SHORT_CUT_MS } from './cut-queue.ts'
+import { Condition } from '../../concurrency/condition.ts'
+import { TruncationQueue, SHORT_TRUNCATION_MS } from './truncation-queue.ts'
 import { type Answers, type CopyEnd, FetchSessionHandler } from './fetch-session-handler.ts'
 import { leaderRanges, type RangeOf } from './leader-ranges.ts'
 import { divergingEpochOf, type PartitionCopy } from './partition-copy.ts'
@@ -67,7 +67,7 @@ interface Cut {
   readonly finish: () => unknown
 }
 
-export interface FollowingOptions {
+export interface ReplicaFetcherOptions {
   readonly cluster: Brokers
   /** The broker that follows; without it the copies get what consumers do. */
   readonly replica?: ReplicaIdentity | undefined
@@ -80,26 +80,26 @@ export interface FollowingOptions {
   readonly onBytes: (bytes: number) => void
   /** A partition fails, so that the leaders may have changed. */
   readonly onStale: () => void
-  /** Copying has ended for all partitions; {@link Following.stop} throws the same error. */
+  /** Copying has ended for all partitions; {@link ReplicaFetcher.stop} throws the same error. */
   readonly onFailure?: (error: unknown) => void
   /** Asked before each request, and each piece of an answer. */
   readonly pause?: Pause | undefined
 }
 
 /** Follows the leaders of partitions: one connection and one request at a time for each broker, with all that it leads. */
-export class Following {
-  readonly #options: FollowingOptions
+export class ReplicaFetcher {
+  readonly #options: ReplicaFetcherOptions
   readonly #followed = new Map<string, Followed>()
   /** Brokers that are being asked. */
   readonly #asked = new Map<number, Promise<void>>()
-  readonly #bell = new Bell()
-  readonly #cuts = new CutQueue()
+  readonly #changed = new Condition()
+  readonly #cuts = new TruncationQueue()
   /** When the rate allows the next request. */
   #freeAt = 0
   #isStopped = false
   readonly #failures: unknown[] = []
 
-  constructor(options: FollowingOptions) {
+  constructor(options: ReplicaFetcherOptions) {
     this.#options = options
   }
 
@@ -144,7 +144,7 @@ export class Following {
         this.#failed(followed, refusal('LEADER_NOT_AVAILABLE', `${name} has no leader`))
       } else if (!this.#asked.has(leader)) this.#ask(leader)
     }
-    this.#bell.ring()
+    this.#changed.notifyAll()
   }
 
   /** Partitions that have failed for some time, with the reason. */
@@ -161,7 +161,7 @@ export class Following {
   /** Ends all requests and the connections. Throws what made copying impossible. */
   async stop(): Promise<void> {
     this.#isStopped = true
-    this.#bell.ring()
+    this.#changed.notifyAll()
     await this.#options.cluster.close()
     await Promise.all(this.#asked.values())
     await this.#cuts.ended()
@@ -173,7 +173,7 @@ export class Following {
       .catch((error: unknown) => this.#giveUp(error))
       .finally(() => {
         this.#asked.delete(leader)
-        this.#bell.ring()
+        this.#changed.notifyAll()
         this.#options.onStale()
       })
     this.#asked.set(leader, asking)
@@ -197,7 +197,7 @@ export class Following {
       if (led.length === 0) return
       const due = this.#dueOf(led)
       if (due.length === 0) {
-        await this.#bell.wait(FIRST_RETRY_MS)
+        await this.#changed.wait(FIRST_RETRY_MS)
         continue
       }
       const bytes = await this.#round(leader, due, maxWaitMs, session)
@@ -270,7 +270,7 @@ export class Following {
       else this.#cutAside(followed, end, cut)
     }
     // Otherwise their partitions would miss the next request, which may wait for records.
-    if (due.some(({ isCutting }) => isCutting)) await this.#bell.wait(SHORT_CUT_MS)
+    if (due.some(({ isCutting }) => isCutting)) await this.#changed.wait(SHORT_TRUNCATION_MS)
     return bytes
   }
 
@@ -345,7 +345,7 @@ export class Following {
         else this.#giveUp(error)
       }
       followed.isCutting = false
-      if (this.#cuts.size === 1) this.#bell.ring()
+      if (this.#cuts.size === 1) this.#changed.notifyAll()
     })
   }
 
@@ -381,7 +381,7 @@ export class Following {
 
   #done(followed: Followed): void {
     followed.isDone = true
-    this.#bell.ring()
+    this.#changed.notifyAll()
   }
 
   async #keepRate(bytes: number): Promise<void> {
@@ -390,7 +390,7 @@ export class Following {
     const now = performance.now()
     this.#freeAt = Math.max(this.#freeAt, now) + (bytes * 1000) / bytesPerSecond
     while (!this.isOver && performance.now() < this.#freeAt) {
-      await this.#bell.wait(this.#freeAt - performance.now())
+      await this.#changed.wait(this.#freeAt - performance.now())
     }
   }
 }

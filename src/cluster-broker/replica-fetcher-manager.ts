@@ -1,17 +1,17 @@
 import type { Pause } from '../client/send-on.ts'
 import type { Brokers } from '../client/cluster.ts'
-import { Following } from '../client/replica-fetcher/following.ts'
+import { ReplicaFetcher } from '../client/replica-fetcher/replica-fetcher.ts'
 import type { PartitionCopy } from '../client/replica-fetcher/partition-copy.ts'
 import type { ReplicaIdentity } from '../client/replica-fetcher/replica-fetch.ts'
 import type { KafkatsError } from '../errors.ts'
 import { SCHEDULER } from '../concurrency/scheduler.ts'
-import type { LeaderLinks } from './leader-links.ts'
+import type { BrokerConnections } from './broker-connections.ts'
 
 /** A fetch is written in one turn, and a leader closes the connection above `kafkats.max.request.partitions`. */
 const PARTITIONS_A_FETCHER = 4000
 const COPYING = SCHEDULER.lane('copying')
 
-type Links = Brokers & Pick<LeaderLinks, 'dropOutdated'>
+type Links = Brokers & Pick<BrokerConnections, 'dropOutdated'>
 
 const pause: Pause = () =>
   COPYING.canContinue() ? undefined : new Promise((goOn) => COPYING.defer(goOn))
@@ -22,11 +22,11 @@ const pause: Pause = () =>
  *
  * Kafka: core/server/AbstractFetcherManager.scala, which has `num.replica.fetchers` of them
  */
-export class Fetchers {
+export class ReplicaFetcherManager {
   readonly #replica: ReplicaIdentity
   readonly #newLinks: (pause: Pause) => Links
   readonly #onFailure: (error: unknown) => void
-  readonly #all: Following[] = []
+  readonly #all: ReplicaFetcher[] = []
   readonly #links: Links[] = []
   #isStopped = false
 
@@ -48,10 +48,10 @@ export class Fetchers {
     fetcher.add(copy, false)
   }
 
-  #newFetcher(): Following {
+  #newFetcher(): ReplicaFetcher {
     const cluster = this.#newLinks(pause)
     this.#links.push(cluster)
-    const fetcher = new Following({
+    const fetcher = new ReplicaFetcher({
       cluster,
       replica: this.#replica,
       once: false,
