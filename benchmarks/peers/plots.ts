@@ -1,15 +1,11 @@
-import { distancesOf } from './distances.ts'
 import { LATENCY_SHARES, type Results } from './results.ts'
-import { compareAll } from './rows.ts'
-import { median, threeDigits } from './statistics.ts'
+import { median } from './statistics.ts'
 
 const WIDTH = 860
-const ROW_HEIGHT = 26
 const BAR_HEIGHT = 14
 /** Where elements may begin, below the title. */
 export const TOP = 58
 const LABELS = 190
-const RIGHT = 84
 
 /** Readable on light and on dark pages, as the reader's system has it. */
 const STYLE = `
@@ -70,44 +66,6 @@ export function svg(title: string, height: number, elements: readonly string[]):
   ].join('\n')
 }
 
-/** Powers of two below which and above which a bar is cut off. */
-const LOWEST_POWER = -3
-const HIGHEST_POWER = 4
-
-/** How far each row passes or misses its target: bars from the target to the right or to the left. */
-export function plotTargets(results: Results): string {
-  const rows = compareAll(results).filter(({ toTarget }) => toTarget !== undefined)
-  const height = TOP + rows.length * ROW_HEIGHT + 40
-  const bottom = height - 34
-  const left = LABELS + 64
-  const step = (WIDTH - RIGHT - left) / (HIGHEST_POWER - LOWEST_POWER)
-  const at = (ratio: number): number =>
-    left + (Math.min(HIGHEST_POWER, Math.max(LOWEST_POWER, Math.log2(ratio))) - LOWEST_POWER) * step
-  const elements: string[] = []
-  for (let power = LOWEST_POWER; power <= HIGHEST_POWER; power++) {
-    const x = left + (power - LOWEST_POWER) * step
-    elements.push(line(x, TOP - 8, x, bottom, power === 0 ? 'mark' : 'grid'))
-    const label = power < 0 ? `1/${2 ** -power}` : String(2 ** power)
-    elements.push(text(x, bottom + 16, label, { anchor: 'middle', class: 'quiet' }))
-  }
-  elements.push(text(at(1), TOP - 14, 'target', { anchor: 'middle', class: 'quiet' }))
-  rows.forEach(({ row, toTarget = Number.NaN }, index) => {
-    const y = TOP + index * ROW_HEIGHT
-    const isShort = toTarget < 1
-    const x = at(toTarget)
-    elements.push(text(LABELS, y + 11, row.id, { anchor: 'end' }))
-    const from = Math.min(x, at(1))
-    elements.push(bar(from, y, Math.abs(x - at(1)), isShort ? 'short' : 'ours'))
-    const label = `${threeDigits(toTarget)} ×`
-    elements.push(
-      isShort
-        ? text(x - 6, y + 11, label, { anchor: 'end' })
-        : text(Math.max(x, at(1)) + 6, y + 11, label),
-    )
-  })
-  return svg('What was reached, as a multiple of the target', height, elements)
-}
-
 /** Two bars for one thing, and what is written behind each. */
 export interface Pair {
   readonly what: string
@@ -137,21 +95,6 @@ export function pairs(top: number, all: readonly Pair[]): string[] {
       text(behind(theirs.value), below + 13, theirs.label, { class: 'quiet' }),
     ]
   })
-}
-
-/** The rate of each path over that of the machine doing the same in C. */
-export function plotDistances(results: Results): string {
-  const all = distancesOf(results).map(({ what, limit, rate, limitRate }): Pair => {
-    const share = `${Math.round((rate / limitRate) * 100)} %`
-    return {
-      what,
-      ours: { value: rate, label: `${threeDigits(rate)} MiB/s, ${share}` },
-      theirs: { value: limitRate, label: `${threeDigits(limitRate)} ${limit}` },
-    }
-  })
-  return svg('Each path beside what the machine allows', TOP + heightOfPairs(all.length) + 16, [
-    ...pairs(TOP, all),
-  ])
 }
 
 /** Two curves over one horizontal axis; the vertical one is logarithmic. */
@@ -273,9 +216,5 @@ export function plotLatency(results: Results): string | undefined {
 /** File names below docs/performance, and what they hold. */
 export function plotsOf(results: Results): Readonly<Record<string, string>> {
   const latency = plotLatency(results)
-  return {
-    'targets.svg': plotTargets(results),
-    'distances.svg': plotDistances(results),
-    ...(latency !== undefined && { 'append-latency.svg': latency }),
-  }
+  return latency === undefined ? {} : { 'append-latency.svg': latency }
 }

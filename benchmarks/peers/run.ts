@@ -25,14 +25,14 @@ const HELP = `npm run bench:peers -- [OPTIONS]
   --big SIZE        memory with so much data, too, such as 10GiB; takes minutes
   --dir DIR         where the data is made, and kept for the next time [in the folder for temporary files]
   --json FILE       write all figures there
-  --record          write benchmarks/peers/results.json, and the tables and plots of the pages from it; what --only
+  --record          write benchmarks/peers/results.json, and the tables and plots of docs/performance.md from it; what --only
                     leaves out stays as it was recorded
   --render          measure nothing: tables and plots from benchmarks/peers/results.json
 `
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const RECORDED = join(ROOT, 'benchmarks/peers/results.json')
-const PAGES = ['docs/performance.md', 'benchmarks/RESULTS.md']
+const PAGE = join(ROOT, 'docs/performance.md')
 const PLOTS = join(ROOT, 'docs/performance')
 
 function groupsOf(only: string | undefined, isBig: boolean): readonly PeersGroup[] {
@@ -55,11 +55,8 @@ function names(): string {
   return `\nGroups, and the rows of the table that come from them:\n\n${lines.join('\n')}\n`
 }
 
-async function writePages(results: Results): Promise<void> {
-  for (const name of PAGES) {
-    const path = join(ROOT, name)
-    writeFileSync(path, await renderPage(readFileSync(path, 'utf8'), results))
-  }
+async function writePage(results: Results): Promise<void> {
+  writeFileSync(PAGE, await renderPage(readFileSync(PAGE, 'utf8'), results))
   mkdirSync(PLOTS, { recursive: true })
   for (const [name, svg] of Object.entries(plotsOf(results))) {
     writeFileSync(join(PLOTS, name), svg)
@@ -91,7 +88,7 @@ async function main(): Promise<void> {
   }
   const width = Math.max(100, process.stdout.columns ?? 200)
   if (values.render) {
-    await writePages(recorded())
+    await writePage(recorded())
     console.log(renderText(recorded(), width))
     return
   }
@@ -125,7 +122,7 @@ async function main(): Promise<void> {
   if (values.record) {
     const whole = values.only === undefined ? results : merged(results)
     await writeJson(RECORDED, whole)
-    await writePages(whole)
+    await writePage(whole)
   }
 }
 

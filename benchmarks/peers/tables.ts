@@ -1,8 +1,7 @@
 import { format } from 'prettier'
 import { renderTable } from '../../src/render/table.ts'
-import { distancesOf } from './distances.ts'
 import { compareAll, LIMIT_MB, memoryRows, type Comparison } from './rows.ts'
-import { figureOf, UNITS, type Figure, type GroupResult, type Results } from './results.ts'
+import { figureOf, UNITS, type GroupResult, type Results } from './results.ts'
 import { median, spreadOf, threeDigits, type Spread } from './statistics.ts'
 
 /** Columns, then lines of cells. */
@@ -95,42 +94,38 @@ function limits(results: Results): Cells {
   }
 }
 
-function distances(results: Results): Cells {
-  return {
-    head: ['path', 'MiB/s', 'limit', 'MiB/s', 'share'],
-    texts: 1,
-    rows: distancesOf(results).map(({ what, limit, rate, limitRate }) => [
-      what,
-      threeDigits(rate),
-      limit,
-      threeDigits(limitRate),
-      `${Math.round((rate / limitRate) * 100)} %`,
-    ]),
-  }
+/**
+ * The rows that the page shows. The others compare kafkats with itself or with C, or repeat what `bench:commands` and
+ * `bench:scale` measure; a run prints them all.
+ */
+const PAGE_ROWS = [
+  'verify-deep',
+  'dump',
+  'recover',
+  'append',
+  'stream-sendfile',
+  'stream-copy',
+  'start',
+]
+
+/** The median alone, which is what the page shows of a figure. */
+export function middle({ median }: Spread, unit: string): string {
+  return `${threeDigits(median)} ${unit}`
 }
 
-/** Every case with all it took, for who wants to look closer. */
-function everything(results: Results): Cells {
-  const rows = Object.entries(results.groups).flatMap(([group, { cases }]) =>
-    Object.values(cases).map(({ what, samples }) => {
-      const figure = (name: Figure): string =>
-        samples.some((sample) => figureOf(sample, name) > 0)
-          ? threeDigits(median(samples.map((sample) => figureOf(sample, name))))
-          : '–'
-      const hasBytes = samples.some(({ bytes }) => bytes > 0)
-      return [
-        group,
-        what,
-        String(samples.length),
-        figure('time'),
-        hasBytes ? figure('rate') : '–',
-        hasBytes ? figure('cpu') : '–',
-        figure('memory'),
-      ]
-    }),
-  )
-  const units = (['time', 'rate', 'cpu', 'memory'] as const).map((name) => UNITS[name])
-  return { head: ['group', 'what', 'runs', ...units], texts: 2, rows }
+function pageComparisons(results: Results): Cells {
+  const shown = compareAll(results).filter(({ row }) => PAGE_ROWS.includes(row.id))
+  return {
+    head: ['work', 'peer', 'kafkats', "peer's figure", 'times as fast'],
+    texts: 2,
+    rows: shown.map(({ row, kafkats, peer, unit, ratio }) => [
+      row.work,
+      row.against,
+      middle(kafkats, unit),
+      peer === undefined ? '–' : middle(peer, unit),
+      threeDigits(ratio),
+    ]),
+  }
 }
 
 export function text({ head, rows, texts }: Cells, width: number): string {
@@ -154,30 +149,16 @@ export function renderText(results: Results, width: number): string {
   return parts.join('\n\n')
 }
 
-/** Machine, date and command line of what was recorded. */
-export function origin({
-  command,
-  machine,
-  groups,
-}: Pick<Results, 'command' | 'machine' | 'groups'>): string {
-  const days = [...new Set(Object.values(groups).map(({ takenAt }) => takenAt.slice(0, 10)))].sort()
-  const loads = Object.values(groups).flatMap(({ loadAverage }) => loadAverage)
-  const memoryGib = Math.round(machine.memoryBytes / 2 ** 30)
-  return [
-    `Command: \`${command}\`, on ${days.join(' and ')}; load average ${threeDigits(Math.min(...loads))} to ${threeDigits(Math.max(...loads))}.`,
-    `Machine: ${machine.cores} cores (${machine.processor}), ${memoryGib} GiB, ${machine.kernel}, ${machine.fileSystem}; Node ${machine.node}, ${machine.java}, ${machine.compiler}, Kafka ${machine.kafka}.`,
-  ].join('\n')
+/** The machine on which the figures were recorded. */
+export function origin({ machine }: Pick<Results, 'machine'>): string {
+  return `Measured on ${machine.cores} cores (${machine.processor}) with Node ${machine.node} and Kafka ${machine.kafka}.`
 }
 
 /** What stands between the marks of a page, by the name of the mark. */
 export function sectionsOf(results: Results): Readonly<Record<string, string>> {
   return {
     origin: origin(results),
-    table: markdown(comparisons(results)),
-    memory: markdown(memory(results)),
-    limits: markdown(limits(results)),
-    distances: markdown(distances(results)),
-    everything: markdown(everything(results)),
+    table: markdown(pageComparisons(results)),
   }
 }
 

@@ -23,7 +23,7 @@ const HELP = `npm run bench:scale -- [OPTIONS]
   --runs N          runs of each, in turns, after one that warms up [1; with --record 3]
   --dir DIR         where the data is made, and removed at the end [in the folder for temporary files]
   --record          measure longer, with the largest steps too, and write benchmarks/scale/results.json, and the tables and plots of
-                    the pages from it; what --only leaves out stays as it was recorded
+                    docs/performance.md from it; what --only leaves out stays as it was recorded
   --render          measure nothing: tables and plots from benchmarks/scale/results.json
 `
 
@@ -67,11 +67,9 @@ function recorded(): ScaleResults | undefined {
     : undefined
 }
 
-async function writePages(results: ScaleResults | undefined): Promise<void> {
-  for (const name of new Set(SWEEPS.map(({ page }) => page))) {
-    const path = join(ROOT, name)
-    writeFileSync(path, await renderScalePage(readFileSync(path, 'utf8'), results))
-  }
+async function writePage(results: ScaleResults | undefined): Promise<void> {
+  const page = join(ROOT, 'docs/performance.md')
+  writeFileSync(page, await renderScalePage(readFileSync(page, 'utf8'), results))
   if (results === undefined) return
   mkdirSync(PLOTS, { recursive: true })
   for (const [name, svg] of Object.entries(scalePlots(results)))
@@ -116,7 +114,7 @@ async function main(): Promise<void> {
   if (results !== undefined)
     console.log(renderScaleText(results, Math.max(100, process.stdout.columns ?? 200)))
   if (values.record && results !== undefined) await writeJson(RECORDED, merged(results))
-  if (values.record || values.render) await writePages(recorded())
+  if (values.record || values.render) await writePage(recorded())
 }
 
 for (const signal of ['SIGINT', 'SIGTERM'] as const) {

@@ -17,10 +17,9 @@ export interface Panel {
   readonly figure: Figure
 }
 
-/** What is measured from small to large: one group of results, one plot, and one table in a page. */
+/** What is measured from small to large: one group of results, one plot, and one table. */
 export interface Sweep {
   readonly id: string
-  readonly page: 'docs/performance.md' | 'docs/serve-performance.md'
   readonly title: string
   /** What the steps are. */
   readonly axis: string
@@ -52,7 +51,6 @@ const BYTES: readonly Panel[] = [
 export const SWEEPS = [
   {
     id: 'engine-records',
-    page: 'docs/performance.md',
     title: 'The engine, by the size of records',
     axis: 'value of each record',
     steps: RECORD_STEPS,
@@ -63,7 +61,6 @@ export const SWEEPS = [
   },
   {
     id: 'engine-partition',
-    page: 'docs/performance.md',
     title: 'One partition, by its size',
     axis: 'log of the partition',
     steps: [
@@ -79,7 +76,6 @@ export const SWEEPS = [
   },
   {
     id: 'connections',
-    page: 'docs/serve-performance.md',
     title: 'Producers, by their number',
     axis: 'connections',
     steps: counts(1, 10, 100, 1000, 2000),
@@ -87,7 +83,6 @@ export const SWEEPS = [
   },
   {
     id: 'records',
-    page: 'docs/serve-performance.md',
     title: 'Producers, by the size of records',
     axis: 'value of each record',
     steps: RECORD_STEPS,
@@ -95,7 +90,6 @@ export const SWEEPS = [
   },
   {
     id: 'ways',
-    page: 'docs/serve-performance.md',
     title: 'Producers, by acks, codec and TLS',
     axis: 'way to produce',
     steps: ['acks 1', 'acks all', 'TLS', 'gzip', 'snappy', 'lz4', 'zstd'].map((label) => ({
@@ -105,7 +99,6 @@ export const SWEEPS = [
   },
   {
     id: 'partitions',
-    page: 'docs/serve-performance.md',
     title: 'Producers, by the number of partitions',
     axis: 'partitions',
     steps: [...counts(1, 10, 100, 1000), { label: '10,000', value: 10_000, isLong: true }],

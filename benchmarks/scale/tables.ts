@@ -1,6 +1,6 @@
 import { UNITS } from '../peers/results.ts'
 import { threeDigits } from '../peers/statistics.ts'
-import { fillPage, markdown, origin, spread, text, type Cells } from '../peers/tables.ts'
+import { fillPage, markdown, middle, origin, spread, text, type Cells } from '../peers/tables.ts'
 import { compareSweep, measuredSweeps, type ScaleResults } from './results.ts'
 import { SWEEPS, type Sweep } from './sweeps.ts'
 
@@ -8,9 +8,11 @@ const MARK = 'bench:scale'
 const NOT_MEASURED = 'Not measured yet.'
 const HOW = '`npm run build && npm run bench:scale -- --record` measures what is missing.'
 
+function times(ratio: number | undefined): string {
+  return ratio === undefined ? '–' : threeDigits(ratio)
+}
+
 function cellsOf(results: ScaleResults, sweep: Sweep): Cells {
-  const times = (ratio: number | undefined): string =>
-    ratio === undefined ? '–' : `${threeDigits(ratio)} ×`
   return {
     head: ['what', sweep.axis, 'kafkats', 'Kafka', 'times as fast', 'of CPU'],
     texts: 2,
@@ -19,6 +21,22 @@ function cellsOf(results: ScaleResults, sweep: Sweep): Cells {
       step.label,
       spread(kafkats, UNITS[panel.figure]),
       kafka === undefined ? '–' : spread(kafka, UNITS[panel.figure]),
+      times(ratio),
+      times(cpuRatio),
+    ]),
+  }
+}
+
+/** The page has medians, and leaves the percentiles to the plots. */
+function pageCellsOf(results: ScaleResults, sweep: Sweep): Cells {
+  const rows = compareSweep(results, sweep).filter(({ panel }) => panel.figure !== 'p99')
+  const hasSeveralWorks = new Set(rows.map(({ panel }) => panel.work)).size > 1
+  return {
+    head: [sweep.axis, 'kafkats', 'times as fast', 'by CPU'],
+    texts: 1,
+    rows: rows.map(({ panel, step, kafkats, ratio, cpuRatio }) => [
+      hasSeveralWorks ? `${panel.title}, ${step.label}` : step.label,
+      middle(kafkats, UNITS[panel.figure]),
       times(ratio),
       times(cpuRatio),
     ]),
@@ -37,7 +55,7 @@ export function renderScalePage(page: string, results: ScaleResults | undefined)
   const shown = SWEEPS.map((sweep): [string, string] => {
     if (results?.groups[sweep.id] === undefined) return [sweep.id, NOT_MEASURED]
     const plot = `![${sweep.title}](scale/${sweep.id}.svg)`
-    return [sweep.id, `${plot}\n\n${markdown(cellsOf(results, sweep))}`]
+    return [sweep.id, `${plot}\n\n${markdown(pageCellsOf(results, sweep))}`]
   })
   const sections = {
     ...Object.fromEntries(shown),

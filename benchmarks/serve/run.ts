@@ -1,6 +1,6 @@
 /**
  * `kafkats serve` beside a real Kafka of one node, under Kafka's own load tools. Run by `npm run build && npm run bench:serve`; needs
- * a JDK 17, and Maven if Kafka's jars are not there yet. docs/serve-performance.md explains how to read what it prints.
+ * a JDK 17, and Maven if Kafka's jars are not there yet. docs/performance.md explains how to read what it prints.
  */
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -34,7 +34,7 @@ const HELP = `npm run bench:serve -- [OPTIONS]
   --dir DIR          where the data is made, and removed at the end [in the folder for temporary files]
   --kafkats FILE     bin/run.js of another build
   --json FILE        write all figures there
-  --record           write benchmarks/serve/results.json, and the tables of the pages from it; what --only leaves out stays as it
+  --record           write benchmarks/serve/results.json, and the tables of docs/performance.md from it; what --only leaves out stays as it
                      was recorded
   --render           measure nothing: tables from benchmarks/serve/results.json
 `
@@ -42,7 +42,7 @@ const HELP = `npm run bench:serve -- [OPTIONS]
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const HERE = fileURLToPath(new URL('.', import.meta.url))
 const RECORDED = join(HERE, 'results.json')
-const PAGES = ['docs/serve-performance.md', 'benchmarks/RESULTS.md']
+const PAGE = join(ROOT, 'docs/performance.md')
 
 const RECORD_BYTES = 1000
 const DATA_BYTES = 2 ** 30
@@ -342,11 +342,8 @@ async function writeJson(path: string, results: ServeResults): Promise<void> {
   writeFileSync(path, await format(JSON.stringify(results), { parser: 'json', printWidth: 100 }))
 }
 
-async function writePages(results: ServeResults): Promise<void> {
-  for (const name of PAGES) {
-    const path = join(ROOT, name)
-    writeFileSync(path, await renderServePage(readFileSync(path, 'utf8'), results))
-  }
+async function writePage(results: ServeResults): Promise<void> {
+  writeFileSync(PAGE, await renderServePage(readFileSync(PAGE, 'utf8'), results))
 }
 
 async function main(): Promise<void> {
@@ -358,7 +355,7 @@ async function main(): Promise<void> {
   console.log(renderServeText(results, Math.max(100, process.stdout.columns ?? 200)))
   if (values.json !== undefined) await writeJson(values.json, results)
   if (values.record) await writeJson(RECORDED, merged(results))
-  if (values.record || values.render) await writePages(recorded())
+  if (values.record || values.render) await writePage(recorded())
 }
 
 function recorded(): ServeResults {

@@ -1,4 +1,4 @@
-import { fillPage, markdown, reached, spread, text, type Cells } from '../peers/tables.ts'
+import { fillPage, markdown, middle, origin as machineOf, reached, spread, text, type Cells } from '../peers/tables.ts'
 import { threeDigits } from '../peers/statistics.ts'
 import { compareServe, FIGURES, type ServeResults, type Target } from './results.ts'
 
@@ -23,7 +23,19 @@ function comparisons(results: ServeResults): Cells {
   }
 }
 
-/** Machine, date and command line of what was recorded. */
+function pageComparisons(results: ServeResults): Cells {
+  return {
+    head: ['what', 'kafkats', 'Kafka'],
+    texts: 1,
+    rows: compareServe(results).map(({ name, kafkats, kafka }) => [
+      FIGURES[name].what,
+      middle(kafkats, FIGURES[name].unit),
+      middle(kafka, FIGURES[name].unit),
+    ]),
+  }
+}
+
+/** Machine, date and command line of a run. */
 function origin(results: ServeResults): string {
   const { command, machine, takenAt, loadAverage, records, recordBytes, halfLoad } = results
   const memoryGib = Math.round(machine.memoryBytes / 2 ** 30)
@@ -43,7 +55,7 @@ export function renderServeText(results: ServeResults, width: number): string {
 /** A page whose text between `<!-- bench:serve NAME -->` and `<!-- /bench:serve -->` is replaced. */
 export function renderServePage(page: string, results: ServeResults): Promise<string> {
   return fillPage(page, 'bench:serve', {
-    origin: origin(results),
-    table: markdown(comparisons(results)),
+    origin: machineOf(results),
+    table: markdown(pageComparisons(results)),
   })
 }

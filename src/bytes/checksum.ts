@@ -7,7 +7,7 @@ import crc32cjs from 'crc-32/crc32c.js'
  *
  * All codes return the same sums, so the choice affects only speed. Small buffers go to `crc-32` (JavaScript): a native
  * call costs about as much as 150 bytes there. Larger ones go to the first of {@link CRC32C} that loads on this machine
- * and computes a known sum right. Measured in benchmarks/RESULTS.md.
+ * and computes a known sum right. benchmarks/checksum.bench.ts measures where each one wins.
  */
 
 type Crc = (input: Uint8Array, initial: number) => number

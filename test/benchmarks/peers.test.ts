@@ -2,9 +2,8 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, test } from 'vitest'
-import { distancesOf } from '../../benchmarks/peers/distances.ts'
 import { GROUPS } from '../../benchmarks/peers/groups.ts'
-import { plotDistances, plotLatency, plotsOf, plotTargets } from '../../benchmarks/peers/plots.ts'
+import { plotLatency, plotsOf } from '../../benchmarks/peers/plots.ts'
 import {
   figureOf,
   type CaseResult,
@@ -140,19 +139,11 @@ describe('rows', () => {
       undefined,
     ])
   })
-
-  test('a path beside its limit', () => {
-    const of = results({
-      append: { kafkats: [sample(2)], 'c-write': [sample(1)] },
-      read: { kafkats: [sample(1)] },
-    })
-    expect(distancesOf(of).map(({ rate, limitRate }) => [rate, limitRate])).toEqual([[512, 1024]])
-  })
 })
 
 describe('pages', () => {
   const of = results({
-    verify: { kafkats: [sample(1)], kafka: [sample(5)] },
+    'verify-deep': { kafkats: [sample(1)], kafka: [sample(5)] },
     limits: { memory: [sample(0.1)] },
     memory: { a: [sample(1)] },
   })
@@ -160,9 +151,9 @@ describe('pages', () => {
   test('the text between marks is replaced, the rest stays', async () => {
     const page = '# A\n\n<!-- bench:peers table -->\nold\n<!-- /bench:peers -->\n\nbehind\n'
     const filled = await renderPage(page, of)
-    expect(filled).toContain('# A\n\n<!-- bench:peers table -->\n\n| row')
+    expect(filled).toContain('# A\n\n<!-- bench:peers table -->\n\n| work')
     expect(filled).toMatch(
-      /1,000 \[1,000 to 1,000\] ms \| +5,000 \[.*\| +5\.00 × \| +5\.00 × \| at least 4 × \| +yes \|/,
+      /1,000 ms \| +5,000 ms \| +5\.00 \|/,
     )
     expect(filled).not.toContain('old')
     expect(filled.endsWith('<!-- /bench:peers -->\n\nbehind\n')).toBe(true)
@@ -175,11 +166,8 @@ describe('pages', () => {
     await expect(renderPage('# A\n', of)).rejects.toThrow('no marks')
   })
 
-  test('machine, day and command line are shown', () => {
-    expect(sectionsOf(of)['origin']).toBe(
-      'Command: `npm run bench:peers`, on 2026-01-02; load average 0.100 to 0.900.\n' +
-        'Machine: 2 cores (p), 8 GiB, k, f; Node v20, j, c, Kafka 4.1.0.',
-    )
+  test('the machine is shown', () => {
+    expect(sectionsOf(of)['origin']).toBe('Measured on 2 cores (p) with Node v20 and Kafka 4.1.0.')
   })
 
   test('the human-readable table has no more columns than it is given', () => {
@@ -190,36 +178,22 @@ describe('pages', () => {
 })
 
 describe('plots', () => {
-  test.each([
-    ['targets', plotTargets(recorded)],
-    ['distances', plotDistances(recorded)],
-    ['latency', plotLatency(recorded) ?? ''],
-  ])('%s: nothing lies outside', (_, svg) => {
-    expectInside(svg)
-  })
-
-  test('a missed target points to the left of a passed one', () => {
-    const bars = (seconds: number): string =>
-      plotTargets(results({ verify: { kafkats: [sample(seconds)], kafka: [sample(4)] } }))
-    expect(bars(2)).toMatch(/class="short"\/>\n.*>0\.500 ×</)
-    expect(bars(0.5)).toMatch(/class="ours"\/>\n.*>2\.00 ×</)
+  test('nothing lies outside', () => {
+    expectInside(plotLatency(recorded) ?? '')
   })
 
   test('without latencies there is no plot of them', () => {
     const of = results({ append: { kafkats: [sample(1)], kafka: [sample(1)] } })
     expect(plotLatency(of)).toBeUndefined()
-    expect(Object.keys(plotsOf(of))).toEqual(['targets.svg', 'distances.svg'])
+    expect(Object.keys(plotsOf(of))).toEqual([])
   })
 })
 
 describe('what was recorded', () => {
-  test.each(['docs/performance.md', 'benchmarks/RESULTS.md'])(
-    '%s shows the results',
-    async (path) => {
-      const page = read(path)
-      expect(await renderPage(page, recorded)).toBe(page)
-    },
-  )
+  test('docs/performance.md shows the results', async () => {
+    const page = read('docs/performance.md')
+    expect(await renderPage(page, recorded)).toBe(page)
+  })
 
   test('the plots show it', () => {
     const plots = plotsOf(recorded)

@@ -82,7 +82,7 @@ describe('plots and tables', () => {
     const page = ALL.map(({ id }) => `<!-- bench:scale ${id} -->\n<!-- /bench:scale -->\n`).join('')
     const filled = await renderScalePage(page, sampleResults(ALL.slice(1)))
     expect(filled).toContain('![Producers, by their number](scale/connections.svg)')
-    expect(filled).toMatch(/\| requests +\| 1,000 +\| +250,000 \[.*\] \/s \| .* 2\.00 × \|/)
+    expect(filled).toMatch(/\| 1,000 +\| +250,000 \/s \| +2\.00 \| +2\.00 \|/)
     expect(filled.match(/Not measured yet/g)).toHaveLength(1)
     expect(await renderScalePage(filled, undefined)).not.toContain('.svg')
     expect(renderScaleText(results, 120)).toContain('One partition, by its size')
@@ -90,10 +90,10 @@ describe('plots and tables', () => {
 })
 
 describe('what was recorded', () => {
-  test.each([...new Set(ALL.map(({ page }) => page))])('%s shows it', async (path) => {
-    const page = read(path)
+  test('docs/performance.md shows it', async () => {
+    const page = read('docs/performance.md')
     expect(await renderScalePage(page, recorded)).toBe(page)
-    for (const { id } of ALL.filter((sweep) => sweep.page === path))
+    for (const { id } of ALL)
       expect(page).toContain(`<!-- bench:scale ${id} -->`)
   })
 

@@ -117,10 +117,8 @@ describe('a directory after a crash', () => {
 
 describe('pages', () => {
   test('show what was recorded', async () => {
-    for (const name of ['docs/serve-performance.md', 'benchmarks/RESULTS.md']) {
-      const page = read(name)
-      expect(await renderServePage(page, recorded)).toBe(page)
-    }
+    const page = read('docs/performance.md')
+    expect(await renderServePage(page, recorded)).toBe(page)
   })
 
   test('list what was reached and what was not', () => {
