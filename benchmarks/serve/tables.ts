@@ -1,4 +1,13 @@
-import { fillPage, markdown, middle, origin as machineOf, reached, spread, text, type Cells } from '../peers/tables.ts'
+import {
+  fillPage,
+  markdown,
+  middle,
+  origin as machineOf,
+  reached,
+  spread,
+  text,
+  type Cells,
+} from '../peers/tables.ts'
 import { threeDigits } from '../peers/statistics.ts'
 import { compareServe, FIGURES, type ServeResults, type Target } from './results.ts'
 

@@ -23,7 +23,7 @@ export default class Serve extends BaseCommand {
   static override description = `Answers Kafka's protocol over the partitions of a directory, which is created if it is \
 missing: produce and fetch, topics, consumer groups, idempotent and transactional producers. Topics, \
 settings and committed offsets are kept in Kafka's own files, so a single-node Kafka can be started on \
-the directory afterwards. docs/serve.md lists what is not supported and which defaults differ from Kafka's.
+the directory afterwards. docs/serve.md explains its use, and docs/differences.md lists how it differs from Kafka.
 
 When it accepts connections, it prints "listening on HOST:PORT" on stdout. SIGTERM, SIGINT and SIGHUP stop it \
 cleanly; a second signal ends it at once. Over a directory that was not closed, a start recovers as a \

@@ -143,21 +143,20 @@ describe('rows', () => {
 
 describe('pages', () => {
   const of = results({
-    'verify-deep': { kafkats: [sample(1)], kafka: [sample(5)] },
+    verify: { kafkats: [sample(1)], kafka: [sample(5)] },
     limits: { memory: [sample(0.1)] },
     memory: { a: [sample(1)] },
   })
 
   test('the text between marks is replaced, the rest stays', async () => {
     const page = '# A\n\n<!-- bench:peers table -->\nold\n<!-- /bench:peers -->\n\nbehind\n'
-    const filled = await renderPage(page, of)
+    const shown = results({ 'verify-deep': { kafkats: [sample(1)], kafka: [sample(5)] } })
+    const filled = await renderPage(page, shown)
     expect(filled).toContain('# A\n\n<!-- bench:peers table -->\n\n| work')
-    expect(filled).toMatch(
-      /1,000 ms \| +5,000 ms \| +5\.00 \|/,
-    )
+    expect(filled).toMatch(/1,000 ms \| +5,000 ms \| +5\.00 \|/)
     expect(filled).not.toContain('old')
     expect(filled.endsWith('<!-- /bench:peers -->\n\nbehind\n')).toBe(true)
-    expect(await renderPage(filled, of)).toBe(filled)
+    expect(await renderPage(filled, shown)).toBe(filled)
   })
 
   test('a mark with a wrong name, and a page without marks', async () => {

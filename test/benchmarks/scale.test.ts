@@ -93,8 +93,7 @@ describe('what was recorded', () => {
   test('docs/performance.md shows it', async () => {
     const page = read('docs/performance.md')
     expect(await renderScalePage(page, recorded)).toBe(page)
-    for (const { id } of ALL)
-      expect(page).toContain(`<!-- bench:scale ${id} -->`)
+    for (const { id } of ALL) expect(page).toContain(`<!-- bench:scale ${id} -->`)
   })
 
   test('the plots show it', () => {

@@ -15,8 +15,7 @@ import { bundledScript } from '../support/folders/bundled-script.ts'
 
 /** Pages whose `console` blocks run here, each as a whole in its own directory. */
 const PAGES = [
-  'README.md',
-  'docs/a-bad-day.md',
+  'docs/troubleshooting.md',
   'docs/compatibility.md',
   'docs/cookbook.md',
   'docs/finding-records.md',
@@ -45,23 +44,28 @@ test.each(PAGES)('%s: every command prints what the page shows', async (page) =>
   if (WRITES) writeFileSync(join(ROOT, page), text)
 })
 
-test.each(PAGES)('%s: other blocks are those that other tests run', (page) => {
-  const shell = [
-    'npm ci && npm run demo   # a tour of half a minute, which leaves nothing behind\nnpm ci && npm test         # a few minutes\n',
-    // The same commands run on fixtures further down the page.
-    'kafkats verify /data/orders-0              # what is wrong, and how bad; changes nothing\nkafkats recover /data/orders-0 --dry-run   # what a broker would do about it at its next start\n',
-  ]
-  const examples = readdirSync(join(ROOT, 'docs/examples')).map((name) =>
-    readFileSync(join(ROOT, 'docs/examples', name), 'utf8')
-      .replace("'../../src/server/index.ts'", "'kafkats/server'")
-      .replace("'../../src/index.ts'", "'kafkats'"),
-  )
-  for (const { language, text } of blocksOf(page)) {
-    if (language === 'ts') expect(examples).toContain(text)
-    else if (language === 'sh') expect(shell).toContain(text)
-    else expect(language).toBe('console')
-  }
-})
+test.each([...PAGES, 'README.md', 'docs/library.md'])(
+  '%s: other blocks are those that other tests run',
+  (page) => {
+    const shell = [
+      // .ci/run runs these.
+      'npm ci && node bin/dev.js verify fixtures/broker-4.1.0\nnpm ci && npm test\n',
+      'npm install -g "./$(npm pack --silent)"\n',
+      // The same commands run on fixtures further down the page.
+      'kafkats verify /data/orders-0              # what is wrong\nkafkats recover /data/orders-0 --dry-run   # what a broker would do about it\n',
+    ]
+    const examples = readdirSync(join(ROOT, 'docs/examples')).map((name) =>
+      readFileSync(join(ROOT, 'docs/examples', name), 'utf8')
+        .replace("'../../src/server/index.ts'", "'kafkats/server'")
+        .replace("'../../src/index.ts'", "'kafkats'"),
+    )
+    for (const { language, text } of blocksOf(page)) {
+      if (language === 'ts') expect(examples).toContain(text)
+      else if (language === 'sh') expect(shell).toContain(text)
+      else expect(language).toBe('console')
+    }
+  },
+)
 
 test.each([
   ['broker.ts', ''],
@@ -86,26 +90,37 @@ it('the picture shows what the commands print now', async () => {
   expect({ stderr, status }).toEqual({ stderr: '', status: 0 })
 })
 
-it('the README names every command, and lists none of them as missing', () => {
+it('the README names every command and every page', () => {
   const readme = readFileSync(join(ROOT, 'README.md'), 'utf8')
-  const [there = '', missing = ''] = readme.split('## What is not there yet')
-  expect(commandNames().filter((name) => !there.includes(`\`${name}`))).toEqual([])
-  const notThere = [...missing.matchAll(/`([a-z][a-z-]+)`/g)].map(([, name = '']) => name)
-  expect(commandNames().filter((name) => notThere.includes(name))).toEqual([])
+  expect(commandNames().filter((name) => !readme.includes(`\`${name}`))).toEqual([])
+  const pages = readdirSync(join(ROOT, 'docs')).filter((name) => name.endsWith('.md'))
+  expect(pages.filter((name) => !readme.includes(`(docs/${name})`))).toEqual([])
 })
 
-it('every link between our pages leads to a file', () => {
+/** The anchors that GitHub gives to the headings of a page. */
+function anchorsOf(path: string): string[] {
+  return [...readFileSync(path, 'utf8').matchAll(/^#+ (.*)$/gm)].map(([, heading = '']) =>
+    heading
+      .toLowerCase()
+      .replaceAll(/[^\w -]/g, '')
+      .replaceAll(' ', '-'),
+  )
+}
+
+it('every link between our pages leads to a file, and to a heading in it', () => {
   const pages = [
-    ...['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'fixtures/README.md'],
+    ...['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md', 'fixtures/README.md'],
     ...readdirSync(join(ROOT, 'docs'), { recursive: true, encoding: 'utf8' })
       .filter((path) => path.endsWith('.md'))
       .map((path) => join('docs', path)),
   ]
   const broken = pages.flatMap((page) =>
-    [...readFileSync(join(ROOT, page), 'utf8').matchAll(/\]\((?!https?:|#)([^)#]+)(#[^)]*)?\)/g)]
-      .map(([, target = '']) => target)
-      .filter((target) => !existsSync(join(ROOT, dirname(page), target)))
-      .map((target) => `${page}: ${target}`),
+    [...readFileSync(join(ROOT, page), 'utf8').matchAll(/\]\((?!https?:)([^)#]*)(?:#([^)]*))?\)/g)]
+      .filter(([, target = '', anchor]) => {
+        const path = target === '' ? join(ROOT, page) : join(ROOT, dirname(page), target)
+        return !existsSync(path) || (anchor !== undefined && !anchorsOf(path).includes(anchor))
+      })
+      .map(([link]) => `${page}: ${link}`),
   )
   expect(broken).toEqual([])
 })

@@ -19,7 +19,7 @@ describe('docs/test-broker.md', () => {
   })
 })
 
-it('docs/serve.md names every setting of the broker', () => {
-  const text = page('serve.md')
+it('the pages name every config of the broker', () => {
+  const text = page('serve-settings.md') + page('limits.md')
   expect(Object.keys(BROKER_DEFAULTS).filter((name) => !text.includes(`\`${name}\``))).toEqual([])
 })

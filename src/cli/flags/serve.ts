@@ -101,7 +101,7 @@ export const serveFlags = {
   'broker-config': configFlag({
     summary: 'Broker setting with its Kafka name, repeatable.',
     description:
-      'Limits that Kafka does not have begin with "kafkats.max.", as in kafkats.max.groups=500000. docs/serve.md lists them, and what a client receives at each.',
+      'Limits that Kafka does not have begin with "kafkats.max.", as in kafkats.max.groups=500000. docs/limits.md lists them, and what a client receives at each.',
   }),
   config: configFlag({
     summary: 'Default of a topic setting with its Kafka name, repeatable.',

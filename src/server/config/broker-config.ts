@@ -2,7 +2,7 @@ import { editDistance } from '../../text/edit-distance.ts'
 import { InvalidConfigError } from '../../errors.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
 
-/** Settings of the broker with Kafka's names, and Kafka's defaults except those that docs/serve.md names. */
+/** Settings of the broker with Kafka's names, and Kafka's defaults except those that docs/serve-settings.md names. */
 export const BROKER_DEFAULTS = {
   'auto.create.topics.enable': 'true',
   'num.partitions': '1',
@@ -141,7 +141,7 @@ function hintForUnknown(name: string): string {
     .filter(({ typos }) => typos <= MAX_TYPOS)
     .sort((a, b) => a.typos - b.typos)
   return nearest === undefined
-    ? 'docs/serve.md lists the settings'
+    ? 'docs/serve-settings.md lists the settings'
     : `did you mean ${nearest.known}?`
 }
 

@@ -16,7 +16,7 @@ import { temporaryFolder } from '../../support/folders/temporary.ts'
 const RELEASES = (process.env['CLIENT_RELEASES'] ?? '2.8.2,3.9.1,4.1.0,4.4.0').split(',')
 const PROGRAM = fileURLToPath(new URL('../oracle/releases/ClientCalls.java', import.meta.url))
 
-/** Where kafkats answers otherwise, and what: the table in docs/serve.md. */
+/** Where kafkats answers otherwise, and what: the table in docs/differences.md. */
 const DIFFERENT: Readonly<Record<string, RegExp>> = {
   "levels of a broker's log": /=\[\]\}$/,
   features: /metadata\.version -> SupportedVersionRange\[min_version:7, max_version:33\]/,

@@ -14,7 +14,7 @@ import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 /** Every api that a real Kafka lists, in each of its versions: kafkats on a copy of the same directory is asked the same. */
 
-/** Requests to controllers, between brokers, and of streams groups (docs/serve.md). */
+/** Requests to controllers, between brokers, and of streams groups (docs/differences.md). */
 const NOT_SERVED = [
   ...['AddRaftVoter', 'RemoveRaftVoter'],
   ...['InitializeShareGroupState', 'ReadShareGroupState', 'WriteShareGroupState'],

@@ -37,7 +37,7 @@ afterAll(async () => {
 })
 
 const answers: Record<string, unknown> = {}
-/** Settings whose defaults are kafkats's own (docs/serve.md), and the directory's. */
+/** Settings whose defaults are kafkats's own (docs/serve-settings.md), and the directory's. */
 const OWN_DEFAULTS = [
   'group.initial.rebalance.delay.ms',
   'log.dir',
