@@ -1,4 +1,4 @@
-export { parseJsonExact } from '../operations/read/condition.ts'
+export { parseJsonExact } from '../text/exact-json.ts'
 
 /**
  * JSON with int64 values as numbers that have all their digits: a bigint is written as digits, and an integer that a

@@ -4,6 +4,7 @@ import { parseCondition, parsePattern } from '../../operations/read/condition.ts
 import { RecordFilter } from '../../operations/read/filter.ts'
 import { parseOffset } from './parse.ts'
 import type { Encoding } from './common.ts'
+import { printNote } from '../note.ts'
 
 /** Whose records; the command is not `strict`, so that there can be several. */
 export const recordArgs = {
@@ -38,8 +39,8 @@ export const filterFlags = {
     multipleNonGreedy: true,
   }),
   where: Flags.string({
-    summary: "Only records whose JSON value fulfils this, such as 'customer.id = 42'; repeatable.",
-    helpValue: "'PATH OP VALUE'",
+    summary: `Only records whose JSON value fulfils this, such as "customer.id = 42 AND status = 'paid'"; repeatable.`,
+    helpValue: 'CONDITION',
     helpGroup: 'FILTER',
     multiple: true,
     multipleNonGreedy: true,
@@ -94,6 +95,6 @@ export function filterOf(
     producerId: flags['producer-id'],
     transactional,
     tombstones,
-    conditions: where.map(parseCondition),
+    conditions: where.map((text) => parseCondition(text, printNote)),
   })
 }

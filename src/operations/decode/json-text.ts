@@ -1,7 +1,7 @@
 import { isAscii, isUtf8 } from 'node:buffer'
 import { compactJson } from '../../text/compact-json.ts'
 import { LARGE_BYTES } from '../../text/text-pieces.ts'
-import { parseJsonExact } from '../read/condition.ts'
+import { parseJsonExact } from '../../text/exact-json.ts'
 
 /**
  * A decoded value as JSON on one line: integers with all their digits, bytes as text or `{"base64":"…"}`, a map as an object, a date

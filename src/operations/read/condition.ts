@@ -1,90 +1,111 @@
-import { parse as parseLossless } from 'lossless-json'
 import { InvalidArgumentError } from '../../errors.ts'
+import { parseExpression, type Comparison, type Expression } from './condition-syntax.ts'
 
-/**
- * Conditions on a JSON value: `PATH OP VALUE`.
- *
- *   PATH   names joined by dots, `[0]` for an item of a list, `["a.b"]` for a name with other characters; `.` is the value itself
- *   OP     =  !=  <  <=  >  >=   or ~ for a regular expression
- *   VALUE  a number, true, false, null, or a text, with or without quotes
- */
-
-type Operator = '=' | '!=' | '<' | '<=' | '>' | '>=' | '~'
-
-/** A compiled condition. */
+/** A condition of `--where` on a JSON value, compiled. `condition-syntax.ts` has the grammar. */
 export interface Condition {
   readonly text: string
   /** Whether integers beyond 2^53 must keep their digits. */
   readonly isExact: boolean
+  /** False if the bytes cannot be JSON that fulfils the condition. It costs a fraction of parsing them. */
+  mayHold(bytes: Buffer): boolean
   holds(value: unknown): boolean
 }
 
-const PATH_PART = /^(?:\.?([\p{L}\p{N}_$@-]+)|\.?\[(\d+)\]|\.?\[("(?:[^"\\]|\\.)*")\])/u
-const OPERATOR = /^\s*(==|=~|!=|<=|>=|=|<|>|~)\s*/
+type Test<T> = (value: T) => boolean
 
-/** Throws InvalidArgumentError, which shows how a condition is written. */
-export function parseCondition(text: string): Condition {
-  let rest = text.trim()
-  const path: (string | number)[] = []
-  for (let part = PATH_PART.exec(rest); part !== null; part = PATH_PART.exec(rest)) {
-    const [whole, name, index, quoted] = part
-    if (quoted !== undefined) path.push(String(JSON.parse(quoted)))
-    else path.push(name ?? Number(index))
-    rest = rest.slice(whole.length)
-  }
-  if (path.length === 0 && rest.startsWith('.')) rest = rest.slice(1)
-  else if (path.length === 0) throw invalid(text)
-  const found = OPERATOR.exec(rest)
-  if (found === null) throw invalid(text)
-  const operand = rest.slice(found[0].length)
-  const operator = operatorOf(found[1] ?? '')
-  if (operand === '') throw invalid(text)
-  const test = operator === '~' ? patternTest(operand) : comparison(operator, operand)
+const BACKSLASH = 0x5c
+const WORDS: Readonly<Record<string, boolean | null>> = { true: true, false: false, null: null }
+
+/**
+ * Throws InvalidArgumentError, which shows how a condition is written.
+ * @param onNote is told of a value that is valid, but was probably meant differently
+ */
+export function parseCondition(text: string, onNote?: (text: string) => void): Condition {
+  const expression = parseExpression(text, onNote)
+  const hasTexts = compile(expression, textSearch)
   return {
     text,
-    isExact: /^-?\d{16,}$/.test(operand),
-    holds: (value) => test(valueAt(value, path)),
+    isExact: /\d{16}/.test(text),
+    // JSON can write any character of a text as an escape, which a search for the text would miss.
+    mayHold: (bytes) => hasTexts(bytes) || bytes.includes(BACKSLASH),
+    holds: compile(expression, (comparison) => {
+      const test = testOf(comparison)
+      return (value) => test(valueAt(value, comparison.path))
+    }),
   }
 }
 
-function operatorOf(text: string): Operator {
-  if (text === '==') return '='
-  return text === '=~' ? '~' : (text as Operator)
+function compile<T>(expression: Expression, testOf: (comparison: Comparison) => Test<T>): Test<T> {
+  if (expression.kind === 'comparison') return testOf(expression)
+  const tests = expression.parts.map((part) => compile(part, testOf))
+  return expression.kind === 'and'
+    ? (value) => tests.every((test) => test(value))
+    : (value) => tests.some((test) => test(value))
 }
 
-function invalid(text: string): InvalidArgumentError {
-  return new InvalidArgumentError(`"${text}" is not a condition`, {
-    hint: "write PATH OP VALUE, such as 'customer.id = 42', 'items[0].price >= 9.5' or 'status ~ ^can'",
-  })
+/** A field can equal a text only if the JSON contains that text. A number has many spellings, and so has no such test. */
+function textSearch(comparison: Comparison): Test<Buffer> {
+  const { operator, text } = comparison
+  const isText = operator === '=' && literalOf(comparison) === undefined
+  // Bytes that are not UTF-8 are read as the replacement character.
+  if (!isText || text.includes('\ufffd')) return () => true
+  const wanted = Buffer.from(text)
+  return (bytes) => bytes.includes(wanted)
 }
 
-function valueAt(value: unknown, path: readonly (string | number)[]): unknown {
+function valueAt(value: unknown, path: readonly string[]): unknown {
   let found = value
   for (const part of path) {
     if (typeof found !== 'object' || found === null || !Object.hasOwn(found, part)) return undefined
-    found = (found as Record<string | number, unknown>)[part]
+    found = (found as Record<string, unknown>)[part]
   }
   return found
 }
 
-function patternTest(source: string): (value: unknown) => boolean {
-  const pattern = parsePattern(textOf(source))
-  return (value) => {
-    const text = scalarText(value)
-    return text !== undefined && pattern.test(text)
-  }
+/** What a value without quotes stands for besides its text; undefined if it is only a text. */
+function literalOf({ text, isQuoted }: Comparison): number | bigint | boolean | null | undefined {
+  if (isQuoted) return undefined
+  const word = text.toLowerCase()
+  if (Object.hasOwn(WORDS, word)) return WORDS[word]
+  if (!/^[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/.test(word)) return undefined
+  const number = Number(text)
+  return /^[+-]?\d+$/.test(text) && !Number.isSafeInteger(number) ? BigInt(text) : number
 }
 
-function scalarText(value: unknown): string | undefined {
-  switch (typeof value) {
-    case 'string':
-      return value
-    case 'number':
-    case 'bigint':
-    case 'boolean':
-      return value.toString()
-    default:
-      return undefined
+function isNumber(value: unknown): value is number | bigint {
+  return typeof value === 'number' || typeof value === 'bigint'
+}
+
+function testOf(comparison: Comparison): Test<unknown> {
+  const { operator, text } = comparison
+  const literal = literalOf(comparison)
+  /** NaN for a field that cannot be compared with the value, so that every order is false. */
+  const order = (value: unknown): number => {
+    if (typeof value === 'string') return value < text ? -1 : value > text ? 1 : 0
+    if (!isNumber(value) || !isNumber(literal)) return Number.NaN
+    return value < literal ? -1 : value > literal ? 1 : 0
+  }
+  const isEqual: Test<unknown> = (value) =>
+    order(value) === 0 || (literal !== undefined && value === literal)
+  switch (operator) {
+    case '=':
+      return isEqual
+    case '!=':
+      return (value) => !isEqual(value)
+    case '<':
+      return (value) => order(value) < 0
+    case '<=':
+      return (value) => order(value) <= 0
+    case '>':
+      return (value) => order(value) > 0
+    case '>=':
+      return (value) => order(value) >= 0
+    case '~': {
+      const pattern = parsePattern(text)
+      return (value) =>
+        (typeof value === 'string' || typeof value === 'boolean' || isNumber(value)) &&
+        pattern.test(String(value))
+    }
   }
 }
 
@@ -100,74 +121,4 @@ export function parsePattern(source: string): RegExp {
       throw new InvalidArgumentError(`"${source}" is not a regular expression`, { cause: error })
     }
   }
-}
-
-/** The text of an operand, without its quotes. */
-function textOf(operand: string): string {
-  const value = jsonOf(operand)
-  return typeof value === 'string' ? value : operand
-}
-
-function jsonOf(text: string): unknown {
-  try {
-    return parseJsonExact(text)
-  } catch {
-    return undefined
-  }
-}
-
-function comparison(
-  operator: Exclude<Operator, '~'>,
-  operand: string,
-): (value: unknown) => boolean {
-  const literal = jsonOf(operand)
-  const text = typeof literal === 'string' ? literal : operand
-  const isNumber = typeof literal === 'number' || typeof literal === 'bigint'
-  const isEqual = (value: unknown): boolean => {
-    if (typeof value === 'string') return value === text
-    if (typeof value === 'number' || typeof value === 'bigint') {
-      // A bigint is compared with a number by value.
-      return isNumber && value <= literal && value >= literal
-    }
-    return value === literal && typeof value !== 'object'
-      ? value !== undefined
-      : isNull(value, literal)
-  }
-  const order = (value: unknown): number => {
-    if (typeof value === 'string') return value < text ? -1 : value > text ? 1 : 0
-    if ((typeof value !== 'number' && typeof value !== 'bigint') || !isNumber) return Number.NaN
-    return value < literal ? -1 : value > literal ? 1 : 0
-  }
-  switch (operator) {
-    case '=':
-      return isEqual
-    case '!=':
-      return (value) => !isEqual(value)
-    case '<':
-      return (value) => order(value) < 0
-    case '<=':
-      return (value) => order(value) <= 0
-    case '>':
-      return (value) => order(value) > 0
-    case '>=':
-      return (value) => order(value) >= 0
-  }
-}
-
-function isNull(value: unknown, literal: unknown): boolean {
-  return value === null && literal === null
-}
-
-/** Like `JSON.parse`, with integers beyond ±(2^53-1) as bigints. Throws SyntaxError. */
-export function parseJsonExact(text: string): unknown {
-  const value: unknown = JSON.parse(text)
-  // Only an integer of 16 digits or more can be beyond a double; the exact parser is many times slower, and takes much more memory.
-  if (!/\d{16}/.test(text)) return value
-  return parseLossless(text, null, {
-    parseNumber: (digits) => {
-      const number = Number(digits)
-      return /^-?\d+$/.test(digits) && !Number.isSafeInteger(number) ? BigInt(digits) : number
-    },
-    onDuplicateKey: ({ newValue }) => newValue,
-  })
 }

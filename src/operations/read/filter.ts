@@ -1,6 +1,7 @@
 import type { Batch } from '../../records/batch.ts'
 import type { LogRecord, RecordCursor } from '../../records/record.ts'
-import { parseCondition, parseJsonExact, type Condition } from './condition.ts'
+import { parseCondition, type Condition } from './condition.ts'
+import { parseJsonExact } from '../../text/exact-json.ts'
 
 /** A header that a record must have. */
 export interface WantedHeader {
@@ -62,7 +63,7 @@ export class RecordFilter {
         name: Buffer.from(name),
         value: bufferOf(value),
       })),
-      conditions: conditions.map(parseCondition),
+      conditions: conditions.map((text) => parseCondition(text)),
     })
   }
 
@@ -89,12 +90,15 @@ export class RecordFilter {
 
   /** Whether the record at a cursor can be selected: false for most records, without decoding them. */
   mayAccept(cursor: RecordCursor): boolean {
-    const { key, keyPattern, valuePattern, headers, tombstones } = this.#options
+    const { key, keyPattern, valuePattern, headers, tombstones, conditions } = this.#options
     if (tombstones && cursor.valueLength >= 0) return false
     if (headers.length > 0 && cursor.headersCount === 0) return false
     if (key !== undefined && !cursor.hasKey(key)) return false
     if (keyPattern !== undefined && !matches(cursor.key(), keyPattern)) return false
-    return valuePattern === undefined || matches(cursor.value(), valuePattern)
+    if (valuePattern !== undefined && !matches(cursor.value(), valuePattern)) return false
+    if (conditions.length === 0) return true
+    const value = cursor.value()
+    return value !== null && conditions.every((condition) => condition.mayHold(value))
   }
 
   /** Whether a record is selected, if its batch is. */
