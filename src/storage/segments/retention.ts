@@ -25,8 +25,9 @@ function deletablePrefix(
   for (const [index, segment] of log.segments.entries()) {
     const next = log.segments[index + 1]
     const upperBound = next?.baseOffset ?? log.logEndOffset
-    if (next === undefined && segment.size === 0) break
     if (log.highWatermark < upperBound || !isDoomed(segment, next)) break
+    // Kafka asks about an empty last segment too, and asking for its age creates its time index.
+    if (next === undefined && segment.size === 0) break
     doomed.push(segment)
   }
   return doomed
