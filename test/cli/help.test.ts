@@ -24,7 +24,7 @@ class CaughtHelp extends KafkatsHelp {
 async function commands(): Promise<Command.Loadable[]> {
   const files = readdirSync(COMMANDS, { recursive: true, encoding: 'utf8' })
   const found = files.filter((file) => file.endsWith('.ts')).sort()
-  return Promise.all(
+  const all = await Promise.all(
     found.map(async (file) => {
       const module = (await import(pathToFileURL(join(COMMANDS, file)).href)) as {
         default: Command.Class
@@ -33,6 +33,7 @@ async function commands(): Promise<Command.Loadable[]> {
       const json = Flags.boolean({ helpGroup: 'GLOBAL' })
       const id = file.replace(/(\/index)?\.ts$/, '').replaceAll('/', ':')
       return {
+        hidden: module.default.hidden,
         ...{ id, summary, description, examples, strict, aliases: [], hiddenAliases: [] },
         args: Object.fromEntries(
           Object.entries(args).map(([name, arg]) => [name, { ...arg, name }]),
@@ -41,6 +42,7 @@ async function commands(): Promise<Command.Loadable[]> {
       } as unknown as Command.Loadable
     }),
   )
+  return all.filter(({ hidden }) => !hidden)
 }
 
 let every: Command.Loadable[]

@@ -193,10 +193,10 @@ export function exampleFolder(command?: string): PageFolder {
   return page
 }
 
-/** The names of all commands, as they are written: `bench read`. */
+/** The names of all commands that the help shows, as they are written: `bench read`. */
 export function commandNames(): string[] {
   return readdirSync(join(ROOT, 'src/commands'), { recursive: true, encoding: 'utf8' })
-    .filter((path) => path.endsWith('.ts'))
+    .filter((path) => path.endsWith('.ts') && path !== 'autocomplete.ts')
     .map((path) =>
       path
         .replace(/\.ts$/, '')
