@@ -120,7 +120,8 @@ function rowOf(
     value.encoding,
   ]
   if (from === undefined) return row
-  return [from.topic, from.partition?.toString() ?? null, ...row]
+  const partition = from.partition?.toString() ?? null
+  return from.topic === undefined ? [partition, ...row] : [from.topic, partition, ...row]
 }
 
 function cellOf(

@@ -8,11 +8,21 @@ export interface LastExported {
   readonly offset: bigint
   /** Undefined if the file is of one partition. */
   readonly partition: string | undefined
+  /**
+   * The file has the layout of the first release, in which it is continued: one field `partition` holds the name of the
+   * directory, and the partitions follow each other in the order of these names.
+   */
+  readonly hasFirstLayout: boolean
 }
 
 const NEWLINE = 0x0a
 const QUOTE = 0x22
 const PIECE_BYTES = 1024 * 1024
+
+const JSON_TEXT = /("(?:[^"\\]|\\.)*")/.source
+const NDJSON_HEAD = new RegExp(
+  `^\\{(?:"topic":${JSON_TEXT},"partition":(\\d+|null),|"partition":${JSON_TEXT},)?"offset":(\\d+),`,
+)
 
 /** Cuts the file after its last whole line of JSON, and returns the record of that line; undefined if there is none. */
 export function resumeNdjson(file: ExportFile): LastExported | undefined {
@@ -22,16 +32,18 @@ export function resumeNdjson(file: ExportFile): LastExported | undefined {
   const start = lastIndexOf(file, end) + 1
   const line = readText(file, start, end)
   // Only the first fields matter: values may be large.
-  const [, topic, partition, offset] =
-    /^\{(?:"topic":("(?:[^"\\]|\\.)*"),"partition":(\d+|null),)?"offset":(\d+),/.exec(line) ?? []
+  const [, topic, partition, name, offset] =
+    NDJSON_HEAD.exec(line) ?? []
   if (offset === undefined) throw notOurs(file)
   return {
     offset: BigInt(offset),
-    partition:
-      topic === undefined
-        ? undefined
-        : partitionNameOf(JSON.parse(topic), JSON.parse(partition ?? 'null')),
+    partition: partitionNameOf(parsed(topic), parsed(partition ?? name)),
+    hasFirstLayout: name !== undefined,
   }
+}
+
+function parsed(json: string | undefined): unknown {
+  return json === undefined ? undefined : JSON.parse(json)
 }
 
 /** The same for csv and tsv. Its records may hold line ends, so it is read from the start. */
@@ -41,23 +53,29 @@ export function resumeCsv(
   delimiter: Delimiter,
 ): LastExported | undefined {
   const header = csvHeader(hasLabel, delimiter)
-  const begin = Buffer.alloc(header.length)
-  const isWhole = file.size >= header.length
-  if (isWhole && (file.read(begin, 0) !== header.length || !begin.equals(header))) {
-    throw notOurs(file)
-  }
+  const hasFirstLayout = hasLabel && beginsWith(file, header.subarray(`topic${delimiter}`.length))
+  if (!hasFirstLayout && file.size >= header.length && !beginsWith(file, header)) throw notOurs(file)
   const { start, end } = lastCsvRecord(file)
   file.cut(end)
   if (start === 0) return undefined
   const line = readText(file, start, end)
-  const [, topic, partition, offset] = hasLabel
-    ? (/^([^,\t"]*|"(?:[^"]|"")*")[,\t](\d*)[,\t](\d+)[,\t]/.exec(line) ?? [])
-    : (/^()()(\d+)[,\t]/.exec(line) ?? [])
+  const head = hasFirstLayout
+    ? /^([^,"]*|"(?:[^"]|"")*"),()(\d+),/
+    : hasLabel
+      ? /^([^,\t"]*|"(?:[^"]|"")*")[,\t](\d*)[,\t](\d+)[,\t]/
+      : /^()()(\d+)[,\t]/
+  const [, topic, partition, offset] = head.exec(line) ?? []
   if (offset === undefined) throw notOurs(file)
   return {
     offset: BigInt(offset),
     partition: hasLabel ? partitionNameOf(unquoted(topic ?? ''), partition) : undefined,
+    hasFirstLayout,
   }
+}
+
+function beginsWith(file: ExportFile, bytes: Buffer): boolean {
+  const begin = Buffer.alloc(bytes.length)
+  return file.read(begin, 0) === bytes.length && begin.equals(bytes)
 }
 
 function unquoted(field: string): string {

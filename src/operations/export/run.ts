@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from '../../errors.ts'
 import { consume } from '../read/consume.ts'
-import { contextOf, partitionColumnsOf, type RecordContext } from '../read/record-json.ts'
+import { contextOf, type PartitionColumns, partitionColumnsOf, type RecordContext } from '../read/record-json.ts'
 import type { SelectedBatch } from '../read/record-pass.ts'
 import { openSelected } from '../read/last-matches.ts'
 import { mergedSource, type MergeOrder } from '../read/merge.ts'
@@ -55,10 +55,12 @@ export interface ExportOutcome {
 
 /** Writes the records of partitions in turn. Throws the first damage unless that is to be skipped. */
 export async function exportRecords(
-  sources: readonly RecordSource[],
+  given: readonly RecordSource[],
   options: ExportOptions,
 ): Promise<ExportOutcome> {
   const { writer, write, after } = options
+  const sources =
+    after?.hasFirstLayout === true ? given.toSorted((a, b) => (a.name < b.name ? -1 : 1)) : given
   const from = await begin(sources, options)
   const partitions: ExportedPartition[] = []
   const progress: Progress = { doneBytes: 0, uncommittedRecords: 0 }
@@ -187,11 +189,17 @@ class PartitionExport {
     return isCommitted?.() === true
   }
 
+  #columnsOf(name: string): PartitionColumns | undefined {
+    const { isLabelled, after } = this.#options
+    if (after?.hasFirstLayout === true) return { partition: name }
+    return isLabelled ? partitionColumnsOf(name) : undefined
+  }
+
   async #take(selected: SelectedBatch): Promise<boolean> {
     const { batch } = selected
     const { write, writer, maxRecords, signal } = this.#options
     const { name } = selected.source ?? this.#source
-    const from = this.#options.isLabelled ? partitionColumnsOf(name) : undefined
+    const from = this.#columnsOf(name)
     const tally = this.#tally(name)
     let context: RecordContext | undefined
     let isCommitted: boolean | undefined

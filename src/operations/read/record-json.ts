@@ -47,9 +47,10 @@ export interface RecordContext {
 
 /** Tells the records of several partitions apart. */
 export interface PartitionColumns {
-  readonly topic: string
+  /** Absent only where an export of the first release is continued: `partition` is the name of the directory then. */
+  readonly topic?: string
   /** Null for a directory that is not named like a partition; its name is the topic then. */
-  readonly partition: number | null
+  readonly partition: number | string | null
 }
 
 /** The columns from the name of a source. `append/fields.ts` has the reverse. */

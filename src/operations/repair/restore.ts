@@ -23,6 +23,7 @@ import { refuseLinkOutOfRoot } from '../locate/links.ts'
 import { type ChangedFile, changedFile, type RepairResult, type RepairTarget } from './result.ts'
 import { endOfBatches, type RepairOptions } from './run.ts'
 import { updateCheckpoint } from './writer-pass.ts'
+import { writtenSince } from './written-since.ts'
 
 const MAX_MANIFEST_BYTES = 64 * 1024 * 1024
 const COPY_BYTES = 1024 * 1024
@@ -60,7 +61,7 @@ export function restoreBackup(path: string, options: RepairOptions): RepairResul
       ...(lockProbe !== undefined && { probe: lockProbe }),
     })
   }
-  refuseIfWritten(fs, dir, manifest)
+  refuseIfWritten(fs, { dir, backupDir }, manifest)
   const before = offsetsOf(fs, dir)
   const overlay = new OverlayFileSystem(fs)
   restoreCheckpoints(overlay, dir, root, manifest)
@@ -71,7 +72,7 @@ export function restoreBackup(path: string, options: RepairOptions): RepairResul
   if (!dryRun) {
     const lock = PartitionLock.acquire(fs, dir)
     try {
-      refuseIfWritten(fs, dir, manifest)
+      refuseIfWritten(fs, { dir, backupDir }, manifest)
       inRoot(fs, root, options, () => {
         for (const file of files) restoreFile(fs, dir, backupDir, file)
         fs.syncDirectory(dir)
@@ -193,8 +194,8 @@ function readManifest(fs: FileSystem, path: string): BackupManifest {
 
 function isManifest(manifest: Partial<BackupManifest> | null): manifest is BackupManifest {
   if (typeof manifest !== 'object' || manifest === null) return false
-  const { version, partition, after, files, checkpoints = {} } = manifest
-  const isAfterKnown = after === null || (isName(after?.file) && isSize(after?.size))
+  const { version, partition, after = null, files, checkpoints = {} } = manifest
+  const isAfterKnown = after === null || (isName(after.file) && isSize(after.size))
   if (version !== 1 || typeof partition !== 'string' || !isAfterKnown) return false
   return (
     isCheckpointedOffsets(checkpoints) &&
@@ -272,13 +273,16 @@ function checkPiece(fs: FileSystem, backupDir: string, { kept, bytes }: BackupEn
   )
 }
 
-function refuseIfWritten(fs: FileSystem, dir: string, { after, time }: BackupManifest): void {
-  const newest = fs.list(dir).findLast((name) => name.endsWith(LOG_SUFFIX))
-  const size = newest === undefined ? undefined : fs.stat(join(dir, newest))?.size
-  if (newest === after?.file && size === after?.size) return
+function refuseIfWritten(
+  fs: FileSystem,
+  place: { readonly dir: string; readonly backupDir: string },
+  manifest: BackupManifest,
+): void {
+  const segment = writtenSince(fs, place, manifest)
+  if (segment === undefined) return
   throw new RestoreRefusedError(
-    `${dir} was written to since ${time}, so its newest state stays`,
-    join(dir, newest ?? ''),
+    `${place.dir} was written to since ${manifest.time}, so its newest state stays`,
+    join(place.dir, segment),
   )
 }
 

@@ -22,8 +22,11 @@ export interface BackupManifest {
   /** The partition directory. */
   readonly partition: string
   readonly time: string
-  /** The last segment as the command left it: if it differs, something was written since. Null if there was none. */
-  readonly after: { readonly file: string; readonly size: number } | null
+  /**
+   * The last segment as the command left it: if it differs, something was written since. Null if there was none, and absent
+   * in the backups of the first release.
+   */
+  readonly after?: { readonly file: string; readonly size: number } | null
   readonly files: readonly BackupEntry[]
   readonly checkpoints?: CheckpointedOffsets | undefined
 }
@@ -177,7 +180,7 @@ export class BackupFileSystem extends ForwardingFileSystem {
   }
 
   /** The last segment after all changes, some of which may be still to come. */
-  #newestLog(): BackupManifest['after'] {
+  #newestLog(): Required<BackupManifest>['after'] {
     const names = new Set([...this.below.list(this.#dir), ...this.#sizesAfter.keys()])
     const file = [...names]
       .filter((name) => name.endsWith(LOG_SUFFIX) && this.#sizesAfter.get(name) !== null)

@@ -1,0 +1,145 @@
+/**
+ * Lets a build store a little data of every format that kafkats writes, as `fixtures/stored/NAME.tar.gz`. From then on
+ * `test/compatibility/stored.test.ts` opens it with the sources as they are.
+ *
+ *   npm run store-release -- NAME [BUILD_DIR]
+ */
+import { Kafka, logLevel, Partitioners } from 'kafkajs'
+import { execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import * as fs from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
+import { createInterface } from 'node:readline'
+import { fileURLToPath, pathToFileURL } from 'node:url'
+import type * as Server from '../src/server/index.ts'
+import { CODECS, COMMITTED, FIRST_TIMESTAMP, NOW, RECORDS, USER } from './stored-data.ts'
+
+const ROOT = fileURLToPath(new URL('..', import.meta.url))
+const [name, buildDir = ROOT] = process.argv.slice(2)
+if (name === undefined) {
+  console.error('usage: npm run store-release -- NAME [BUILD_DIR]')
+  process.exit(2)
+}
+const build = resolve(buildDir)
+const bin = join(build, 'bin/run.js')
+const SMALL = `--config segment.index.bytes=1024 --config index.interval.bytes=256 ${NOW.join(' ')}`
+
+function kafkats(line: string, records: readonly object[] = []): string {
+  const input = records.map((record) => `${JSON.stringify(record)}\n`).join('')
+  return execFileSync(process.execPath, [bin, ...line.split(' ')], { input, encoding: 'utf8' })
+}
+
+function storePartitions(): void {
+  for (const codec of CODECS) {
+    const flags = `--compression ${codec} --batch-size 512 --leader-epoch 3 ${SMALL}`
+    kafkats(`append plain/${codec}-0 --input ndjson ${flags}`, RECORDS)
+  }
+  for (const [flags, values] of [
+    ['7 --commit', ['a', 'b']],
+    ['8 --abort', ['c']],
+    ['7 --commit', ['d']],
+    ['9', ['e']],
+  ] as const) {
+    const records = values.map((value) => ({ timestamp: FIRST_TIMESTAMP, value }))
+    kafkats(`append plain/txn-0 --input ndjson --transactional --producer-id ${flags} ${SMALL}`, records)
+  }
+}
+
+function storeExports(): void {
+  fs.mkdirSync('exports')
+  for (const format of ['parquet', 'csv', 'tsv', 'json', 'ndjson']) {
+    kafkats(`export plain/none-0 --output exports/bytes.${format}`)
+  }
+  for (const [file, path] of [
+    ['exports/one.ndjson', 'plain/none-0'],
+    ['exports/all.ndjson', 'plain'],
+  ] as const) {
+    kafkats(`export ${path} --output ${file}`)
+    fs.renameSync(file, `${file}.partial`)
+    fs.truncateSync(`${file}.partial`, 3000)
+  }
+}
+
+function storeBackups(): void {
+  fs.cpSync('plain/none-0', 'repaired/recover-0', { recursive: true })
+  const log = `repaired/recover-0/${'0'.repeat(20)}.log`
+  fs.truncateSync(log, fs.statSync(log).size - 30)
+  kafkats(`recover repaired/recover-0 ${SMALL}`)
+  fs.cpSync('plain/none-0', 'repaired/truncate-0', { recursive: true })
+  kafkats(`truncate repaired/truncate-0 --to-offset 20 ${SMALL}`)
+}
+
+/** Fills a topic in a transaction, and commits offsets of a group. */
+async function fill(address: string): Promise<void> {
+  const kafka = new Kafka({ brokers: [address], logLevel: logLevel.NOTHING })
+  const admin = kafka.admin()
+  await admin.connect()
+  const configEntries = [{ name: 'retention.ms', value: '-1' }]
+  await admin.createTopics({ topics: [{ topic: 'orders', numPartitions: 3, configEntries }] })
+  await admin.disconnect()
+  const createPartitioner = Partitioners.DefaultPartitioner
+  const producer = kafka.producer({ createPartitioner })
+  await producer.connect()
+  const messages = Array.from({ length: 30 }, (_, i) => ({ partition: i % 3, value: `v${i}` }))
+  await producer.send({ topic: 'orders', messages })
+  await producer.disconnect()
+  const till = kafka.producer({ createPartitioner, transactionalId: 'till', idempotent: true })
+  await till.connect()
+  const transaction = await till.transaction()
+  const topics = [{ topic: 'orders', partitions: COMMITTED }]
+  await transaction.sendOffsets({ consumerGroupId: 'in-txn', topics })
+  await transaction.commit()
+  await till.disconnect()
+  const consumer = kafka.consumer({ groupId: 'billing', maxWaitTimeInMs: 100 })
+  await consumer.subscribe({ topic: 'orders' })
+  await consumer.run({ autoCommit: false, eachMessage: () => Promise.resolve() })
+  await consumer.commitOffsets(COMMITTED.map((offset) => ({ topic: 'orders', ...offset })))
+  await consumer.disconnect()
+}
+
+async function storeLogDirectory(dir: 'stopped' | 'killed'): Promise<void> {
+  const settings = [
+    'offsets.topic.num.partitions=2',
+    'transaction.state.log.num.partitions=1',
+    'log.index.size.max.bytes=4096',
+  ].flatMap((setting) => ['--broker-config', setting])
+  const argv = [bin, 'serve', dir, '--listen', '127.0.0.1:0', ...settings]
+  const child = spawn(process.execPath, argv, { stdio: ['ignore', 'pipe', 'inherit'] })
+  const closed = once(child, 'close')
+  try {
+    const [line] = (await Promise.race([once(createInterface(child.stdout), 'line'), closed])) as unknown[]
+    const address = /^listening on (\S+)$/.exec(String(line))?.[1]
+    if (address === undefined) throw new Error('serve did not start')
+    await fill(address)
+    if (dir === 'stopped') kafkats(`mirror mirror --bootstrap-server ${address} --once`)
+  } finally {
+    child.kill(dir === 'stopped' ? 'SIGTERM' : 'SIGKILL')
+    await closed
+  }
+}
+
+async function storeUsers(): Promise<void> {
+  const server = (await import(pathToFileURL(join(build, 'dist/server/index.js')).href)) as typeof Server
+  const verifier = await server.scramVerifier('SCRAM-SHA-256', USER.password)
+  fs.writeFileSync('users', `${USER.username}:${server.formatScramVerifier('SCRAM-SHA-256', verifier)}\n`)
+}
+
+const archive = join(ROOT, 'fixtures/stored', `${name}.tar.gz`)
+if (fs.existsSync(archive)) throw new Error(`${archive} exists, and what a release stored never changes`)
+const work = fs.mkdtempSync(join(tmpdir(), 'kafkats-store-'))
+try {
+  process.chdir(work)
+  storePartitions()
+  storeExports()
+  storeBackups()
+  fs.writeFileSync('bench.json', kafkats('bench write --size 256KiB --rounds 1 --fsync never --json'))
+  await storeUsers()
+  await storeLogDirectory('stopped')
+  await storeLogDirectory('killed')
+  execFileSync('tar', ['-czf', archive, '.'])
+  console.log(`wrote ${archive}`)
+} finally {
+  process.chdir(ROOT)
+  fs.rmSync(work, { recursive: true })
+}

@@ -1,0 +1,31 @@
+/** What `store-release.ts` lets a release store, and `test/compatibility/stored.test.ts` expects to find. */
+
+export const CODECS = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
+
+export const FIRST_TIMESTAMP = 1_767_225_600_000
+
+export const NOW = ['--now', '2026-01-01T01:00:00Z']
+
+/** The records of each partition `plain/CODEC-0`, as lines of ndjson have them. */
+export const RECORDS = Array.from({ length: 40 }, (_, i) => ({
+  timestamp: FIRST_TIMESTAMP + i,
+  key: i % 7 === 3 ? null : `key-${i % 5}`,
+  value: i === 9 ? null : i === 10 ? '' : `value ${i}, "ü"\n${'x'.repeat(i)}`,
+  headers:
+    i % 3 === 0
+      ? [
+          ['trace', `t${i}`],
+          ['trace', ''],
+          ['nil', null],
+        ]
+      : [],
+}))
+
+/** The login that the file `users` has as a SCRAM verifier. */
+export const USER = { mechanism: 'scram-sha-256', username: 'bob', password: 'test two' } as const
+
+/** The offsets of the group `billing` in the first two partitions of `orders`. Each of its three partitions has ten records. */
+export const COMMITTED = [
+  { partition: 0, offset: '6', metadata: 'note' },
+  { partition: 1, offset: '10' },
+]

@@ -1,0 +1,41 @@
+import { join } from 'node:path'
+import { type BackupManifest, type FileSystem, LOG_SUFFIX } from '../../storage/index.ts'
+import { endOfBatches } from './run.ts'
+
+/**
+ * The segment of a partition that was written to after a backup was made, so that restoring the backup would destroy
+ * records or put older ones after them. Undefined if there is none.
+ */
+export function writtenSince(
+  fs: FileSystem,
+  place: { readonly dir: string; readonly backupDir: string },
+  manifest: BackupManifest,
+): string | undefined {
+  const { dir, backupDir } = place
+  const logs = fs.list(dir).filter((name) => name.endsWith(LOG_SUFFIX))
+  const sizeOf = (name: string): number | undefined => fs.stat(join(dir, name))?.size
+  const newest = logs.at(-1)
+  const { after, files, command } = manifest
+  if (after !== undefined) {
+    const size = newest === undefined ? undefined : sizeOf(newest)
+    return newest === after?.file && size === after?.size ? undefined : (newest ?? '')
+  }
+  // A manifest of the first release does not say what the command left, so that is derived from what it took away.
+  const pieces = files.filter(({ file }) => file.endsWith(LOG_SUFFIX))
+  const keptEnds = pieces.map(({ kept }) =>
+    kept === null ? 0n : (endOfBatches(fs, join(backupDir, kept)) ?? 0n),
+  )
+  for (const name of new Set(pieces.map(({ file }) => file))) {
+    const own = pieces.filter(({ file }) => file === name)
+    const sizeAfter = Math.min(...own.map(({ from }) => from))
+    const size = sizeOf(name)
+    if (command === 'compact' && sizeAfter === 0 && size !== undefined) {
+      // A compacted segment has other bytes, but no record beyond those of its sources.
+      const end = endOfBatches(fs, join(dir, name)) ?? 0n
+      if (end > 0n && keptEnds.every((keptEnd) => keptEnd < end)) return name
+    } else if ((size ?? 0) !== sizeAfter) return name
+    // The log ended in a segment that was cut, so a later segment is new.
+    else if (sizeAfter > 0 && !pieces.some(({ file }) => file === newest)) return newest
+  }
+  return undefined
+}

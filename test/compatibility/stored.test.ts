@@ -1,0 +1,172 @@
+import { Kafka, logLevel } from 'kafkajs'
+import { execFileSync } from 'node:child_process'
+import { cpSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs'
+import { hostname } from 'node:os'
+import { join } from 'node:path'
+import { beforeAll, describe, expect, test } from 'vitest'
+import { CODECS, COMMITTED, NOW, RECORDS, USER } from '../../scripts/stored-data.ts'
+import Append from '../../src/commands/append.ts'
+import Bench from '../../src/commands/bench/index.ts'
+import Export from '../../src/commands/export.ts'
+import Import from '../../src/commands/import.ts'
+import Read from '../../src/commands/read.ts'
+import Restore from '../../src/commands/restore.ts'
+import Verify from '../../src/commands/verify.ts'
+import { parseUsers, startBroker } from '../../src/server/index.ts'
+import { FIXTURES } from '../support/fixtures.ts'
+import { folderBytes } from '../support/folders/repaired.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { runCommand } from '../support/run-command.ts'
+
+const STORED = join(FIXTURES, 'stored')
+const FIRST_LOG = `${'0'.repeat(20)}.log`
+/** Above the highest process id that Linux gives. */
+const DEAD_PID = 2 ** 22 + 1
+
+async function stdoutOf(...parameters: Parameters<typeof runCommand>): Promise<string> {
+  const { stdout, stderr, exitStatus } = await runCommand(...parameters)
+  expect(exitStatus, stderr).toBe(0)
+  return stdout
+}
+
+function parsedLines(text: string): Record<string, unknown>[] {
+  return text
+    .trimEnd()
+    .split('\n')
+    .map((line) => JSON.parse(line) as Record<string, unknown>)
+}
+
+async function read(dir: string, ...flags: string[]): Promise<Record<string, unknown>[]> {
+  return parsedLines(await stdoutOf(Read, [dir, '--format', 'ndjson', ...flags]))
+}
+
+/** The locks of a killed broker name its host, and a lock of another host is never taken over. */
+function moveLocksHere(dir: string): void {
+  for (const name of readdirSync(dir, { recursive: true, encoding: 'utf8' })) {
+    if (!name.endsWith('.lock') || statSync(join(dir, name)).size === 0) continue
+    const owner = JSON.parse(readFileSync(join(dir, name), 'utf8')) as object
+    const text = JSON.stringify({ ...owner, host: hostname(), pid: DEAD_PID })
+    writeFileSync(join(dir, name), `${text}\n`)
+  }
+}
+
+describe.each(readdirSync(STORED))('what the release in %s stored', (archive) => {
+  const folder = temporaryFolder()
+  const at = (...path: string[]): string => join(folder, ...path)
+  const backupIn = (dir: string): string =>
+    join(dir, readdirSync(dir).find((name) => name.startsWith('kafkats-cut-')) ?? '')
+
+  beforeAll(() => {
+    execFileSync('tar', ['-xzf', join(STORED, archive), '-C', folder])
+    moveLocksHere(at('killed'))
+  })
+
+  test('partitions have their records and transactions', async () => {
+    for (const codec of CODECS) expect(await read(at(`plain/${codec}-0`))).toMatchObject(RECORDS)
+    const committed = await read(at('plain/txn-0'), '--isolation', 'read_committed')
+    expect(committed.map(({ value }) => value)).toEqual(['a', 'b', 'd'])
+    await stdoutOf(Verify, [at('plain'), '--deep', '--fail-on', 'warning'])
+  })
+
+  test('exports can be imported', async () => {
+    const names = readdirSync(at('exports')).filter((name) => name.startsWith('bytes.'))
+    expect(names.length).toBeGreaterThanOrEqual(3)
+    for (const name of names) {
+      await stdoutOf(Import, [at('imported', `${name}-0`), at('exports', name), ...NOW])
+      const records = await read(at('imported', `${name}-0`))
+      expect(records.slice(0, RECORDS.length), name).toMatchObject(RECORDS)
+    }
+  })
+
+  test.each([
+    ['one', 'plain/none-0', 40],
+    ['all', 'plain', 205],
+  ])('the unfinished export %s continues in its layout', async (name, path, count) => {
+    const file = at('exports', `${name}.ndjson`)
+    await stdoutOf(Export, [at(path), '--output', file, '--resume'])
+    const lines = parsedLines(readFileSync(file, 'utf8'))
+    const places = lines.map(({ topic, partition, offset }) => [topic, partition, offset].join())
+    expect([lines.length, new Set(places).size]).toEqual([count, count])
+    expect(new Set(lines.map(({ partition }) => typeof partition)).size).toBe(1)
+  })
+
+  test.each([
+    ['recover', 30],
+    ['truncate', 0],
+  ])('the backup of %s is restored, unless records were appended', async (command, tornBytes) => {
+    const dir = at('repaired', `${command}-0`)
+    for (const flags of [[], ['--config', 'segment.ms=1']]) {
+      const written = join(temporaryFolder(), `${command}-0`)
+      cpSync(dir, written, { recursive: true })
+      await stdoutOf(Append, [written, ...flags, ...NOW], { stdin: 'new\n' })
+      const before = folderBytes(written)
+      const refused = await runCommand(Restore, [backupIn(written)])
+      expect([refused.exitStatus, folderBytes(written)]).toEqual([1, before])
+      expect(refused.stderr).toContain('was written to since')
+    }
+    await stdoutOf(Restore, [backupIn(dir)])
+    const whole = readFileSync(at('plain/none-0', FIRST_LOG))
+    expect(readFileSync(join(dir, FIRST_LOG))).toEqual(whole.subarray(0, whole.length - tornBytes))
+  })
+
+  test('results of bench can be compared', async () => {
+    const file = at('bench.json')
+    expect(await stdoutOf(Bench, ['--compare', file, file])).toContain('MiB/s')
+  })
+
+  test('log directories are intact, and served to the stored user', async () => {
+    const dirs = readdirSync(folder).filter((name) => /^(stopped|killed|mirror|rich)$/.test(name))
+    expect(dirs).toEqual(expect.arrayContaining(['killed', 'stopped']))
+    for (const name of dirs) {
+      await stdoutOf(Verify, [at(name), '--deep'])
+      const broker = await startBroker({
+        dir: at(name),
+        readOnly: name === 'mirror',
+        sasl: { users: parseUsers(readFileSync(at('users'), 'utf8'), 'users') },
+        brokerConfig: { 'offsets.retention.minutes': '2147483647' },
+      })
+      const brokers = [`127.0.0.1:${broker.address.port}`]
+      const timeouts = { connectionTimeout: 60_000, authenticationTimeout: 60_000 }
+      const admin = new Kafka({ brokers, sasl: USER, logLevel: logLevel.NOTHING, ...timeouts }).admin()
+      try {
+        await admin.connect()
+        const offsetsOf = async (groupId: string): Promise<unknown> =>
+          (await admin.fetchOffsets({ groupId }))[0]?.partitions.toSorted((a, b) => a.partition - b.partition)
+        if (name === 'rich') {
+          // It has transactions, and a group of the consumer protocol.
+          expect(await offsetsOf('in-txn')).toMatchObject([{ offset: '3' }])
+          expect(await offsetsOf('kip848')).toMatchObject([{ offset: '1' }])
+        } else {
+          expect(await offsetsOf('billing'), name).toMatchObject(COMMITTED)
+          const ends = (await admin.fetchTopicOffsets('orders')).map(({ high }) => high)
+          expect(ends, name).toEqual(['10', '10', '10'])
+        }
+      } finally {
+        await admin.disconnect()
+        await broker.close()
+      }
+    }
+  })
+})
+
+test.each(['ndjson', 'csv'])(
+  'an unfinished %s export of the first release keeps its order of partitions',
+  async (format) => {
+    const folder = temporaryFolder()
+    const names = ['a-0', 'a-10', 'a-2']
+    for (const name of names) await stdoutOf(Append, [join(folder, 'data', name)], { stdin: 'x\ny\n' })
+    const file = join(folder, `all.${format}`)
+    await stdoutOf(Export, [join(folder, 'data'), '--output', file])
+    const lines = readFileSync(file, 'utf8')
+      .replace('topic,partition', 'partition')
+      .replaceAll(/^a,(\d+)/gm, 'a-$1')
+      .replaceAll(/"topic":"a","partition":(\d+)/g, '"partition":"a-$1"')
+      .split(/(?<=\n)/)
+    const header = format === 'csv' ? lines.splice(0, 1) : []
+    const whole = [...header, ...lines.toSorted()].join('')
+    writeFileSync(file, whole.slice(0, whole.lastIndexOf('a-10') + 6))
+    renameSync(file, `${file}.partial`)
+    await stdoutOf(Export, [join(folder, 'data'), '--output', file, '--resume'])
+    expect(readFileSync(file, 'utf8')).toBe(whole)
+  },
+)
