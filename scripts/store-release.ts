@@ -42,7 +42,10 @@ function storePartitions(): void {
     ['9', ['e']],
   ] as const) {
     const records = values.map((value) => ({ timestamp: FIRST_TIMESTAMP, value }))
-    kafkats(`append plain/txn-0 --input ndjson --transactional --producer-id ${flags} ${SMALL}`, records)
+    kafkats(
+      `append plain/txn-0 --input ndjson --transactional --producer-id ${flags} ${SMALL}`,
+      records,
+    )
   }
 }
 
@@ -108,7 +111,10 @@ async function storeLogDirectory(dir: 'stopped' | 'killed'): Promise<void> {
   const child = spawn(process.execPath, argv, { stdio: ['ignore', 'pipe', 'inherit'] })
   const closed = once(child, 'close')
   try {
-    const [line] = (await Promise.race([once(createInterface(child.stdout), 'line'), closed])) as unknown[]
+    const [line] = (await Promise.race([
+      once(createInterface(child.stdout), 'line'),
+      closed,
+    ])) as unknown[]
     const address = /^listening on (\S+)$/.exec(String(line))?.[1]
     if (address === undefined) throw new Error('serve did not start')
     await fill(address)
@@ -120,20 +126,29 @@ async function storeLogDirectory(dir: 'stopped' | 'killed'): Promise<void> {
 }
 
 async function storeUsers(): Promise<void> {
-  const server = (await import(pathToFileURL(join(build, 'dist/server/index.js')).href)) as typeof Server
+  const server = (await import(
+    pathToFileURL(join(build, 'dist/server/index.js')).href
+  )) as typeof Server
   const verifier = await server.scramVerifier('SCRAM-SHA-256', USER.password)
-  fs.writeFileSync('users', `${USER.username}:${server.formatScramVerifier('SCRAM-SHA-256', verifier)}\n`)
+  fs.writeFileSync(
+    'users',
+    `${USER.username}:${server.formatScramVerifier('SCRAM-SHA-256', verifier)}\n`,
+  )
 }
 
 const archive = join(ROOT, 'fixtures/stored', `${name}.tar.gz`)
-if (fs.existsSync(archive)) throw new Error(`${archive} exists, and what a release stored never changes`)
+if (fs.existsSync(archive))
+  throw new Error(`${archive} exists, and what a release stored never changes`)
 const work = fs.mkdtempSync(join(tmpdir(), 'kafkats-store-'))
 try {
   process.chdir(work)
   storePartitions()
   storeExports()
   storeBackups()
-  fs.writeFileSync('bench.json', kafkats('bench write --size 256KiB --rounds 1 --fsync never --json'))
+  fs.writeFileSync(
+    'bench.json',
+    kafkats('bench write --size 256KiB --rounds 1 --fsync never --json'),
+  )
   await storeUsers()
   await storeLogDirectory('stopped')
   await storeLogDirectory('killed')

@@ -65,6 +65,8 @@ export class MirrorFolder {
     const found = readMetadataImage(root)
     let store: KraftMetadataStore | undefined
     const logs = LogManager.open(root, {
+      // What recovery removes is fetched again.
+      acceptLoss: true,
       configOf: (topic) => logProperties(topic, (store?.image ?? found)?.topicConfigs.get(topic)),
       onLocked: () => {
         const text = `${JSON.stringify(origin)}\n`

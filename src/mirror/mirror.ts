@@ -13,7 +13,6 @@ import {
   isOfCluster,
   isPassing,
 } from '../client/replica-fetcher/replica-fetcher.ts'
-import { runToCompletion } from '../concurrency/steps.ts'
 import { MirrorFolder, originOf } from './folder.ts'
 import { MirroredOffsets } from './groups.ts'
 import { mirroredPartition, type PartitionNote } from './partition.ts'
@@ -234,7 +233,7 @@ class Mirroring {
       await this.#following.stop()
     }
     this.#writeCommits()
-    runToCompletion(this.#folder.logs.deleteOldSegments())
+    this.#folder.logs.deleteOldSegments()
     if (once && signal?.aborted !== true) this.#ensureComplete()
   }
 

@@ -231,7 +231,8 @@ export {
   lastBatchEpoch,
   nextSequenceOf,
 } from './writer/batch-appender.ts'
-export { ensureLossAccepted, lostRecords, type LostRecords } from './writer/lost-records.ts'
+export { ensureLossAccepted, lostRecords, type LostRecords } from './opening/lost-records.ts'
 export { keepCuts } from './writer/opening-backup.ts'
 export { PartitionWriter, type PartitionWriterOptions } from './writer/partition-writer.ts'
 export { RootSession } from './writer/root-session.ts'
+export type { LossOptions, RecoveryLoss } from './opening/loss-report.ts'

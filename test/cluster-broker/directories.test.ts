@@ -142,7 +142,7 @@ describe('a full disk', () => {
       onFatal,
       onTaskFailure,
     })
-    vi.spyOn(logs, 'cleanDirty').mockImplementationOnce(function* () {
+    vi.spyOn(logs, 'cleanDirtyInSteps').mockImplementationOnce(function* () {
       yield
       throw full(logs.root)
     })

@@ -274,7 +274,7 @@ test('the event loop writes no checkpoints for a topic that is created again', a
   const controller = await MiniController.start()
   const topicId = controller.createTopic('orders', [NODE])
   const { logs } = (await started(controller)).services
-  await logs.checkpoint()
+  await logs.checkpointAsync()
   using write = vi.spyOn(Checkpoints.prototype, 'write')
   controller.write({ type: 'RemoveTopicRecord', value: { topicId } })
   const newId = controller.createTopic('orders', [NODE])

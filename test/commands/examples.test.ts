@@ -8,7 +8,8 @@ import { exampleFolder, ROOT } from '../support/shown-commands.ts'
 const COMMANDS = join(ROOT, 'src/commands')
 
 /** They need a cluster, a listener or a shell that stays, or go on until they are stopped. Their tests are elsewhere. */
-const ELSEWHERE = /^kafkats (serve|completion|autocomplete|bench|help)|^source|^fpath|kafka\.example|tcp:/
+const ELSEWHERE =
+  /^kafkats (serve|completion|autocomplete|bench|help)|^source|^fpath|kafka\.example|tcp:/
 
 const files = readdirSync(COMMANDS, { recursive: true, encoding: 'utf8' }).filter((name) =>
   name.endsWith('.ts'),

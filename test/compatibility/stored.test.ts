@@ -127,11 +127,18 @@ describe.each(readdirSync(STORED))('what the release in %s stored', (archive) =>
       })
       const brokers = [`127.0.0.1:${broker.address.port}`]
       const timeouts = { connectionTimeout: 60_000, authenticationTimeout: 60_000 }
-      const admin = new Kafka({ brokers, sasl: USER, logLevel: logLevel.NOTHING, ...timeouts }).admin()
+      const admin = new Kafka({
+        brokers,
+        sasl: USER,
+        logLevel: logLevel.NOTHING,
+        ...timeouts,
+      }).admin()
       try {
         await admin.connect()
         const offsetsOf = async (groupId: string): Promise<unknown> =>
-          (await admin.fetchOffsets({ groupId }))[0]?.partitions.toSorted((a, b) => a.partition - b.partition)
+          (await admin.fetchOffsets({ groupId }))[0]?.partitions.toSorted(
+            (a, b) => a.partition - b.partition,
+          )
         if (name === 'rich') {
           // It has transactions, and a group of the consumer protocol.
           expect(await offsetsOf('in-txn')).toMatchObject([{ offset: '3' }])
@@ -154,7 +161,8 @@ test.each(['ndjson', 'csv'])(
   async (format) => {
     const folder = temporaryFolder()
     const names = ['a-0', 'a-10', 'a-2']
-    for (const name of names) await stdoutOf(Append, [join(folder, 'data', name)], { stdin: 'x\ny\n' })
+    for (const name of names)
+      await stdoutOf(Append, [join(folder, 'data', name)], { stdin: 'x\ny\n' })
     const file = join(folder, `all.${format}`)
     await stdoutOf(Export, [join(folder, 'data'), '--output', file])
     const lines = readFileSync(file, 'utf8')

@@ -32,8 +32,7 @@ export function resumeNdjson(file: ExportFile): LastExported | undefined {
   const start = lastIndexOf(file, end) + 1
   const line = readText(file, start, end)
   // Only the first fields matter: values may be large.
-  const [, topic, partition, name, offset] =
-    NDJSON_HEAD.exec(line) ?? []
+  const [, topic, partition, name, offset] = NDJSON_HEAD.exec(line) ?? []
   if (offset === undefined) throw notOurs(file)
   return {
     offset: BigInt(offset),
@@ -54,7 +53,8 @@ export function resumeCsv(
 ): LastExported | undefined {
   const header = csvHeader(hasLabel, delimiter)
   const hasFirstLayout = hasLabel && beginsWith(file, header.subarray(`topic${delimiter}`.length))
-  if (!hasFirstLayout && file.size >= header.length && !beginsWith(file, header)) throw notOurs(file)
+  if (!hasFirstLayout && file.size >= header.length && !beginsWith(file, header))
+    throw notOurs(file)
   const { start, end } = lastCsvRecord(file)
   file.cut(end)
   if (start === 0) return undefined

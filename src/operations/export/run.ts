@@ -1,6 +1,11 @@
 import { InvalidArgumentError } from '../../errors.ts'
 import { consume } from '../read/consume.ts'
-import { contextOf, type PartitionColumns, partitionColumnsOf, type RecordContext } from '../read/record-json.ts'
+import {
+  contextOf,
+  type PartitionColumns,
+  partitionColumnsOf,
+  type RecordContext,
+} from '../read/record-json.ts'
 import type { SelectedBatch } from '../read/record-pass.ts'
 import { openSelected } from '../read/last-matches.ts'
 import { mergedSource, type MergeOrder } from '../read/merge.ts'

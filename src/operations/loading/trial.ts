@@ -81,6 +81,7 @@ function load(
     log = Log.open(path, {
       fs: overlay,
       create: false,
+      acceptLoss: true,
       cleanShutdown: state.cleanShutdown && !isMetadata,
       recoveryPoint: isMetadata ? 0n : state.recoveryPoint,
       logStartOffset: isMetadata ? 0n : state.logStartOffset,

@@ -168,6 +168,7 @@ function rebuild(
   }
   const log = Log.open(dir, {
     fs: overlay,
+    acceptLoss: true,
     config: options.config,
     now: () => options.now,
     kafkaVersion: options.kafkaVersion,

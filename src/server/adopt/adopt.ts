@@ -120,6 +120,7 @@ export function adopt(dirs: readonly string[], root: string, options: AdoptOptio
   let store: KraftMetadataStore | undefined
   try {
     logs = LogManager.open(root, {
+      acceptLoss: true,
       configOf,
       onLocked: () => {
         restoreCheckpoints = mergeCheckpoints(root, sources)

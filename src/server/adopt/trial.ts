@@ -92,7 +92,12 @@ function ensureRootKeeps(root: string, areClosed: boolean, options: TrialOptions
   ensureNoBroker(diskFileSystem, root)
   const fs = new OverlayFileSystem(diskFileSystem)
   if (!areClosed) fs.remove(join(root, CLEAN_SHUTDOWN_NAME))
-  const logs = LogManager.open(root, { configOf: options.configOf, fs, brokerIsStopped: true })
+  const logs = LogManager.open(root, {
+    configOf: options.configOf,
+    fs,
+    brokerIsStopped: true,
+    acceptLoss: true,
+  })
   try {
     const losses = Array.from(logs.logs.values(), ({ log: { dir, loadFindings } }) => ({
       dir,

@@ -479,6 +479,7 @@ function* openLog(
     // It frees the blocks of a large segment in the background.
     fs: new DescriptorPool(fs, MAX_OPEN_FILES),
     topicId: METADATA_TOPIC_ID,
+    acceptLoss: true,
     cleanShutdown: false, // as Kafka: it is read anyway
     config: {
       'max.message.bytes': String(MAX_METADATA_BATCH_BYTES),

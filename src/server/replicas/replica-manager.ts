@@ -435,7 +435,7 @@ export class ReplicaManager {
     const key = partitionKey(topic, index)
     if (
       start > log.logStartOffset &&
-      (yield* this.#logs.makeSpace({ topic, partition: index }, start))
+      (yield* this.#logs.makeSpaceInSteps({ topic, partition: index }, start))
     ) {
       this.reopened(key)
     }

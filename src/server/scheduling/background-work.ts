@@ -46,23 +46,29 @@ export class BackgroundWork {
       work.#every(config.number(setting), task, () => (logs.waitingCount === 0 ? run() : undefined))
     const inSteps = (steps: Steps<unknown>): Promise<void> =>
       runInBackground(steps, () => work.#isStopped)
-    every('log.retention.check.interval.ms', 'retention', () => inSteps(logs.deleteOldSegments()))
-    every('log.flush.offset.checkpoint.interval.ms', 'checkpoints', () => logs.checkpoint())
+    every('log.retention.check.interval.ms', 'retention', () =>
+      inSteps(logs.deleteOldSegmentsInSteps()),
+    )
+    every('log.flush.offset.checkpoint.interval.ms', 'checkpoints', () => logs.checkpointAsync())
     every('replica.high.watermark.checkpoint.interval.ms', 'high watermarks', () =>
-      logs.checkpointHighWatermarks(),
+      logs.checkpointHighWatermarksAsync(),
     )
     every('log.flush.scheduler.interval.ms', 'flush', () => inSteps(logs.flushDirtyInSteps()))
     every('producer.id.expiration.check.interval.ms', 'producer expiry', () =>
       inSteps(logs.removeExpiredProducersInSteps()),
     )
     if (config.boolean('log.cleaner.enable')) {
-      every('log.cleaner.backoff.ms', 'compaction', () => inSteps(logs.cleanDirty(options.codecs)))
+      every('log.cleaner.backoff.ms', 'compaction', () =>
+        inSteps(logs.cleanDirtyInSteps(options.codecs)),
+      )
     }
     work.#every(FAILED_LOGS_MS, 'failed logs', () => {
       const steps = options.reopenFailed()
       return steps && inSteps(steps)
     })
-    work.#every(DELETED_FOLDERS_MS, 'deleted directories', () => inSteps(logs.removeDeleted()))
+    work.#every(DELETED_FOLDERS_MS, 'deleted directories', () =>
+      inSteps(logs.removeDeletedInSteps()),
+    )
     const { snapshots } = options
     work.#snapshots = snapshots
     if (snapshots !== undefined)

@@ -46,7 +46,7 @@ export function openPlanned(
   }
   const { soundLogs, offline: knownOffline, waiting: knownWaiting, opened } = plan
   opened?.begin(onLocked)
-  const known = { soundLogs, knownOffline, knownWaiting }
+  const known = { soundLogs, knownOffline, knownWaiting, acceptLoss: true }
   const logs = opened ?? LogManager.open(root, { ...options.logs, ...known, onLocked })
   return { logs, kept }
 }

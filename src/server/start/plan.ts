@@ -120,7 +120,7 @@ export function planStart(root: string, options: StartPlanOptions): StartPlan {
   const fs = new OverlayFileSystem(disk)
   const logs = LogManager.open(root, {
     ...options.logs,
-    ...{ fs, brokerIsStopped: true, soundLogs, ahead: disk.unwatched },
+    ...{ fs, brokerIsStopped: true, acceptLoss: true, soundLogs, ahead: disk.unwatched },
   })
   try {
     const changes = fs.changes()
@@ -194,7 +194,7 @@ function ensureOwnMetadata(
  */
 function openAsClosed(root: string, options: StartPlanOptions): LogManager | undefined {
   const { disk } = options
-  const logs = LogManager.openUntouched(root, { ...options.logs, fs: disk })
+  const logs = LogManager.openUntouched(root, { ...options.logs, fs: disk, acceptLoss: true })
   if (logs === undefined) return undefined
   let isAsClosed = false
   try {

@@ -254,7 +254,7 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
         // To its end also during a stop, which waits for it.
         if (store instanceof ReopeningMetadataStore && !store.isOpen)
           yield* awaitInSteps(runInBackground(store.retry(), () => false))
-        yield* logs.reopenFailed((key, partition) => {
+        yield* logs.reopenFailedInSteps((key, partition) => {
           groups.reopened(partition)
           replicas.reopened(key)
         })

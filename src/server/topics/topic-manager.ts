@@ -309,7 +309,7 @@ export class TopicManager {
   *#freeSpace(durability: Durability): Steps<void> {
     if (durability !== 'at once') yield* awaitInSteps(this.#logs.syncRoot())
     try {
-      yield* this.#logs.removeAllDeleted()
+      yield* this.#logs.removeAllDeletedInSteps()
     } catch (error) {
       // The background tries that directory again, and reports it.
       if (!(error instanceof StorageIoError)) throw error

@@ -89,9 +89,10 @@ export class Log {
 
   /**
    * Opens a partition directory, named `topic-partition`; if it was not closed, it is repaired as a broker would do, see
-   * {@link loadFindings}. Close the log, or the next opening has to recover it.
+   * {@link loadFindings}. That can remove valid records which follow damage: `acceptLoss: false` refuses to, and `readOnly`
+   * changes nothing at all. Close the log, or the next opening has to recover it.
    *
-   * Throws NotAPartitionError, PartitionLockedError, StorageIoError, and CorruptCheckpointError for a
+   * Throws NotAPartitionError, PartitionLockedError, LossNotAcceptedError, StorageIoError, and CorruptCheckpointError for a
    * `leader-epoch-checkpoint` or `partition.metadata` that cannot be read.
    */
   static open(dir: string, options: LogOptions = {}): Log {

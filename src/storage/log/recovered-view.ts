@@ -32,7 +32,7 @@ function* recoveredView(disk: FileSystem, dir: string, options: LogOptions): Ste
     yield
     log = yield* Log.openInSteps(dir, {
       ...options,
-      ...{ fs, readOnly: false, cleanShutdown: false },
+      ...{ fs, readOnly: false, cleanShutdown: false, acceptLoss: true, onLoss: undefined },
       ...{ aside: undefined, beforeTruncation: undefined },
     })
     log.close()

@@ -1,42 +1,20 @@
-import { maxSegmentMs } from '../config/log-config.ts'
 import { awaitInSteps, type Steps } from '../../concurrency/steps.ts'
 import type { LocalLog } from '../segments/local-log.ts'
+import type { ComingAppend } from '../segments/segment.ts'
 import type { LogState } from './state.ts'
 
 /** The disk bounds how many segments of this size there are. */
 const CROWDED_SEGMENT_BYTES = 16 * 1024 * 1024
 
-interface ComingAppend {
-  readonly appendBytes: number
-  readonly maxTimestamp: bigint
-  readonly lastOffset: bigint
-}
-
-/**
- * Whether an append must go to a new segment, because this one is full, too old, or its base offset too far away.
- *
- * Kafka: storage/internals/log/LogSegment.java, shouldRoll
- */
+/** Whether an append begins a new segment: as Kafka decides, unless the log has too many small segments already. */
 export function shouldRoll(local: LocalLog, append: ComingAppend): boolean {
   const { activeSegment: segment, context, segments } = local
-  if (isSpent(local, append)) {
-    // A large batch may be refused after the roll, and fill no segment.
-    const comingBytes = Math.min(append.appendBytes, CROWDED_SEGMENT_BYTES / 2)
-    const isSmall = segment.size + comingBytes <= CROWDED_SEGMENT_BYTES
-    if (!isSmall || context.isCrowded?.(segments.count) !== true) return true
-  }
-  return !segment.canConvertToRelativeOffset(append.lastOffset)
-}
-
-/** By the topic's settings. */
-function isSpent(
-  { activeSegment: segment, context: { config } }: LocalLog,
-  append: ComingAppend,
-): boolean {
-  if (segment.size > config.segmentBytes - append.appendBytes) return true
-  const maxAgeMs = maxSegmentMs(config) - segment.rollJitterMs
-  if (segment.size > 0 && segment.timeWaitedForRoll(append.maxTimestamp) > maxAgeMs) return true
-  return segment.offsetIndex.isFull || segment.timeIndex.isFull
+  if (!segment.shouldRoll(append)) return false
+  // A large batch may be refused after the roll, and fill no segment.
+  const comingBytes = Math.min(append.appendBytes, CROWDED_SEGMENT_BYTES / 2)
+  const isSmall = segment.size + comingBytes <= CROWDED_SEGMENT_BYTES
+  if (!isSmall || !segment.canConvertToRelativeOffset(append.lastOffset)) return true
+  return context.isCrowded?.(segments.count) !== true
 }
 
 /** Begins a new segment; see `Log.roll`. */

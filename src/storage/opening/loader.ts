@@ -44,6 +44,8 @@ export interface LoadParams {
   readonly recoveryPointCheckpoint: bigint
   /** Throw LossNotAcceptedError rather than take bytes from the log. */
   readonly refusesLoss: boolean
+  /** Called before bytes are taken from the log. */
+  readonly beforeLoss: (finding: LoadFinding) => void
 }
 
 /** Something the loader changed, and why. */
@@ -133,7 +135,9 @@ export class LogLoader {
         hint: 'start again: a start keeps a copy of what it cuts',
       })
     }
-    this.#findings.push({ file: path, message, ...cut, bytes, isLoss: true })
+    const finding: LoadFinding = { file: path, message, ...cut, bytes, isLoss: true }
+    this.#params.beforeLoss(finding)
+    this.#findings.push(finding)
   }
 
   #remove(name: string, why: string): void {
@@ -269,11 +273,15 @@ export class LogLoader {
       yield* producerState.takeSnapshotInSteps()
       return 0
     }
-    const truncated = yield* segment.recover(producerState, leaderEpochs, (bytes, reason) => {
-      const position = segment.file.size() - bytes
-      this.#reportLoss(segment.logPath, `cut at byte ${position}: ${reason}`, bytes, position)
-      beforeCut()
-    })
+    const truncated = yield* segment.recoverInSteps(
+      producerState,
+      leaderEpochs,
+      (bytes, reason) => {
+        const position = segment.file.size() - bytes
+        this.#reportLoss(segment.logPath, `cut at byte ${position}: ${reason}`, bytes, position)
+        beforeCut()
+      },
+    )
     yield* producerState.takeSnapshotInSteps()
     this.#recovered.add(segment)
     return truncated

@@ -18,11 +18,13 @@ import { pathIn } from '../files/path-in.ts'
 import { diskFileSystem } from '../files/disk.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import { OpeningFileSystem } from '../files/opening-file-system.ts'
+import { OverlayFileSystem } from '../files/overlay-file-system.ts'
 import { damageOf, topicIdIn } from '../checkpoints/damaged-files.ts'
 import { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import type { Steps } from '../../concurrency/steps.ts'
 import { parseLogConfig, type ConfigProperties, type LogConfig } from '../config/log-config.ts'
 import { LogLoader, type LoadedOffsets, type LoadFinding } from './loader.ts'
+import { LossReport } from './loss-report.ts'
 import { DEFAULT_PRODUCER_ID_EXPIRATION_MS, type LogOptions } from './options.ts'
 import { PARTITION_LOCK_NAME, PartitionLock } from '../locks/partition-lock.ts'
 import { readPartitionMetadata, writePartitionMetadata } from '../checkpoints/partition-metadata.ts'
@@ -56,18 +58,46 @@ export interface OpenedLog {
 
 /** Opens a partition directory for {@link Log}; see `Log.open`. If that fails, no file stays open. */
 export function* openLog(dir: string, options: LogOptions): Steps<OpenedLog> {
+  const { acceptLoss, onLoss, logStartOffset } = options
+  if (acceptLoss === false && options.readOnly !== true) yield* refuseLoss(dir, options)
   const fs = new OpeningFileSystem(options.fs ?? diskFileSystem, dir)
+  const isWanted = acceptLoss !== true || onLoss !== undefined
+  const losses = isWanted ? new LossReport(fs, dir, logStartOffset) : undefined
+  let opened: OpenedLog | undefined
   try {
-    const opened = yield* open(fs, dir, options)
+    try {
+      opened = yield* open(fs, dir, options, losses)
+    } finally {
+      losses?.deliver(onLoss)
+    }
     fs.succeed()
     return opened
   } catch (error) {
     fs.closeAll()
+    opened?.lock?.abandon()
     throw error
   }
 }
 
-function* open(fs: FileSystem, dir: string, options: LogOptions): Steps<OpenedLog> {
+/** Recovers the log in memory first, so that a refusal leaves every file as it is. */
+function* refuseLoss(dir: string, options: LogOptions): Steps<void> {
+  const fs = new OpeningFileSystem(new OverlayFileSystem(options.fs ?? diskFileSystem), dir)
+  const losses = new LossReport(fs, dir, options.logStartOffset)
+  try {
+    const { lock } = yield* open(fs, dir, { ...options, beforeLoad: undefined }, losses)
+    lock?.release()
+  } finally {
+    fs.closeAll()
+    losses.refuse()
+  }
+}
+
+function* open(
+  fs: FileSystem,
+  dir: string,
+  options: LogOptions,
+  losses: LossReport | undefined,
+): Steps<OpenedLog> {
   const readOnly = options.readOnly === true
   const context: SegmentContext = {
     fs,
@@ -95,7 +125,7 @@ function* open(fs: FileSystem, dir: string, options: LogOptions): Steps<OpenedLo
   if (stat === undefined) fs.makeDirectory(dir)
   return readOnly
     ? openReadOnly({ ...context, fs: SwapView.over(fs, dir) }, options)
-    : yield* openForWriting(context, options)
+    : yield* openForWriting(context, options, losses)
 }
 
 function isParsed(config: ConfigProperties | LogConfig | undefined): config is LogConfig {
@@ -120,7 +150,11 @@ function newProducerState(
   )
 }
 
-function* openForWriting(context: SegmentContext, options: LogOptions): Steps<OpenedLog> {
+function* openForWriting(
+  context: SegmentContext,
+  options: LogOptions,
+  losses: LossReport | undefined,
+): Steps<OpenedLog> {
   const { fs, dir } = context
   // One that is there is that of a writer who did not know of the log directory, or a dead one's.
   const needsLock = options.rootIsLocked !== true || fs.exists(pathIn(dir, PARTITION_LOCK_NAME))
@@ -142,6 +176,7 @@ function* openForWriting(context: SegmentContext, options: LogOptions): Steps<Op
       logStartOffsetCheckpoint: options.logStartOffset ?? 0n,
       recoveryPointCheckpoint: options.recoveryPoint ?? 0n,
       refusesLoss: options.refusesLoss === true,
+      beforeLoss: (finding) => losses?.add(finding),
     }).load()
     locateFirstUnstable(segments, producerState, loaded)
     const topicId =

@@ -5,6 +5,7 @@ import type { ConfigProperties, LogConfig } from '../config/log-config.ts'
 import type { LockOptions } from '../locks/partition-lock.ts'
 import type { AppendOrigin } from '../producers/append-info.ts'
 import type { SoundLogs } from '../segments/sound-logs.ts'
+import type { LossOptions } from './loss-report.ts'
 import type { AppendBounds } from '../append/log-validator.ts'
 import type { VerificationGuard } from '../producers/verification.ts'
 
@@ -13,7 +14,7 @@ export const DEFAULT_PRODUCER_ID_EXPIRATION_MS = 86_400_000n
 
 export type Isolation = 'log_end' | 'read_uncommitted' | 'read_committed'
 
-export interface LogOptions {
+export interface LogOptions extends LossOptions {
   /** Topic settings by Kafka's names, or already parsed; absent means Kafka's defaults. */
   readonly config?: ConfigProperties | LogConfig | undefined
   /** Nothing is written, created or repaired; the lock is not taken. */

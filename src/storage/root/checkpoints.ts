@@ -110,6 +110,10 @@ export class Checkpoints {
     while (!this.#isClosed && !(yield* awaitInSteps(this.#writeAside(checkpoints()))));
   }
 
+  writeHighWatermarks(): void {
+    this.#writeAtOnce(runToCompletion(this.#highWatermarks()))
+  }
+
   async writeHighWatermarksAside(): Promise<void> {
     await this.#writeAside(this.#highWatermarks())
   }

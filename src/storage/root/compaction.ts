@@ -102,9 +102,10 @@ export class Compaction {
    * Compacts, in short steps, the logs that are dirty enough or overdue, the dirtiest first. One that fails does not stop the others, and the
    * failure is thrown in the end; a log whose records cannot be read is left alone from then on, as by Kafka.
    * @param codecs for large batches
+   * @param maxLogs ends the round after so many logs
    * @returns their `topic-partition`
    */
-  *cleanDirty(now: bigint, codecs?: BatchCodecs): Steps<readonly string[]> {
+  *cleanDirty(now: bigint, codecs?: BatchCodecs, maxLogs = Infinity): Steps<readonly string[]> {
     const candidates: Candidate[] = []
     const failures: unknown[] = []
     const failed = (name: string, error: unknown): void => {
@@ -154,6 +155,7 @@ export class Compaction {
       throw failures[0] ?? error
     }
     for (const candidate of candidates) {
+      if (cleaned.length >= maxLogs) break
       const { name, log } = candidate
       const pass = (this.#pass = { log, owesRetention: false as boolean })
       try {

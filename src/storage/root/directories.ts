@@ -17,29 +17,37 @@ import type {
   TopicPartition,
 } from './managed-log.ts'
 import { LogManager } from './log-manager.ts'
+import { MaintainedLogs } from './maintained-logs.ts'
 
 /** What a broker does with its logs, whether they are in one log directory or in several. */
 export type BrokerLogs = Pick<
   LogManager,
   | 'checkpoint'
+  | 'checkpointAsync'
   | 'checkpointHighWatermarks'
+  | 'checkpointHighWatermarksAsync'
   | 'cleanDirty'
+  | 'cleanDirtyInSteps'
   | 'close'
   | 'closeNext'
   | 'create'
   | 'delete'
   | 'deleteOldSegments'
+  | 'deleteOldSegmentsInSteps'
   | 'directories'
   | 'flushDirtyInSteps'
   | 'logs'
   | 'makeSpace'
+  | 'makeSpaceInSteps'
   | 'offline'
   | 'opened'
   | 'openNext'
   | 'partitions'
   | 'prepareCreation'
   | 'removeAllDeleted'
+  | 'removeAllDeletedInSteps'
   | 'removeDeleted'
+  | 'removeDeletedInSteps'
   | 'removeExpiredProducersInSteps'
   | 'root'
   | 'setOffline'
@@ -75,7 +83,7 @@ interface Directory {
  *
  * Kafka: core/log/LogManager.scala, liveLogDirs
  */
-export class LogDirectories implements BrokerLogs {
+export class LogDirectories extends MaintainedLogs implements BrokerLogs {
   readonly #all: readonly Directory[]
   /** By `topic-partition`. */
   readonly logs: ReadonlyMap<string, ManagedLog>
@@ -83,6 +91,7 @@ export class LogDirectories implements BrokerLogs {
   readonly offline: ReadonlyMap<string, OfflineLog>
 
   private constructor(all: readonly Directory[]) {
+    super()
     this.#all = all
     this.logs = new JoinedMap(all.map(({ logs }) => logs.logs))
     this.opened = new JoinedMap(all.map(({ logs }) => logs.opened))
@@ -103,7 +112,7 @@ export class LogDirectories implements BrokerLogs {
     const all: Directory[] = []
     try {
       for (const { path, directoryId: id } of roots) {
-        const logs = LogManager.open(path, { maxOpenFiles, ...options })
+        const logs = LogManager.open(path, { maxOpenFiles, acceptLoss: true, ...options })
         all.push({ id, logs, failure: undefined })
       }
       ensureApart(all.map(({ logs }) => logs))
@@ -207,7 +216,8 @@ export class LogDirectories implements BrokerLogs {
     return chosen.logs.create(partition, topicId, how)
   }
 
-  delete(partitions: readonly TopicPartition[], { sync = true } = {}): void {
+  delete(which: TopicPartition | readonly TopicPartition[], { sync = true } = {}): void {
+    const partitions = 'topic' in which ? [which] : which
     const held = partitions.map((partition) => ({ partition, root: this.#holder(partition) }))
     forAll(this.#all, (each) => {
       const here = held.filter(({ root }) => root === each)
@@ -242,9 +252,9 @@ export class LogDirectories implements BrokerLogs {
     this.#holderOf(partition).setOffline(partition, error)
   }
 
-  *makeSpace(partition: TopicPartition, logStartOffset: bigint): Steps<boolean> {
+  *makeSpaceInSteps(partition: TopicPartition, logStartOffset: bigint): Steps<boolean> {
     const holder = this.#holder(partition)
-    return holder !== undefined && (yield* holder.logs.makeSpace(partition, logStartOffset))
+    return holder !== undefined && (yield* holder.logs.makeSpaceInSteps(partition, logStartOffset))
   }
 
   #holderOf(partition: TopicPartition): LogManager {
@@ -258,30 +268,30 @@ export class LogDirectories implements BrokerLogs {
     this.#forEach((logs) => logs.updateConfig(topic, properties))
   }
 
-  removeDeleted(): Steps<void> {
-    return forAllInSteps(this.#online, ({ logs }) => logs.removeDeleted())
+  removeDeletedInSteps(): Steps<void> {
+    return forAllInSteps(this.#online, ({ logs }) => logs.removeDeletedInSteps())
   }
 
-  removeAllDeleted(): Steps<void> {
-    return forAllInSteps(this.#online, ({ logs }) => logs.removeAllDeleted())
+  removeAllDeletedInSteps(): Steps<void> {
+    return forAllInSteps(this.#online, ({ logs }) => logs.removeAllDeletedInSteps())
   }
 
   flushDirtyInSteps(): Steps<void> {
     return forAllInSteps(this.#online, ({ logs }) => logs.flushDirtyInSteps())
   }
 
-  *deleteOldSegments(): Steps<number> {
+  *deleteOldSegmentsInSteps(): Steps<number> {
     let deleted = 0
     yield* forAllInSteps(this.#online, function* ({ logs }) {
-      deleted += yield* logs.deleteOldSegments()
+      deleted += yield* logs.deleteOldSegmentsInSteps()
     })
     return deleted
   }
 
-  *cleanDirty(codecs?: BatchCodecs): Steps<readonly string[]> {
+  *cleanDirtyInSteps(codecs?: BatchCodecs): Steps<readonly string[]> {
     const cleaned: string[] = []
     yield* forAllInSteps(this.#online, function* ({ logs }) {
-      for (const name of yield* logs.cleanDirty(codecs)) cleaned.push(name)
+      for (const name of yield* logs.cleanDirtyInSteps(codecs)) cleaned.push(name)
     })
     return cleaned
   }
@@ -296,6 +306,14 @@ export class LogDirectories implements BrokerLogs {
 
   async checkpointHighWatermarks(): Promise<void> {
     await Promise.all(this.#online.map(({ logs }) => logs.checkpointHighWatermarks()))
+  }
+
+  async checkpointAsync(): Promise<void> {
+    await Promise.all(this.#online.map(({ logs }) => logs.checkpointAsync()))
+  }
+
+  async checkpointHighWatermarksAsync(): Promise<void> {
+    await Promise.all(this.#online.map(({ logs }) => logs.checkpointHighWatermarksAsync()))
   }
 
   closeNext(): boolean {

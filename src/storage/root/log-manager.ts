@@ -16,7 +16,7 @@ import { pathIn } from '../files/path-in.ts'
 import { tryRemoveTree } from '../files/remove-tree.ts'
 import { parseLogConfig, type ConfigProperties } from '../config/log-config.ts'
 import { DeletedFolders, putAside } from './deleted-folders.ts'
-import { forAll, runToCompletion, type Steps } from '../../concurrency/steps.ts'
+import { forAll, runAtOnce, runToCompletion, type Steps } from '../../concurrency/steps.ts'
 import { LogsOnDemand } from './logs-on-demand.ts'
 import type {
   Creation,
@@ -27,6 +27,7 @@ import type {
   OfflineLog,
   TopicPartition,
 } from './managed-log.ts'
+import { MaintainedLogs } from './maintained-logs.ts'
 import { OpenLogs } from './open-logs.ts'
 import type { LogOptions } from '../opening/options.ts'
 import { type ReopenedLogs, reopenFailed, reopenFrom, reopeningOf, Retries } from './retries.ts'
@@ -60,7 +61,7 @@ type PooledOptions = LogManagerOptions & { readonly fs: DescriptorPool }
  *
  * Kafka: storage/internals/log/LogManager.java (core/log/LogManager.scala)
  */
-export class LogManager {
+export class LogManager extends MaintainedLogs {
   /** Absolute. */
   readonly root: string
   readonly #fs: DescriptorPool
@@ -89,6 +90,7 @@ export class LogManager {
   #closing: Closing | undefined
 
   private constructor(root: string, options: PooledOptions, lock: RootLock | undefined) {
+    super()
     this.root = root
     // They take memory, and `#before` forgets them when all logs are open.
     this.#options = { ...options, soundLogs: undefined }
@@ -275,7 +277,8 @@ export class LogManager {
    * crash in between leaves directories that every broker knows how to finish. Throws the first failure when all had their turn.
    * @param options.sync false leaves it to {@link syncRoot} to make the new names durable
    */
-  delete(partitions: readonly TopicPartition[], { sync = true } = {}): void {
+  delete(which: TopicPartition | readonly TopicPartition[], { sync = true } = {}): void {
+    const partitions = 'topic' in which ? [which] : which
     let hasChanged = false
     try {
       forAll(partitions, (partition) => (hasChanged = this.#delete(partition) || hasChanged))
@@ -345,12 +348,12 @@ export class LogManager {
   }
 
   /** {@link DeletedFolders.removeDue} */
-  removeDeleted(): Steps<void> {
+  removeDeletedInSteps(): Steps<void> {
     return this.#deleted.removeDue(this.#now())
   }
 
   /** {@link DeletedFolders.removeAll} */
-  removeAllDeleted(): Steps<void> {
+  removeAllDeletedInSteps(): Steps<void> {
     return this.#deleted.removeAll(this.#now())
   }
 
@@ -360,30 +363,49 @@ export class LogManager {
   }
 
   /** {@link Upkeep.deleteOldSegments} */
-  deleteOldSegments(): Steps<number> {
+  deleteOldSegmentsInSteps(): Steps<number> {
     return this.#upkeep.deleteOldSegments((log) => this.#compaction.postponeRetention(log))
   }
 
   /** {@link Compaction.cleanDirty} */
-  cleanDirty(codecs?: BatchCodecs): Steps<readonly string[]> {
+  cleanDirtyInSteps(codecs?: BatchCodecs): Steps<readonly string[]> {
     return this.#compaction.cleanDirty(this.#now(), codecs)
   }
 
-  removeExpiredProducers(): void {
-    runToCompletion(this.removeExpiredProducersInSteps())
+  /**
+   * Compacts the dirtiest of the logs that are dirty enough or overdue.
+   * @returns its `topic-partition`; undefined if there is none
+   */
+  cleanDirtiest(): string | undefined {
+    return runToCompletion(this.#compaction.cleanDirty(this.#now(), undefined, 1))[0]
   }
 
   removeExpiredProducersInSteps(): Steps<void> {
     return this.#upkeep.removeExpiredProducers()
   }
 
-  /** Writes all checkpoints, as a broker does every minute. */
+  /** Writes all checkpoints, as a broker does every minute. They are on the disk when the call returns. */
   checkpoint(): Promise<void> {
+    return this.#writeNow(() => this.#checkpoints.write({ withCleaner: true }))
+  }
+
+  /** {@link checkpoint} for the high watermarks alone, which a broker writes every 5 s. */
+  checkpointHighWatermarks(): Promise<void> {
+    return this.#writeNow(() => this.#checkpoints.writeHighWatermarks())
+  }
+
+  /** A failure rejects the promise. */
+  #writeNow(write: () => void): Promise<void> {
+    return new Promise((resolve) => resolve(this.#isClosed ? undefined : write()))
+  }
+
+  /** {@link checkpoint} in which other threads wait for the disk. */
+  checkpointAsync(): Promise<void> {
     return this.#checkpoints.writeAllAside()
   }
 
-  /** Writes high watermarks, as a broker does every 5 s. */
-  checkpointHighWatermarks(): Promise<void> {
+  /** {@link checkpointHighWatermarks} in which other threads wait for the disk. */
+  checkpointHighWatermarksAsync(): Promise<void> {
     return this.#checkpoints.writeHighWatermarksAside()
   }
 
@@ -523,6 +545,11 @@ export class LogManager {
    * @param onReopened called for each partition that can be written again, as `topic-partition`
    */
   reopenFailed(onReopened: (name: string, partition: TopicPartition) => void): Steps<void> {
+    return runAtOnce(this.reopenFailedInSteps(onReopened))
+  }
+
+  /** {@link reopenFailed} in short steps. */
+  reopenFailedInSteps(onReopened: (name: string, partition: TopicPartition) => void): Steps<void> {
     const logs: ReopenedLogs = {
       ...{ root: this.root, fs: this.#fs, logs: this.#logs, offline: this.#offline },
       retries: this.#retries,
@@ -534,12 +561,7 @@ export class LogManager {
     return reopenFailed(logs, onReopened)
   }
 
-  /**
-   * Moves the start of a log that can only be read because the disk is full. The segments below it are removed at once, and
-   * the log is opened again in the space that they had.
-   * @returns whether it can be written now
-   */
-  *makeSpace(partition: TopicPartition, logStartOffset: bigint): Steps<boolean> {
+  *makeSpaceInSteps(partition: TopicPartition, logStartOffset: bigint): Steps<boolean> {
     const name = partitionFolderName(partition.topic, partition.partition)
     const log = this.#logs.get(name)?.log
     if (log === undefined || !this.#retries.mayAttempt(name)) return false
@@ -567,6 +589,8 @@ export class LogManager {
       fs,
       now,
       producerIdExpirationMs: this.#options.producerIdExpirationMs,
+      acceptLoss: this.#options.acceptLoss,
+      onLoss: this.#options.onLoss,
       aside: this.#asideOf(topic, name),
       isCrowded: this.#options.onCrowded && this.#crowding(name),
       beforeTruncation: (offset) => {

@@ -2,6 +2,7 @@ import type { ConfigProperties } from '../config/log-config.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import type { LockProbe } from '../locks/data-root-guard.ts'
 import type { SoundLogs } from '../segments/sound-logs.ts'
+import type { LossOptions } from '../opening/loss-report.ts'
 import type { Log } from '../log/log.ts'
 
 export interface TopicPartition {
@@ -47,7 +48,8 @@ export interface LogDirectory {
   readonly failure: unknown
 }
 
-export interface LogManagerOptions {
+/** With `acceptLoss: false`, a log that would lose valid records stays as it is, and is in `LogManager.offline`. */
+export interface LogManagerOptions extends LossOptions {
   /** Settings of a topic by Kafka's names. */
   readonly configOf: (topic: string) => ConfigProperties
   /** Nothing is written, locked or repaired: logs are read as far as they are intact. */

@@ -9,6 +9,7 @@ import {
 import { NO_TIMESTAMP, type Batch } from '../../records/batch.ts'
 import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import { LegacyBatch } from '../../records/legacy-message.ts'
+import { maxSegmentMs } from '../config/log-config.ts'
 import { isZero } from '../files/zeros.ts'
 import type { BatchScanner } from './batch-scanner.ts'
 import {
@@ -35,7 +36,7 @@ import {
   type VisitHeader,
 } from './header-walks.ts'
 import { SegmentIndexes } from './indexes.ts'
-import { BYTES_PER_STEP, runToCompletion, type Steps } from '../../concurrency/steps.ts'
+import { BYTES_PER_STEP, runAtOnce, runToCompletion, type Steps } from '../../concurrency/steps.ts'
 import { recoverSegment } from './recovery.ts'
 import type { TimeIndex, TimestampOffset } from './time-index.ts'
 import type { TransactionIndex } from './txn-index.ts'
@@ -53,6 +54,13 @@ export interface LogSlice {
   readonly position: number
   /** How many bytes. */
   readonly length: number
+}
+
+/** What decides whether an append still fits into a segment. */
+export interface ComingAppend {
+  readonly appendBytes: number
+  readonly maxTimestamp: bigint
+  readonly lastOffset: bigint
 }
 
 /** Consecutive batches in `bytes`. */
@@ -185,6 +193,20 @@ export class LogSegment {
       `offset ${offset} does not lie within 2^31-1 of the segment's base ${this.baseOffset}`,
       { file: this.logPath, position, offset },
     )
+  }
+
+  /**
+   * Whether an append must go to a new segment, because this one is full or too old, or its base offset is too far away.
+   *
+   * Kafka: storage/internals/log/LogSegment.java, shouldRoll
+   */
+  shouldRoll(append: ComingAppend): boolean {
+    const { config } = this.#context
+    if (this.size > config.segmentBytes - append.appendBytes) return true
+    const maxAgeMs = maxSegmentMs(config) - this.rollJitterMs
+    if (this.size > 0 && this.timeWaitedForRoll(append.maxTimestamp) > maxAgeMs) return true
+    if (this.offsetIndex.isFull || this.timeIndex.isFull) return true
+    return !this.canConvertToRelativeOffset(append.lastOffset)
   }
 
   /** Whether neither index would be full with `entries` more entries. */
@@ -430,7 +452,12 @@ export class LogSegment {
    * Checks every batch, rebuilds the three indexes, and cuts the log after the last valid batch.
    * @returns bytes cut off
    */
-  *recover(
+  recover(...parameters: Parameters<LogSegment['recoverInSteps']>): Steps<number> {
+    return runAtOnce(this.recoverInSteps(...parameters))
+  }
+
+  /** {@link recover} in short steps. */
+  *recoverInSteps(
     producerState: ProducerState,
     leaderEpochs: LeaderEpochs,
     /** Called with the number of bytes about to be cut, and what is wrong with the first of them. */
@@ -506,6 +533,11 @@ export class LogSegment {
 
   rebuildAtomically(rebuild: Steps<unknown>): Steps<void> {
     return this.#indexes.rebuildAtomically(rebuild)
+  }
+
+  /** Gives both index files their largest size now. */
+  resizeIndexes(): void {
+    this.#indexes.resizeToFull()
   }
 
   /** Gives both indexes their largest size, as the active segment has them; on disk with their next entry. */

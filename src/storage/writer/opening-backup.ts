@@ -7,7 +7,7 @@ import { replaceFile, restoreModified, type FileSystem } from '../files/file-sys
 import type { LoadFinding } from '../opening/loader.ts'
 import type { LogOptions } from '../opening/options.ts'
 import { Log } from '../log/log.ts'
-import { ensureLossAccepted, lostRecords } from './lost-records.ts'
+import { ensureLossAccepted, lostRecords } from '../opening/lost-records.ts'
 import { OverlayFileSystem, type FileChange } from '../files/overlay-file-system.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
 
@@ -39,12 +39,12 @@ export interface OpeningPlan {
 export function planOpening(
   fs: FileSystem,
   dir: string,
-  options: LogOptions & { readonly acceptLoss?: boolean | undefined },
+  options: LogOptions,
   command: string,
 ): OpeningPlan | undefined {
   if (!fs.exists(dir)) return undefined
   const overlay = new OverlayFileSystem(fs)
-  const log = Log.open(dir, { ...options, fs: overlay })
+  const log = Log.open(dir, { ...options, fs: overlay, acceptLoss: true })
   const { loadFindings, sizeInBytes } = log
   const hidden = hiddenRecords(log)
   const cuts = overlay.changes().filter(isCut)

@@ -193,7 +193,9 @@ function openLog(
   const created = highestMissing(fs, path)
   const mtimeMs = fs.stat(path)?.mtimeMs
   const cut = plan?.keep()
-  return { log: Log.open(path, options), cut, created, restore: plan?.restore, mtimeMs }
+  // The commands have refused a loss by now, or report it themselves.
+  const log = Log.open(path, { ...options, acceptLoss: true })
+  return { log, cut, created, restore: plan?.restore, mtimeMs }
 }
 
 function highestMissing(fs: FileSystem, path: string): string | undefined {

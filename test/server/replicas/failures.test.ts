@@ -338,10 +338,10 @@ describe('a file that is removed while it is sent', () => {
       if (how.includes('compacted')) {
         logOf(broker, 'orders-0').roll()
         expect(await produce(client, Buffer.from('last'))).toBe(0)
-        expect(runToCompletion(logs.cleanDirty())).toEqual(['orders-0'])
+        expect(runToCompletion(logs.cleanDirtyInSteps())).toEqual(['orders-0'])
       } else {
         topics.delete(metadata.image.topics.get('orders') ?? expect.fail('no topic'))
-        runToCompletion(logs.removeAllDeleted())
+        runToCompletion(logs.removeAllDeletedInSteps())
       }
       // Takes the numbers of the descriptors that were closed.
       for (let i = 0; i < 5; i++) expect(await create(client, `other-${i}`)).toBe(0)

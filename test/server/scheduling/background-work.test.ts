@@ -45,7 +45,7 @@ it('a pass merges few segments at a time, and another thread compresses what it 
   }
   const { codecs } = services.replicas
   const compress = vi.spyOn(codecs, 'compress')
-  await runInBackground(services.logs.cleanDirty(codecs), () => false)
+  await runInBackground(services.logs.cleanDirtyInSteps(codecs), () => false)
   expect(log.segments.map(({ baseOffset }) => baseOffset)).toEqual([0n, 40n, 80n, 90n])
   expect(compress).toHaveBeenCalledTimes(1)
 })
@@ -60,7 +60,7 @@ it('a pass writes a large batch in steps', async () => {
   log.appendAsLeader(builder.build() ?? Buffer.alloc(0))
   log.roll()
   const append = vi.spyOn(LogFile.prototype, 'append')
-  await runInBackground(services.logs.cleanDirty(services.replicas.codecs), () => false)
+  await runInBackground(services.logs.cleanDirtyInSteps(services.replicas.codecs), () => false)
   const sizes = append.mock.calls.map(([{ length }]) => length)
   append.mockRestore()
   expect(Math.max(...sizes)).toBe(BYTES_PER_STEP)

@@ -62,7 +62,7 @@ it('a topic that gets the name meanwhile keeps its partitions', async () => {
 
 it('a deleted directory that cannot be removed does not keep a topic from being deleted', async () => {
   const { metadata, steps } = await withFullDisk(1)
-  const removing = vi.spyOn(LogManager.prototype, 'removeAllDeleted')
+  const removing = vi.spyOn(LogManager.prototype, 'removeAllDeletedInSteps')
   atEndOfTest(() => removing.mockRestore())
   removing.mockImplementation(() => {
     throw storageIoError('remove', 'folder', Object.assign(new Error('busy'), { code: 'EBUSY' }))

@@ -45,7 +45,7 @@ it.each([['before'], ['after']])(
     expect([...second.logs.offline.keys()]).toEqual(['orders-0'])
     vi.restoreAllMocks()
     const logs = second.services.logs as LogManager
-    const reopen = (): void => runToCompletion(logs.reopenFailed(() => undefined))
+    const reopen = (): void => runToCompletion(logs.reopenFailedInSteps(() => undefined))
     if (when === 'before') reopen()
     second.services.topics.create('orders', 1, new Map())
     reopen()

@@ -102,7 +102,7 @@ it('a crash before a new topic has its directories does not make a loss of the r
   builder.append(0n, { key: null, value: null })
   logs.logs.get('orders-0')?.log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
   logs.logs.get('orders-0')?.log.flush()
-  await logs.checkpoint()
+  await logs.checkpointAsync()
   topics.delete(old)
   const steps = topics.createInSteps(newTopic('orders', 1))
   const copy = (): void =>
@@ -133,7 +133,7 @@ it('a stop finishes the deletion of a topic', async () => {
 it('makes a topic, also in the place of a deleted one, while other threads wait for the disk', async () => {
   const { topics, logs } = (await served()).services
   const old = topics.create('orders', 2, new Map())
-  await logs.checkpoint()
+  await logs.checkpointAsync()
   const onLoop = vi.spyOn(diskFileSystem, 'syncDirectory')
   atEndOfTest(() => onLoop.mockRestore())
   topics.delete(old)

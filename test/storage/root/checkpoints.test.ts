@@ -74,7 +74,7 @@ it('checkpoints that are written from time to time wait for the disk in other th
   append(log)
   log.flush()
   const before = fs.count
-  await Promise.all([logs.checkpoint(), logs.checkpointHighWatermarks()])
+  await Promise.all([logs.checkpointAsync(), logs.checkpointHighWatermarksAsync()])
   expect(fs.count).toBe(before)
   for (const name of [RECOVERY, WATERMARKS]) {
     expect(readFileSync(join(root, name), 'utf8')).toBe('0\n1\norders 0 1\n')
@@ -85,8 +85,8 @@ it('checkpoints that are written from time to time wait for the disk in other th
 it('what is written at once takes the place of a checkpoint that waits for the disk', async () => {
   const { root, logs } = opened()
   append(logs.create(orders, TOPIC_ID).log)
-  await logs.checkpointHighWatermarks()
-  const written = Promise.all([logs.checkpoint(), logs.checkpointHighWatermarks()])
+  await logs.checkpointHighWatermarksAsync()
+  const written = Promise.all([logs.checkpointAsync(), logs.checkpointHighWatermarksAsync()])
   // So far that the first file is about to be synced.
   await Promise.resolve()
   logs.delete([orders])
@@ -95,7 +95,7 @@ it('what is written at once takes the place of a checkpoint that waits for the d
   expect(readFileSync(join(root, WATERMARKS), 'utf8')).toBe(expected)
   await written
   expect(readFileSync(join(root, RECOVERY), 'utf8')).toBe(expected)
-  const late = logs.checkpoint()
+  const late = logs.checkpointAsync()
   logs.close()
   const closed = readFileSync(join(root, RECOVERY), 'utf8')
   await late
@@ -109,7 +109,7 @@ it('a compaction waits for the disk in another thread', async () => {
   for (let i = 0; i < 5; i++) append(log)
   log.roll()
   const unused = (): Promise<Buffer> => Promise.reject(new Error('the batches are small'))
-  for (const step of logs.cleanDirty({ compress: unused, decompress: unused })) await step
+  for (const step of logs.cleanDirtyInSteps({ compress: unused, decompress: unused })) await step
   expect([...fs.ahead]).toEqual(['00000000000000000000.log.cleaned'])
   logs.close()
 })
@@ -121,9 +121,9 @@ it("a compaction may write the cleaner's checkpoint at once while that is writte
   log.roll()
   const name = 'cleaner-offset-checkpoint'
   fs.onAhead = (synced) => {
-    if (synced === `${name}.tmp`) runToCompletion(logs.cleanDirty())
+    if (synced === `${name}.tmp`) runToCompletion(logs.cleanDirtyInSteps())
   }
-  await logs.checkpoint()
+  await logs.checkpointAsync()
   expect(readFileSync(join(root, name), 'utf8')).toBe('0\n1\norders 0 5\n')
   logs.close()
 })
@@ -181,7 +181,7 @@ it('recovery points are written early when snapshots have had 250,000 producers'
     log.roll()
     await log.pending
     // It waits behind the other.
-    await logs.checkpointHighWatermarks()
+    await logs.checkpointHighWatermarksAsync()
     noted.add(readFileSync(join(root, RECOVERY), 'utf8'))
   }
   expect([...noted]).toEqual(['0\n0\n', '0\n1\norders 0 10025\n', '0\n1\norders 0 10050\n'])
@@ -201,7 +201,7 @@ it.each([
   let { log } = logs.create(orders, TOPIC_ID)
   for (let i = 0; i < 5; i++) append(log)
   log.flush()
-  await logs.checkpoint()
+  await logs.checkpointAsync()
   log.truncateTo(2n)
   await log.pending
   if (how.isKilled) {

@@ -60,13 +60,13 @@ async function play(events: readonly Event[]): Promise<void> {
     fill: () => append(new BatchBuilder(), `${now}`, 500),
     roll: () => log.segments.at(-1)?.size !== 0 && log.roll(),
     trim: () => log.lastStableOffset > 0n && log.deleteRecords(log.lastStableOffset - 1n),
-    checkpoint: () => logs.checkpoint(),
+    checkpoint: () => logs.checkpointAsync(),
     compact: () => {
-      runToCompletion(round ?? logs.cleanDirty())
+      runToCompletion(round ?? logs.cleanDirtyInSteps())
       round = undefined
     },
     step: () => {
-      round ??= logs.cleanDirty()
+      round ??= logs.cleanDirtyInSteps()
       if (round.next().done === true) round = undefined
     },
     kill: () => {

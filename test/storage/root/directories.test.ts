@@ -60,7 +60,7 @@ it('serves the others when one fails, and recovers it after a restart', async ()
     join(b.path, 'orders-2'),
   )
   rmSync(a.path, { recursive: true })
-  await logs.checkpoint()
+  await logs.checkpointAsync()
   expect(logs.fail(error, at(1))).toBe(false)
   expect(logs.logs.size).toBe(2)
   logs.close()

@@ -93,7 +93,7 @@ function orders(manager: LogManager): Log {
 
 function reopened(manager: LogManager): string[] {
   const names: string[] = []
-  runToCompletion(manager.reopenFailed((name) => names.push(name)))
+  runToCompletion(manager.reopenFailedInSteps((name) => names.push(name)))
   return names
 }
 
@@ -153,11 +153,14 @@ describe('a full disk', () => {
     expect(manager.logs.get('orders-0')?.writeFailure).toBeInstanceOf(StorageIoError)
     expect(orders(manager).logEndOffset).toBe(7n)
     const segments = orders(manager).segments.length
-    const trimming = manager.makeSpace(ORDERS, 5n)
+    const trimming = manager.makeSpaceInSteps(ORDERS, 5n)
     expect(trimming.next().done).toBe(false)
     // Nobody else opens it meanwhile.
     const closed = orders(manager)
-    expect([reopened(manager), runToCompletion(manager.makeSpace(ORDERS, 6n))]).toEqual([[], false])
+    expect([reopened(manager), runToCompletion(manager.makeSpaceInSteps(ORDERS, 6n))]).toEqual([
+      [],
+      false,
+    ])
     expect(orders(manager)).toBe(closed)
     expect(runToCompletion(trimming)).toBe(false)
     expect(orders(manager).logStartOffset).toBe(5n)
@@ -290,7 +293,7 @@ describe('a partition directory', () => {
     for (const name of readdirSync(join(root, 'orders-0'))) rmSync(join(root, 'kept', name))
     // Deleting the topic takes the link away, not what it leads to.
     manager.delete([{ topic: 'orders', partition: 1 }])
-    runToCompletion(manager.removeAllDeleted())
+    runToCompletion(manager.removeAllDeletedInSteps())
     expect(readdirSync(root).filter((name) => name.startsWith('orders'))).toEqual(['orders-0'])
     expect(readdirSync(join(root, 'kept'))).toEqual(['file'])
     manager.close()
@@ -310,7 +313,7 @@ describe('a failed log that is opened again in steps', () => {
       for (const value of 'abcde') append(orders(manager), value)
       orders(manager).abandon()
       disk.isFull = isFull
-      const steps = manager.reopenFailed(() => undefined)
+      const steps = manager.reopenFailedInSteps(() => undefined)
       const isOver = Array.from({ length: pauses }, () => steps.next().done).includes(true)
       const check = isOver ? () => expect(pauses).toBeGreaterThan(4) : meanwhile(manager, root)
       runToCompletion(steps)
@@ -360,14 +363,15 @@ describe('a directory in the place of one that is open', () => {
       const path = join(entry.parentPath, entry.name)
       return [path, entry.isFile() && readFileSync(path).subarray(0, 2000).toString('hex')]
     })
-  const retain = (manager: LogManager): unknown => runToCompletion(manager.deleteOldSegments())
+  const retain = (manager: LogManager): unknown =>
+    runToCompletion(manager.deleteOldSegmentsInSteps())
 
   it.each<[string, string, (manager: LogManager) => unknown]>([
     ['orders-0', 'retention', retain],
     ['.', 'retention', retain],
     ['.', 'a creation', (manager) => manager.create({ ...ORDERS, partition: 1 }, TOPIC_ID)],
     ['.', 'a deletion', (manager) => manager.delete([ORDERS])],
-    ['.', 'a checkpoint', (manager) => manager.checkpoint()],
+    ['.', 'a checkpoint', (manager) => manager.checkpointAsync()],
     ['.', 'a stop', (manager) => manager.close()],
   ])('%s is not changed by %s', async (name, _, change) => {
     const { root, clock, open } = session()
@@ -391,7 +395,7 @@ it('a log that was offline opens again without a change to the segments that its
   const manager = open()
   const { log } = manager.create(ORDERS, TOPIC_ID)
   for (const value of 'abcde') append(log, value)
-  await manager.checkpoint()
+  await manager.checkpointAsync()
   const index = join(log.dir, '00000000000000000000.timeindex')
   utimesSync(index, 1, 1)
   log.abandon()
@@ -415,7 +419,7 @@ it.each([false, true])(
     })
     expect(() => manager.delete([ORDERS])).toThrow('full')
     if (isAgain) expect(manager.create(ORDERS, TOPIC_ID).log.logEndOffset).toBe(0n)
-    runToCompletion(manager.removeAllDeleted())
+    runToCompletion(manager.removeAllDeletedInSteps())
     expect(readdirSync(root).filter((name) => name.startsWith('orders'))).toEqual(
       isAgain ? ['orders-0'] : [],
     )
@@ -437,8 +441,8 @@ it.each([
   log.roll()
   const fail = (): Promise<Buffer> => Promise.reject(error)
   await expect(async () => {
-    for (const step of manager.cleanDirty({ compress: fail, decompress: fail })) await step
+    for (const step of manager.cleanDirtyInSteps({ compress: fail, decompress: fail })) await step
   }).rejects.toBe(error)
-  expect(runToCompletion(manager.cleanDirty())).toEqual(next)
+  expect(runToCompletion(manager.cleanDirtyInSteps())).toEqual(next)
   manager.close()
 })

@@ -175,22 +175,22 @@ it('deletes by a rename, and the files when their time has come, after a crash t
   expect(aside()[0]).toMatch(/^orders-0\.[0-9a-f]{32}-delete$/)
   // A new topic of that name starts from nothing.
   expect(manager.create({ topic: 'orders', partition: 0 }, TOPIC_ID).log.logEndOffset).toBe(0n)
-  runToCompletion(manager.removeDeleted())
+  runToCompletion(manager.removeDeletedInSteps())
   expect(aside()).toHaveLength(2)
   now += 60_000n
-  const steps = manager.removeDeleted()
+  const steps = manager.removeDeletedInSteps()
   steps.next()
   steps.next()
   expect(aside()).toHaveLength(2)
   // On a full disk another removal passes it.
-  runToCompletion(manager.removeAllDeleted())
+  runToCompletion(manager.removeAllDeletedInSteps())
   runToCompletion(steps)
   expect(aside()).toEqual([])
   manager.delete([{ topic: 'orders', partition: 0 }])
   manager.abandon()
   const again = open(root, options)
   expect(again.logs.size).toBe(0)
-  runToCompletion(again.removeDeleted())
+  runToCompletion(again.removeDeletedInSteps())
   expect(aside()).toEqual([])
   again.close()
 })
@@ -227,18 +227,18 @@ it('deletes old segments and compacts by the settings of each topic', async () =
     append(state, `value ${i}`)
     append(orders, `value ${i}`)
   }
-  expect(runToCompletion(manager.deleteOldSegments())).toBe(0)
+  expect(runToCompletion(manager.deleteOldSegmentsInSteps())).toBe(0)
   const last = valuesOf(state).length
-  expect(runToCompletion(manager.cleanDirty())).toEqual(['state-0'])
+  expect(runToCompletion(manager.cleanDirtyInSteps())).toEqual(['state-0'])
   expect(valuesOf(state).length).toBeLessThan(last)
   expect(valuesOf(state).at(-1)).toBe('value 19')
-  expect(runToCompletion(manager.cleanDirty())).toEqual([])
+  expect(runToCompletion(manager.cleanDirtyInSteps())).toEqual([])
   expect(readFileSync(join(root, 'cleaner-offset-checkpoint'), 'utf8')).toMatch(
     /^0\n1\nstate 0 \d+\n$/,
   )
   now += 100_000n
-  expect(runToCompletion(manager.deleteOldSegments())).toBeGreaterThan(5)
-  await manager.checkpoint()
+  expect(runToCompletion(manager.deleteOldSegmentsInSteps())).toBeGreaterThan(5)
+  await manager.checkpointAsync()
   expect(orders.logStartOffset).toBeGreaterThan(5n)
   manager.close()
 })
@@ -255,12 +255,12 @@ it('compacts all logs that need it, also while others are deleted', () => {
     for (let i = 0; i < 20; i++) append(log, `value ${i}`)
   }
   for (const partition of [0, 1, 2]) fill(partition)
-  const steps = manager.cleanDirty()
+  const steps = manager.cleanDirtyInSteps()
   expect(steps.next().done).toBe(false)
   manager.delete([{ topic: 'state', partition: 2 }])
   expect(runToCompletion(steps)).toEqual(['state-0', 'state-1'])
   fill(2)
-  expect(runToCompletion(manager.cleanDirty())).toEqual(['state-2'])
+  expect(runToCompletion(manager.cleanDirtyInSteps())).toEqual(['state-2'])
   manager.close()
 })
 
@@ -283,7 +283,7 @@ it('opens the time indexes of few segments in a step of compaction', () => {
     },
   }
   const manager = open(root, { fs, configOf: () => config, now: () => NOW + 10n })
-  const steps = manager.cleanDirty()
+  const steps = manager.cleanDirtyInSteps()
   const counts: number[] = []
   for (let isDone = false; !isDone; counts.push(opened)) {
     opened = 0
@@ -303,7 +303,7 @@ it('does not compact a log whose transaction index ends in very many zeros', () 
   before.close()
   writeFileSync(join(log.dir, `${'0'.repeat(20)}.txnindex`), Buffer.alloc(400_000))
   const manager = open(root, { configOf: () => ({ 'cleanup.policy': 'compact' }) })
-  expect(() => runToCompletion(manager.cleanDirty())).toThrow('do not rise')
+  expect(() => runToCompletion(manager.cleanDirtyInSteps())).toThrow('do not rise')
   expect(valuesOf(logOf(manager, 'state-0'))).toEqual(['a', 'b'])
   manager.close()
 })
@@ -315,7 +315,7 @@ it('takes a MiB for the keys of a small log, whatever is allowed, and frees it',
   for (let i = 0; i < 20; i++) append(log, `value ${i}`)
   const alloc = vi.spyOn(Buffer, 'alloc')
   onTestFinished(() => alloc.mockRestore())
-  expect(runToCompletion(manager.cleanDirty())).toEqual(['orders-0'])
+  expect(runToCompletion(manager.cleanDirtyInSteps())).toEqual(['orders-0'])
   const sizes = alloc.mock.calls.map(([size]) => size)
   expect(Math.max(...sizes)).toBeLessThanOrEqual(2 ** 20)
   expect(alloc.mock.results[sizes.indexOf(Math.max(...sizes))]?.value).toHaveLength(0)
@@ -330,7 +330,7 @@ it('does not compact a log whose policy has changed while it waited for its turn
     const { log } = manager.create({ topic, partition: 0 }, TOPIC_ID)
     for (let i = 0; i < 20; i++) append(log, `value ${i}`)
   }
-  const steps = manager.cleanDirty()
+  const steps = manager.cleanDirtyInSteps()
   for (let i = 0; i < 5; i++) steps.next()
   manager.updateConfig('second', { ...config, 'cleanup.policy': 'delete' })
   const second = logOf(manager, 'second-0')
@@ -392,7 +392,7 @@ describe('settings that are altered while logs are open', () => {
     expect(() => append(first, 'x'.repeat(200))).toThrow('max.message.bytes')
     append(other, 'x'.repeat(200))
     manager.updateConfig('orders', { 'retention.bytes': '0' })
-    expect(runToCompletion(manager.deleteOldSegments())).toBe(2)
+    expect(runToCompletion(manager.deleteOldSegmentsInSteps())).toBe(2)
     manager.close()
   })
 
@@ -527,9 +527,9 @@ describe('a log that fails', () => {
     expect(good.recoveryPoint).toBe(2n)
     good.roll()
     append(good, 'c')
-    expect(runToCompletion(manager.cleanDirty())).toEqual(['good-0'])
+    expect(runToCompletion(manager.cleanDirtyInSteps())).toEqual(['good-0'])
     now += 10_000n
-    expect(runToCompletion(manager.deleteOldSegments())).toBeGreaterThan(0)
+    expect(runToCompletion(manager.deleteOldSegmentsInSteps())).toBeGreaterThan(0)
     broken.folder = undefined
     manager.abandon()
   })
@@ -546,7 +546,7 @@ describe('a log that fails', () => {
     const bytes = readFileSync(path)
     bytes[bytes.length - 1] = 0xff
     writeFileSync(path, bytes)
-    expect(() => runToCompletion(manager.cleanDirty())).toThrow('ends inside a varint')
+    expect(() => runToCompletion(manager.cleanDirtyInSteps())).toThrow('ends inside a varint')
     append(log, 'c')
     expect(log.logEndOffset).toBe(3n)
     manager.abandon()

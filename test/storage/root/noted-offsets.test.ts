@@ -42,7 +42,7 @@ const COMPACTED = {
 function compactedKeys(logs: LogManager): string {
   for (const letters of ['aAbcd', 'e']) {
     append(orders(logs), letters)
-    runToCompletion(logs.cleanDirty())
+    runToCompletion(logs.cleanDirtyInSteps())
   }
   let left = ''
   for (const batch of orders(logs).batches()) {
@@ -55,7 +55,7 @@ it('what follows a truncation is compacted, after a crash too', () => {
   const open = opener(temporaryFolder(), COMPACTED)
   const before = open()
   append(before.create(ORDERS, TOPIC_ID).log, 'xyz')
-  runToCompletion(before.cleanDirty())
+  runToCompletion(before.cleanDirtyInSteps())
   orders(before).truncateTo(1n)
   before.abandon()
   const logs = open()
@@ -73,9 +73,9 @@ it.each(['a checkpoint', 'a restart'])(
       logs = open()
     }
     append(logs.create(ORDERS, TOPIC_ID).log, 'xyz')
-    runToCompletion(logs.cleanDirty())
+    runToCompletion(logs.cleanDirtyInSteps())
     logs.delete([ORDERS])
-    if (between === 'a checkpoint') await logs.checkpoint()
+    if (between === 'a checkpoint') await logs.checkpointAsync()
     else restart()
     logs.create(ORDERS, TOPIC_ID)
     restart()
@@ -96,9 +96,9 @@ it('a log that comes back from being offline does not begin where its deleted na
   append(logs.create(ORDERS, TOPIC_ID).log, 'abc')
   orders(logs).abandon()
   renameSync(join(root, 'orders-0'), join(root, 'elsewhere'))
-  runToCompletion(logs.reopenFailed(() => undefined))
+  runToCompletion(logs.reopenFailedInSteps(() => undefined))
   renameSync(join(root, 'elsewhere'), join(root, 'orders-0'))
-  runToCompletion(logs.reopenFailed(() => undefined))
+  runToCompletion(logs.reopenFailedInSteps(() => undefined))
   expect([orders(logs).logStartOffset, orders(logs).logEndOffset]).toEqual([0n, 3n])
   logs.close()
 })
@@ -107,7 +107,7 @@ it('a new log does not find the high watermark of a namesake that lived between 
   const root = temporaryFolder()
   const logs = opener(root)()
   append(logs.create(ORDERS, TOPIC_ID).log, 'abc')
-  await logs.checkpointHighWatermarks()
+  await logs.checkpointHighWatermarksAsync()
   logs.delete([ORDERS])
   logs.create(ORDERS, TOPIC_ID)
   expect(readFileSync(join(root, 'replication-offset-checkpoint'), 'utf8')).toBe('0\n0\n')
@@ -124,10 +124,10 @@ it.each(['at once', 'after a restart'])(
     orders(logs).deleteRecords(4n)
     orders(logs).abandon()
     renameSync(join(root, 'orders-0'), join(root, 'elsewhere'))
-    runToCompletion(logs.reopenFailed(() => undefined))
-    await logs.checkpoint()
+    runToCompletion(logs.reopenFailedInSteps(() => undefined))
+    await logs.checkpointAsync()
     renameSync(join(root, 'elsewhere'), join(root, 'orders-0'))
-    if (when === 'at once') runToCompletion(logs.reopenFailed(() => undefined))
+    if (when === 'at once') runToCompletion(logs.reopenFailedInSteps(() => undefined))
     else {
       logs.close()
       logs = open()
@@ -171,7 +171,7 @@ it('whatever was noted of a log, only appends, deletions and truncations change 
           if (key === key.toLowerCase()) expected.add(key)
           else expected.delete(key.toLowerCase())
         }
-      } else if (what === 'clean') runToCompletion(logs.cleanDirty())
+      } else if (what === 'clean') runToCompletion(logs.cleanDirtyInSteps())
       else if (what === 'trim') log.deleteRecords(middle)
       else if (what === 'truncate') log.truncateTo(middle)
       else if (what === 'create again') {
@@ -185,7 +185,7 @@ it('whatever was noted of a log, only appends, deletions and truncations change 
           ['away', 'orders-0'],
         ] as const) {
           renameSync(join(root, from), join(root, to))
-          runToCompletion(logs.reopenFailed(() => undefined))
+          runToCompletion(logs.reopenFailedInSteps(() => undefined))
         }
       } else if (what !== 'checkpoint') {
         if (what === 'kill') logs.abandon()
@@ -193,7 +193,7 @@ it('whatever was noted of a log, only appends, deletions and truncations change 
         logs = open()
       }
       // As in Kafka, a log start is durable with the next checkpoint.
-      if (what === 'checkpoint' || what === 'trim') await logs.checkpoint()
+      if (what === 'checkpoint' || what === 'trim') await logs.checkpointAsync()
       if (what === 'trim' || what === 'truncate') expected = keysOf(log)
       expect(keysOf(orders(logs))).toEqual(expected)
     }

@@ -41,15 +41,15 @@ it('compacts a log that is not dirty enough after max.compaction.lag.ms, once', 
   addSegments(create(manager, 'young'), [NOW - 1000n])
   addSegments(create(manager, 'timeless'), [-1n, 0n])
   addSegments(create(manager, 'overdue'), [NOW, NOW - 1001n])
-  expect(runToCompletion(manager.cleanDirty())).toEqual(['overdue-0'])
-  expect(runToCompletion(manager.cleanDirty())).toEqual([])
+  expect(runToCompletion(manager.cleanDirtyInSteps())).toEqual(['overdue-0'])
+  expect(runToCompletion(manager.cleanDirtyInSteps())).toEqual([])
 })
 
 it('retention reaches the next log while expired records keep coming', () => {
   const manager = open({})
   const busy = addSegments(create(manager, 'busy'), [1n])
   const other = addSegments(create(manager, 'other'), [1n])
-  const steps = manager.deleteOldSegments()
+  const steps = manager.deleteOldSegmentsInSteps()
   for (let i = 0; i < 20 && steps.next().done !== true; i++) addSegments(busy, [1n])
   expect(other.logStartOffset).toBe(1n)
 })
@@ -57,9 +57,9 @@ it('retention reaches the next log while expired records keep coming', () => {
 it.each(['ends', 'fails'])('retention waits until a pass of compaction %s', (outcome) => {
   const manager = open({ 'cleanup.policy': 'compact,delete' })
   const log = addSegments(create(manager, 'state'), [1n, 2n, 3n])
-  const steps = manager.cleanDirty()
+  const steps = manager.cleanDirtyInSteps()
   for (let i = 0; i < 5; i++) steps.next()
-  expect(runToCompletion(manager.deleteOldSegments())).toBe(0)
+  expect(runToCompletion(manager.deleteOldSegmentsInSteps())).toBe(0)
   if (outcome === 'ends') expect(runToCompletion(steps)).toEqual(['state-0'])
   else {
     steps.throw(new InvalidRecordError('unreadable'))
@@ -89,7 +89,7 @@ it("writes the cleaner's checkpoint less often if it is long, and at the end", (
 it("a cut into what is compacted writes only the cleaner's checkpoint", () => {
   const manager = open({ 'cleanup.policy': 'compact' })
   const log = addSegments(create(manager, 'orders'), [NOW, NOW])
-  runToCompletion(manager.cleanDirty())
+  runToCompletion(manager.cleanDirtyInSteps())
   log.truncateTo(1n)
   expect(readFileSync(`${manager.root}/cleaner-offset-checkpoint`, 'utf8')).toBe(
     '0\n1\norders 0 1\n',
@@ -102,7 +102,7 @@ it("a stop writes what the cleaner's checkpoint lacks", () => {
   addSegments(create(manager, 'orders'), [NOW, NOW])
   const obstacle = `${manager.root}/cleaner-offset-checkpoint.tmp`
   mkdirSync(obstacle)
-  expect(() => runToCompletion(manager.cleanDirty())).toThrow(obstacle)
+  expect(() => runToCompletion(manager.cleanDirtyInSteps())).toThrow(obstacle)
   rmdirSync(obstacle)
   manager.close()
   expect(readFileSync(`${manager.root}/cleaner-offset-checkpoint`, 'utf8')).toContain('orders 0 2')
@@ -148,7 +148,7 @@ it('no wrong bit in the size of a batch lets a compaction drop the batches behin
     const bytes = readFileSync(path)
     bytes.writeInt32BE(bytes.readInt32BE(at) ^ (1 << bit), at)
     writeFileSync(path, bytes)
-    expect(() => runToCompletion(manager.cleanDirty()), `bit ${bit}`).toThrow(KafkatsError)
+    expect(() => runToCompletion(manager.cleanDirtyInSteps()), `bit ${bit}`).toThrow(KafkatsError)
     expect(readFileSync(path)).toEqual(bytes)
   }
 })
