@@ -217,8 +217,8 @@ export async function startClusterBroker(options: ClusterBrokerOptions): Promise
 
     const logOptions = {
       areReplicas: true,
-      syncsAside: true,
-      onCrowded: failed('segments'),
+      backgroundSync: true,
+      onSegmentLimit: failed('segments'),
       onLateFailure: (name: string, failure: unknown): void => replicas.failed(name, failure),
       configOf: (topic: string) =>
         usableTopicProperties(config, metadata.image.topicConfigs.get(topic), topic),

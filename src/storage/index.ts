@@ -1,6 +1,6 @@
 /** The engine's public door: what every layer above, a server and other programs build on. */
 export type { AppendInfo } from './append/info.ts'
-export { PreparationThread } from './append/preparation-thread.ts'
+export { BatchWorkers } from './append/batch-workers.ts'
 export {
   corruptionOf,
   damagedPartitionFiles,
@@ -128,7 +128,7 @@ export { ChangeRefused, UntouchedFileSystem } from './locks/untouched-file-syste
 export type { AppendOutcome } from './log/append.ts'
 export { cleanableRange, type CleanableRange } from './log/cleanable.ts'
 export { type BrokerLogs, type IdentifiedRoot, LogDirectories } from './root/directories.ts'
-export { COMPRESSED_PER_STEP, isOfMachine, withUnpacked } from './segments/unpacking.ts'
+export { COMPRESSED_PER_STEP, isTransientFailure, withUnpacked } from './segments/unpacking.ts'
 export type { BatchCodecs } from './segments/unpacking.ts'
 export { Log } from './log/log.ts'
 export type { IdentifiedPartition } from './root/managed-log.ts'
@@ -140,7 +140,7 @@ export {
   type TopicPartition,
 } from './root/log-manager.ts'
 export { followerTruncation } from './log/replica-reconciliation.ts'
-export { openAsLeft } from './root/state-before.ts'
+export { openAsLeft } from './root/startup-state.ts'
 export { readRootCheckpoint } from './root/checkpoint-files.ts'
 export {
   foreignName,
@@ -188,7 +188,7 @@ export {
 } from './segments/offset-index.ts'
 export { deletableByLogStart, deletableBySize, deletableByTime } from './segments/retention.ts'
 export { LogSegment, type LogSlice, type SegmentContext } from './segments/segment.ts'
-export { type SoundHeaders, SoundLogs } from './segments/sound-logs.ts'
+export { type VerifiedHeaders, VerifiedLogs } from './segments/verified-logs.ts'
 export { TIME_INDEX_ENTRY_BYTES, TimeIndex, type TimestampOffset } from './segments/time-index.ts'
 export {
   EARLIEST_TIMESTAMP,

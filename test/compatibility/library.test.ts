@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
-import { BatchBuilder, BROKER_ERROR_NAMES, LogManager, randomUuid } from '../../src/index.ts'
+import { expect, test, vi } from 'vitest'
+import { BatchBuilder, BROKER_ERROR_NAMES, Log, LogManager, randomUuid } from '../../src/index.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 
@@ -74,4 +74,21 @@ test('a segment says whether an append fits', () => {
 
 test('the names of the errors of brokers are exported', () => {
   expect(BROKER_ERROR_NAMES).toContain('NOT_LEADER_OR_FOLLOWER')
+})
+
+test('options and methods work under their former names', async () => {
+  const [run, isCrowded] = [vi.fn((job: () => Promise<void>) => job()), vi.fn(() => true)]
+  const log = Log.open(join(temporaryFolder(), 'orders-0'), {
+    config: { 'segment.ms': '1' },
+    aside: { run, onFailure: () => undefined },
+    isCrowded,
+  })
+  atEndOfTest(() => log.close())
+  for (const timestamp of [1n, 5n]) {
+    const builder = new BatchBuilder()
+    builder.append(timestamp, {})
+    await log.appendPatiently(builder.build() ?? expect.fail('no batch'), {})
+  }
+  expect([log.logEndOffset, log.segments.length]).toEqual([2n, 1])
+  expect(run).toHaveBeenCalled()
 })

@@ -1,7 +1,7 @@
 import { basename, dirname, join } from 'node:path'
 import { type FileSystem, foreignName, logFileName } from '../../storage/index.ts'
 import { METADATA_FOLDER, snapshotHint } from '../../internal-topics/metadata/log.ts'
-import { cureOf, rebuildOf } from './cure.ts'
+import { remedyFor, rebuildOf } from './remedy.ts'
 import { namedIds } from './data-root.ts'
 import { heldBySnapshot } from './metadata-files.ts'
 import { isDamageHeld, loadMetadata, metadataCure } from './metadata-log.ts'
@@ -59,7 +59,7 @@ export function verifyLoad(
       'P1-not-loaded',
       { file: file === undefined ? dir : join(dir, basename(file)), position, offset },
       `a broker does not load the partition (${kafkaException(refusal)}): ${refusal.message}`,
-      isRecovered ? repair : cureOf(fileSystem, refusal, dir),
+      isRecovered ? repair : remedyFor(fileSystem, refusal, dir),
     )
   }
   if (trial?.refusal === undefined && trial?.early !== undefined) {
@@ -111,7 +111,7 @@ function insteadOf(
   if (recovered.refusal !== undefined) {
     const rebuild = rebuildOf(fs, recovered.refusal, dir)
     if (rebuild === undefined) {
-      const cure = cureOf(fs, recovered.refusal, dir)
+      const cure = remedyFor(fs, recovered.refusal, dir)
       return { recover: cure, reindex: cure }
     }
     const first = `first ${rebuild.hint}`

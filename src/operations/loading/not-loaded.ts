@@ -1,7 +1,7 @@
 import type { KafkatsError } from '../../errors.ts'
 import { diskFileSystem, type FileSystem } from '../../storage/index.ts'
 import { RepairRefusedError } from '../repair/run.ts'
-import { cureOf } from './cure.ts'
+import { remedyFor } from './remedy.ts'
 
 /**
  * The error for a partition that a broker could not load, with what to do about it.
@@ -18,6 +18,6 @@ export function notLoaded(
   return new RepairRefusedError(
     `a broker could not load ${shown}, so ${consequence}`,
     reason,
-    cureOf(fs, reason, shown),
+    remedyFor(fs, reason, shown),
   )
 }

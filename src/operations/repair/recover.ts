@@ -26,7 +26,7 @@ export function recoverPartition(target: RepairTarget, options: RecoverOptions):
     recoveryPoint,
     withoutIndexes: false,
   })
-  const { soundLogs } = threads
+  const { verifiedLogs } = threads
   const uncheckedBelow = firstChecked(options.fs, target.dir, recoveryPoint)
   const recover = (fs: FileSystem): RepairOutcome =>
     withWriter(
@@ -38,7 +38,7 @@ export function recoverPartition(target: RepairTarget, options: RecoverOptions):
         loaded: loadFindings,
         findings: [],
       }),
-      { cleanShutdown: false, recoveryPoint: options.recoveryPoint, soundLogs },
+      { cleanShutdown: false, recoveryPoint: options.recoveryPoint, verifiedLogs },
     )
   try {
     const result = runRepair(target, options, {
@@ -54,7 +54,7 @@ export function recoverPartition(target: RepairTarget, options: RecoverOptions):
       },
       act: recover,
       isRoutine,
-      soundLogs,
+      verifiedLogs,
     })
     return { ...result, ...(uncheckedBelow !== undefined && { uncheckedBelow }) }
   } finally {

@@ -1,4 +1,4 @@
-import { cureOf, directCureOf, missingTopicIdHint, salvageHint } from '../loading/cure.ts'
+import { remedyFor, directRemedyFor, missingTopicIdHint, salvageHint } from '../loading/remedy.ts'
 import { isOfZooKeeper } from '../loading/data-root.ts'
 import { isRefusal } from '../loading/refusal.ts'
 import { tryLoading } from '../loading/trial.ts'
@@ -32,7 +32,7 @@ import {
   readSnapshotFile,
   replaceFile,
   SNAPSHOT_SUFFIX,
-  type SoundLogs,
+  type VerifiedLogs,
   TXN_INDEX_SUFFIX,
 } from '../../storage/index.ts'
 import { type IdentitySources, rebuildMetaProperties } from './identity.ts'
@@ -81,7 +81,7 @@ export function reindexPartition(target: RepairTarget, options: ReindexOptions):
     recoveryPoint: 0n,
     withoutIndexes: true,
   })
-  const { soundLogs } = threads
+  const { verifiedLogs } = threads
   try {
     return runRepair(target, options, {
       command: 'reindex',
@@ -89,7 +89,7 @@ export function reindexPartition(target: RepairTarget, options: ReindexOptions):
       plan: (overlay) => {
         rebuilt = overlay
         try {
-          const outcome = rebuild(target, overlay, { ...options, soundLogs, sideFiles })
+          const outcome = rebuild(target, overlay, { ...options, verifiedLogs, sideFiles })
           isLogWhole = changedLogIn(overlay) === undefined
           return outcome
         } catch (error) {
@@ -99,7 +99,7 @@ export function reindexPartition(target: RepairTarget, options: ReindexOptions):
       act: (fs, changes) => {
         if (rebuilt !== undefined) replaceDerived(target, fs, changes, rebuilt, options)
       },
-      soundLogs,
+      verifiedLogs,
     })
   } catch (error) {
     const isRoot = options.isRootNamed === true && error instanceof RepairRefusedError
@@ -148,12 +148,12 @@ function rebuild(
   target: RepairTarget,
   overlay: OverlayFileSystem,
   options: ReindexOptions & {
-    readonly soundLogs: SoundLogs
+    readonly verifiedLogs: VerifiedLogs
     readonly sideFiles: RebuiltSideFiles
   },
 ): RepairOutcome {
   const { dir } = target
-  const { soundLogs, sideFiles } = options
+  const { verifiedLogs, sideFiles } = options
   const root = dataRootOf(overlay, dir)
   if (root !== undefined) guardRoot(overlay, root, options)
   rebuildRootCheckpoints(target, overlay, sideFiles)
@@ -177,7 +177,7 @@ function rebuild(
     logStartOffset: state?.logStartOffset,
     highWatermark: 'manual',
     producerIdExpirationMs: NEVER, // what is in the log, whatever day it is
-    soundLogs,
+    verifiedLogs,
   })
   const { logStartOffset, logEndOffset, loadFindings } = log
   log.close()
@@ -229,7 +229,7 @@ function withSideFiles(
 function cureOfLog({ dir, shown }: RepairTarget, fs: FileSystem): string {
   const { logStartOffset, recoveryPoint } = readRootState(fs, dir) ?? {}
   const trial = tryLoading(fs, dir, { cleanShutdown: false, logStartOffset, recoveryPoint })
-  if (trial?.refusal !== undefined) return cureOf(fs, trial.refusal, shown)
+  if (trial?.refusal !== undefined) return remedyFor(fs, trial.refusal, shown)
   // Recovery does not see damage below the recovery point.
   if (trial?.changesLogs !== true) return salvageHint(shown)
   const { records, endOffset } = trial.lost
@@ -442,6 +442,6 @@ function refused(fs: FileSystem, target: RepairTarget, reason: KafkatsError): Re
   return new RepairRefusedError(
     `${target.shown} cannot be indexed as it is, so nothing was changed`,
     reason,
-    directCureOf(fs, reason) ?? salvageHint(target.shown),
+    directRemedyFor(fs, reason) ?? salvageHint(target.shown),
   )
 }

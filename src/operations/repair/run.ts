@@ -33,7 +33,7 @@ import {
   parseKafkaVersion,
   readOffsetCheckpoint,
   replaceFile,
-  type SoundLogs,
+  type VerifiedLogs,
 } from '../../storage/index.ts'
 import { refuseLinkOutOfRoot } from '../locate/links.ts'
 import {
@@ -115,7 +115,7 @@ export interface RepairWork {
   /** Whether a broker makes the change at every start; by default that is not known. */
   readonly isRoutine?: (change: FileChange, context: RoutineContext) => boolean
   /** What the plan learns of the logs. */
-  readonly soundLogs?: SoundLogs | undefined
+  readonly verifiedLogs?: VerifiedLogs | undefined
 }
 
 /**
@@ -150,7 +150,9 @@ export function runRepair(
     (change) => isReported(target, change) && work.concerns?.(change) !== false,
   )
   const before = readableEnd(fs, target.dir, (path, size) =>
-    all.some((change) => change.path === path) ? undefined : work.soundLogs?.lastKept(path, size),
+    all.some((change) => change.path === path)
+      ? undefined
+      : work.verifiedLogs?.lastKept(path, size),
   )
   // Read from the overlay before the disk below it changes.
   const after = folderState(overlay, target.dir, logStartOffset)

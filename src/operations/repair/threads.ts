@@ -8,8 +8,8 @@ import {
   logFileName,
   offsetIndexFileName,
   offsetOfFileName,
-  type SoundHeaders,
-  SoundLogs,
+  type VerifiedHeaders,
+  VerifiedLogs,
   SWAP_SUFFIX,
 } from '../../storage/index.ts'
 import type { VerifyUnit } from '../verify/ahead.ts'
@@ -46,7 +46,7 @@ interface PlannedLog {
  * What they know of a batch is true of the bytes at its place, so that recovery decides as it does without them. Close it.
  */
 export class RepairThreads {
-  readonly soundLogs: SoundLogs
+  readonly verifiedLogs: VerifiedLogs
   readonly #boards: readonly ChunkBoard[]
   readonly #workers: readonly Worker[]
   readonly #helpers: ChunkWorker[] = []
@@ -56,7 +56,7 @@ export class RepairThreads {
   private constructor(boards: readonly ChunkBoard[], workers: readonly Worker[]) {
     this.#boards = boards
     this.#workers = workers
-    this.soundLogs = new SoundLogs((path, size) => this.#ahead(path, size))
+    this.verifiedLogs = new VerifiedLogs((path, size) => this.#ahead(path, size))
   }
 
   /** Without threads if they would not pay. */
@@ -75,7 +75,7 @@ export class RepairThreads {
     return new RepairThreads(boards, workers)
   }
 
-  #ahead(path: string, size: number): SoundHeaders | undefined {
+  #ahead(path: string, size: number): VerifiedHeaders | undefined {
     for (const board of this.#boards) {
       const log = board.plan.logs.find((each) => each.path === path && each.size === size)
       if (log === undefined) continue
@@ -142,7 +142,7 @@ function startWorker(entry: URL, boards: readonly ChunkBoard[]): Worker {
 }
 
 /** Waits for chunks that are being worked on. */
-class PatientHeaders implements SoundHeaders {
+class PatientHeaders implements VerifiedHeaders {
   readonly #chunks: LogChunks
   #hasGivenUp = false
 

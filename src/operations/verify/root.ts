@@ -30,7 +30,7 @@ import {
 import type { PartitionInRoot, PartitionReport } from './partition.ts'
 import { BEFORE_0_11, zooKeeperReleases } from './writer-era.ts'
 import { hadRecordsAfterEnd } from '../loading/closed-end.ts'
-import { missingTopicIdHint } from '../loading/cure.ts'
+import { missingTopicIdHint } from '../loading/remedy.ts'
 import { metaProblem } from '../loading/data-root.ts'
 import { identityHint } from '../loading/log-directories.ts'
 import {

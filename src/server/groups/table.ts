@@ -18,7 +18,7 @@ import {
   offsetTombstone,
 } from './records.ts'
 import { OffsetStore, type OffsetTransaction } from '../../internal-topics/groups/offset-store.ts'
-import { isOfMachine } from '../../storage/index.ts'
+import { isTransientFailure } from '../../storage/index.ts'
 import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
 import { isLongName, MAX_NAME_LENGTH } from '../long-names.ts'
 import { PARTITIONS_PER_SLICE, RECORDS_PER_SLICE, weightOf } from '../coordinator/loader.ts'
@@ -428,7 +428,7 @@ export class GroupTable {
       if (!reader.read(records)) return false
     } catch (error) {
       this.#onFailure(error)
-      const isDamaged = !isOfMachine(error)
+      const isDamaged = !isTransientFailure(error)
       if (!isDamaged || !this.log.isReadOnly) {
         this.#refuse(partition, isDamaged)
         return true

@@ -152,8 +152,8 @@ export function produceHandler(services: BrokerServices): ApiHandler {
       parts,
       (part) => {
         check(services, request, context, part)
-        const isCrowded = request.acks === -1 && waitingCount > MANY_WAITING
-        if (isCrowded && part.partition?.followers?.isOneBehind === true)
+        const hasTooManySegments = request.acks === -1 && waitingCount > MANY_WAITING
+        if (hasTooManySegments && part.partition?.followers?.isOneBehind === true)
           part.result = REPLICA_BEHIND
       },
       () => {

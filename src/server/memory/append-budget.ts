@@ -1,7 +1,7 @@
 import { BrokerRefusedError } from '../../errors.ts'
-import type { Log, PreparationThread } from '../../storage/index.ts'
+import type { Log, BatchWorkers } from '../../storage/index.ts'
 
-type Thread = Pick<PreparationThread, 'prepare'>
+type Thread = Pick<BatchWorkers, 'prepare'>
 
 /** About what an append keeps while it waits, beside its batch. */
 const APPEND_BYTES = 4096

@@ -489,7 +489,7 @@ function* openLog(
     now: options.now,
     lock: options.lock,
     // Who waits for a sync learns of its failure.
-    aside: { run: (job) => job(), onFailure: () => undefined },
+    backgroundSync: { run: (job) => job(), onFailure: () => undefined },
   })
   try {
     // The names of a new log and its directory must be as durable as the entry for it in `quorum-state`.

@@ -14,7 +14,7 @@ import {
   type Log,
   type LogAppend,
   type BrokerLogs,
-  PreparationThread,
+  BatchWorkers,
 } from '../../storage/index.ts'
 import type { Steps } from '../../concurrency/steps.ts'
 import { errorNameOf } from './api-error.ts'
@@ -124,7 +124,7 @@ export class ReplicaManager {
   readonly #logs: BrokerLogs
   readonly #image: () => MetadataImage
   readonly #partitions = new Map<string, Partition>()
-  readonly #preparation = new PreparationThread()
+  readonly #preparation = new BatchWorkers()
   readonly #waiting = new AppendBudget()
   /** Logs whose directories were found in place in this turn of the event loop. */
   readonly #inPlace = new Set<Log>()
@@ -298,7 +298,7 @@ export class ReplicaManager {
     const refused = this.#refusalOfAll(partition)
     if (refused !== undefined) return refused
     try {
-      const info = partition.log.appendPatiently(records, options, () =>
+      const info = partition.log.appendAsLeaderAsync(records, options, () =>
         this.#beforeWrite(partition),
       )
       return info instanceof Promise
@@ -449,7 +449,7 @@ export class ReplicaManager {
   }
 
   /** Unpacks large batches beside the event loop. */
-  get codecs(): BatchCodecs & Pick<PreparationThread, 'until'> {
+  get codecs(): BatchCodecs & Pick<BatchWorkers, 'until'> {
     return this.#preparation
   }
 

@@ -44,9 +44,9 @@ export function openPlanned(
     }
     kept = keepLosses(root, losses)
   }
-  const { soundLogs, offline: knownOffline, waiting: knownWaiting, opened } = plan
+  const { verifiedLogs, offline: knownOffline, waiting: knownWaiting, opened } = plan
   opened?.begin(onLocked)
-  const known = { soundLogs, knownOffline, knownWaiting, acceptLoss: true }
+  const known = { verifiedLogs, knownOffline, knownWaiting, acceptLoss: true }
   const logs = opened ?? LogManager.open(root, { ...options.logs, ...known, onLocked })
   return { logs, kept }
 }

@@ -21,7 +21,7 @@ import {
   readRootCheckpoint,
   RECOVERY_POINT_CHECKPOINT_NAME,
   REPLICATION_OFFSET_CHECKPOINT_NAME,
-  SoundLogs,
+  VerifiedLogs,
   type TopicPartition,
   type UntouchedFileSystem,
 } from '../../storage/index.ts'
@@ -71,7 +71,7 @@ export interface StartPlan {
   readonly shortened: readonly LogBehindCheckpoint[]
   readonly strays: readonly StrayFolder[]
   /** Checksums that need not be computed again. */
-  readonly soundLogs: SoundLogs
+  readonly verifiedLogs: VerifiedLogs
   /** Logs that cannot be opened. */
   readonly offline: ReadonlyMap<string, OfflineLog>
   /** Logs without anything to repair, which can be opened later. */
@@ -108,19 +108,19 @@ export function planStart(root: string, options: StartPlanOptions): StartPlan {
   // First what can be said without opening a log.
   const metadata = planMetadata(root, { fs: disk, known: { log: metadataLog }, level, nodeId })
   if (!acceptLoss) ensureOwnMetadata(root, disk, metadata)
-  const soundLogs = new SoundLogs()
+  const verifiedLogs = new VerifiedLogs()
   ensureLogStarts(root, disk)
   const opened = openAsClosed(root, options)
   if (opened !== undefined) {
     const { offline, waiting } = opened
     const shortened = opened.opened.size === 0 ? [] : shortenedLogs(opened, notedEnds(root, disk))
-    return { losses: [], shortened, strays: [], soundLogs, offline, waiting, opened }
+    return { losses: [], shortened, strays: [], verifiedLogs, offline, waiting, opened }
   }
   const ends = notedEnds(root, disk)
   const fs = new OverlayFileSystem(disk)
   const logs = LogManager.open(root, {
     ...options.logs,
-    ...{ fs, brokerIsStopped: true, acceptLoss: true, soundLogs, ahead: disk.unwatched },
+    ...{ fs, brokerIsStopped: true, acceptLoss: true, verifiedLogs, ahead: disk.unwatched },
   })
   try {
     const changes = fs.changes()
@@ -144,7 +144,7 @@ export function planStart(root: string, options: StartPlanOptions): StartPlan {
     if (!acceptLoss) ensureMoreIsKept(logs, losses, unclaimed)
     const { offline } = logs
     const waiting = new Map(logs.waiting)
-    return { losses, shortened, strays: topics.strays, soundLogs, offline, waiting }
+    return { losses, shortened, strays: topics.strays, verifiedLogs, offline, waiting }
   } finally {
     logs.abandon()
   }

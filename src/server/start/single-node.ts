@@ -111,8 +111,8 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
   config.useDynamic(() => (metadata?.image ?? found)?.brokerConfigs ?? noConfigs)
   const logOptions: LogManagerOptions = {
     readOnly,
-    syncsAside: true,
-    onCrowded: (notice) => options.onTaskFailure?.('segments', notice),
+    backgroundSync: true,
+    onSegmentLimit: (notice) => options.onTaskFailure?.('segments', notice),
     toEnd: options.toEnd,
     configOf: (topic) =>
       topicProperties(config, (metadata?.image ?? found)?.topicConfigs.get(topic), topic),

@@ -144,7 +144,9 @@ export class TopicManager {
       const wanted = { topic: topic.name, partition }
       if (durability === 'awaited') yield* this.#prepareCreation(wanted)
       if (this.#exists(topic) && makeWayFor(logs, wanted, topic.topicId)) {
-        const { log } = logs.create(wanted, topic.topicId, { aside: durability !== 'at once' })
+        const { log } = logs.create(wanted, topic.topicId, {
+          backgroundSync: durability !== 'at once',
+        })
         if (durability === 'awaited') unsynced.push(log)
       }
       yield

@@ -1,7 +1,7 @@
 import type { ErrorName } from '../../error-codes.ts'
 import { loadIfSmall, PARTITIONS_PER_SLICE, RECORDS_PER_SLICE } from '../coordinator/loader.ts'
 import type { CoordinatorLogReader } from '../coordinator/log-reader.ts'
-import { isOfMachine } from '../../storage/index.ts'
+import { isTransientFailure } from '../../storage/index.ts'
 import type { Steps } from '../../concurrency/steps.ts'
 import type { TransactionLog } from './log.ts'
 import { sizeOfTransaction, type Transaction } from './transaction.ts'
@@ -187,7 +187,7 @@ export class TransactionTable {
       if (!reader.read(records)) return loading
     } catch (error) {
       loading.status = 'failed'
-      if (isOfMachine(error)) this.#refused.add(partition)
+      if (isTransientFailure(error)) this.#refused.add(partition)
       transactions.clear()
       loading.bytes = 0
       this.#onFailure(error)

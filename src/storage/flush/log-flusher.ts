@@ -33,7 +33,7 @@ export interface RootCheckpoint {
 }
 
 /** How a broker's log leaves waiting for the disk to other threads. */
-export interface AsideOptions {
+export interface BackgroundSyncOptions {
   /** Does a job when the disk has time for it. */
   readonly run: (job: () => Promise<void>) => Promise<void>
   /** Told why a job has left the log unusable. */
@@ -63,7 +63,7 @@ interface Owner {
  */
 export class LogFlusher {
   readonly #log: Owner
-  readonly #options: AsideOptions
+  readonly #options: BackgroundSyncOptions
   readonly #jobs = new SerialQueue()
   /** Segments whose name and snapshot, and the indexes before which, may not be on the disk. */
   #added: readonly { readonly baseOffset: bigint; readonly snapshot: string | undefined }[] = []
@@ -73,7 +73,7 @@ export class LogFlusher {
   /** What `partition.metadata` is to hold, until that is durable. */
   #metadata: Buffer | undefined
 
-  constructor(log: Owner, options: AsideOptions) {
+  constructor(log: Owner, options: BackgroundSyncOptions) {
     this.#log = log
     this.#options = options
     const { newTopicId: topicId } = options

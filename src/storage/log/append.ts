@@ -68,7 +68,7 @@ async function afterFlush(backlog: LogFlusher, info: AppendInfo): Promise<Append
 }
 
 /** What a client's append needs if it has to wait. */
-export interface PatientAppend {
+export interface AsyncAppend {
   readonly leaderEpoch: number
   /** Plans it again at the log's end. Set if the plan is too large to be kept while the disk is waited for. */
   readonly planAgain: (() => AppendPlan | undefined) | undefined
@@ -77,10 +77,10 @@ export interface PatientAppend {
 }
 
 /** {@link append} of a client's v2 batch, with a promise if other threads wait for the disk. Such appends keep their order. */
-export function appendPatiently(
+export function appendAsLeaderAsync(
   state: LogState,
   plan: AppendPlan | undefined,
-  how: PatientAppend,
+  how: AsyncAppend,
 ): AppendInfo | Promise<AppendInfo> {
   const { backlog, local } = state
   if (backlog === undefined || plan === undefined) return append(state, plan)
@@ -103,7 +103,7 @@ async function appendInLine(
   backlog: LogFlusher,
   planAtEnd: () => AppendPlan | undefined,
   writesAhead: boolean,
-  { leaderEpoch, beforeAppend }: PatientAppend,
+  { leaderEpoch, beforeAppend }: AsyncAppend,
 ): Promise<AppendInfo> {
   const planNow = (): AppendPlan | undefined => {
     state.ensureWritable()

@@ -2,7 +2,7 @@ import { strict as assert } from 'node:assert'
 import { basename } from 'node:path'
 import { MAX_INT32 } from '../../bytes/limits.ts'
 import { OffsetOutOfRangeError, PolicyViolationError } from '../../errors.ts'
-import type { PreparationThread } from '../append/preparation-thread.ts'
+import type { BatchWorkers } from '../append/batch-workers.ts'
 import { planPrepared } from '../append/prepared.ts'
 import type { Batch } from '../../records/batch.ts'
 import { batchesIn } from '../../records/batches.ts'
@@ -16,12 +16,13 @@ import {
 } from '../append/plan.ts'
 import type { CleanResult } from '../cleaner/cleaner.ts'
 import { collectAbortedTxns, fetch, type FetchData } from '../segments/fetch.ts'
+import { currentLogOptions } from '../former-names.ts'
 import { parsePartitionFolder } from '../files/names.ts'
 import type { EpochEndOffset, LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import {
   append,
   appendAll,
-  appendPatiently,
+  appendAsLeaderAsync,
   prepareAppend,
   takeBack,
   type AppendOutcome,
@@ -100,7 +101,8 @@ export class Log {
   }
 
   /** {@link open} in short steps. Who gives up throws an error into them, which closes their files. */
-  static *openInSteps(dir: string, options: LogOptions = {}): Steps<Log> {
+  static *openInSteps(dir: string, given: LogOptions = {}): Steps<Log> {
+    const options = currentLogOptions(given)
     return new Log(yield* openLog(dir, options), options)
   }
 
@@ -192,11 +194,11 @@ export class Log {
   }
 
   /**
-   * {@link appendAsLeader} for one v2 batch of a client. With `LogOptions.aside` it returns a promise where that would wait for the
+   * {@link appendAsLeader} for one v2 batch of a client. With `LogOptions.backgroundSync` it returns a promise where that would wait for the
    * disk: for a new leader epoch, a roll, `flush.messages`, or the write itself while much is written. Such appends keep their order.
    * @param beforeAppend called if the append had to wait; what it throws is thrown, and nothing is appended
    */
-  appendPatiently(
+  appendAsLeaderAsync(
     bytes: Buffer,
     options: Omit<LogAppend, 'bytes'>,
     beforeAppend?: () => void,
@@ -209,11 +211,18 @@ export class Log {
         ? (): AppendPlan | undefined => this.#planAsLeader(bytes, options, this.logEndOffset)
         : undefined
     const leaderEpoch = this.#epochOf(options)
-    return appendPatiently(this.#state, plan, { leaderEpoch, planAgain, beforeAppend })
+    return appendAsLeaderAsync(this.#state, plan, { leaderEpoch, planAgain, beforeAppend })
+  }
+
+  /** @deprecated Use {@link appendAsLeaderAsync}. */
+  appendPatiently(
+    ...parameters: Parameters<Log['appendAsLeaderAsync']>
+  ): AppendInfo | Promise<AppendInfo> {
+    return this.appendAsLeaderAsync(...parameters)
   }
 
   /**
-   * With `LogOptions.aside`, lets other threads sync what an append that cannot wait would wait for: a new leader epoch, or the segment
+   * With `LogOptions.backgroundSync`, lets other threads sync what an append that cannot wait would wait for: a new leader epoch, or the segment
    * before a roll. Never rejects; undefined if there is nothing to wait for.
    */
   prepareAppend(expected: ExpectedAppend): Promise<void> | undefined {
@@ -261,14 +270,14 @@ export class Log {
   }
 
   /**
-   * {@link appendPatiently} for a batch that takes long to unpack: `thread` does that, and the log is free meanwhile. What
+   * {@link appendAsLeaderAsync} for a batch that takes long to unpack: `thread` does that, and the log is free meanwhile. What
    * is appended in between comes first.
    * @param beforeAppend called when the batch is unpacked; what it throws is thrown, and nothing is appended
    */
   async appendPrepared(
     bytes: Buffer,
     options: Omit<LogAppend, 'bytes'>,
-    thread: Pick<PreparationThread, 'prepare'>,
+    thread: Pick<BatchWorkers, 'prepare'>,
     beforeAppend: () => void = () => undefined,
   ): Promise<AppendInfo> {
     const prepared = await thread.prepare(bytes, this.#leaderParams(options, this.logEndOffset))
@@ -279,7 +288,11 @@ export class Log {
     const { logEndOffset } = this
     const leaderEpoch = this.#epochOf(options)
     const plan = planPrepared(prepared, { origin, requireVerified, leaderEpoch, logEndOffset })
-    return appendPatiently(this.#state, plan, { leaderEpoch, planAgain: undefined, beforeAppend })
+    return appendAsLeaderAsync(this.#state, plan, {
+      leaderEpoch,
+      planAgain: undefined,
+      beforeAppend,
+    })
   }
 
   /**
@@ -375,7 +388,7 @@ export class Log {
     roll(this.#state, expectedNextOffset)
   }
 
-  /** {@link roll} at the log end, unless the active segment is empty. With `LogOptions.aside` other threads wait for the disk. */
+  /** {@link roll} at the log end, unless the active segment is empty. With `LogOptions.backgroundSync` other threads wait for the disk. */
   rollInSteps(): Steps<void> {
     return rollInSteps(this.#state)
   }
@@ -388,7 +401,7 @@ export class Log {
     flush(this.#state, options.includeEmptyActive === true)
   }
 
-  /** {@link flush}, in other threads with `LogOptions.aside`. */
+  /** {@link flush}, in other threads with `LogOptions.backgroundSync`. */
   *flushInSteps(): Steps<void> {
     const { backlog, isAsClosed } = this.#state
     if (backlog === undefined || isAsClosed) this.flush()
@@ -400,7 +413,7 @@ export class Log {
     return this.#state.waitingAppends.drained ?? this.#state.backlog?.done
   }
 
-  /** Resolves when the thread that writes for {@link appendPatiently} has room again; undefined if it has. All logs of a root share it. */
+  /** Resolves when the thread that writes for {@link appendAsLeaderAsync} has room again; undefined if it has. All logs of a root share it. */
   get roomToWrite(): Promise<void> | undefined {
     return this.#state.local.activeSegment.file.writer?.room
   }
@@ -552,7 +565,7 @@ export class Log {
     return deleteOldSegments(this.#state, this, most, mayRoll)
   }
 
-  /** {@link deleteOldSegments}; with `LogOptions.aside` other threads wait for the disk. */
+  /** {@link deleteOldSegments}; with `LogOptions.backgroundSync` other threads wait for the disk. */
   *deleteOldSegmentsInSteps(most: number): Steps<number> {
     yield* prepareDeletion(this.#state, this)
     return deleteOldSegments(this.#state, this, most, this.#state.backlog === undefined)

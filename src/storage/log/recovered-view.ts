@@ -33,7 +33,7 @@ function* recoveredView(disk: FileSystem, dir: string, options: LogOptions): Ste
     log = yield* Log.openInSteps(dir, {
       ...options,
       ...{ fs, readOnly: false, cleanShutdown: false, acceptLoss: true, onLoss: undefined },
-      ...{ aside: undefined, beforeTruncation: undefined },
+      ...{ backgroundSync: undefined, beforeTruncation: undefined },
     })
     log.close()
     yield

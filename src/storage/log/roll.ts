@@ -4,17 +4,17 @@ import type { ComingAppend } from '../segments/segment.ts'
 import type { LogState } from './state.ts'
 
 /** The disk bounds how many segments of this size there are. */
-const CROWDED_SEGMENT_BYTES = 16 * 1024 * 1024
+const FILLED_SEGMENT_BYTES = 16 * 1024 * 1024
 
 /** Whether an append begins a new segment: as Kafka decides, unless the log has too many small segments already. */
 export function shouldRoll(local: LocalLog, append: ComingAppend): boolean {
   const { activeSegment: segment, context, segments } = local
   if (!segment.shouldRoll(append)) return false
   // A large batch may be refused after the roll, and fill no segment.
-  const comingBytes = Math.min(append.appendBytes, CROWDED_SEGMENT_BYTES / 2)
-  const isSmall = segment.size + comingBytes <= CROWDED_SEGMENT_BYTES
+  const comingBytes = Math.min(append.appendBytes, FILLED_SEGMENT_BYTES / 2)
+  const isSmall = segment.size + comingBytes <= FILLED_SEGMENT_BYTES
   if (!isSmall || !segment.canConvertToRelativeOffset(append.lastOffset)) return true
-  return context.isCrowded?.(segments.count) !== true
+  return context.hasTooManySegments?.(segments.count) !== true
 }
 
 /** Begins a new segment; see `Log.roll`. */

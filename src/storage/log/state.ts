@@ -50,7 +50,7 @@ export class LogState {
   /** A pass of the cleaner, between two of its steps. */
   #cleaning: Steps<unknown> | undefined
 
-  constructor(opened: OpenedLog, options: Pick<LogOptions, 'highWatermark' | 'aside'>) {
+  constructor(opened: OpenedLog, options: Pick<LogOptions, 'highWatermark' | 'backgroundSync'>) {
     const { logStartOffset } = opened
     this.context = opened.context
     this.local = new LocalLog(opened)
@@ -58,7 +58,7 @@ export class LogState {
     this.leaderEpochs = opened.leaderEpochs
     this.#producerState = opened.producerState
     this.#producerStateIsLoaded = opened.producerStateIsLoaded
-    this.backlog = options.aside && new LogFlusher(this, options.aside)
+    this.backlog = options.backgroundSync && new LogFlusher(this, options.backgroundSync)
     this.#lock = opened.lock
     this.#isAsClosed = opened.isAsClosed
     this.#logStartOffset = logStartOffset

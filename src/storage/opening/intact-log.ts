@@ -5,7 +5,7 @@ import { LOG_SUFFIX, logFileName, offsetOfFileName } from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'
 import { BatchScanner } from '../segments/batch-scanner.ts'
 import { ensureValid } from '../segments/recovery.ts'
-import type { SoundLogs } from '../segments/sound-logs.ts'
+import type { VerifiedLogs } from '../segments/verified-logs.ts'
 
 /** Recovery follows in one step, which takes some 20 ms with so many. */
 const MAX_BATCHES = 3000
@@ -17,7 +17,7 @@ export interface UnflushedLog {
   /** Segments that end below it are trusted, as recovery trusts them. */
   readonly recoveryPoint: bigint
   /** Learns which checksums are right. */
-  readonly soundLogs: SoundLogs
+  readonly verifiedLogs: VerifiedLogs
 }
 
 /**
@@ -25,7 +25,7 @@ export interface UnflushedLog {
  * batches of format v2 with rising offsets. A log with transactions is left to recovery, which has to follow them.
  */
 export function isIntact(fs: FileSystem, dir: string, log: UnflushedLog): boolean {
-  const { names, recoveryPoint, soundLogs } = log
+  const { names, recoveryPoint, verifiedLogs } = log
   const bases = names
     .flatMap((name) => (name.endsWith(LOG_SUFFIX) ? (offsetOfFileName(name) ?? []) : []))
     .sort((a, b) => (a < b ? -1 : 1))
@@ -39,7 +39,7 @@ export function isIntact(fs: FileSystem, dir: string, log: UnflushedLog): boolea
     const scanner = new BatchScanner(file, { end: file.openedSize ?? file.size(), read: 'headers' })
     try {
       if (!hasOnlyPlainBatches(scanner, base, left)) return false
-      soundLogs.learn(path, scanner.end, scanner.end)
+      verifiedLogs.learn(path, scanner.end, scanner.end)
       return true
     } catch (error) {
       if (error instanceof CorruptBatchError || error instanceof InvalidRecordError) return false

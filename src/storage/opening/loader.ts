@@ -294,7 +294,7 @@ export class LogLoader {
   #isWalked(segment: LogSegment, producerState: ProducerState): boolean {
     if (!this.#recovered.has(segment)) return false
     const { context, leaderEpochs } = this.#params
-    const plain = context.soundLogs?.plain(segment.logPath, segment.size)
+    const plain = context.verifiedLogs?.plain(segment.logPath, segment.size)
     if (plain === undefined || plain.latestEpoch > (leaderEpochs.latestEpoch ?? -1)) return false
     if (plain.endOffset !== undefined) producerState.updateMapEndOffset(plain.endOffset)
     return true

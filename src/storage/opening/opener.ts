@@ -33,7 +33,7 @@ import { LogSegment, type SegmentContext } from '../segments/segment.ts'
 import { LogSegments } from '../segments/segments.ts'
 import { wasClosedCleanly } from './shutdown-state.ts'
 import { SwapView } from './swap-view.ts'
-import { SoundLogs } from '../segments/sound-logs.ts'
+import { VerifiedLogs } from '../segments/verified-logs.ts'
 
 /** The parts of a log whose directory is open. */
 export interface OpenedLog {
@@ -107,10 +107,10 @@ function* open(
     random: options.random ?? Math.random,
     readOnly,
     rules: engineRulesOf(options.kafkaVersion ?? DEFAULT_KAFKA_VERSION),
-    isCrowded: options.isCrowded,
+    hasTooManySegments: options.hasTooManySegments,
     beforeTruncation: options.beforeTruncation,
     // A loader may walk a log twice, while it holds the lock.
-    soundLogs: options.soundLogs ?? (readOnly ? undefined : new SoundLogs()),
+    verifiedLogs: options.verifiedLogs ?? (readOnly ? undefined : new VerifiedLogs()),
   }
   if (!readOnly && parsePartitionFolder(basename(dir)) === undefined) {
     throw new NotAPartitionError(`${dir} is not named like a partition`, {

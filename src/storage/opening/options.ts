@@ -1,10 +1,11 @@
-import type { AsideOptions } from '../flush/log-flusher.ts'
+import type { BackgroundSyncOptions } from '../flush/log-flusher.ts'
+import type { FormerLogOptions } from '../former-names.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import type { KafkaVersion } from '../config/kafka-version.ts'
 import type { ConfigProperties, LogConfig } from '../config/log-config.ts'
 import type { LockOptions } from '../locks/partition-lock.ts'
 import type { AppendOrigin } from '../producers/append-info.ts'
-import type { SoundLogs } from '../segments/sound-logs.ts'
+import type { VerifiedLogs } from '../segments/verified-logs.ts'
 import type { LossOptions } from './loss-report.ts'
 import type { AppendBounds } from '../append/log-validator.ts'
 import type { VerificationGuard } from '../producers/verification.ts'
@@ -14,7 +15,7 @@ export const DEFAULT_PRODUCER_ID_EXPIRATION_MS = 86_400_000n
 
 export type Isolation = 'log_end' | 'read_uncommitted' | 'read_committed'
 
-export interface LogOptions extends LossOptions {
+export interface LogOptions extends LossOptions, FormerLogOptions {
   /** Topic settings by Kafka's names, or already parsed; absent means Kafka's defaults. */
   readonly config?: ConfigProperties | LogConfig | undefined
   /** Nothing is written, created or repaired; the lock is not taken. */
@@ -40,7 +41,7 @@ export interface LogOptions extends LossOptions {
   readonly maxDecompressedBytes?: number | undefined
   readonly fs?: FileSystem | undefined
   /** For who opens a directory more than once: checksums that were right the last time are not computed again. */
-  readonly soundLogs?: SoundLogs | undefined
+  readonly verifiedLogs?: VerifiedLogs | undefined
   /** For a log that was checked before: throw LossNotAcceptedError rather than cut it or remove segments. */
   readonly refusesLoss?: boolean | undefined
   /** Who this writer is, and whether the one that a lock names still runs; of this machine's processes by default. */
@@ -50,12 +51,12 @@ export interface LogOptions extends LossOptions {
   /** The caller holds the lock of the log directory, which keeps other writers out: the directory needs none of its own. */
   readonly rootIsLocked?: boolean | undefined
   /** For a broker: other threads wait for the disk wherever the caller need not. */
-  readonly aside?: AsideOptions | undefined
+  readonly backgroundSync?: BackgroundSyncOptions | undefined
   /**
    * For a broker, whose clients choose the settings: whether the log has so many segments that each further one is filled to 16 MiB. With
    * it, indexes may outgrow `segment.index.bytes`.
    */
-  readonly isCrowded?: ((segmentCount: number) => boolean) | undefined
+  readonly hasTooManySegments?: ((segmentCount: number) => boolean) | undefined
   /** Called before the log is cut at an offset. What it throws is thrown, and the log stays as it is. */
   readonly beforeTruncation?: ((offset: bigint) => void) | undefined
   /** Milliseconds since 1970. */

@@ -11,10 +11,10 @@ import {
 import type { RootCheckpoint } from '../flush/log-flusher.ts'
 import type { DescriptorPool } from '../files/descriptor-pool.ts'
 import { awaitInSteps, runToCompletion, type Steps } from '../../concurrency/steps.ts'
-import type { Compaction } from './compaction.ts'
+import type { LogCleanerManager } from './log-cleaner-manager.ts'
 import type { Log } from '../log/log.ts'
 import { readRootCheckpoint } from './checkpoint-files.ts'
-import type { StateBefore } from './state-before.ts'
+import type { StartupState } from './startup-state.ts'
 import type { WaitingLogs } from './waiting-logs.ts'
 
 const LOGS_PER_STEP = 500
@@ -36,8 +36,8 @@ export class Checkpoints {
   readonly #waiting: WaitingLogs
   /** Logs that keep their starts: records that were deleted must not come back with them. */
   readonly #offline: ReadonlyMap<string, unknown>
-  readonly #before: StateBefore
-  readonly #compaction: Compaction
+  readonly #startup: StartupState
+  readonly #cleaner: LogCleanerManager
   /** Partitions that the files name, */
   #names: Set<string>
   /** and those that they name until the next ones are on the disk. */
@@ -57,19 +57,19 @@ export class Checkpoints {
     readonly logs: ReadonlyMap<string, { readonly log: Log }>
     readonly waiting: WaitingLogs
     readonly offline: ReadonlyMap<string, unknown>
-    readonly before: StateBefore
-    readonly compaction: Compaction
+    readonly startup: StartupState
+    readonly cleaner: LogCleanerManager
   }) {
     this.#fs = options.fs
     this.#root = options.root
     this.#logs = options.logs
     this.#waiting = options.waiting
     this.#offline = options.offline
-    this.#before = options.before
-    this.#compaction = options.compaction
-    const { recoveryPoints, logStarts } = options.before
+    this.#startup = options.startup
+    this.#cleaner = options.cleaner
+    const { recoveryPoints, logStarts } = options.startup
     this.#notedPoints = new Map(recoveryPoints)
-    const cleaned = options.compaction.offsets.keys()
+    const cleaned = options.cleaner.offsets.keys()
     this.#names = new Set([...recoveryPoints.keys(), ...logStarts.keys(), ...cleaned])
   }
 
@@ -84,7 +84,7 @@ export class Checkpoints {
   }
 
   /** Writes all of them; by default that of the cleaner only if it has entries. */
-  write({ withCleaner } = { withCleaner: this.#compaction.offsets.size > 0 }): void {
+  write({ withCleaner } = { withCleaner: this.#cleaner.offsets.size > 0 }): void {
     this.#writeAtOnce([
       ...runToCompletion(this.#recovery()),
       ...runToCompletion(this.#highWatermarks()),
@@ -185,7 +185,7 @@ export class Checkpoints {
   }
 
   #allNames(): Set<string> {
-    const all = [this.#logs, this.#waiting, this.#offline, this.#compaction.offsets]
+    const all = [this.#logs, this.#waiting, this.#offline, this.#cleaner.offsets]
     return new Set(all.flatMap((named) => [...named.keys()]))
   }
 
@@ -216,13 +216,13 @@ export class Checkpoints {
 
   *#cleaned(): Steps<readonly Checkpoint[]> {
     const offsets = new Map<string, bigint>()
-    yield* this.#each(this.#compaction.offsets, (name, offset) => offsets.set(name, offset))
+    yield* this.#each(this.#cleaner.offsets, (name, offset) => offsets.set(name, offset))
     return [[CLEANER_OFFSET_CHECKPOINT_NAME, offsets]]
   }
 
   *#recovery(): Steps<readonly Checkpoint[]> {
     this.#producerCount = 0
-    const points = this.#waiting.offsetsIn(() => this.#before.recoveryPoints)
+    const points = this.#waiting.offsetsIn(() => this.#startup.recoveryPoints)
     const starts = new Map<string, bigint>()
     yield* this.#each(this.#logs, (name, { log }) => {
       points.set(name, log.recoveryPoint)
@@ -234,7 +234,7 @@ export class Checkpoints {
     // Without a pause, so that no log is missed that goes offline or comes back.
     for (const name of this.#offline.keys()) {
       this.#names.add(name)
-      const start = this.#before.logStarts.get(name) ?? 0n
+      const start = this.#startup.logStarts.get(name) ?? 0n
       if (start > (starts.get(name) ?? 0n)) starts.set(name, start)
     }
     return [

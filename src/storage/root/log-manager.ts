@@ -2,7 +2,7 @@ import { join, resolve } from 'node:path'
 import { InvalidArgumentError, KafkatsError, LogClosedError } from '../../errors.ts'
 import { FlushQueue } from '../flush/flush-queue.ts'
 import { Closing } from './closing.ts'
-import { Compaction } from './compaction.ts'
+import { LogCleanerManager } from './log-cleaner-manager.ts'
 import { CLEAN_SHUTDOWN_NAME } from '../locks/data-root.ts'
 import {
   PARTITION_METADATA_NAME,
@@ -12,6 +12,7 @@ import {
 import type { DescriptorPool } from '../files/descriptor-pool.ts'
 import { diskFileSystem } from '../files/disk.ts'
 import { syncFolderAside, type FileSystem } from '../files/file-system.ts'
+import { currentManagerOptions } from '../former-names.ts'
 import { pathIn } from '../files/path-in.ts'
 import { tryRemoveTree } from '../files/remove-tree.ts'
 import { parseLogConfig, type ConfigProperties } from '../config/log-config.ts'
@@ -31,12 +32,12 @@ import { MaintainedLogs } from './maintained-logs.ts'
 import { OpenLogs } from './open-logs.ts'
 import type { LogOptions } from '../opening/options.ts'
 import { type ReopenedLogs, reopenFailed, reopenFrom, reopeningOf, Retries } from './retries.ts'
-import { crowding } from '../segments/crowding.ts'
+import { segmentLimit } from '../segments/segment-limit.ts'
 import type { BatchCodecs } from '../segments/unpacking.ts'
 import { openRecoveredInMemory } from '../log/recovered-view.ts'
 import { topicIdIn } from '../checkpoints/damaged-files.ts'
 import { rootFolders } from './folders.ts'
-import { openAsLeft, StateBefore } from './state-before.ts'
+import { openAsLeft, StartupState } from './startup-state.ts'
 import { isOutOfSpace } from '../files/io-errors.ts'
 import { Checkpoints } from './checkpoints.ts'
 import { markClosed, markOpen, readRootCheckpoint } from './checkpoint-files.ts'
@@ -44,7 +45,7 @@ import { CLEANER_OFFSET_CHECKPOINT_NAME } from '../checkpoints/offset-checkpoint
 import { writePartitionMetadata } from '../checkpoints/partition-metadata.ts'
 import { poolOf } from './own-root.ts'
 import { lockDataRoot, type RootLock } from '../locks/root-lock.ts'
-import { Upkeep } from './upkeep.ts'
+import { LogMaintenance } from './log-maintenance.ts'
 import { WaitingLogs } from './waiting-logs.ts'
 import { ChangeRefused, type UntouchedFileSystem } from '../locks/untouched-file-system.ts'
 
@@ -77,11 +78,13 @@ export class LogManager extends MaintainedLogs {
     this.#openWaiting(name),
   )
   readonly #deleted: DeletedFolders
-  readonly #before: StateBefore
-  readonly #compaction: Compaction
+  readonly #startup: StartupState
+  readonly #cleaner: LogCleanerManager
   readonly #checkpoints: Checkpoints
-  readonly #upkeep = new Upkeep(this.#logs)
-  readonly #crowding = crowding(this.#logs, (notice) => this.#options.onCrowded?.(notice))
+  readonly #maintenance = new LogMaintenance(this.#logs)
+  readonly #segmentLimit = segmentLimit(this.#logs, (notice) =>
+    this.#options.onSegmentLimit?.(notice),
+  )
   readonly #disk = new FlushQueue()
   readonly #retries = new Retries()
   /** Counts them: a log that opens in steps may miss one. */
@@ -89,26 +92,28 @@ export class LogManager extends MaintainedLogs {
   #isClosed = false
   #closing: Closing | undefined
 
-  private constructor(root: string, options: PooledOptions, lock: RootLock | undefined) {
+  private constructor(root: string, given: PooledOptions, lock: RootLock | undefined) {
     super()
+    const options = currentManagerOptions(given)
     this.root = root
-    // They take memory, and `#before` forgets them when all logs are open.
-    this.#options = { ...options, soundLogs: undefined }
+    // They take memory, and `#startup` forgets them when all logs are open.
+    this.#options = { ...options, verifiedLogs: undefined, soundLogs: undefined }
     this.#fs = options.fs
     this.#lock = lock
     this.#deleted = new DeletedFolders(this.#fs, root)
-    this.#before = new StateBefore(this.#fs, root, options)
+    this.#startup = new StartupState(this.#fs, root, options)
     const cleaned = readRootCheckpoint(this.#fs, root, CLEANER_OFFSET_CHECKPOINT_NAME)
-    this.#compaction = new Compaction(
+    this.#cleaner = new LogCleanerManager(
       cleaned,
       this.#logs,
       options.dedupeBufferBytes,
-      (kind, canWait) => this.#checkpoints.writeSome(kind, canWait && options.syncsAside === true),
+      (kind, canWait) =>
+        this.#checkpoints.writeSome(kind, canWait && options.backgroundSync === true),
     )
     this.#checkpoints = new Checkpoints({
       ...{ fs: this.#fs, root, logs: this.#logs, waiting: this.#waiting, offline: this.#offline },
-      before: this.#before,
-      compaction: this.#compaction,
+      startup: this.#startup,
+      cleaner: this.#cleaner,
     })
   }
 
@@ -216,7 +221,7 @@ export class LogManager extends MaintainedLogs {
   /** Opens one of the logs that wait. @returns false if none is left, or {@link closeNext} was called */
   openNext(): boolean {
     const [name] = this.#waiting.keys()
-    if (name === undefined) this.#before.soundLogs = undefined
+    if (name === undefined) this.#startup.verifiedLogs = undefined
     if (name === undefined || this.#closing !== undefined) return false
     this.#openWaiting(name)
     return true
@@ -232,7 +237,7 @@ export class LogManager extends MaintainedLogs {
 
   /** The last writer had closed every log. */
   get wasClosedCleanly(): boolean {
-    return this.#before.wasClean
+    return this.#startup.wasClean
   }
 
   /** Writes aside the checkpoints that {@link create} would have to write; undefined if there are none. */
@@ -243,7 +248,7 @@ export class LogManager extends MaintainedLogs {
 
   /**
    * Makes the directory of a new partition.
-   * @param topicId 22 characters of base64url, written to `partition.metadata`; with `aside` by the end of `Log.pending`
+   * @param topicId 22 characters of base64url, written to `partition.metadata`; with `backgroundSync` by the end of `Log.pending`
    * @throws InvalidArgumentError if the partition exists already
    */
   create({ topic, partition }: TopicPartition, topicId: string, how: Creation = {}): ManagedLog {
@@ -256,13 +261,17 @@ export class LogManager extends MaintainedLogs {
       })
     }
     // The start may have read offsets of a deleted one.
-    this.#before.forget(name)
-    this.#compaction.forget(name)
+    this.#startup.forget(name)
+    this.#cleaner.forget(name)
     try {
       // After a crash it must not get the checkpoint entries of a deleted partition of the same name.
       if (this.#checkpoints.mayName(name)) this.#checkpoints.write({ withCleaner: true })
-      const aside = how.aside === true ? this.#asideOf(topic, name, topicId) : undefined
-      const id = aside === undefined ? { topicId } : { knownTopicId: topicId, aside }
+      const isInBackground = (how.backgroundSync ?? how.aside) === true
+      const backgroundSync = isInBackground
+        ? this.#backgroundSyncOf(topic, name, topicId)
+        : undefined
+      const id =
+        backgroundSync === undefined ? { topicId } : { knownTopicId: topicId, backgroundSync }
       // Without the checkpoints of the start: they may name a deleted partition of the same name.
       return runToCompletion(this.#open({ topic, partition }, { cleanShutdown: true, ...id }))
     } catch (error) {
@@ -332,8 +341,8 @@ export class LogManager extends MaintainedLogs {
     this.#logs.delete(name)
     this.#waiting.delete(name)
     this.#offline.delete(name)
-    if (this.#compaction.offsets.has(name)) this.#checkpoints.addName(name)
-    this.#compaction.forget(name)
+    if (this.#cleaner.offsets.has(name)) this.#checkpoints.addName(name)
+    this.#cleaner.forget(name)
     this.#retries.end(name)
   }
 
@@ -357,19 +366,19 @@ export class LogManager extends MaintainedLogs {
     return this.#deleted.removeAll(this.#now())
   }
 
-  /** {@link Upkeep.flushDirty} */
+  /** {@link LogMaintenance.flushDirty} */
   flushDirtyInSteps(): Steps<void> {
-    return this.#upkeep.flushDirty(this.#now())
+    return this.#maintenance.flushDirty(this.#now())
   }
 
-  /** {@link Upkeep.deleteOldSegments} */
+  /** {@link LogMaintenance.deleteOldSegments} */
   deleteOldSegmentsInSteps(): Steps<number> {
-    return this.#upkeep.deleteOldSegments((log) => this.#compaction.postponeRetention(log))
+    return this.#maintenance.deleteOldSegments((log) => this.#cleaner.postponeRetention(log))
   }
 
-  /** {@link Compaction.cleanDirty} */
+  /** {@link LogCleanerManager.cleanDirty} */
   cleanDirtyInSteps(codecs?: BatchCodecs): Steps<readonly string[]> {
-    return this.#compaction.cleanDirty(this.#now(), codecs)
+    return this.#cleaner.cleanDirty(this.#now(), codecs)
   }
 
   /**
@@ -377,11 +386,11 @@ export class LogManager extends MaintainedLogs {
    * @returns its `topic-partition`; undefined if there is none
    */
   cleanDirtiest(): string | undefined {
-    return runToCompletion(this.#compaction.cleanDirty(this.#now(), undefined, 1))[0]
+    return runToCompletion(this.#cleaner.cleanDirty(this.#now(), undefined, 1))[0]
   }
 
   removeExpiredProducersInSteps(): Steps<void> {
-    return this.#upkeep.removeExpiredProducers()
+    return this.#maintenance.removeExpiredProducers()
   }
 
   /** Writes all checkpoints, as a broker does every minute. They are on the disk when the call returns. */
@@ -434,7 +443,7 @@ export class LogManager extends MaintainedLogs {
       if (failures.length === 0 && this.#options.readOnly !== true) {
         this.#checkpoints.write()
         // An offline log still needs its recovery, and so does one that waits for it.
-        const isRecovered = this.#before.wasClean || this.#waiting.size === 0
+        const isRecovered = this.#startup.wasClean || this.#waiting.size === 0
         if (this.#offline.size === 0 && isRecovered)
           markClosed(this.#fs, this.root, options.brokerEpoch)
       }
@@ -470,13 +479,13 @@ export class LogManager extends MaintainedLogs {
       else if (known !== undefined) this.#offline.set(name, known)
       else if (waiting !== undefined) this.#waiting.set(name, waiting)
       else if (isLarge && ahead !== undefined && this.#canWait(ahead, name, partition)) continue
-      else runToCompletion(this.#tryOpen(partition, this.#before.optionsOf(name)))
+      else runToCompletion(this.#tryOpen(partition, this.#startup.optionsOf(name)))
     }
-    if (this.#waiting.size === 0) this.#before.soundLogs = undefined
+    if (this.#waiting.size === 0) this.#startup.verifiedLogs = undefined
   }
 
   #canWait(ahead: FileSystem, name: string, partition: TopicPartition): boolean {
-    const left = this.#before.waitingOf(name)
+    const left = this.#startup.waitingOf(name)
     const dir = pathIn(this.root, name)
     return left !== undefined && this.#waiting.accept(ahead, dir, partition, left)
   }
@@ -488,7 +497,7 @@ export class LogManager extends MaintainedLogs {
     if (partition === undefined || this.#closing !== undefined) return
     this.#waiting.delete(name)
     try {
-      const known = { knownTopicId: partition.topicId, ...this.#before.optionsOf(name) }
+      const known = { knownTopicId: partition.topicId, ...this.#startup.optionsOf(name) }
       // After a power loss the same recovery follows. Only what takes bytes from a log needs its order on the disk.
       const open = (): boolean =>
         runToCompletion(this.#tryOpen(partition, { refusesLoss: true, ...known }))
@@ -505,7 +514,7 @@ export class LogManager extends MaintainedLogs {
   setOffline({ topic, partition }: TopicPartition, error: KafkatsError): void {
     const name = partitionFolderName(topic, partition)
     const log = this.#logs.get(name)?.log
-    if (log !== undefined) this.#before.keep(name, log)
+    if (log !== undefined) this.#startup.keep(name, log)
     this.#logs.delete(name)
     this.#waiting.delete(name)
     const dir = pathIn(this.root, name)
@@ -555,7 +564,7 @@ export class LogManager extends MaintainedLogs {
       retries: this.#retries,
       now: this.#now(),
       open: (name, partition, before) =>
-        this.#tryOpen(partition, { ...this.#before.optionsOf(name), ...reopeningOf(before) }),
+        this.#tryOpen(partition, { ...this.#startup.optionsOf(name), ...reopeningOf(before) }),
       setOffline: (partition, error) => this.setOffline(partition, error),
     }
     return reopenFailed(logs, onReopened)
@@ -578,7 +587,7 @@ export class LogManager extends MaintainedLogs {
     const { configOf, readOnly, fs, now, areReplicas } = this.#options
     const name = partitionFolderName(topic, partition)
     const dir = pathIn(this.root, name)
-    const highWatermark = this.#before.highWatermarks.get(name)
+    const highWatermark = this.#startup.highWatermarks.get(name)
     const changesBefore = this.#configChanges
     const log = yield* (writeFailure === undefined ? openAsLeft : openRecoveredInMemory)(dir, {
       config: configOf(topic),
@@ -591,10 +600,10 @@ export class LogManager extends MaintainedLogs {
       producerIdExpirationMs: this.#options.producerIdExpirationMs,
       acceptLoss: this.#options.acceptLoss,
       onLoss: this.#options.onLoss,
-      aside: this.#asideOf(topic, name),
-      isCrowded: this.#options.onCrowded && this.#crowding(name),
+      backgroundSync: this.#backgroundSyncOf(topic, name),
+      hasTooManySegments: this.#options.onSegmentLimit && this.#segmentLimit(name),
       beforeTruncation: (offset) => {
-        if (this.#compaction.lowerTo(name, offset))
+        if (this.#cleaner.lowerTo(name, offset))
           runToCompletion(this.#checkpoints.writeSome('cleaner', false))
       },
       ...options,
@@ -611,8 +620,12 @@ export class LogManager extends MaintainedLogs {
     }
   }
 
-  #asideOf(topic: string, name: string, newTopicId?: string): LogOptions['aside'] {
-    if (this.#options.syncsAside !== true) return undefined
+  #backgroundSyncOf(
+    topic: string,
+    name: string,
+    newTopicId?: string,
+  ): LogOptions['backgroundSync'] {
+    if (this.#options.backgroundSync !== true) return undefined
     const onFailure = (error: unknown): void => this.#options.onLateFailure?.(name, error)
     const checkpoint = this.#checkpoints.of(name)
     return { run: (job) => this.#disk.run(topic, job), onFailure, checkpoint, newTopicId }

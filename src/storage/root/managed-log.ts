@@ -1,7 +1,8 @@
 import type { ConfigProperties } from '../config/log-config.ts'
+import type { FormerManagerOptions } from '../former-names.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import type { LockProbe } from '../locks/data-root-guard.ts'
-import type { SoundLogs } from '../segments/sound-logs.ts'
+import type { VerifiedLogs } from '../segments/verified-logs.ts'
 import type { LossOptions } from '../opening/loss-report.ts'
 import type { Log } from '../log/log.ts'
 
@@ -33,7 +34,9 @@ export interface OfflineLog extends TopicPartition {
 
 /** How a partition is made. */
 export interface Creation {
-  /** With `syncsAside`: other threads wait for the disk, and leave the log unusable if it fails. */
+  /** If the manager has it too: other threads wait for the disk, and leave the log unusable if it fails. */
+  readonly backgroundSync?: boolean | undefined
+  /** @deprecated Use `backgroundSync`. */
   readonly aside?: boolean | undefined
   /** Of the log directory to use; one that is unknown or has failed stands for the root with the fewest partitions. */
   readonly directoryId?: string | undefined
@@ -49,7 +52,7 @@ export interface LogDirectory {
 }
 
 /** With `acceptLoss: false`, a log that would lose valid records stays as it is, and is in `LogManager.offline`. */
-export interface LogManagerOptions extends LossOptions {
+export interface LogManagerOptions extends LossOptions, FormerManagerOptions {
   /** Settings of a topic by Kafka's names. */
   readonly configOf: (topic: string) => ConfigProperties
   /** Nothing is written, locked or repaired: logs are read as far as they are intact. */
@@ -62,9 +65,9 @@ export interface LogManagerOptions extends LossOptions {
    */
   readonly areReplicas?: boolean | undefined
   /** For a broker: other threads wait for the disk wherever the caller need not, and steps may have to be waited for. */
-  readonly syncsAside?: boolean | undefined
-  /** With it the number of segments is bounded: see `LogOptions.isCrowded`. Called for the first log that meets the bound. */
-  readonly onCrowded?: ((notice: Error) => void) | undefined
+  readonly backgroundSync?: boolean | undefined
+  /** With it the number of segments is bounded: see `LogOptions.hasTooManySegments`. Called for the first log that meets the bound. */
+  readonly onSegmentLimit?: ((notice: Error) => void) | undefined
   readonly fs?: FileSystem | undefined
   readonly now?: (() => bigint) | undefined
   readonly lockProbe?: LockProbe | undefined
@@ -73,7 +76,7 @@ export interface LogManagerOptions extends LossOptions {
   /** Called when the log directory is locked, before anything else of it changes. */
   readonly onLocked?: (() => void) | undefined
   /** What is known of the logs since they were opened in memory a moment ago. */
-  readonly soundLogs?: SoundLogs | undefined
+  readonly verifiedLogs?: VerifiedLogs | undefined
   /** Logs that could not be opened in memory a moment ago: they are left as they are. */
   readonly knownOffline?: ReadonlyMap<string, OfflineLog> | undefined
   /** Logs of {@link LogManager.waiting} a moment ago, in memory: they wait again. */

@@ -139,7 +139,7 @@ function* reopen(of: ReopenedLogs, name: string, partition: TopicPartition): Ste
 
 /** How a log is opened again. @param before the log as it was, which may have failed before it had written its topic id */
 export function reopeningOf(before: Log | undefined): LogOptions {
-  const recovering = { cleanShutdown: false, soundLogs: undefined }
+  const recovering = { cleanShutdown: false, verifiedLogs: undefined }
   if (before === undefined) return recovering
   const { recoveryPoint, logStartOffset, topicId } = before
   return { ...recovering, recoveryPoint, logStartOffset, topicId }

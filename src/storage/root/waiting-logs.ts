@@ -35,7 +35,7 @@ const FEW_OFFSETS = 4000n
 export interface LeftLog {
   readonly recoveryPoint: bigint
   /** Only of a log that was not closed. */
-  readonly soundLogs?: UnflushedLog['soundLogs']
+  readonly verifiedLogs?: UnflushedLog['verifiedLogs']
 }
 
 /** Logs of a log directory that lose nothing when they are opened, and wait for that; by `topic-partition`. */
@@ -50,8 +50,8 @@ export class WaitingLogs extends Map<string, IdentifiedPartition> {
     { topic, partition }: TopicPartition,
     left: LeftLog,
   ): boolean {
-    const { recoveryPoint, soundLogs } = left
-    const unflushed = soundLogs && { recoveryPoint, soundLogs }
+    const { recoveryPoint, verifiedLogs } = left
+    const unflushed = verifiedLogs && { recoveryPoint, verifiedLogs }
     const name = partitionFolderName(topic, partition)
     try {
       const names = fs.list(dir)
@@ -78,9 +78,9 @@ export class WaitingLogs extends Map<string, IdentifiedPartition> {
 function hasManyEpochs(
   fs: FileSystem,
   dir: string,
-  { recoveryPoint, soundLogs }: LeftLog,
+  { recoveryPoint, verifiedLogs }: LeftLog,
 ): boolean {
-  if (soundLogs === undefined && recoveryPoint <= FEW_OFFSETS) return false
+  if (verifiedLogs === undefined && recoveryPoint <= FEW_OFFSETS) return false
   return (fs.stat(pathIn(dir, LEADER_EPOCH_CHECKPOINT_NAME))?.size ?? 0) > MAX_EPOCH_BYTES
 }
 
@@ -108,7 +108,7 @@ function needsWalk(
   fs: FileSystem,
   dir: string,
   names: readonly string[],
-  { recoveryPoint, soundLogs }: LeftLog,
+  { recoveryPoint, verifiedLogs }: LeftLog,
 ): boolean {
   const sizeOf = (name: string): number => fs.stat(pathIn(dir, name))?.size ?? 0
   const stems = names
@@ -118,7 +118,7 @@ function needsWalk(
   const point = offsetInFileName(recoveryPoint)
   /** Of the snapshot that the opening begins with. */
   let stem: string | undefined
-  if (soundLogs === undefined) {
+  if (verifiedLogs === undefined) {
     const [last = ''] = stems.slice(-1)
     const isLong = sizeOf(last + LOG_SUFFIX) > MAX_UNINDEXED_BYTES
     if (isLong && sizeOf(last + OFFSET_INDEX_SUFFIX) === 0) return true

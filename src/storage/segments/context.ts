@@ -1,10 +1,11 @@
 import type { EngineRules } from '../config/kafka-version.ts'
+import type { FormerLogOptions } from '../former-names.ts'
 import type { FileSystem } from '../files/file-system.ts'
 import type { LogConfig } from '../config/log-config.ts'
-import type { SoundLogs } from './sound-logs.ts'
+import type { VerifiedLogs } from './verified-logs.ts'
 
-/** What all segments of a partition share. */
-export interface SegmentContext {
+/** What all segments of a partition share. The former names are only part of the type: opening a log replaces them. */
+export interface SegmentContext extends Omit<FormerLogOptions, 'aside'> {
   readonly fs: FileSystem
   readonly dir: string
   /** Replaced when the settings are altered, see `Log.updateConfig`; later reads see it. */
@@ -17,12 +18,12 @@ export interface SegmentContext {
   readonly readOnly: boolean
   /** What the release of Kafka that is followed decides differently; for writers only. */
   readonly rules?: EngineRules | undefined
-  /** See `LogOptions.isCrowded`. */
-  readonly isCrowded?: ((segmentCount: number) => boolean) | undefined
+  /** See `LogOptions.hasTooManySegments`. */
+  readonly hasTooManySegments?: ((segmentCount: number) => boolean) | undefined
   /** Throws if a transaction index that was just opened is not that of its segment. */
   readonly checkTxnIndex?: (index: { readonly baseOffset: bigint; readonly path: string }) => void
   /** See `LogOptions.beforeTruncation`. */
   readonly beforeTruncation?: ((offset: bigint) => void) | undefined
   /** Which checksums are right: recovery looks it up here, and adds what it finds. */
-  readonly soundLogs?: SoundLogs | undefined
+  readonly verifiedLogs?: VerifiedLogs | undefined
 }

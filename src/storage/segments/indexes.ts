@@ -76,7 +76,7 @@ export class SegmentIndexes {
       baseOffset: this.#baseOffset,
       maxIndexBytes: this.#context.config.segmentIndexBytes,
       writable: !this.#context.readOnly,
-      grows: this.#context.isCrowded !== undefined,
+      grows: this.#context.hasTooManySegments !== undefined,
     }
   }
 

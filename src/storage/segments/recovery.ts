@@ -11,7 +11,7 @@ import type { LogFile } from './log-file.ts'
 import type { CompletedTxn } from '../producers/append-info.ts'
 import type { ProducerState } from '../producers/state.ts'
 import type { SegmentIndexes } from './indexes.ts'
-import type { SoundLogs } from './sound-logs.ts'
+import type { VerifiedLogs } from './verified-logs.ts'
 import type { TimestampOffset } from './time-index.ts'
 
 /** Of a log, in one step: some milliseconds if its batches are tiny. */
@@ -34,7 +34,7 @@ export interface RecoveryParams {
   readonly leaderEpochs: LeaderEpochs
   /** Called with the number of bytes about to be cut, and what is wrong with the first of them. */
   readonly beforeCut: (bytes: number, reason: string) => void
-  readonly soundLogs: SoundLogs | undefined
+  readonly verifiedLogs: VerifiedLogs | undefined
 }
 
 /**
@@ -48,10 +48,10 @@ export function* recoverSegment(
   params: RecoveryParams,
 ): Steps<number> {
   const { log, logPath, indexes, indexIntervalBytes } = segment
-  const { leaderEpochs, beforeCut, soundLogs } = params
+  const { leaderEpochs, beforeCut, verifiedLogs } = params
   const { size } = log
-  const soundTo = soundLogs?.soundTo(logPath, size) ?? 0
-  const { known, keep } = soundLogs?.walk(logPath, size) ?? {}
+  const verifiedTo = verifiedLogs?.verifiedTo(logPath, size) ?? 0
+  const { known, keep } = verifiedLogs?.walk(logPath, size) ?? {}
   let validBytes = 0
   let lastIndexEntry = 0
   let highestEpoch = -1
@@ -72,7 +72,7 @@ export function* recoverSegment(
       if (header === undefined) {
         batch = scanner.next()
         if (batch === undefined) break
-        if (scanner.position > soundTo) ensureValid(batch, scanner)
+        if (scanner.position > verifiedTo) ensureValid(batch, scanner)
       } else {
         batch = new RecordBatch(header, logPath, position)
         scanner.seek(position + batch.sizeInBytes)
@@ -108,9 +108,9 @@ export function* recoverSegment(
   } finally {
     scanner.close()
   }
-  soundLogs?.learn(logPath, size, validBytes)
+  verifiedLogs?.learn(logPath, size, validBytes)
   if (validBytes === size && !hasProducers) {
-    soundLogs?.learnPlain(logPath, size, { latestEpoch: highestEpoch, endOffset })
+    verifiedLogs?.learnPlain(logPath, size, { latestEpoch: highestEpoch, endOffset })
   }
   return log.keepUpTo(validBytes, (bytes) => {
     beforeCut(bytes, reason)

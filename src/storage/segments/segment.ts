@@ -480,7 +480,7 @@ export class LogSegment {
           this.updateTxnIndex(completed, lastStableOffset)
         },
       },
-      { producerState, leaderEpochs, beforeCut, soundLogs: this.#context.soundLogs },
+      { producerState, leaderEpochs, beforeCut, verifiedLogs: this.#context.verifiedLogs },
     )
     this.offsetIndex.trimToValidSize()
     this.#closeTimeIndex()

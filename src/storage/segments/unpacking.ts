@@ -30,7 +30,7 @@ export interface BatchCodecs {
 export class ThreadFailedError extends CompressionFailedError {}
 
 /** Whether the machine has kept a log from being read, and not its records: so it is worth trying again. */
-export function isOfMachine(error: unknown): boolean {
+export function isTransientFailure(error: unknown): boolean {
   return error instanceof StorageIoError || error instanceof ThreadFailedError
 }
 

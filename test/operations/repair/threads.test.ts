@@ -43,7 +43,7 @@ async function recovered(
   await threads?.idle()
   let findings: unknown
   try {
-    const log = Log.open(dir, { cleanShutdown: false, soundLogs: threads?.soundLogs })
+    const log = Log.open(dir, { cleanShutdown: false, verifiedLogs: threads?.verifiedLogs })
     findings = log.loadFindings.map((finding) => ({ ...finding, file: basename(finding.file) }))
     log.close()
   } catch (error) {
@@ -68,7 +68,7 @@ it('what the threads have checked is not read again', async () => {
   const bytes = readFileSync(path)
   bytes[200] = (bytes[200] ?? 0) ^ 1
   writeFileSync(path, bytes)
-  const log = Log.open(dir, { cleanShutdown: false, soundLogs: threads.soundLogs })
+  const log = Log.open(dir, { cleanShutdown: false, verifiedLogs: threads.verifiedLogs })
   expect(log.logEndOffset).toBeGreaterThan(0n)
   log.close()
 })
@@ -79,7 +79,7 @@ it('nothing is computed ahead if an interrupted compaction will replace logs', a
   const { length: size } = readFileSync(join(dir, '00000000000000000000.log'))
   const threads = start(dir)
   await threads.idle()
-  const { known } = threads.soundLogs.walk(join(dir, '00000000000000000000.log'), size)
+  const { known } = threads.verifiedLogs.walk(join(dir, '00000000000000000000.log'), size)
   expect(known.headerAt(0)).toBeUndefined()
 })
 
@@ -90,6 +90,6 @@ it('logs below the recovery point are left alone', () => {
   const threads = start(dir, 2n ** 40n)
   const first = join(dir, logs[0] ?? '')
   expect(
-    threads.soundLogs.walk(first, readFileSync(first).length).known.headerAt(0),
+    threads.verifiedLogs.walk(first, readFileSync(first).length).known.headerAt(0),
   ).toBeUndefined()
 })

@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { SCHEDULER } from '../../../src/concurrency/scheduler.ts'
-import { PreparationThread } from '../../../src/storage/append/preparation-thread.ts'
+import { BatchWorkers } from '../../../src/storage/append/batch-workers.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'
 import { connected, served } from '../../support/server/served.ts'
 
@@ -19,7 +19,7 @@ it('two searches at most keep a batch for the thread that unpacks, and others ne
   }
   let goOn = (): void => undefined
   const held = new Promise<void>((resolve) => (goOn = resolve))
-  const thread = new PreparationThread()
+  const thread = new BatchWorkers()
   const decompress = vi
     .spyOn(replicas.codecs, 'decompress')
     .mockImplementation((...batch) => held.then(() => thread.decompress(...batch)))

@@ -196,7 +196,7 @@ it('a partition whose writes fail is reported once, and once more when they work
       reports.push(`${partition}: ${failure instanceof Error ? failure.message : 'works'}`),
   })
   const client = await connected(broker)
-  const full = vi.spyOn(logOf(broker, 'orders-0'), 'appendPatiently').mockImplementation(() => {
+  const full = vi.spyOn(logOf(broker, 'orders-0'), 'appendAsLeaderAsync').mockImplementation(() => {
     throw new StorageIoError('no space left')
   })
   expect(await produce(client, Buffer.from('a'))).toBe(ERROR_CODES.KAFKA_STORAGE_ERROR)

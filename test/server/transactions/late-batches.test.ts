@@ -3,7 +3,7 @@ import { ERROR_CODES } from '../../../src/error-codes.ts'
 import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
 import { SCHEDULER } from '../../../src/concurrency/scheduler.ts'
 import { isTimedOut } from '../../../src/server/transactions/transitions.ts'
-import { PreparationThread } from '../../../src/storage/index.ts'
+import { BatchWorkers } from '../../../src/storage/index.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { callJson, errorsOf } from '../../support/protocol/json-requests.ts'
 import { ID, type OpenTransaction, openTransaction } from '../../support/server/open-transaction.ts'
@@ -27,9 +27,9 @@ it('a batch that has waited since before the marker is refused, also if another 
   }
   let goOn = (): void => undefined
   const held = new Promise<void>((resolve) => (goOn = resolve))
-  const until = vi.spyOn(PreparationThread.prototype, 'until')
+  const until = vi.spyOn(BatchWorkers.prototype, 'until')
   atEndOfTest(() => until.mockRestore())
-  until.mockImplementationOnce(function (this: PreparationThread, signal) {
+  until.mockImplementationOnce(function (this: BatchWorkers, signal) {
     const thread = this.until(signal)
     return { ...thread, prepare: (...all) => held.then(() => thread.prepare(...all)) }
   })

@@ -36,7 +36,7 @@ it('a marker does not pass a batch that another thread writes, which readers of 
   vi.spyOn(writer, 'takes').mockReturnValueOnce(true)
   const builder = new BatchBuilder()
   builder.append(BigInt(Date.now()), { key: null, value: null })
-  const appended = log.appendPatiently(builder.build() ?? expect.fail('no batch'), {})
+  const appended = log.appendAsLeaderAsync(builder.build() ?? expect.fail('no batch'), {})
   const ids = { producerId: 7n, producerEpoch: 0, coordinatorEpoch: 0 }
   expect(await markers.write('orders', 0, { ...ids, outcome: 'COMMIT' })).toBe('NONE')
   expect([(await appended).firstOffset, log.logEndOffset]).toEqual([0n, 2n])
@@ -48,7 +48,7 @@ it('a marker that begins a segment in a flushed log does not wait for the disk',
   const log = logs.logs.get('orders-0')?.log ?? expect.fail('no log')
   const builder = new BatchBuilder()
   builder.append(1n, { key: null, value: null })
-  await log.appendPatiently(builder.build() ?? expect.fail('no batch'), {})
+  await log.appendAsLeaderAsync(builder.build() ?? expect.fail('no batch'), {})
   await expect.poll(() => log.pending === undefined).toBe(true)
   log.flush()
   const ids = { producerId: 7n, producerEpoch: 0, coordinatorEpoch: 0 }

@@ -6,7 +6,7 @@ const OPEN = 800n
 
 it('aborted transactions that are open where a segment begins are noted in steps, and never by their numbers', () => {
   const config = { 'cleanup.policy': 'compact', 'segment.index.bytes': '10000' }
-  const { log } = heldLog(config, { aside: undefined })
+  const { log } = heldLog(config, { backgroundSync: undefined })
   const idOf = (i: bigint): bigint => (1n << 40n) + i
   for (let i = 0n; i < OPEN; i++) {
     const producer = { producerId: idOf(i), producerEpoch: 0 }

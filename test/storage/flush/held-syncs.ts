@@ -78,7 +78,7 @@ export function heldLog(
     ...OPTIONS,
     config: { ...CONFIG, ...config },
     fs: new DescriptorPool(syncs, 4),
-    aside: { run: (job) => job(), onFailure: (error) => failures.push(error), newTopicId },
+    backgroundSync: { run: (job) => job(), onFailure: (error) => failures.push(error), newTopicId },
     ...options,
   })
   return { log, disk, syncs, failures }
@@ -86,7 +86,7 @@ export function heldLog(
 
 /** Appends as a client. @returns the offset, or the error */
 export function produce(log: Log, index: number): Promise<unknown> {
-  return Promise.resolve(log.appendPatiently(batch(index), {})).then(
+  return Promise.resolve(log.appendAsLeaderAsync(batch(index), {})).then(
     ({ firstOffset }) => Number(firstOffset),
     (error: unknown) => error,
   )

@@ -27,7 +27,7 @@ it.each<ConfigProperties>([
   'appends keep their order and leave the same files, without a sync on the event loop: %o',
   async (config) => {
     const { log, disk, syncs } = heldLog(config)
-    const plain = heldLog(config, { aside: undefined })
+    const plain = heldLog(config, { backgroundSync: undefined })
     const indexes = [0, 1, 2, 3, 4, 5, 6]
     const offsets = indexes.map((i) => produce(log, i))
     for (const i of indexes) plain.log.appendAsLeader(batch(i))
@@ -46,7 +46,7 @@ it('the first record of an epoch waits for the checkpoint, and the next for noth
   await syncs.release(1)
   expect([log.logEndOffset, log.leaderEpochs.isEmpty]).toEqual([0n, true])
   expect(await syncs.release()).toBe(1)
-  expect(log.appendPatiently(batch(1), {})).toMatchObject({ firstOffset: 1n })
+  expect(log.appendAsLeaderAsync(batch(1), {})).toMatchObject({ firstOffset: 1n })
 })
 
 it.each([0, 1])(
@@ -67,7 +67,7 @@ it('a batch that would fit does not pass one that waits for a roll, also if it i
   const rolling = produce(log, 2)
   const builder = new BatchBuilder({ compressionType: 'gzip' })
   builder.append(1000n, { key: null, value: Buffer.alloc(1000) })
-  const fitting = log.appendPatiently(builder.build() ?? expect.fail('no batch'), {})
+  const fitting = log.appendAsLeaderAsync(builder.build() ?? expect.fail('no batch'), {})
   await syncs.release(0)
   expect([log.logEndOffset, log.segments.length]).toEqual([2n, 1])
   await syncs.release(1)
@@ -191,7 +191,7 @@ it.each([0, 1, 2])(
 
 it('who no longer leads begins no epoch', async () => {
   const { log, syncs } = heldLog()
-  const appending = log.appendPatiently(batch(0), { leaderEpoch: 5 }, () => {
+  const appending = log.appendAsLeaderAsync(batch(0), { leaderEpoch: 5 }, () => {
     throw new Error('deposed')
   })
   await Promise.all([expect(appending).rejects.toThrow('deposed'), syncs.release()])
@@ -201,7 +201,7 @@ it('who no longer leads begins no epoch', async () => {
 it('appends that were prepared leave the same files, without a sync on the event loop', async () => {
   let now = 0n
   const { log, disk, syncs } = heldLog({}, { now: () => now })
-  const plain = heldLog({}, { aside: undefined })
+  const plain = heldLog({}, { backgroundSync: undefined })
   const waits: boolean[] = []
   for (let i = 0; i < 5; i++) {
     now = BigInt(1000 + i * 10)
@@ -221,7 +221,7 @@ it.each([
   { isDisturbed: true, encoded: 5001 - 2 * 2048 },
 ])('the snapshot of many producers is encoded before the roll: %o', ({ isDisturbed, encoded }) => {
   const [prepared, plain] = [true, false].map((prepares) => {
-    const { log, disk } = heldLog({ 'segment.index.bytes': '10000' }, { aside: undefined })
+    const { log, disk } = heldLog({ 'segment.index.bytes': '10000' }, { backgroundSync: undefined })
     const appendOf = (producerId: bigint): void => {
       const builder = new BatchBuilder({ producerId, producerEpoch: 0, baseSequence: 0 })
       builder.append(1000n, { key: null, value: null })

@@ -79,8 +79,13 @@ function start() {
   const disk = new FaultFileSystem()
   const thread = new HeldWrites(disk)
   const fs = new DescriptorPool(thread, 4, thread)
-  const aside = { run: (job: () => Promise<void>) => job(), onFailure: () => undefined }
-  const log = Log.open(DIR, { ...OPTIONS, config: { 'segment.index.bytes': '120' }, fs, aside })
+  const backgroundSync = { run: (job: () => Promise<void>) => job(), onFailure: () => undefined }
+  const log = Log.open(DIR, {
+    ...OPTIONS,
+    config: { 'segment.index.bytes': '120' },
+    fs,
+    backgroundSync,
+  })
   log.appendAsLeader(batch(0))
   Object.assign(thread, { isUsed: true, writesOnLoop: 0 })
   return { log, disk, thread }
@@ -115,7 +120,7 @@ it('a batch that is refused after its write is taken back', async () => {
   const { log, disk, thread } = start()
   let isLeader = true
   const check = (): void => void (isLeader || expect.fail('not the leader'))
-  const appended = Promise.resolve(log.appendPatiently(batch(1), {}, check)).catch(String)
+  const appended = Promise.resolve(log.appendAsLeaderAsync(batch(1), {}, check)).catch(String)
   await thread.make()
   isLeader = false
   await thread.finish()

@@ -10,9 +10,9 @@ import { ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
 import type { ConfigProperties, Log } from '../../../src/storage/index.ts'
 import { runToCompletion, type Steps } from '../../../src/concurrency/steps.ts'
 import { Checkpoints } from '../../../src/storage/root/checkpoints.ts'
-import { Compaction } from '../../../src/storage/root/compaction.ts'
+import { LogCleanerManager } from '../../../src/storage/root/log-cleaner-manager.ts'
 import { LogManager } from '../../../src/storage/root/log-manager.ts'
-import { StateBefore } from '../../../src/storage/root/state-before.ts'
+import { StartupState } from '../../../src/storage/root/startup-state.ts'
 import { WaitingLogs } from '../../../src/storage/root/waiting-logs.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
@@ -140,8 +140,13 @@ it('reads and writes the offsets of many logs in several turns', async () => {
   const logs = new Map(Array.from({ length: 2000 }, (_, i) => [`orders-${i}`, { log }]))
   const checkpoints = new Checkpoints({
     ...{ fs, root, logs, waiting: new WaitingLogs(), offline: new Map() },
-    before: new StateBefore(fs, root, { configOf: () => ({}) }),
-    compaction: new Compaction(new Map(), new Map(), undefined, () => [].values() as Steps<void>),
+    startup: new StartupState(fs, root, { configOf: () => ({}) }),
+    cleaner: new LogCleanerManager(
+      new Map(),
+      new Map(),
+      undefined,
+      () => [].values() as Steps<void>,
+    ),
   })
   const written = checkpoints.writeHighWatermarksAside()
   await Promise.resolve()
@@ -162,13 +167,18 @@ it('reads and writes the offsets of many logs in several turns', async () => {
 it('a compaction pauses between many logs that are not compacted', () => {
   const log = { config: { compact: false } } as Log
   const logs = new Map(Array.from({ length: 2000 }, (_, i) => [`orders-${i}`, { log }]))
-  const compaction = new Compaction(new Map(), logs, undefined, () => [].values() as Steps<void>)
+  const compaction = new LogCleanerManager(
+    new Map(),
+    logs,
+    undefined,
+    () => [].values() as Steps<void>,
+  )
   expect([...compaction.cleanDirty(0n)]).toHaveLength(4)
 })
 
 it('recovery points are written early when snapshots have had 250,000 producers', async () => {
   const root = temporaryFolder()
-  const logs = LogManager.open(root, { configOf: () => ({}), syncsAside: true })
+  const logs = LogManager.open(root, { configOf: () => ({}), backgroundSync: true })
   const { log } = logs.create(orders, TOPIC_ID)
   for (let producerId = 0n; producerId < 10_000n; producerId++) {
     const builder = new BatchBuilder({ producerId, producerEpoch: 0, baseSequence: 0 })
@@ -196,7 +206,7 @@ it.each([
   const root = temporaryFolder()
   const fs = new CountedSyncs(diskFileSystem)
   const open = (): LogManager =>
-    LogManager.open(root, { fs, configOf: () => ({}), syncsAside: true })
+    LogManager.open(root, { fs, configOf: () => ({}), backgroundSync: true })
   let logs = open()
   let { log } = logs.create(orders, TOPIC_ID)
   for (let i = 0; i < 5; i++) append(log)
@@ -226,8 +236,13 @@ it('writes again for a compaction if a write that failed took the place of its o
   const fs = new DescriptorPool(disk, 100)
   const checkpoints = new Checkpoints({
     ...{ fs, root, logs: new Map(), waiting: new WaitingLogs(), offline: new Map() },
-    before: new StateBefore(fs, root, { configOf: () => ({}) }),
-    compaction: new Compaction(new Map(), new Map(), undefined, () => [].values() as Steps<void>),
+    startup: new StartupState(fs, root, { configOf: () => ({}) }),
+    cleaner: new LogCleanerManager(
+      new Map(),
+      new Map(),
+      undefined,
+      () => [].values() as Steps<void>,
+    ),
   })
   disk.onAhead = () => {
     disk.onAhead = undefined

@@ -8,7 +8,7 @@ import { KafkatsError, StorageIoError } from '../../../src/errors.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { compress, type CompressionType } from '../../../src/records/compression.ts'
 import { LegacyBatch } from '../../../src/records/legacy-message.ts'
-import { PreparationThread } from '../../../src/storage/append/preparation-thread.ts'
+import { BatchWorkers } from '../../../src/storage/append/batch-workers.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import type { FileSystem, OpenFile, OpenMode } from '../../../src/storage/files/file-system.ts'
 import { ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
@@ -19,7 +19,7 @@ import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const NOW = 1_767_225_600_000n
 const LARGE = Buffer.alloc(BYTES_PER_STEP, 'a')
-const thread = new PreparationThread()
+const thread = new BatchWorkers()
 afterAll(() => thread.close())
 
 /** With a batch that becomes large, two of its keys written again, and a small batch. */

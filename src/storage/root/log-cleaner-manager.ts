@@ -1,10 +1,10 @@
 import { LogClosedError } from '../../errors.ts'
 import { isOutOfSpace } from '../files/io-errors.ts'
 import type { Steps } from '../../concurrency/steps.ts'
-import { type BatchCodecs, isOfMachine } from '../segments/unpacking.ts'
+import { type BatchCodecs, isTransientFailure } from '../segments/unpacking.ts'
 import { cleanableRange, isOverdue, prepareCleanableRange } from '../log/cleanable.ts'
 import type { Log } from '../log/log.ts'
-import { applyRetention } from './upkeep.ts'
+import { applyRetention } from './log-maintenance.ts'
 
 /** Of the logs that are not compacted. */
 const SKIPPED_AT_ONCE = 500
@@ -36,7 +36,7 @@ type WriteCheckpoints = (kind: 'recovery' | 'cleaner', canWait: boolean) => Step
  *
  * Kafka: storage/internals/log/LogCleanerManager.java
  */
-export class Compaction {
+export class LogCleanerManager {
   readonly #logs: ReadonlyMap<string, CompactedLog>
   readonly #dedupeBufferBytes: number | undefined
   readonly #offsets: Map<string, bigint>
@@ -112,7 +112,7 @@ export class Compaction {
       // It was deleted, or failed for other reasons.
       if (error instanceof LogClosedError) return
       failures.push(error)
-      if (!isOfMachine(error)) this.#uncleanable.add(name)
+      if (!isTransientFailure(error)) this.#uncleanable.add(name)
     }
     let skipped = 0
     for (const [name, { log, writeFailure }] of this.#logs) {

@@ -21,11 +21,11 @@ import { shellQuoted } from '../../text/shell-quoted.ts'
  *
  * @param shown its directory as the user named it
  */
-export function cureOf(fs: FileSystem, refusal: KafkatsError, shown: string): string {
+export function remedyFor(fs: FileSystem, refusal: KafkatsError, shown: string): string {
   const rebuild = rebuildOf(fs, refusal, shown)
   if (rebuild !== undefined) return rebuild.hint
   const salvage = salvageHint(shown)
-  const hint = directCureOf(fs, refusal)
+  const hint = directRemedyFor(fs, refusal)
   return hint === undefined ? salvage : `${hint}; or ${salvage}`
 }
 
@@ -63,7 +63,7 @@ export function salvageHint(shown: string): string {
 }
 
 /** What removes the reason itself; undefined if only the batches can be saved. */
-export function directCureOf(fs: FileSystem, refusal: KafkatsError): string | undefined {
+export function directRemedyFor(fs: FileSystem, refusal: KafkatsError): string | undefined {
   const { file, hint } = refusal
   if (file?.endsWith(LOG_SUFFIX + SWAP_SUFFIX) && fs.exists(file.slice(0, -SWAP_SUFFIX.length))) {
     return 'the segments that it was to replace are still there: move all .swap files out of the directory, and try again'

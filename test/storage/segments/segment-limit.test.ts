@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { type ConfigProperties, Log } from '../../../src/storage/index.ts'
-import { crowding } from '../../../src/storage/segments/crowding.ts'
+import { segmentLimit } from '../../../src/storage/segments/segment-limit.ts'
 import { served } from '../../support/server/served.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
@@ -19,7 +19,7 @@ it.each<ConfigProperties>([
   { 'segment.index.bytes': '4', 'index.interval.bytes': '0' },
 ])('a crowded log begins no small segment, and is recovered: %o', (config) => {
   const dir = `${temporaryFolder()}/orders-0`
-  const options = { config, isCrowded: (count: number) => count >= 3 }
+  const options = { config, hasTooManySegments: (count: number) => count >= 3 }
   const log = Log.open(dir, options)
   append(log, 50)
   expect(log.segments.map(({ baseOffset }) => baseOffset)).toEqual([0n, 1n, 2n])
@@ -31,7 +31,7 @@ it.each<ConfigProperties>([
 
 it('a crowded log begins a segment after 16 MiB', () => {
   const config = { 'segment.ms': '1' }
-  const log = Log.open(`${temporaryFolder()}/orders-0`, { config, isCrowded: () => true })
+  const log = Log.open(`${temporaryFolder()}/orders-0`, { config, hasTooManySegments: () => true })
   append(log, 17, 1_000_000)
   expect(log.segments.map(({ baseOffset }) => baseOffset)).toEqual([0n, 16n])
   log.abandon()
@@ -58,19 +58,19 @@ it('each log keeps its share when all together have too many, and the operator h
   ])
   const told: string[] = []
   const tell = ({ message }: Error): void => void told.push(message)
-  expect([5, 9, 9].map(crowding(logs, tell, 10)('a-0'))).toEqual([false, true, true])
+  expect([5, 9, 9].map(segmentLimit(logs, tell, 10)('a-0'))).toEqual([false, true, true])
   expect(told).toEqual([expect.stringMatching(/^a-0 has 9 segments, and each further one/)])
-  expect([9, 1999, 2000].map(crowding(logs, tell, 11)('a-0'))).toEqual([false, false, true])
+  expect([9, 1999, 2000].map(segmentLimit(logs, tell, 11)('a-0'))).toEqual([false, false, true])
 })
 
 it('far above the limit a log has no share', () => {
   const logs = new Map([['a-0', { log: { segments: new Array<never>(13) } }]])
-  expect([2, 3].map(crowding(logs, () => undefined, 10)('a-0'))).toEqual([false, true])
+  expect([2, 3].map(segmentLimit(logs, () => undefined, 10)('a-0'))).toEqual([false, true])
 })
 
 it('a large batch, which might be refused, leaves a crowded log no small segment', () => {
   const config = { 'segment.index.bytes': '4', 'max.message.bytes': '20000000' }
-  const log = Log.open(`${temporaryFolder()}/orders-0`, { config, isCrowded: () => true })
+  const log = Log.open(`${temporaryFolder()}/orders-0`, { config, hasTooManySegments: () => true })
   append(log, 1)
   append(log, 1, 17_000_000)
   expect(log.segments).toHaveLength(1)

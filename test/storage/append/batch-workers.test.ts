@@ -5,13 +5,13 @@ import { afterAll, expect, it, vi } from 'vitest'
 import { KafkatsError } from '../../../src/errors.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import type { CompressionType } from '../../../src/records/compression.ts'
-import { PreparationThread } from '../../../src/storage/append/preparation-thread.ts'
+import { BatchWorkers } from '../../../src/storage/append/batch-workers.ts'
 import { Log } from '../../../src/storage/log/log.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import * as entries from '../../support/worker-entry.ts'
 
 const NOW = 1_767_225_600_000n
-const thread = new PreparationThread()
+const thread = new BatchWorkers()
 afterAll(() => thread.close())
 
 function openLog(config: Record<string, string> = {}): Log {
@@ -82,7 +82,7 @@ it('a refusal is that of the log, with its records', async () => {
 })
 
 it('a batch that takes too long is given up, and the next one gets a new thread', async () => {
-  const hasty = new PreparationThread(1)
+  const hasty = new BatchWorkers(1)
   const log = openLog()
   const large = batch('gzip', ['x'.repeat(20_000_000)])
   await expect(log.appendPrepared(large, {}, hasty)).rejects.toThrow('took more than 1 ms')
@@ -107,7 +107,7 @@ it('an ordinary batch does not wait for a queue of huge ones', async () => {
 })
 
 it('a thread that cannot be started costs one batch', async () => {
-  const [own, log] = [new PreparationThread(), openLog()]
+  const [own, log] = [new BatchWorkers(), openLog()]
   const entry = vi.spyOn(entries, 'workerEntry').mockImplementationOnce(() => {
     throw new Error('EAGAIN')
   })
@@ -120,7 +120,7 @@ it('a thread that cannot be started costs one batch', async () => {
 })
 
 /** Begins an append whose thread never answers. */
-async function stuck(own: PreparationThread, log: Log) {
+async function stuck(own: BatchWorkers, log: Log) {
   const silent = new URL('data:text/javascript,setInterval(() => {}, 1000)')
   const entry = vi.spyOn(entries, 'workerEntry').mockReturnValueOnce(silent)
   const end = log.appendPrepared(batch('zstd', ['a']), {}, own).catch(String)
@@ -130,7 +130,7 @@ async function stuck(own: PreparationThread, log: Log) {
 }
 
 it('a batch that stays as it is does not wait for one that is compressed', async () => {
-  const own = new PreparationThread()
+  const own = new BatchWorkers()
   const [packed, other] = [openLog({ 'compression.type': 'gzip' }), openLog()]
   const { end } = await stuck(own, packed)
   await other.appendPrepared(batch('zstd', ['a']), {}, own)
@@ -139,7 +139,7 @@ it('a batch that stays as it is does not wait for one that is compressed', async
 })
 
 it('the late answer of a thread that was given up is not taken for the next batch', async () => {
-  const [own, log] = [new PreparationThread(), openLog()]
+  const [own, log] = [new BatchWorkers(), openLog()]
   const { end, worker } = await stuck(own, log)
   const next = log.appendPrepared(batch('gzip', ['a', 'b']), {}, own)
   worker.emit('error', new Error('out of memory'))

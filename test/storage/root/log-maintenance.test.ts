@@ -4,7 +4,7 @@ import { InvalidRecordError, KafkatsError, StorageIoError } from '../../../src/e
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import type { Log } from '../../../src/storage/index.ts'
 import { runToCompletion } from '../../../src/concurrency/steps.ts'
-import { Compaction } from '../../../src/storage/root/compaction.ts'
+import { LogCleanerManager } from '../../../src/storage/root/log-cleaner-manager.ts'
 import { LogManager } from '../../../src/storage/root/log-manager.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
@@ -78,7 +78,7 @@ it("writes the cleaner's checkpoint less often if it is long, and at the end", (
   )
   const offsets = new Map(Array.from({ length: 250 }, (_, i) => [`other-${i}`, 1n]))
   const written: number[] = []
-  const compaction = new Compaction(offsets, logs, undefined, function* (kind) {
+  const compaction = new LogCleanerManager(offsets, logs, undefined, function* (kind) {
     if (kind === 'cleaner') written.push(offsets.size)
     yield
   })
@@ -113,7 +113,7 @@ it('a compaction without space is tried again after pauses that double, up to an
   vi.spyOn(log, 'cleanInSteps').mockImplementation(() => {
     throw new StorageIoError('full', { cause: Object.assign(new Error(), { code: 'ENOSPC' }) })
   })
-  const compaction = new Compaction(
+  const compaction = new LogCleanerManager(
     new Map(),
     new Map([['orders-0', { log }]]),
     undefined,

@@ -29,7 +29,7 @@ export function* applyRetention(log: Log, postpone?: Postpone): Steps<number> {
  * What is done for all logs of a log directory from time to time, in short steps. One log that fails does not stop the others: the first
  * failure is thrown when all had their turn.
  */
-export class Upkeep {
+export class LogMaintenance {
   readonly #logs: ReadonlyMap<string, ManagedLog>
   /** When each log had nothing to flush for the last time. */
   readonly #flushedMs = new WeakMap<Log, bigint>()

@@ -26,7 +26,7 @@ const ORDINARY_COMPRESSED_BYTES = 1024 * 1024
  * Prepares appends, and compresses and decompresses large batches, outside of the event loop. Who waits for an answer before the next
  * call can have no more than one batch in the queues.
  */
-export class PreparationThread implements BatchCodecs {
+export class BatchWorkers implements BatchCodecs {
   /** For ordinary batches that stay packed as they are. They must not wait for one that takes seconds. */
   readonly #quick: PreparationQueue
   readonly #slow: PreparationQueue
@@ -96,7 +96,7 @@ export class PreparationThread implements BatchCodecs {
   until(
     signal: AbortSignal | undefined,
     topic?: string,
-  ): BatchCodecs & Pick<PreparationThread, 'prepare'> {
+  ): BatchCodecs & Pick<BatchWorkers, 'prepare'> {
     return {
       prepare: (bytes, params) => this.prepare(bytes, params, { signal, topic }),
       compress: (type, bytes) => this.compress(type, bytes),

@@ -15,7 +15,7 @@ const HEADER_PIECE_BYTES = 256 * 1024
 const MAX_KEPT_BYTES = 1024
 
 /** Knows the valid batches of one log, whose bytes need not be read again. Asked for rising positions. */
-export interface SoundHeaders {
+export interface VerifiedHeaders {
   /**
    * The header of the batch at a byte position, of a control batch all bytes, if the batch is of format v2 and has the right
    * checksum; undefined if it is not known. Valid until the next call.
@@ -31,16 +31,16 @@ export interface PlainLog {
   readonly endOffset: bigint | undefined
 }
 
-/** Where {@link SoundHeaders} come from before the first walk, by path and size of a log. */
-export type HeaderSource = (path: string, size: number) => SoundHeaders | undefined
+/** Where {@link VerifiedHeaders} come from before the first walk, by path and size of a log. */
+export type HeaderSource = (path: string, size: number) => VerifiedHeaders | undefined
 
 /**
  * What is known of logs that recovery walks more than once, by a caller that opens a directory and knows that nothing else writes to
  * it meanwhile: how far the checksums are right, and the headers as far as they fit into memory. Recovery then decides
  * everything again, but does not read the batches a second time.
  */
-export class SoundLogs {
-  readonly #soundTo = new Map<string, number>()
+export class VerifiedLogs {
+  readonly #verifiedTo = new Map<string, number>()
   readonly #kept = new Map<string, KeptHeaders>()
   readonly #plain = new Map<string, PlainLog>()
   readonly #ahead: HeaderSource | undefined
@@ -52,18 +52,18 @@ export class SoundLogs {
   }
 
   /** Up to which byte all batches of the log at `path` are intact, while it has `size` bytes; 0 if nothing is known. */
-  soundTo(path: string, size: number): number {
-    return this.#soundTo.get(keyOf(path, size)) ?? 0
+  verifiedTo(path: string, size: number): number {
+    return this.#verifiedTo.get(keyOf(path, size)) ?? 0
   }
 
-  /** All batches of the log at `path`, of `size` bytes, are intact up to byte `soundTo`, at which it may be cut. */
-  learn(path: string, size: number, soundTo: number): void {
+  /** All batches of the log at `path`, of `size` bytes, are intact up to byte `verifiedTo`, at which it may be cut. */
+  learn(path: string, size: number, verifiedTo: number): void {
     const key = keyOf(path, size)
-    this.#soundTo.set(key, soundTo)
-    if (soundTo === size) return
+    this.#verifiedTo.set(key, verifiedTo)
+    if (verifiedTo === size) return
     const kept = this.#kept.get(key)
-    this.#soundTo.set(keyOf(path, soundTo), soundTo)
-    if (kept !== undefined) this.#kept.set(keyOf(path, soundTo), kept)
+    this.#verifiedTo.set(keyOf(path, verifiedTo), verifiedTo)
+    if (kept !== undefined) this.#kept.set(keyOf(path, verifiedTo), kept)
   }
 
   /** All of the log at `path`, of `size` bytes, is intact, and without producers. */
@@ -77,7 +77,7 @@ export class SoundLogs {
   }
 
   /** For a walk over the log from its beginning: what is known, and where to leave what it finds. */
-  walk(path: string, size: number): { readonly known: SoundHeaders; readonly keep: HeaderSink } {
+  walk(path: string, size: number): { readonly known: VerifiedHeaders; readonly keep: HeaderSink } {
     const kept = this.#kept.get(keyOf(path, size))
     if (kept !== undefined) return { known: kept.reader(), keep: () => undefined }
     const fresh = new KeptHeaders()
@@ -102,7 +102,7 @@ export class SoundLogs {
 /** Is given the headers of batches that were found to be intact, one after the other from the log's beginning. */
 type HeaderSink = (header: Buffer, position: number) => void
 
-const NOTHING_KNOWN: SoundHeaders = { headerAt: () => undefined }
+const NOTHING_KNOWN: VerifiedHeaders = { headerAt: () => undefined }
 
 /** Headers of batches that follow one another from the beginning of a log. */
 class KeptHeaders {
@@ -133,7 +133,7 @@ class KeptHeaders {
     return length
   }
 
-  reader(): SoundHeaders {
+  reader(): VerifiedHeaders {
     const pieces = this.#pieces
     const end = this.#end
     let piece = 0

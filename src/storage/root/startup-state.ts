@@ -10,7 +10,7 @@ import type { LeftLog } from './waiting-logs.ts'
 import type { LogOptions } from '../opening/options.ts'
 import { endsWithWholeBatch } from '../segments/header-walks.ts'
 import type { Steps } from '../../concurrency/steps.ts'
-import { SoundLogs } from '../segments/sound-logs.ts'
+import { VerifiedLogs } from '../segments/verified-logs.ts'
 import { Log } from '../log/log.ts'
 import type { LogManagerOptions } from './managed-log.ts'
 import { readRootCheckpoint } from './checkpoint-files.ts'
@@ -18,7 +18,7 @@ import { readRootCheckpoint } from './checkpoint-files.ts'
 type Offsets = Map<string, bigint>
 
 /** What a log directory tells of its logs before they are opened. Offsets are by `topic-partition`. */
-export class StateBefore {
+export class StartupState {
   /** The last writer had closed every log. */
   readonly wasClean: boolean
   readonly recoveryPoints: Offsets
@@ -26,7 +26,7 @@ export class StateBefore {
   /** Of replicas, and of a mount: records after them may be on no other replica. */
   readonly highWatermarks: Offsets
   /** Until all logs are open. */
-  soundLogs: SoundLogs | undefined
+  verifiedLogs: VerifiedLogs | undefined
 
   constructor(fs: FileSystem, root: string, options: LogManagerOptions) {
     const { areReplicas, readOnly, toEnd } = options
@@ -38,7 +38,7 @@ export class StateBefore {
     this.highWatermarks = hasWatermarks
       ? read(REPLICATION_OFFSET_CHECKPOINT_NAME)
       : new Map<string, bigint>()
-    this.soundLogs = options.soundLogs
+    this.verifiedLogs = options.verifiedLogs
   }
 
   /**
@@ -59,17 +59,17 @@ export class StateBefore {
 
   /** Undefined if the checkpoints do not let it wait to be opened. */
   waitingOf(name: string): LeftLog | undefined {
-    const { wasClean, soundLogs = new SoundLogs() } = this
+    const { wasClean, verifiedLogs = new VerifiedLogs() } = this
     const recoveryPoint = this.recoveryPoints.get(name)
     // A log that ends below its start would be emptied.
     if (this.logStarts.has(name) || (wasClean && recoveryPoint === undefined)) return undefined
-    return { recoveryPoint: recoveryPoint ?? 0n, ...(!wasClean && { soundLogs }) }
+    return { recoveryPoint: recoveryPoint ?? 0n, ...(!wasClean && { verifiedLogs }) }
   }
 
   /** How a log is opened first. */
   optionsOf(name: string): LogOptions {
     return {
-      soundLogs: this.soundLogs,
+      verifiedLogs: this.verifiedLogs,
       cleanShutdown: this.wasClean,
       recoveryPoint: this.recoveryPoints.get(name),
       logStartOffset: this.logStarts.get(name),

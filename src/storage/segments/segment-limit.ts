@@ -10,12 +10,12 @@ const COUNT_MS = 1000
 const MAX_EXCESS = 1.25
 
 /**
- * Returns `LogOptions.isCrowded` for each log of a log directory, by its `topic-partition`. With `segment.ms=1` each batch begins a segment; Kafka
+ * Returns `LogOptions.hasTooManySegments` for each log of a log directory, by its `topic-partition`. With `segment.ms=1` each batch begins a segment; Kafka
  * ends when it cannot map more index files.
- * @param tell called for the first log that is crowded, with what the operator should know
- * @param most segments of all logs together; above it, those with more than their share are crowded
+ * @param tell called for the first log that meets the limit, with what the operator should know
+ * @param most segments of all logs together; above it, those with more than their share have too many
  */
-export function crowding(
+export function segmentLimit(
   logs: ReadonlyMap<string, { readonly log: { readonly segments: readonly unknown[] } }>,
   tell: (notice: Error) => void,
   most = getHeapStatistics().heap_size_limit / HEAP_BYTES_A_SEGMENT,
@@ -23,7 +23,7 @@ export function crowding(
   let isTold = false
   let total = 0
   let countedAtMs = -Infinity
-  const isCrowded = (segmentCount: number): boolean => {
+  const hasTooManySegments = (segmentCount: number): boolean => {
     if (segmentCount >= MAX_PER_LOG) return true
     if (segmentCount <= 2) return false
     if (performance.now() - countedAtMs >= COUNT_MS) {
@@ -34,7 +34,7 @@ export function crowding(
     return total >= (segmentCount > most / logs.size ? most : most * MAX_EXCESS)
   }
   return (name) => (segmentCount) => {
-    if (!isCrowded(segmentCount)) return false
+    if (!hasTooManySegments(segmentCount)) return false
     if (!isTold) {
       const limit = `${name} has ${segmentCount} segments, and each further one is filled to 16 MiB`
       tell(new Error(`${limit}; raise its segment.ms and segment.bytes, or lower its retention`))
