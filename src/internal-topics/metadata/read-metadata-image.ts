@@ -13,10 +13,13 @@ import type { MetadataImage } from './image.ts'
 import { imageOfLog, METADATA_FOLDER, type MetadataLog, readMetadataLog } from './log.ts'
 import type { NewerRecords } from './newer-records.ts'
 import { QUORUM_STATE_NAME, readQuorumState } from './quorum-state.ts'
+import type { MetadataState } from './state.ts'
 
 /** What a metadata log holds for those who do not write to it. */
 export interface FoundMetadata {
   readonly image: MetadataImage
+  /** What the image leaves out, such as the replicas of partitions and their log directories. */
+  readonly state: MetadataState
   /** Records that a newer Kafka wrote. The image leaves out what is unknown in them. */
   readonly newerRecords: NewerRecords
   /** How many entries the access control lists have. */
@@ -99,7 +102,7 @@ function foundIn(
     properties?.nodeId ?? log.voters[0] ?? 1,
   )
   const { newerRecords, state } = log
-  return { image, newerRecords, accessControlEntries: state.accessControl.size }
+  return { image, state, newerRecords, accessControlEntries: state.accessControl.size }
 }
 
 /** The image of {@link readMetadata}. */

@@ -1,0 +1,78 @@
+import { basename, dirname, join, relative, resolve } from 'node:path'
+import { KafkatsError } from '../../errors.ts'
+import {
+  type FileSystem,
+  META_PROPERTIES_NAME,
+  type MetaProperties,
+  readMetaProperties,
+} from '../../storage/index.ts'
+import { editDistance } from '../../text/edit-distance.ts'
+
+/** One log directory of a node. */
+export interface LogDirectory {
+  /** As it was named; absolute if it was found beside a named one. */
+  readonly path: string
+  /** Undefined if `meta.properties` is missing or cannot be read. */
+  readonly meta: MetaProperties | undefined
+}
+
+/** Disks are mounted as `/data/1`, `/disk1/kafka` or `/mnt/disk1/kafka/data`, so one of the last three names of the path differs. */
+const SEARCHED_LEVELS = 3
+
+export function logDirectoryAt(fs: FileSystem, path: string): LogDirectory {
+  const file = join(path, META_PROPERTIES_NAME)
+  const meta = ifReadable(() => (fs.exists(file) ? readMetaProperties(fs, file) : undefined))
+  return { path, meta }
+}
+
+/** Whether nothing in the `meta.properties` of two log directories speaks against their being of one node. */
+export function mayBeOfOneNode({ meta: a }: LogDirectory, { meta: b }: LogDirectory): boolean {
+  return a === undefined || b === undefined || (a.clusterId === b.clusterId && a.nodeId === b.nodeId)
+}
+
+/**
+ * Finds the other log directories of a node near those that were named: they have its cluster id and node id, and a directory id
+ * of their own. If a directory and its copies are found, the one whose path is most like the named one counts.
+ */
+export function directoriesNear(fs: FileSystem, named: readonly LogDirectory[]): LogDirectory[] {
+  const known = new Set(named.map(({ meta }) => meta?.directoryId))
+  const found: LogDirectory[] = []
+  for (const own of named) {
+    if (own.meta?.directoryId === undefined) continue
+    for (const paths of similarPaths(fs, resolve(own.path))) {
+      const distance = ({ path }: LogDirectory): number => editDistance(path, resolve(own.path))
+      const others = paths
+        .map((path) => logDirectoryAt(fs, path))
+        .filter((other) => other.meta?.directoryId !== undefined && mayBeOfOneNode(own, other))
+        .filter(({ meta }) => !known.has(meta?.directoryId))
+      for (const other of others.sort((a, b) => distance(a) - distance(b))) {
+        if (!known.has(other.meta?.directoryId)) found.push(other)
+        known.add(other.meta?.directoryId)
+      }
+    }
+  }
+  return found
+}
+
+/** For each of the last names of a path, from the right: the paths that differ from it in that name only. */
+function* similarPaths(fs: FileSystem, path: string): Generator<readonly string[], void> {
+  let varied = path
+  for (let level = 0; level < SEARCHED_LEVELS && dirname(varied) !== varied; level++) {
+    const parent = dirname(varied)
+    const rest = relative(varied, path)
+    const names = ifReadable(() => fs.list(parent)) ?? []
+    const own = basename(varied)
+    yield names.filter((name) => name !== own).map((name) => join(parent, name, rest))
+    varied = parent
+  }
+}
+
+/** Undefined if a file cannot be read. What is wrong with it is for `verify` to report. */
+export function ifReadable<T>(read: () => T): T | undefined {
+  try {
+    return read()
+  } catch (error) {
+    if (error instanceof KafkatsError) return undefined
+    throw error
+  }
+}

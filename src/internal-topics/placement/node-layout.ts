@@ -1,0 +1,241 @@
+import { join } from 'node:path'
+import {
+  diskFileSystem,
+  type FileSystem,
+  isCheckpointedFolder,
+  isFolder,
+  parsePartitionFolder,
+  partitionFolderName,
+  STRAY_FOLDER_SUFFIX,
+  topicIdIn,
+  type TopicPartition,
+} from '../../storage/index.ts'
+import { byTopicAndNumber } from '../internal-topics.ts'
+import type { ConfigValues } from '../metadata/image.ts'
+import { METADATA_FOLDER } from '../metadata/log.ts'
+import type { PartitionState } from '../metadata/partition-state.ts'
+import { type ReadableMetadata, readReadableMetadata } from '../metadata/read-metadata-image.ts'
+import type { MetadataState, TopicState } from '../metadata/state.ts'
+import { directoriesNear, ifReadable, type LogDirectory, logDirectoryAt } from './directories.ts'
+
+/** Where a partition is that the metadata log has, and that the named log directories do not have. */
+export type Whereabouts =
+  /** In a log directory of this node that was not named. `path` is undefined if that directory was not found nearby. */
+  | { readonly kind: 'other-directory'; readonly path: string | undefined }
+  /** This node has no replica of it. */
+  | { readonly kind: 'other-brokers'; readonly brokers: readonly number[] }
+  /**
+   * It belongs in the named directories. `directory` is the one that it is assigned to, if that is known. `isReplaced` says that
+   * it is assigned to a directory whose place a newly formatted one has taken.
+   */
+  | {
+      readonly kind: 'missing'
+      readonly directory: string | undefined
+      readonly isReplaced: boolean
+    }
+
+export interface AbsentPartition extends TopicPartition {
+  /** `topic-partition` */
+  readonly name: string
+  readonly whereabouts: Whereabouts
+  /** Another broker has a replica of it. */
+  readonly hasOtherReplicas: boolean
+}
+
+export interface NodeLayoutOptions {
+  readonly fs?: FileSystem | undefined
+  /** Gives the metadata log of a log directory, for a caller that has read it already or reads it in its own way. */
+  readonly stateOf?: ((dir: string) => MetadataState | undefined) | undefined
+}
+
+const NO_METADATA: ReadableMetadata = { found: undefined, notes: [], error: undefined }
+
+/**
+ * The one place that asks the metadata log where the partitions of a node are, and which configs their topics have. A log
+ * directory is often only a part of what there is: a node may have several (JBOD), of which only one holds the metadata log, other
+ * brokers have other partitions, and older segments may be in remote storage (see `tiering.ts`).
+ *
+ * Everything is read when it is first asked for, and only once. Files that cannot be read count as absent.
+ */
+export class NodeLayout {
+  readonly fs: FileSystem
+  readonly #paths: readonly string[]
+  readonly #stateOf: NodeLayoutOptions['stateOf']
+
+  /** @param paths the log directories of one node that the user named */
+  constructor(paths: readonly string[], options: NodeLayoutOptions = {}) {
+    this.fs = options.fs ?? diskFileSystem
+    this.#paths = paths
+    this.#stateOf = options.stateOf
+  }
+
+  readonly #named = once(() => this.#paths.map((path) => logDirectoryAt(this.fs, path)))
+  readonly #near = once(() => directoriesNear(this.fs, this.#named()))
+  readonly #here = once(() => this.#partitionsIn(this.#named()))
+  readonly #nearby = once(() => this.#partitionsIn(this.#near()))
+
+  readonly #metadataDir = once(() => {
+    const hasLog = ({ path }: LogDirectory): boolean =>
+      ifReadable(() => this.fs.exists(join(path, METADATA_FOLDER))) === true
+    return (this.#named().find(hasLog) ?? this.#near().find(hasLog))?.path
+  })
+
+  readonly #metadata = once(() => {
+    const dir = this.#metadataDir()
+    return dir === undefined ? NO_METADATA : readReadableMetadata(dir, this.fs)
+  })
+
+  readonly #state = once(() => {
+    const dir = this.#metadataDir()
+    if (dir === undefined) return undefined
+    return this.#stateOf === undefined ? this.metadata.found?.state : this.#stateOf(dir)
+  })
+
+  readonly #topics = once(
+    () => new Map(Array.from(this.#state()?.topics.values() ?? [], (each) => [each.name, each])),
+  )
+
+  /** The log directory that holds the metadata log: a named one, or one of the same node nearby. */
+  get metadataDir(): string | undefined {
+    return this.#metadataDir()
+  }
+
+  /** The metadata log is in a log directory that was not named. */
+  get isMetadataElsewhere(): boolean {
+    return this.metadataDir !== undefined && !this.#paths.includes(this.metadataDir)
+  }
+
+  get metadata(): ReadableMetadata {
+    return this.#metadata()
+  }
+
+  get nodeId(): number | undefined {
+    return this.#named().find(({ meta }) => meta?.nodeId !== undefined)?.meta?.nodeId
+  }
+
+  /** Undefined if the metadata log does not have the topic, or cannot be read. */
+  topic(name: string): TopicState | undefined {
+    return this.#topics().get(name)
+  }
+
+  /** The configs that were set for a topic; undefined as for {@link topic}. */
+  configsOf(topic: string): ConfigValues | undefined {
+    if (this.topic(topic) === undefined) return undefined
+    return this.#state()?.topicConfigs.get(topic) ?? new Map()
+  }
+
+  /** The names of all topics of the cluster; none without a metadata log. */
+  get topicNames(): readonly string[] {
+    return [...this.#topics().keys()]
+  }
+
+  /** Undefined if a named directory has the partition, or if the metadata log does not know it. */
+  absenceOf({ topic, partition }: TopicPartition): AbsentPartition | undefined {
+    const name = partitionFolderName(topic, partition)
+    if (this.#here().has(name)) return undefined
+    const state = this.topic(topic)?.partitions.get(partition)
+    if (state === undefined) return undefined
+    const hasOtherReplicas = state.replicas.some((id) => id !== (this.nodeId ?? state.replicas[0]))
+    return { topic, partition, name, whereabouts: this.#find(name, state), hasOtherReplicas }
+  }
+
+  /** All partitions of the cluster that the named directories do not have, in the order of topics and numbers. */
+  absentPartitions(): readonly AbsentPartition[] {
+    return [...this.#topics().values()]
+      .flatMap(({ name: topic, partitions }) =>
+        [...partitions.keys()].flatMap((partition) => this.absenceOf({ topic, partition }) ?? []),
+      )
+      .sort(byTopicAndNumber)
+  }
+
+  /**
+   * The names of the partition directories that a broker does not serve: it has set them aside, or will at its next start because
+   * the metadata log does not place them on this node.
+   *
+   * Kafka: LogManager.isStrayReplica
+   */
+  strayPartitions(): readonly string[] {
+    return this.#named().flatMap(({ path }) =>
+      this.#list(path).filter((name) =>
+        isCheckpointedFolder(name) ? this.#isStray(path, name) : name.endsWith(STRAY_FOLDER_SUFFIX),
+      ),
+    )
+  }
+
+  /** The node has registered log directories that were not named. */
+  get hasOtherDirectories(): boolean {
+    const registered = this.#registered()
+    return registered.length > 1 && registered.some((id) => this.#namedWith(id) === undefined)
+  }
+
+  #isStray(dir: string, name: string): boolean {
+    if (this.#state() === undefined || !isFolder(this.fs, join(dir, name))) return false
+    const { topic = '', partition = 0 } = parsePartitionFolder(name) ?? {}
+    const known = this.topic(topic)
+    const replicas = known?.partitions.get(partition)?.replicas
+    if (known === undefined || replicas === undefined) return true
+    if (this.nodeId !== undefined && !replicas.includes(this.nodeId)) return true
+    return (topicIdIn(this.fs, join(dir, name)) ?? known.topicId) !== known.topicId
+  }
+
+  #find(name: string, { replicas, directories }: PartitionState): Whereabouts {
+    const replica = this.nodeId === undefined ? 0 : replicas.indexOf(this.nodeId)
+    if (replica === -1) return { kind: 'other-brokers', brokers: replicas }
+    const directory = this.#namedWith(directories[replica])?.path
+    if (!this.hasOtherDirectories) return { kind: 'missing', directory, isReplaced: false }
+    // Operators move partition directories between disks by hand, so what is on a disk counts before the assignment.
+    const path = this.#nearby().get(name)
+    if (path !== undefined) return { kind: 'other-directory', path }
+    if (directory !== undefined) return { kind: 'missing', directory, isReplaced: false }
+    const assigned = this.#near().find(({ meta }) => meta?.directoryId === directories[replica])
+    const replacement = assigned === undefined ? this.#replacement() : undefined
+    if (replacement === undefined) return { kind: 'other-directory', path: assigned?.path }
+    return { kind: 'missing', directory: replacement.path, isReplaced: true }
+  }
+
+  /** A named directory that the node never registered, if as many directories were named as it has registered. */
+  readonly #replacement = once(() => {
+    const registered = this.#registered()
+    // A metadata.log.dir of its own is never registered.
+    const forData = this.#named().filter(
+      ({ path, meta }) =>
+        registered.includes(meta?.directoryId ?? '') ||
+        path !== this.metadataDir ||
+        this.#list(path).some(isCheckpointedFolder),
+    )
+    if (forData.length < registered.length) return undefined
+    return forData.find(({ meta }) => !registered.includes(meta?.directoryId ?? ''))
+  })
+
+  /** The ids of the log directories that the node had when it last ran. */
+  #registered(): readonly string[] {
+    return this.#state()?.brokers.get(this.nodeId ?? -1)?.logDirs ?? []
+  }
+
+  #namedWith(id: string | undefined): LogDirectory | undefined {
+    return this.#named().find(({ meta }) => id !== undefined && meta?.directoryId === id)
+  }
+
+  /** The log directory of each partition. A replica that moves in counts, one that was deleted or set aside does not. */
+  #partitionsIn(directories: readonly LogDirectory[]): ReadonlyMap<string, string> {
+    const found = new Map<string, string>()
+    for (const { path } of directories) {
+      for (const name of this.#list(path)) {
+        const folder = parsePartitionFolder(name)
+        if (folder === undefined || (folder.suffix ?? '-future') !== '-future') continue
+        if (!isFolder(this.fs, join(path, name))) continue
+        found.set(partitionFolderName(folder.topic, folder.partition), path)
+      }
+    }
+    return found
+  }
+
+  #list(dir: string): readonly string[] {
+    return ifReadable(() => this.fs.list(dir)) ?? []
+  }
+}
+
+function once<T>(compute: () => T): () => T {
+  let computed: { readonly value: T } | undefined
+  return () => (computed ??= { value: compute() }).value
+}

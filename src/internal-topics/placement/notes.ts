@@ -1,0 +1,67 @@
+import { shellQuoted } from '../../text/shell-quoted.ts'
+import type { AbsentPartition, NodeLayout, Whereabouts } from './node-layout.ts'
+import type { Tiering } from './tiering.ts'
+
+/** The sentences with which commands and the broker say what a log directory does not hold. */
+
+const MAX_NAMED = 8
+
+/** Such as `orders-1, orders-3 and prices-0`; of a long list the first ones, and how many more there are. */
+export function namesText(names: readonly string[]): string {
+  const more = names.length - MAX_NAMED
+  const shown = more > 1 ? [...names.slice(0, MAX_NAMED), `${more} more`] : names
+  return shown.length < 2 ? shown.join('') : `${shown.slice(0, -1).join(', ')} and ${shown.at(-1)}`
+}
+
+/** Where an absent partition is, as it follows "is" or "are". */
+export function whereaboutsText(whereabouts: Whereabouts): string {
+  switch (whereabouts.kind) {
+    case 'other-directory':
+      return whereabouts.path === undefined
+        ? 'in another log directory of this node'
+        : `in ${shellQuoted(whereabouts.path)}, another log directory of this node`
+    case 'other-brokers':
+      return 'on other brokers'
+    case 'missing':
+      return whereabouts.isReplaced
+        ? 'missing, because a log directory of this node was replaced'
+        : 'missing here'
+  }
+}
+
+/** One sentence for each place in which absent partitions are. */
+export function absenceNotes(absent: readonly AbsentPartition[]): readonly string[] {
+  const byPlace = new Map<string, string[]>()
+  for (const { name, whereabouts } of absent) {
+    const place = whereaboutsText(whereabouts)
+    const names = byPlace.get(place) ?? []
+    names.push(name)
+    byPlace.set(place, names)
+  }
+  return Array.from(byPlace, ([place, names]) => {
+    const are = names.length === 1 ? 'is' : 'are'
+    return `according to the metadata log, ${namesText(names)} ${are} ${place}`
+  })
+}
+
+/** A sentence on the stray partitions of a node; none if it has none. */
+export function strayNotes(node: NodeLayout): readonly string[] {
+  const names = node.strayPartitions()
+  if (names.length === 0) return []
+  const [are, them] = names.length === 1 ? ['is', 'it'] : ['are', 'them']
+  return [
+    `${namesText(names)} ${are} stray: the metadata log does not place ${them} on this node, so Kafka does not serve ${them}`,
+  ]
+}
+
+/** Such as `offsets 0 to 439 of orders-0 are only in remote storage`. */
+export function remoteOffsetsText(name: string, tiering: Tiering): string {
+  const { logStartOffset: first, localLogStartOffset, isCertain } = tiering
+  const last = localLogStartOffset - 1n
+  const [offsets, are] =
+    first === last ? [`offset ${first}`, 'is'] : [`offsets ${first} to ${last}`, 'are']
+  return `${offsets} of ${name} ${are} ${isCertain ? '' : 'probably '}only in remote storage`
+}
+
+/** What to do to get the records that are only in remote storage. */
+export const REMOTE_HINT = '--remote LOCATION reads them from the bucket of the tiered storage'

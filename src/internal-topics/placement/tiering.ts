@@ -1,0 +1,90 @@
+import { basename, dirname, join, resolve } from 'node:path'
+import {
+  checkpointedName,
+  LEADER_EPOCH_CHECKPOINT_NAME,
+  LeaderEpochs,
+  LOG_START_OFFSET_CHECKPOINT_NAME,
+  parsePartitionFolder,
+  readRootCheckpoint,
+  segmentBases,
+} from '../../storage/index.ts'
+import type { ConfigValues } from '../metadata/image.ts'
+import { ifReadable } from './directories.ts'
+import type { NodeLayout } from './node-layout.ts'
+
+/** The two starts of a partition with tiered storage (KIP-405). The offsets from the first up to the second are only in remote storage. */
+export interface Tiering {
+  /** The first offset that a consumer may read. */
+  readonly logStartOffset: bigint
+  /** The first of them that is on this disk. */
+  readonly localLogStartOffset: bigint
+  /** False if no metadata log says so, and only the checkpoints suggest it. */
+  readonly isCertain: boolean
+}
+
+/** Whether Kafka keeps older segments of a topic with these configs in remote storage. */
+export function isTiered(configs: ConfigValues | undefined): boolean {
+  return configs?.get('remote.storage.enable')?.trim().toLowerCase() === 'true'
+}
+
+/**
+ * Undefined for a partition without tiered storage.
+ *
+ * @param node of the log directory that `dir` is in; undefined if it is in none
+ */
+export function tieringOf(node: NodeLayout | undefined, dir: string): Tiering | undefined {
+  const starts = node && startsOf(node, dir)
+  return starts && decide(node, starts)
+}
+
+/**
+ * Like {@link tieringOf}, but undefined also if all offsets are on this disk. It reads the metadata log only for a partition whose
+ * checkpoints reach back below its first segment, so a command that reads one ordinary partition does not pay for it.
+ */
+export function remoteOffsetsOf(node: NodeLayout | undefined, dir: string): Tiering | undefined {
+  const starts = node && startsOf(node, dir)
+  if (starts === undefined) return undefined
+  const { checkpoint, firstEpochStart, firstBase } = starts
+  if ((checkpoint ?? firstEpochStart ?? 0n) >= firstBase) return undefined
+  return node && decide(node, starts)
+}
+
+interface Starts {
+  readonly topic: string
+  /** From `log-start-offset-checkpoint`. Kafka always writes it for a tiered partition, for others only if it is above the first base. */
+  readonly checkpoint: bigint | undefined
+  /** From `leader-epoch-checkpoint`, which reaches back to the log start. */
+  readonly firstEpochStart: bigint | undefined
+  readonly firstBase: bigint
+}
+
+function startsOf({ fs }: NodeLayout, dir: string): Starts | undefined {
+  const path = resolve(dir)
+  const name = basename(path)
+  const folder = parsePartitionFolder(name)
+  if (folder === undefined || folder.suffix !== undefined) return undefined
+  const epochs = ifReadable(() => LeaderEpochs.read(fs, join(path, LEADER_EPOCH_CHECKPOINT_NAME)))
+  const checkpoints = readRootCheckpoint(fs, dirname(path), LOG_START_OFFSET_CHECKPOINT_NAME)
+  return {
+    topic: folder.topic,
+    checkpoint: checkpoints.get(checkpointedName(name)),
+    firstEpochStart: epochs?.entries[0]?.startOffset,
+    firstBase: ifReadable(() => segmentBases(fs, path))?.[0] ?? 0n,
+  }
+}
+
+/** Kafka: LogLoader.load, LogManager.checkpointLogStartOffsetsInDir */
+function decide(node: NodeLayout, starts: Starts): Tiering | undefined {
+  const { topic, checkpoint, firstEpochStart, firstBase } = starts
+  const configs = node.configsOf(topic)
+  // After a crash the checkpoint of an ordinary partition may be stale, but retention has cut its leader epochs at once.
+  const isSuggested =
+    checkpoint !== undefined && checkpoint < firstBase && (firstEpochStart ?? firstBase) < firstBase
+  if (configs === undefined ? !isSuggested : !isTiered(configs)) return undefined
+  const logStartOffset = checkpoint ?? 0n
+  return {
+    logStartOffset,
+    localLogStartOffset: logStartOffset > firstBase ? logStartOffset : firstBase,
+    isCertain: configs !== undefined,
+  }
+}
