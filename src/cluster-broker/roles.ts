@@ -16,7 +16,7 @@ import type { ReplicaManager } from '../server/replicas/replica-manager.ts'
 import { partitionKey } from '../server/replicas/partition.ts'
 import { minInsyncReplicas } from '../server/replicas/min-insync-replicas.ts'
 import { inTurns, runInBackground } from '../server/scheduling/background.ts'
-import { isTiered, usableTopicProperties } from '../server/topics/usable-configs.ts'
+import { usableTopicProperties } from '../server/topics/usable-configs.ts'
 import {
   type LogDirectories,
   type ManagedLog,
@@ -29,6 +29,7 @@ import type { ReplicaFetcherManager } from './replica-fetcher-manager.ts'
 import type { AlterPartitionManager } from './alter-partition-manager.ts'
 import { type IsrChange, LeaderPartition } from './leader-partition.ts'
 import type { ClusterImage } from './metadata.ts'
+import { isTiered } from '../internal-topics/placement/tiering.ts'
 
 /** At partitions or topics for which there is nothing to do. */
 const LOOKS_PER_STEP = 200

@@ -11,7 +11,7 @@ import { resolvePath } from '../operations/locate/resolve-path.ts'
 import { adoptionText } from '../render/adoption.ts'
 import { plural } from '../render/format.ts'
 import type { AdoptedPartition, Adoption } from '../server/index.ts'
-import { diskFileSystem, STRAY_FOLDER_SUFFIX } from '../storage/index.ts'
+import { DELETE_FOLDER_SUFFIX, STRAY_FOLDER_SUFFIX } from '../storage/index.ts'
 import { shellQuoted } from '../text/shell-quoted.ts'
 
 /** An adoption as it is printed: among the partitions are those that could not be adopted. */
@@ -27,7 +27,8 @@ export default class Adopt extends BaseCommand<PrintedAdoption> {
 them, so that "kafkats serve" and a single-node Kafka take them for their own: each topic has an id, each \
 partition a leader epoch and checkpoints. PATH is a partition directory or a log directory; it is only read. A root of \
 a Kafka with ZooKeeper, or of one node of a larger cluster, becomes a root of its own like this, with \
-its consumer groups.
+its consumer groups. Directories that end in -stray or -delete are adopted if they are named; that brings back a topic that was \
+deleted by mistake. Of a topic with tiered storage only the local segments are copied.
 
 Settings of topics are taken from the metadata log of PATH. If there is none, as with ZooKeeper, or it is damaged, only \
 compaction is recognized; give the others with --config, or set them later. Retention is off for all \
@@ -76,14 +77,8 @@ ROOT must not be in use.`
     const { argv, flags } = await this.parse(Adopt)
     const paths = argv as string[]
     const dirs = paths.flatMap((path) => partitionsIn(path))
-    for (const path of paths) {
-      const aside = strayFolders(path)
-      if (aside === 0) continue
-      const folders = plural(aside, 'folder')
-      this.note(
-        `${folders} that a broker has set aside in ${path} ${aside === 1 ? 'is' : 'are'} left out; to adopt them, name ${path}/*-stray`,
-      )
-    }
+    for (const text of paths.flatMap(asideNotes)) this.note(text)
+    this.noteLeftOut(paths)
     requireDataRoot(flags.into)
     const run = await withConsent(flags['accept-loss'], 'Adopt the rest?', (acceptLoss) =>
       adoptEach(dirs, flags.into, {
@@ -108,7 +103,19 @@ ROOT must not be in use.`
   }
 }
 
-function strayFolders(root: string): number {
-  if (resolvePath(root).kind !== 'data-root') return 0
-  return diskFileSystem.list(root).filter((name) => name.endsWith(STRAY_FOLDER_SUFFIX)).length
+const ASIDE = [
+  [STRAY_FOLDER_SUFFIX, 'has set aside'],
+  [DELETE_FOLDER_SUFFIX, 'is about to delete'],
+] as const
+
+/** Sentences on the directories of a log directory that are adopted only if they are named. */
+function asideNotes(root: string): readonly string[] {
+  const found = resolvePath(root)
+  if (found.kind !== 'data-root') return []
+  return ASIDE.flatMap(([suffix, what]) => {
+    const { length } = found.partitions.filter(({ name }) => name.endsWith(suffix))
+    if (length === 0) return []
+    const count = plural(length, 'directory', 'directories')
+    return `${count} that a broker ${what} in ${root} ${length === 1 ? 'is' : 'are'} left out; to adopt them, name ${root}/*${suffix}`
+  })
 }

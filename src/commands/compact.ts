@@ -1,9 +1,10 @@
 import { PartitionRepairCommand } from '../cli/base/repair-command.ts'
 import { cutFlags } from '../cli/flags/repair.ts'
 import {
+  type CompactionPass,
   compactionSettings,
   compactPartition,
-  type CompactionPass,
+  refuseTieredCompaction,
 } from '../operations/repair/compact.ts'
 import { compactionText } from '../render/repair/compaction.ts'
 
@@ -39,6 +40,7 @@ cleaner-offset-checkpoint is written.`
   override async run(): Promise<CompactionPass> {
     const { args, flags } = await this.parse(Compact)
     return this.repairOne(args.dir, flags, {
+      refuse: refuseTieredCompaction,
       settings: compactionSettings,
       repair: compactPartition,
       text: compactionText,

@@ -71,6 +71,7 @@ root, the one of that name is copied.`
     const destination = cluster === undefined ? paths.pop() : undefined
     if (paths.length === 0) throw new InvalidArgumentError('name a source and a destination')
     const sources = sourcesFor(paths, flags.topic)
+    this.noteAbsent(paths, { topic: flags.topic === undefined ? undefined : sources[0]?.topic })
     const reading = {
       skipDamaged: flags['skip-damaged'],
       yieldToEventLoop,

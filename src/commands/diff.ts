@@ -19,6 +19,7 @@ import {
 import { type ReplicaPair, replicaPairs } from '../operations/summary/replica-pairs.ts'
 import { diffText, rootDiffText } from '../render/summary/diff.ts'
 import { diskFileSystem } from '../storage/index.ts'
+import { remoteOffsetNotes } from '../operations/locate/left-out.ts'
 
 type DiffResult = ReplicaDiff | readonly (PartitionDiff | PartitionError)[]
 
@@ -71,6 +72,7 @@ is read-only.`
     }
     const pair = { a: replicaAt(args.a, a), b: replicaAt(args.b, b) }
     this.noteDamage([args.a, args.b])
+    for (const text of remoteOffsetNotes([args.a, args.b])) this.note(text)
     const progress = await startProgress({ text: 'Comparing', totalBytes: bytesOf(pair) })
     let result: ReplicaDiff
     try {
@@ -89,6 +91,7 @@ is read-only.`
     paths: readonly string[],
   ): Promise<readonly (PartitionDiff | PartitionError)[]> {
     this.noteDamage(paths)
+    for (const text of remoteOffsetNotes(paths)) this.note(text)
     const totalBytes = pairs.reduce((sum, pair) => sum + bytesOf(pair), 0)
     const progress = await startProgress({ text: 'Comparing', totalBytes })
     const results: PartitionDiff[] = []

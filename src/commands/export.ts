@@ -144,6 +144,7 @@ before it, leaves FILE.partial, and exits with status 3; --skip-damaged continue
     }
     if (target === undefined) {
       this.noteDamage(argv as string[])
+      this.noteAbsent(argv as string[], flags)
       return withFolderSources(argv as string[], flags, options.selection.filter !== undefined, run)
     }
     const { withTopicSources } = await import('../client/topic-sources.ts')

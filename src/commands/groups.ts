@@ -14,7 +14,7 @@ of offsets between a committed offset and the high watermark of the log beside i
 has done do not count. Transaction markers and aborted records have offsets too: a lag that holds nothing else is named.
 
 Offsets of deleted topics, offsets that a broker is about to remove for their age, and offsets whose \
-records are gone are named. --group shows one group with its members and partitions. The command is read-only.`
+records are gone are named. --group shows one group with its members and partitions. Name all log directories of a node that has several. The command is read-only.`
   static override examples = [
     {
       description: 'Who reads from this broker, and how far behind.',
@@ -26,8 +26,13 @@ records are gone are named. --group shows one group with its members and partiti
     },
   ]
   static override enableJsonFlag = true
+  static override strict = false
   static override args = {
-    root: Args.string({ description: 'A log directory.', required: true, ignoreStdin: true }),
+    root: Args.string({
+      description: 'A log directory; the other log directories of the node may follow.',
+      required: true,
+      ignoreStdin: true,
+    }),
   }
   static override flags = {
     group: Flags.string({ summary: 'Show this group.', helpValue: 'ID', multiple: true }),
@@ -35,12 +40,12 @@ records are gone are named. --group shows one group with its members and partiti
   }
 
   override async run(): Promise<readonly GroupSummary[]> {
-    const { args, flags } = await this.parse(Groups)
-    const { groups, errors, unreadable, hasOffsets } = groupsOf(
-      this.rootAt(args.root),
+    const { argv, flags } = await this.parse(Groups)
+    const { groups, errors, unreadable, notes } = groupsOf(
+      this.nodeAt(argv as string[]),
       nowOf(flags.now),
     )
-    if (!hasOffsets) this.note('this directory has no partition of __consumer_offsets')
+    for (const text of notes) this.note(text)
     const shown = flags.group?.map((id) => groupNamed(groups, id))
     const { width, color } = this
     if (shown === undefined) this.print(groupsText(groups, { width, color }))

@@ -48,7 +48,7 @@ record that is committed. The command is read-only.`
     const metadata =
       args.root === undefined
         ? await fromControllers(controllers ?? '', credentialsOf(flags))
-        : metadataOfRoot(this.rootAt(args.root))
+        : metadataOfRoot(this.nodeAt([args.root]))
     const { newerRecords } = metadata
     if (!newerRecords.isEmpty) {
       this.note(

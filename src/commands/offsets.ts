@@ -14,6 +14,8 @@ import {
 } from '../operations/summary/offsets.ts'
 import { hasOffsets } from '../render/summary/root.ts'
 import { offsetsText } from '../render/summary/offsets.ts'
+import { namesText, REMOTE_HINT } from '../internal-topics/placement/notes.ts'
+import { EXIT } from '../cli/base/base-command.ts'
 
 interface NamedOffsets extends PartitionOffsets {
   readonly partition: string
@@ -24,7 +26,8 @@ export default class Offsets extends PartitionsCommand<PartitionOffsets, NamedOf
   static override description = `The log start and the high watermark come from the checkpoints of the log directory. A \
 directory outside of a log directory has none: its log starts with its first segment, and its log end is its \
 high watermark. A consumer with read_committed stops at the last stable offset, the first offset \
-of the oldest undecided transaction.
+of the oldest undecided transaction. With tiered storage the local log start is shown too, and a time is not looked up, \
+because the record may be in remote storage; the exit status is then 1.
 
 --timestamp finds the first record at or after a time, as Kafka's ListOffsets does: in the first \
 segment that reaches that time, and in no other. The command is read-only.
@@ -72,6 +75,13 @@ results, each with "partition".`
       )
     }
     const all = outcomes.filter((outcome) => 'result' in outcome)
+    const unanswered = all.filter(({ result }) => result.needsRemote).map((it) => it.partition)
+    if (unanswered.length > 0) {
+      this.note(
+        `the time was not looked up in ${namesText(unanswered)}, because the answer may be a record that is only in remote storage; ${REMOTE_HINT}`,
+      )
+      this.setExitStatus(EXIT.failed)
+    }
     const found = namesList(paths)
       ? all.filter((each) => hasOffsets(each) || unread.has(each.partition))
       : all

@@ -142,6 +142,7 @@ print as those of its directory do.`
     }
     if (target === undefined) {
       this.noteDamage(argv as string[])
+      this.noteAbsent(argv as string[], flags)
       return withFolderSources(argv as string[], flags, filter !== undefined, print)
     }
     const { withTopicSources } = await import('../client/topic-sources.ts')

@@ -10,7 +10,12 @@ import { strayProblem } from '../operations/loading/strays.ts'
 import { resolvePath } from '../operations/locate/resolve-path.ts'
 import { recoverPartition } from '../operations/repair/recover.ts'
 import type { RepairResult } from '../operations/repair/result.ts'
-import { requireEmpty, salvagePartition, type SalvageResult } from '../operations/repair/salvage.ts'
+import {
+  requireEmpty,
+  salvagedName,
+  salvagePartition,
+  type SalvageResult,
+} from '../operations/repair/salvage.ts'
 import type { RepairOptions } from '../operations/repair/run.ts'
 import { repairTargets } from '../operations/repair/target.ts'
 import { isDamagedPartition, startProblems } from '../operations/verify/run.ts'
@@ -102,6 +107,7 @@ removed or rebuilt; what a broker does at every start does not count.`
   ): Promise<Result | readonly (Result | PartitionError)[]> {
     const { fs } = options
     requireEmpty(fs, folder)
+    this.noteLeftOut(paths)
     const all = paths.flatMap((path) => repairTargets(path, fs))
     const named = new Set(paths.map((path) => resolve(path)))
     const targets = all.filter(({ dir }) => named.has(dir) || isDamagedPartition(fs, dir))
@@ -114,7 +120,7 @@ removed or rebuilt; what a broker does at every start does not count.`
     } else if (intact > 0) this.note(`intact partitions, not copied: ${intact}`)
     const isOne = paths.length === 1 && targets[0] !== undefined && named.has(targets[0].dir)
     return this.each(paths, targets, (target) => {
-      const to = isOne ? folder : join(folder, basename(target.dir))
+      const to = isOne ? folder : join(folder, salvagedName(target))
       const result = salvagePartition(target, to, options)
       this.print(salvageText(result))
       if (result.batches === 0 && result.lostBytes.length > 0) this.setExitStatus(EXIT.corrupt)

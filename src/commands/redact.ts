@@ -49,6 +49,7 @@ which is a new one each time; with the same --secret replicas stay comparable.`
     const { argv, flags } = await this.parse(Redact)
     const redaction = new Redaction(flags.secret ?? randomBytes(32).toString('hex'))
     const sources = sourcesOf(argv as string[])
+    this.noteLeftOut(argv as string[])
     const folders = copyFolders(sources, flags.output)
     const copies = sources.map(({ name, dir = '' }, index) =>
       redactPartition({ name, dir }, folders[index] ?? '', redaction),

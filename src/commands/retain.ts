@@ -1,9 +1,10 @@
 import { PartitionRepairCommand } from '../cli/base/repair-command.ts'
 import { cutFlags } from '../cli/flags/repair.ts'
 import {
+  refuseTieredRetention,
   retainPartition,
-  retentionSettings,
   type RetentionPass,
+  retentionSettings,
 } from '../operations/repair/retain.ts'
 
 export default class Retain extends PartitionRepairCommand<RetentionPass> {
@@ -36,6 +37,7 @@ start is written to log-start-offset-checkpoint.`
   override async run(): Promise<RetentionPass> {
     const { args, flags } = await this.parse(Retain)
     return this.repairOne(args.dir, flags, {
+      refuse: refuseTieredRetention,
       settings: retentionSettings,
       repair: retainPartition,
     })

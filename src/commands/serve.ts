@@ -114,7 +114,6 @@ verifier instead of the password.`
       process.on('worker', leaveRemovedFolder)
     try {
       const opened = openedLines(broker.logs, {
-        topics: broker.services.metadata.image.topics.size,
         notes: [...broker.notes, ...broker.upcoming],
         losses: broker.losses,
         openMs: broker.openMs,
@@ -135,6 +134,7 @@ verifier instead of the password.`
 
   async #adopt(from: string, to: string, flags: ServeFlags): Promise<void> {
     requireDataRoot(to)
+    this.noteLeftOut([from])
     const { adoptEach } = await import('../cli/adopt.ts')
     const onNote = (text: string): void => this.note(text)
     const { adoption, refused } = await adoptEach(partitionsIn(from), to, {

@@ -79,6 +79,7 @@ being written right now.`
     }
     const { partition, segment } = streamTargetOf(args.path)
     this.noteDamage([args.path])
+    this.noteLeftOut([args.path])
     const plan = planStream(partition, { offset, maxBytes, segment })
     if (plan.firstOffset < plan.offset) {
       this.note(`offset ${plan.offset} is inside a batch, which begins with ${plan.firstOffset}`)

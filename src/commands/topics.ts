@@ -11,7 +11,11 @@ times of its first and last batch. Settings are those that were set and differ f
 defaults; they and the number of partitions in the cluster come from the metadata log of the root, if it has one.
 
 Records are counted by the headers of all batches, from the log start on and without control records. --fast reads no logs and leaves them out. The \
-command is read-only.`
+command is read-only.
+
+Name all log directories of a node that has several. Partitions that the metadata log has and these directories lack \
+are named on stderr, and so are stray ones. Of a topic with tiered storage, records and bytes are the local ones, and the offsets \
+that are only in remote storage are counted apart.`
   static override examples = [
     {
       description: 'The topics of a broker.',
@@ -23,8 +27,13 @@ command is read-only.`
     },
   ]
   static override enableJsonFlag = true
+  static override strict = false
   static override args = {
-    root: Args.string({ description: 'A log directory.', required: true, ignoreStdin: true }),
+    root: Args.string({
+      description: 'A log directory; the other log directories of the node may follow.',
+      required: true,
+      ignoreStdin: true,
+    }),
   }
   static override flags = {
     internal: Flags.boolean({ summary: "List Kafka's own topics too." }),
@@ -32,15 +41,16 @@ command is read-only.`
   }
 
   override async run(): Promise<readonly TopicSummary[]> {
-    const { args, flags } = await this.parse(Topics)
-    const root = this.rootAt(args.root)
+    const { argv, flags } = await this.parse(Topics)
+    const named = this.nodeAt(argv as string[])
     const progress = await startProgress({ text: 'Reading', totalBytes: 0 })
     try {
-      const walk = topicsOf(root, { count: !flags.fast, internal: flags.internal })
-      const { topics, errors, leftOut } = await runWalk(walk, progress)
+      const walk = topicsOf(named, { count: !flags.fast, internal: flags.internal })
+      const { topics, errors, leftOut, notes } = await runWalk(walk, progress)
       progress.stop()
       const { width, color } = this
       this.print(topicsText(topics, { leftOut, width, color }))
+      for (const text of notes) this.note(text)
       for (const error of errors) this.reportError(error)
       return topics
     } finally {

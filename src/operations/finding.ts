@@ -7,6 +7,8 @@ import {
   removeMacOsFilesHint,
 } from '../storage/index.ts'
 import { FROM_REPLICA_HINT } from './scan/log-walk.ts'
+import { EXPIRY_HINT } from './loading/expiry.ts'
+import { REMOTE_HINT } from '../internal-topics/placement/notes.ts'
 
 /**
  * What `verify` finds. A code is an id of the list of invariants (L log file, I indexes, X transaction indexes,
@@ -217,9 +219,9 @@ export const FINDING_KINDS = {
   'K25-partition-not-there': info(),
   'K26-partition-lost': error('bring the directory back from a backup before a broker starts'),
   'K27-foreign-metadata': error(),
-  'K28-expired': info(
-    'to keep them, start the broker with log.initial.task.delay.ms=86400000, and raise retention.ms of the topics within that day',
-  ),
+  'K28-expired': info(EXPIRY_HINT),
+  'K29-remote-not-checked': info(REMOTE_HINT),
+  'K30-other-directory': info('name all log directories of the node, to check them together'),
 } as const satisfies Readonly<Record<string, Kind>>
 
 export type FindingCode = keyof typeof FINDING_KINDS

@@ -1,7 +1,9 @@
-import { formatBytes, formatCount, formatDuration, plural } from './format.ts'
+import { formatBytes, formatCount, formatDuration, plural, sentence } from './format.ts'
 import { paint, type Style } from './color.ts'
 import { isAtLeast } from '../operations/finding.ts'
 import { wrap, wrapHint } from './wrap.ts'
+import { basename } from 'node:path'
+import { namesText } from '../internal-topics/placement/notes.ts'
 
 /** A finding as far as it is printed. */
 export interface PrintedFinding {
@@ -68,8 +70,9 @@ export function findingsText(
   for (const [code, notes] of repeated) text += noteText(code, notes, color, width)
   if (repeated.size > 0) text += '\n'
   const partitions = result.partitions > 1 ? partitionVerdicts(result, color) : ''
-  const start = options.root === undefined ? '' : startVerdict(result.findings, options.root, width)
-  return `${text}${partitions}${summaryLine(result, width)}\n${verdict(result.findings, color)}\n${start}`
+  const start = options.root === undefined ? '' : startVerdict(result.findings, options.root)
+  const after = [start, ...caveats(result.findings)].filter((each) => each !== '')
+  return `${text}${partitions}${summaryLine(result, width)}\n${verdict(result.findings, color)}\n${after.map((each) => `${wrap(each, width)}\n`).join('')}`
 }
 
 /** Otherwise in the order they came. */
@@ -116,7 +119,7 @@ function partitionVerdicts(result: PrintedVerification, color: boolean): string 
   const byFolder = new Map<string, PrintedFinding[]>()
   for (const finding of result.findings) {
     if (finding.severity === 'info') continue
-    const folder = folderOf(finding.file)
+    const folder = folderOf(finding)
     const group = byFolder.get(folder)
     if (group === undefined) byFolder.set(folder, [finding])
     else group.push(finding)
@@ -130,10 +133,15 @@ function partitionVerdicts(result: PrintedVerification, color: boolean): string 
   return `${lines.join('')}${others}\n`
 }
 
+/** Findings whose file is the partition directory, whatever its name. */
+const OF_PARTITION = /^P[2346]-/
+
 /** The directory of a file; findings about a partition directory name it themselves. */
-function folderOf(path: string): string {
+function folderOf({ file: path, code }: PrintedFinding): string {
   const [, folder = '', name = ''] = /^(.*)[/\\]([^/\\]+)$/.exec(path) ?? []
-  return folder === '' || /-(\d+|delete|stray|future)$/.test(name) ? path : folder
+  return folder === '' || OF_PARTITION.test(code) || /-(\d+|delete|stray|future)$/.test(name)
+    ? path
+    : folder
 }
 
 function fileText(
@@ -189,25 +197,40 @@ function summaryLine(result: PrintedVerification, width: number): string {
 function startVerdict(
   findings: readonly PrintedFinding[],
   { hasMetadata }: { readonly hasMetadata: boolean },
-  width: number,
 ): string {
   if (findings.some(({ severity, code }) => severity === 'fatal' || code === UNREADABLE)) {
     return ''
   }
   const isLossy = findings.some(({ severity }) => severity === 'error')
-  if (isLossy) return 'A broker starts on this, but may lose records.\n'
-  const missing = findings.filter(({ code }) => code === 'K25-partition-not-there').length
-  const consequences = [
-    missing > 0 && `makes ${plural(missing, 'missing partition')} anew`,
-    findings.some(({ code }) => code === 'K28-expired') &&
-      'soon deletes records older than retention.ms',
-  ].filter((each) => each !== false)
-  if (consequences.length > 0) {
-    return `${wrap(`A broker starts on this, ${consequences.join(' and ')}.`, width)}\n`
-  }
+  if (isLossy) return 'A broker starts on this, but may lose records.'
   return hasMetadata
-    ? 'A broker starts on this.\n'
-    : 'A broker starts on this, if its metadata log is elsewhere.\n'
+    ? 'A broker starts on this.'
+    : 'A broker starts on this, if its metadata log is elsewhere.'
+}
+
+/** What the verdict does not cover, and what a broker does that is no matter of damage, one sentence each. */
+function caveats(findings: readonly PrintedFinding[]): readonly string[] {
+  const withCode = (code: string): readonly PrintedFinding[] =>
+    findings.filter((finding) => finding.code === code)
+  const named = (code: string, text: (names: string) => string): string => {
+    const names = withCode(code).map(({ file }) => basename(file))
+    return names.length === 0 ? '' : text(namesText(names))
+  }
+  return [
+    named('K26-partition-lost', (names) => `All records of ${names} are lost here.`),
+    named(
+      'K25-partition-not-there',
+      (names) => `There is no directory for ${names}; a broker creates what is missing.`,
+    ),
+    named(
+      'K29-remote-not-checked',
+      (names) => `The offsets of ${names} that are only in remote storage were not checked.`,
+    ),
+    withCode('K30-other-directory').length === 0
+      ? ''
+      : 'The node has partitions in other log directories, which were not checked.',
+    ...withCode('K28-expired').map(({ message }) => sentence(message)),
+  ]
 }
 
 /** What findings amount to, by how many there are of each severity. */

@@ -73,3 +73,8 @@ export function formatDuration(ms: number): string {
 function twoUnits(value: number, size: number, large: string, small: string): string {
   return `${Math.floor(value / size)} ${large} ${String(value % size).padStart(2, '0')} ${small}`
 }
+
+/** A note, which is written to follow "Note: ", as a sentence of its own. One that begins with a name keeps its first letter. */
+export function sentence(note: string): string {
+  return `${note.replace(/^[a-z](?=[a-z]* )/, (letter) => letter.toUpperCase())}.`
+}

@@ -1,5 +1,6 @@
-import type { LogManager } from '../storage/index.ts'
+import { type LogManager, parsePartitionFolder } from '../storage/index.ts'
 import { formatCount, formatDuration, plural } from './format.ts'
+import { isKafkasOwn } from '../internal-topics/internal-topics.ts'
 
 /** How many logs that could not be opened, or that lost something, are named one by one. */
 const MAX_LINES = 50
@@ -14,7 +15,6 @@ export interface OpenedLine {
 export function openedLines(
   { root, logs, offline, opened: open }: Pick<LogManager, 'root' | 'logs' | 'offline' | 'opened'>,
   options: {
-    readonly topics: number
     /** What the broker has to report of the directory. */
     readonly notes: readonly string[]
     /** What the start took from logs. */
@@ -26,7 +26,7 @@ export function openedLines(
     readonly reasonOf: (error: unknown) => string
   },
 ): readonly OpenedLine[] {
-  const { topics, notes, losses, openMs, recovered, readOnly, reasonOf } = options
+  const { notes, losses, openMs, recovered, readOnly, reasonOf } = options
   const opened = readOnly
     ? 'read-only, opened'
     : recovered
@@ -36,7 +36,14 @@ export function openedLines(
   const add = (level: OpenedLine['level'], texts: readonly string[]): void => {
     lines.push(...texts.map((text) => ({ level, text })))
   }
-  const counts = `${plural(topics, 'topic')}, ${plural(logs.size, 'partition')}`
+  // As in "topics" and "info", the counts are those of the users' topics.
+  const topicsOf = (names: Iterable<string>): readonly string[] =>
+    [...names]
+      .flatMap((name) => parsePartitionFolder(name)?.topic ?? [])
+      .filter((topic) => !isKafkasOwn(topic))
+  const served = topicsOf(logs.keys())
+  const topics = new Set([...served, ...topicsOf(offline.keys())])
+  const counts = `${plural(topics.size, 'topic')}, ${plural(served.length, 'partition')}`
   add('info', [`${root}: ${counts}; ${opened} in ${formatDuration(openMs)}`])
   const failures = Array.from(
     offline,

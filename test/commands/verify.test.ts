@@ -100,7 +100,7 @@ describe('verify', () => {
   it('says of a log directory whether a broker starts on it', async () => {
     const { stdout, exitStatus } = await runCommand(Verify, [join(FIXTURES, 'broker-4.1.0')])
     expect(stdout).toMatch(
-      /\nIntact \(\d+ notes\)\nA broker starts on this, soon deletes records older than retention\.ms\.\n$/,
+      /\nIntact \(\d+ notes\)\nA broker starts on this\.\nAbout 30 seconds after its start, a broker deletes all records of .*\.\n$/,
     )
     expect(exitStatus).toBe(0)
     // A directory of copied partitions has no meta.properties, without which none starts.

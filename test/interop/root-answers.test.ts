@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, expect, it, test } from 'vitest'
-import { dataRootAt, livePartitions } from '../../src/operations/locate/cluster-metadata.ts'
+import { livePartitions, nodeAt } from '../../src/operations/locate/nodes.ts'
 import { groupsOf } from '../../src/operations/summary/groups.ts'
 import { topicsOf, type TopicsOfRoot } from '../../src/operations/summary/topics.ts'
 import { transactionState } from '../../src/operations/summary/transactions.ts'
@@ -54,7 +54,7 @@ afterEach(async () => {
 })
 
 function topicsIn(root: string): TopicsOfRoot['topics'] {
-  const walk = topicsOf(dataRootAt(root), { count: false, internal: true })
+  const walk = topicsOf(nodeAt([root]), { count: false, internal: true })
   for (;;) {
     const step = walk.next()
     if (step.done === true) return step.value.topics
@@ -67,7 +67,7 @@ test.each(part(ROOTS, 2))(
     const folder = temporaryFolder()
     const root = join(folder, 'data')
     cpSync(dir, root, { recursive: true })
-    const path = dataRootAt(dir)
+    const path = nodeAt([dir])
     const { groups, errors } = groupsOf(path, 0n)
     expect(errors).toEqual([])
     const partitions = livePartitions(path).filter(({ topic }) => topic !== '__cluster_metadata')
@@ -140,7 +140,7 @@ it('a share group is where its broker says, with the same lag', async () => {
   const folder = temporaryFolder()
   const root = join(folder, 'data')
   cpSync(join(FIXTURES, 'share-groups'), root, { recursive: true })
-  const group = groupsOf(dataRootAt(root), 0n).groups.find(({ type }) => type === 'Share')
+  const group = groupsOf(nodeAt([root]), 0n).groups.find(({ type }) => type === 'Share')
   broker = await KafkaBroker.over(folder, root, '4.4.0', { settings: SETTINGS })
   await broker.start()
   const client = await RawClient.connect(Number(broker.bootstrap.split(':')[1]))

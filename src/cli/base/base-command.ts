@@ -13,6 +13,8 @@ import { addressHint } from '../address-hint.ts'
 import { nearestFlag } from '../nearest-command.ts'
 import { printNote } from '../note.ts'
 import { guardStandardStreams, wantsColor } from '../output.ts'
+import { absentPartitionNotes, remoteOffsetNotes } from '../../operations/locate/left-out.ts'
+import type { TopicChoice } from '../../operations/read/record-source.ts'
 
 export { EXIT, exitStatusFor, type ExitStatus } from '../errors.ts'
 
@@ -71,6 +73,17 @@ export abstract class BaseCommand<T = void> extends Command {
   /** Notes which files beside the logs are damaged, for a command that does without them. */
   protected noteDamage(paths: readonly string[]): void {
     for (const text of damageNotes(paths)) this.note(text)
+  }
+
+  /** Notes which partitions the metadata log has and the named log directories lack. */
+  protected noteAbsent(paths: readonly string[], only?: TopicChoice): void {
+    for (const text of absentPartitionNotes(paths, only)) this.note(text)
+  }
+
+  /** Notes those, and the offsets that are only in remote storage, for a command that sees local segments only. */
+  protected noteLeftOut(paths: readonly string[]): void {
+    this.noteAbsent(paths)
+    for (const text of remoteOffsetNotes(paths)) this.note(text)
   }
 
   protected override parse<

@@ -55,6 +55,7 @@ export abstract class PartitionsCommand<R, Named> extends BaseCommand<
   ): Promise<readonly PartitionOutcome<R>[]> {
     const outcomes: PartitionOutcome<R>[] = []
     this.noteDamage(paths)
+    this.noteAbsent(paths)
     for (const partition of list(paths)) {
       const { name } = partition
       try {

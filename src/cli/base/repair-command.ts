@@ -61,6 +61,8 @@ const QUESTION: TextLength = { mostLines: 6 }
 
 /** What a command does with one partition. */
 interface PartitionRepair<R> {
+  /** Throws if the command does not work on the partition, before anything is printed. */
+  readonly refuse?: (target: RepairTarget, options: RepairOptions) => void
   /** The settings that decide, of those that are known. */
   readonly settings?: (known: RepairOptions['config']) => RepairOptions['config']
   readonly repair: (target: RepairTarget, options: RepairOptions) => R
@@ -83,13 +85,14 @@ export abstract class PartitionRepairCommand<R extends RepairResult> extends Rep
   protected async repairOne(
     path: string,
     flags: RepairFlags,
-    { settings, repair, text = repairText }: PartitionRepair<R>,
+    { refuse, settings, repair, text = repairText }: PartitionRepair<R>,
   ): Promise<R> {
     const target = repairTarget(path)
     const given = this.optionsOf(flags)
     const config = { ...topicSettings(given.fs)(target.dir), ...given.config }
-    if (settings !== undefined) this.#printSettings(settings(config), config)
     const options = { ...given, config }
+    refuse?.(target, options)
+    if (settings !== undefined) this.#printSettings(settings(config), config)
     if (!options.dryRun && options.acceptLoss !== true) {
       const plan = repair(target, { ...options, dryRun: true })
       const isAgreed =
@@ -133,6 +136,7 @@ export abstract class PartitionsRepairCommand<
     const done: RepairResult[] = []
     const targets = paths.flatMap((path) => repairTargets(path))
     if (targets.length > 1) refuseRunningBrokers(targets, options)
+    this.noteAbsent(paths)
     const carrying = isList(paths, targets) ? carryingDryRun(options) : options
     const results = await this.each(paths, targets, async (target) => {
       const config = { ...settingsOf(target.dir), ...options.config }

@@ -34,6 +34,7 @@ export abstract class SegmentsCommand<R, Named> extends BaseCommand<R | readonly
     hasLog: (segment: SegmentFiles) => boolean,
   ): NamedSegments {
     const found = paths.flatMap(find)
+    this.noteLeftOut(paths)
     const [path = ''] = paths
     const own = [resolve(path), dirname(resolve(path))]
     const isList = paths.length > 1 || found.some(({ folder }) => !own.includes(resolve(folder)))

@@ -27,7 +27,9 @@ export function logDirectoryAt(fs: FileSystem, path: string): LogDirectory {
 
 /** Whether nothing in the `meta.properties` of two log directories speaks against their being of one node. */
 export function mayBeOfOneNode({ meta: a }: LogDirectory, { meta: b }: LogDirectory): boolean {
-  return a === undefined || b === undefined || (a.clusterId === b.clusterId && a.nodeId === b.nodeId)
+  return (
+    a === undefined || b === undefined || (a.clusterId === b.clusterId && a.nodeId === b.nodeId)
+  )
 }
 
 /**

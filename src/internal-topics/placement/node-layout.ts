@@ -129,6 +129,17 @@ export class NodeLayout {
     return [...this.#topics().keys()]
   }
 
+  /** The dynamic configs that were set for all brokers. */
+  get clusterConfigs(): ConfigValues {
+    return this.#state()?.brokerConfigs.get('') ?? new Map()
+  }
+
+  /** The other log directories of the node that were found near the named ones. */
+  get nearbyDirectories(): readonly string[] {
+    const isWhole = this.#state() !== undefined && !this.hasOtherDirectories
+    return isWhole ? [] : this.#near().map(({ path }) => path)
+  }
+
   /** Undefined if a named directory has the partition, or if the metadata log does not know it. */
   absenceOf({ topic, partition }: TopicPartition): AbsentPartition | undefined {
     const name = partitionFolderName(topic, partition)
@@ -165,7 +176,9 @@ export class NodeLayout {
   /** The node has registered log directories that were not named. */
   get hasOtherDirectories(): boolean {
     const registered = this.#registered()
-    return registered.length > 1 && registered.some((id) => this.#namedWith(id) === undefined)
+    if (registered.every((id) => this.#namedWith(id) !== undefined)) return false
+    // The only log directory of a node has a new id when its meta.properties was written again.
+    return registered.length > 1 || ![...this.#here().keys()].some(isCheckpointedFolder)
   }
 
   #isStray(dir: string, name: string): boolean {

@@ -1,6 +1,7 @@
 import { shellQuoted } from '../../text/shell-quoted.ts'
 import type { AbsentPartition, NodeLayout, Whereabouts } from './node-layout.ts'
-import type { Tiering } from './tiering.ts'
+import { remoteOffsetsOf, type Tiering } from './tiering.ts'
+import { basename } from 'node:path'
 
 /** The sentences with which commands and the broker say what a log directory does not hold. */
 
@@ -45,7 +46,7 @@ export function absenceNotes(absent: readonly AbsentPartition[]): readonly strin
 }
 
 /** A sentence on the stray partitions of a node; none if it has none. */
-export function strayNotes(node: NodeLayout): readonly string[] {
+function strayNotes(node: NodeLayout): readonly string[] {
   const names = node.strayPartitions()
   if (names.length === 0) return []
   const [are, them] = names.length === 1 ? ['is', 'it'] : ['are', 'them']
@@ -64,4 +65,27 @@ export function remoteOffsetsText(name: string, tiering: Tiering): string {
 }
 
 /** What to do to get the records that are only in remote storage. */
-export const REMOTE_HINT = '--remote LOCATION reads them from the bucket of the tiered storage'
+export const REMOTE_HINT = '--remote LOCATION reads the remote records from their bucket'
+
+/** What the named log directories of a node lack, and what they have that Kafka does not serve, one sentence each. */
+export function placementNotes(node: NodeLayout): readonly string[] {
+  return [...absenceNotes(node.absentPartitions()), ...strayNotes(node)]
+}
+
+/**
+ * One sentence on the offsets of partitions that are only in remote storage; none if there are no such offsets.
+ * @param outcome what becomes of them, such as `are left out`
+ */
+export function remoteNotes(
+  partitions: readonly { readonly node: NodeLayout | undefined; readonly dir: string }[],
+  outcome: string,
+): readonly string[] {
+  const [first, ...others] = partitions.flatMap(({ node, dir }) => {
+    const tiering = remoteOffsetsOf(node, dir)
+    return tiering === undefined ? [] : [{ name: basename(dir), tiering }]
+  })
+  if (first === undefined) return []
+  const names = namesText(others.map(({ name }) => name))
+  const more = others.length === 0 ? '' : `, and so are the oldest offsets of ${names}`
+  return [`${remoteOffsetsText(first.name, first.tiering)}${more}; those records ${outcome}`]
+}

@@ -17,6 +17,8 @@ import {
 import { refuseNewStranger } from '../locate/foreign-folder.ts'
 import { topicSettings } from '../locate/topic-settings.ts'
 import { DEFAULT_BATCH_BYTES, type AppendOutcome } from './sink.ts'
+import { nodeAround } from '../locate/resolve-path.ts'
+import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
 
 /** A producer to write as. */
 export interface AppendProducer {
@@ -110,6 +112,7 @@ export class FolderAppender {
     ).latestEpoch
     const writer = PartitionWriter.open(dir, {
       config: parseLogConfig({ ...topicSettings(diskFileSystem)(dir), ...options.config }),
+      isTiered: remoteOffsetsOf(nodeAround(diskFileSystem, dir), dir) !== undefined,
       now: options.now,
       topicId: options.topicId,
       maxDecompressedBytes: options.maxDecompressedBytes,

@@ -21,6 +21,7 @@ import {
   type RecordSink,
 } from './sink.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
+import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 
 /** Where the records of an append to a log directory go. */
 export type RootDestination =
@@ -136,7 +137,9 @@ function partitionCount(
     .map((name) => parsePartitionFolder(name))
     .filter((folder) => folder?.topic === topic && folder.suffix === undefined)
     .map((folder) => folder?.partition ?? 0)
-  const count = Math.max(-1, ...numbers) + 1
+  // Keys go to other partitions if those on other disks and brokers are not counted.
+  const known = new NodeLayout([root]).topic(topic)?.partitions.size ?? 0
+  const count = Math.max(known - 1, ...numbers) + 1
   if (partitions !== undefined && partitions >= count) return partitions
   if (partitions === undefined && count > 0) return count
   throw new InvalidArgumentError(

@@ -1,7 +1,7 @@
-import { basename, dirname } from 'node:path'
+import { basename } from 'node:path'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
-import { dataRootOf, diskFileSystem, parsePartitionFolder } from '../../storage/index.ts'
-import { metadataOf } from '../locate/cluster-metadata.ts'
+import { diskFileSystem, parsePartitionFolder } from '../../storage/index.ts'
+import { nodeAround } from '../locate/resolve-path.ts'
 
 /**
  * A note on partition directories of one log directory that its metadata log does not know, because a broker does not serve them;
@@ -9,8 +9,8 @@ import { metadataOf } from '../locate/cluster-metadata.ts'
  */
 export function unknownPartitionsNote(dirs: readonly string[]): string | undefined {
   const [first] = dirs
-  if (first === undefined || dataRootOf(diskFileSystem, first) === undefined) return undefined
-  const topics = metadataOf(dirname(first)).found?.image.topics
+  const node = first === undefined ? undefined : nodeAround(diskFileSystem, first)
+  const topics = node?.metadata.found?.image.topics
   if (topics === undefined) return undefined
   const unknown = dirs.filter((dir) => {
     const { topic = METADATA_TOPIC, partition = 0 } = parsePartitionFolder(basename(dir)) ?? {}

@@ -9,6 +9,7 @@ import {
 import { shellQuoted } from '../../text/shell-quoted.ts'
 import type { FindingReporter } from '../finding.ts'
 import { type Identity, idsHint, namedIds } from './data-root.ts'
+import { logDirectoryAt, mayBeOfOneNode } from '../../internal-topics/placement/directories.ts'
 
 /** Log directories that are named together can be the log directories of one node, which have the ids of the node in common. */
 
@@ -42,6 +43,17 @@ export function rootsBeside(
 ): readonly string[] {
   return roots.filter(
     (other) => resolve(other) !== resolve(root) && areOfOneNode([fs.list(root), fs.list(other)]),
+  )
+}
+
+/** Those of {@link rootsBeside} whose `meta.properties` has the ids of the same node. */
+export function rootsOfNode(
+  fs: FileSystem,
+  root: string,
+  roots: readonly string[],
+): readonly string[] {
+  return rootsBeside(fs, root, roots).filter((other) =>
+    mayBeOfOneNode(logDirectoryAt(fs, root), logDirectoryAt(fs, other)),
   )
 }
 

@@ -1,4 +1,4 @@
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { MAX_INT64 } from '../../bytes/limits.ts'
 import { CorruptSnapshotError, KafkatsError } from '../../errors.ts'
 import type { KnownTopics } from '../../internal-topics/folder-name.ts'
@@ -26,6 +26,7 @@ import type { TopicIdSource } from '../repair/side-files.ts'
 import { type FindingReporter, offsetsAre } from '../finding.ts'
 import { newestSnapshot, problemWith, readRecords } from './metadata-files.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
+import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 
 /** What a broker knows when it has loaded the metadata log of a log directory. */
 export interface LoadedMetadata {
@@ -92,6 +93,28 @@ export function readableMetadata(fs: FileSystem, root: string): LoadedMetadata |
     if (isPermissionDenied(error)) return undefined
     throw error
   }
+}
+
+/** Gives {@link readableMetadata} of a log directory. */
+export type MetadataLogs = (root: string) => LoadedMetadata | undefined
+
+/** Reads the metadata log of each log directory once. */
+export function metadataLogs(fs: FileSystem): MetadataLogs {
+  const logs = new Map<string, LoadedMetadata | undefined>()
+  return (root) => {
+    const key = resolve(root)
+    if (!logs.has(key)) logs.set(key, readableMetadata(fs, root))
+    return logs.get(key)
+  }
+}
+
+/** The layout of a node as a starting broker sees it: by what it can load of a metadata log that may be damaged. */
+export function loadedNode(
+  fs: FileSystem,
+  roots: readonly string[],
+  logs: MetadataLogs,
+): NodeLayout {
+  return new NodeLayout(roots, { fs, stateOf: (root) => logs(root)?.state })
 }
 
 const UNREAD = { gap: undefined, isCut: false }

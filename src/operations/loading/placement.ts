@@ -1,13 +1,16 @@
 import { basename, dirname, join } from 'node:path'
 import { rightFolderName } from '../../internal-topics/folder-name.ts'
 import {
+  type FileSystem,
   type MetaProperties,
-  PARTITION_METADATA_NAME,
   parsePartitionFolder,
+  PARTITION_METADATA_NAME,
 } from '../../storage/index.ts'
 import type { FindingReporter } from '../finding.ts'
-import { type LoadedMetadata, topicsOf } from './metadata-log.ts'
+import { type LoadedMetadata, loadedNode, type MetadataLogs, topicsOf } from './metadata-log.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
+import type { AbsentPartition } from '../../internal-topics/placement/node-layout.ts'
+import { absenceNotes } from '../../internal-topics/placement/notes.ts'
 
 /** A log directory, as far as its metadata decides which partitions it has. */
 export interface PlacedRoot {
@@ -15,8 +18,6 @@ export interface PlacedRoot {
   readonly meta: MetaProperties | undefined
   /** Absent if the metadata log is in another log directory, or gone. */
   readonly metadata: LoadedMetadata | undefined
-  /** Names of the partition directories. */
-  readonly folders: readonly string[]
   /** Where the log of a partition ended, as the checkpoints say; undefined if they do not name it. */
   endOf(partition: string): bigint | undefined
 }
@@ -82,25 +83,45 @@ export function strayHint(
 }
 
 /**
- * Reports partitions that the metadata log places in a log directory, and that have no directory there: a broker creates them empty.
+ * Reports partitions that the metadata log places on a node, and that its named log directories lack.
  *
- * @param roots all log directories of one broker that are known
+ * @param roots all log directories of one broker that were named
  */
-export function checkPlacement(roots: readonly PlacedRoot[], reporter: FindingReporter): void {
-  const { metadata } = roots.find((root) => root.metadata !== undefined) ?? {}
-  const nodeId = roots[0]?.meta?.nodeId
-  if (nodeId === undefined || metadata === undefined || metadata.failure !== undefined) return
-  const present = new Set(roots.flatMap(({ folders }) => folders.flatMap(partitionNames)))
-  for (const { name: topic, partitions } of metadata.topics.values()) {
-    for (const [partition, { replicas, directories }] of partitions) {
-      const name = `${topic}-${partition}`
-      const replica = replicas.indexOf(nodeId)
-      if (replica === -1 || present.has(name)) continue
-      const root =
-        roots.find(({ meta }) => meta?.directoryId === directories[replica]) ??
-        roots.find((each) => each.endOf(name) !== undefined)
-      if (root !== undefined) reportMissing(root, name, replicas.length > 1, reporter)
+export function checkPlacement(
+  fs: FileSystem,
+  roots: readonly PlacedRoot[],
+  logs: MetadataLogs,
+  reporter: FindingReporter,
+): void {
+  const [first] = roots
+  const node = loadedNode(
+    fs,
+    roots.map(({ dir }) => dir),
+    logs,
+  )
+  if (first === undefined || node.nodeId === undefined || node.metadataDir === undefined) return
+  if (logs(node.metadataDir)?.failure !== undefined) return
+  const elsewhere: AbsentPartition[] = []
+  for (const absent of node.absentPartitions()) {
+    const { name, whereabouts, hasOtherReplicas } = absent
+    if (whereabouts.kind === 'other-brokers') continue
+    const lastHolder = roots.find((root) => root.endOf(name) !== undefined)
+    if (whereabouts.kind === 'other-directory') {
+      if (lastHolder === undefined || whereabouts.path !== undefined) elsewhere.push(absent)
+      else reportMissing(lastHolder, name, hasOtherReplicas, reporter)
+      continue
     }
+    const root = roots.find(({ dir }) => dir === whereabouts.directory) ?? lastHolder ?? first
+    if (whereabouts.isReplaced && !hasOtherReplicas) {
+      reporter.report(
+        'K26-partition-lost',
+        { file: join(root.dir, name) },
+        `the only replica of ${name} was in a log directory whose place ${root.dir} has taken: a broker creates it empty`,
+      )
+    } else reportMissing(root, name, hasOtherReplicas, reporter)
+  }
+  for (const text of absenceNotes(elsewhere)) {
+    reporter.report('K30-other-directory', { file: first.dir }, `${text}, which was not checked`)
   }
 }
 
@@ -126,11 +147,4 @@ function reportMissing(
       `the directory ${partition} is gone, and with it all records below offset ${end}: a broker creates it empty`,
     )
   }
-}
-
-/** The partition that a directory holds: also that of a replica that moves between log directories, but none of one that was set aside. */
-function partitionNames(folder: string): readonly string[] {
-  const { topic = '', partition, suffix } = parsePartitionFolder(folder) ?? {}
-  const isServed = partition !== undefined && (suffix === undefined || suffix === '-future')
-  return isServed ? [`${topic}-${partition}`] : []
 }

@@ -31,6 +31,8 @@ export interface LoadState {
   readonly cleanShutdown: boolean
   readonly logStartOffset: bigint | undefined
   readonly recoveryPoint: bigint | undefined
+  /** Older segments are in remote storage. */
+  readonly isTiered?: boolean | undefined
 }
 
 /** What a broker would make of a partition. */
@@ -52,18 +54,17 @@ export type LoadTrial =
 
 /**
  * Loads a partition in memory, as a broker does when it starts. Nothing on the disk changes. Undefined if that cannot
- * be tried: the directory is not named like a partition, or somebody is changing it.
+ * be tried, because somebody is changing it.
  */
 export function tryLoading(fs: FileSystem, dir: string, state: LoadState): LoadTrial | undefined {
   const path = resolve(dir)
   const name = basename(path)
   const folder = parsePartitionFolder(name)
-  if (folder === undefined) return undefined
   const before = fingerprint(fs, path)
   const trial = load(fs, path, { ...state, isMetadata: name === METADATA_FOLDER })
   if (trial === undefined || fingerprint(fs, path) !== before) return undefined
   // Of a log that is to be deleted the end is not looked for.
-  const isDeleted = folder.suffix === '-delete'
+  const isDeleted = folder?.suffix === '-delete'
   if (isDeleted && trial.refusal instanceof CorruptBatchError) return undefined
   // Nor does retention look at it.
   return isDeleted && trial.refusal === undefined ? { ...trial, early: undefined } : trial
@@ -85,6 +86,7 @@ function load(
       cleanShutdown: state.cleanShutdown && !isMetadata,
       recoveryPoint: isMetadata ? 0n : state.recoveryPoint,
       logStartOffset: isMetadata ? 0n : state.logStartOffset,
+      isTiered: state.isTiered,
       highWatermark: 'manual',
       ...(isMetadata && { topicId: METADATA_TOPIC_ID }),
       // A lock is no concern of a broker, and this one is taken in memory.

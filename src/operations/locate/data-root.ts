@@ -1,17 +1,22 @@
-import { basename, resolve } from 'node:path'
+import { basename, join, resolve } from 'node:path'
 import { InvalidArgumentError, NotAPartitionError } from '../../errors.ts'
 import {
   diskFileSystem,
   type FileSystem,
+  isDataRoot,
   isLivePartitionFolder,
+  parseFileName,
   parsePartitionFolder,
 } from '../../storage/index.ts'
 import { refuseNewStranger } from './foreign-folder.ts'
 import { resolvePath } from './resolve-path.ts'
+import { refuseVolume } from './below.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
 
 /**
- * Throws InvalidArgumentError for a path that cannot be a log directory: a file, or the directory of one partition, in which a
- * broker would write its files between those of the log. A path that does not exist is a new log directory, but not in another one.
+ * Throws InvalidArgumentError for a path that cannot be a log directory: a file, a volume with log directories further down, or the
+ * directory of one partition, in which a broker would write its files between those of the log.
+ * A path that does not exist is a new log directory, but not in another one.
  */
 export function requireDataRoot(dir: string, fs: FileSystem = diskFileSystem): void {
   refuseNewStranger(fs, dir)
@@ -22,12 +27,27 @@ export function requireDataRoot(dir: string, fs: FileSystem = diskFileSystem): v
       hint: 'give a directory of partition directories, or a new name for an empty one',
     })
   }
-  if (stat === undefined || parsePartitionFolder(basename(resolve(dir))) === undefined) return
-  if (!fs.list(dir).some((name) => name.endsWith('.log'))) return
+  if (stat === undefined) return
+  const names = fs.list(dir)
+  const isRoot = isDataRoot(fs, dir) || names.some((name) => holdsSegments(fs, join(dir, name)))
+  const isPartition =
+    holdsSegments(fs, dir) ||
+    (parsePartitionFolder(basename(resolve(dir))) !== undefined &&
+      names.some((name) => name.endsWith('.log')))
+  if (!isPartition) {
+    if (!isRoot) refuseVolume(fs, resolve(dir), dir)
+    return
+  }
   throw new InvalidArgumentError(`${dir} is a partition directory, a log directory is needed`, {
     file: dir,
     hint: 'give the directory that contains it',
   })
+}
+
+function holdsSegments(fs: FileSystem, dir: string): boolean {
+  return (
+    ifReadable(() => fs.list(dir))?.some((name) => parseFileName(name)?.kind === 'log') === true
+  )
 }
 
 /** The directories of the live partitions that a path names: a partition directory, or a log directory. Throws NotAPartitionError for a file. */

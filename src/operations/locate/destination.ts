@@ -5,9 +5,11 @@ import {
   type FileSystem,
   isValidTopicName,
   parsePartitionFolder,
+  segmentBases,
 } from '../../storage/index.ts'
 import { refuseLinkOutOfRoot } from './links.ts'
 import { follow } from './resolve-path.ts'
+import { refuseVolume } from './below.ts'
 
 /**
  * The absolute path of a partition directory to append to, which may not exist yet. Links are followed as by `resolvePath`.
@@ -27,6 +29,7 @@ export function destinationOf(
   if (!isPartitionName(dir)) {
     throw new InvalidArgumentError(`${path} is not named topic-partition`, { hint })
   }
+  if (found !== undefined && segmentBases(fs, dir).length === 0) refuseVolume(fs, dir, path)
   if (found !== undefined && !options.followLinks) refuseLinkOutOfRoot(fs, { dir, shown: path })
   return dir
 }

@@ -1,6 +1,8 @@
 import { basename, dirname, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../errors.ts'
 import { type FileSystem, isDataRoot, parsePartitionFolder } from '../../storage/index.ts'
+import { whereaboutsText } from '../../internal-topics/placement/notes.ts'
+import { nodeAround } from './resolve-path.ts'
 
 /**
  * Refuses a directory in a log directory: brokers refuse to start when the log directory holds a directory that is not a partition. Inside
@@ -26,7 +28,27 @@ export function refuseStrangerInDataRoot(fs: FileSystem, folder: string, option?
   }
 }
 
-/** The same for a directory that a command creates if it is missing. */
+/** The same for a directory that a command creates if it is missing. It also refuses a partition that lives elsewhere. */
 export function refuseNewStranger(fs: FileSystem, folder: string, option?: string): void {
-  if (!fs.exists(resolve(folder))) refuseStrangerInDataRoot(fs, folder, option)
+  if (fs.exists(resolve(folder))) return
+  refuseStrangerInDataRoot(fs, folder, option)
+  refuseSecondDirectory(fs, folder)
+}
+
+/** Kafka does not start with a partition in two log directories, and sets aside one that belongs on other brokers. */
+function refuseSecondDirectory(fs: FileSystem, folder: string): void {
+  const partition = parsePartitionFolder(basename(resolve(folder)))
+  const absent = partition && nodeAround(fs, folder)?.absenceOf(partition)
+  if (absent === undefined || absent.whereabouts.kind === 'missing') return
+  const { name, whereabouts } = absent
+  throw new InvalidArgumentError(
+    `${folder} was not created, because ${name} is ${whereaboutsText(whereabouts)}`,
+    {
+      file: folder,
+      hint:
+        whereabouts.kind === 'other-brokers'
+          ? `broker ${whereabouts.brokers.join(', ')} has it; --bootstrap-server writes to the running cluster`
+          : `name the directory ${name} there; Kafka does not start with a partition in two log directories`,
+    },
+  )
 }

@@ -1,6 +1,7 @@
 import { basename, dirname } from 'node:path'
 import { shellQuoted } from '../../text/shell-quoted.ts'
-import { parsePartitionFolder } from '../../storage/index.ts'
+import { diskFileSystem, isFolder, parsePartitionFolder } from '../../storage/index.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
 
 /** Commands of a hint that name no directory; of a cluster it is not known. */
 const BARE = /"kafkats (recover|reindex|verify)((?: --[^"]*)?)"(?! on the directory of)/g
@@ -10,9 +11,16 @@ const BARE = /"kafkats (recover|reindex|verify)((?: --[^"]*)?)"(?! on the direct
  * in a log directory.
  */
 export function hintFor(file: string, hint: string): string {
-  const folder = parsePartitionFolder(basename(file)) === undefined ? dirname(file) : file
+  if (hint.search(BARE) === -1) return hint
+  const isOwn = parsePartitionFolder(basename(file)) !== undefined || isDirectory(file)
+  const folder = isOwn ? file : dirname(file)
   return hint.replace(
     BARE,
     (_, command: string, flags: string) => `"kafkats ${command} ${shellQuoted(folder)}${flags}"`,
   )
+}
+
+/** A copy of a partition may have any name. */
+function isDirectory(path: string): boolean {
+  return ifReadable(() => isFolder(diskFileSystem, path)) === true
 }

@@ -7,6 +7,7 @@ import {
   rootStateOf,
   type PartitionPath,
 } from './resolve-path.ts'
+import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
 
 /**
  * The partitions with a log that paths refer to: themselves, that of a file, or all in a log directory.
@@ -36,7 +37,7 @@ export function partitionsOf(
 
 /**
  * Opens a partition read-only, with the log start and the high watermark of its log directory, and with all producers, however
- * old. Close it.
+ * old. With tiered storage the log start may lie below the first segment. Close it.
  */
 export function openToInspect(partition: PartitionPath, fs: FileSystem = diskFileSystem): Log {
   const state = rootStateOf(partition, fs)
@@ -44,6 +45,7 @@ export function openToInspect(partition: PartitionPath, fs: FileSystem = diskFil
     fs,
     readOnly: true,
     logStartOffset: state?.logStartOffset,
+    isTiered: remoteOffsetsOf(partition.node, partition.dir) !== undefined,
     highWatermark: 'manual',
     // Expiry depends on the clock, and would drop every producer of a log that is a day old.
     now: () => 0n,

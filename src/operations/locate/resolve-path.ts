@@ -19,6 +19,8 @@ import {
   readRootState,
   type RootState,
 } from '../../storage/index.ts'
+import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import { refuseRedpanda, refuseVolume } from './below.ts'
 
 /** A partition directory. */
 export interface PartitionPath {
@@ -34,6 +36,8 @@ export interface PartitionPath {
   readonly partition: number
   /** The log directory that the directory is in; undefined for a directory outside of any log directory. */
   readonly root: string | undefined
+  /** What the metadata log says of that log directory; undefined like `root`. */
+  readonly node: NodeLayout | undefined
   /** It holds a `.log` file, or may hold one. A broker creates an empty log in a directory without one. */
   readonly hasLog: boolean
   /** Why this user may not list the directory; undefined if that is allowed. */
@@ -60,6 +64,8 @@ export interface DataRootPath {
   readonly shown: string
   /** Its partition directories in the order of {@link byTopicAndNumber}, links to directories among them. */
   readonly partitions: readonly PartitionPath[]
+  /** What the metadata log says of it, as if it were the only directory that was named. */
+  readonly node: NodeLayout
 }
 
 export type ResolvedPath = PartitionPath | FilePath | DataRootPath
@@ -71,7 +77,8 @@ const HINT =
  * What a path on the command line refers to; nothing is opened. This is the only place that decides it.
  *
  * A directory with a `.log` file is a partition, whatever its name. Otherwise a directory with the files of a log directory, or with
- * partition directories, is a log directory. Otherwise a directory with any file of a partition, or with the name of one, is a partition.
+ * partition directories, is a log directory. Otherwise a directory with any file of a partition is a partition.
+ * The name `topic-partition` alone makes a partition only inside a log directory, because volumes are named like that too.
  *
  * Links are followed. A link in a log directory is the partition of that name, as it is for a broker. Any other link to a
  * directory in a log directory is that directory, so that the state of the root, and its lock, count.
@@ -80,7 +87,10 @@ const HINT =
  */
 export function resolvePath(path: string, fs: FileSystem = diskFileSystem): ResolvedPath {
   const found = follow(fs, path)
-  if (found.isFile) return filePath(fs, found)
+  if (found.isFile) {
+    refuseRedpanda(path, [basename(found.absolute)])
+    return filePath(fs, found)
+  }
   const { absolute, shown } = found
   const names = fs.list(absolute)
   if (names.some(isLogName)) return partitionPath(fs, absolute, shown)
@@ -89,17 +99,20 @@ export function resolvePath(path: string, fs: FileSystem = diskFileSystem): Reso
   if (!isDataRoot(fs, absolute)) {
     if (looksLikePartition && hasFiles) return partitionPath(fs, absolute, shown)
     if (!names.some((name) => holdsFiles(fs, absolute, name))) {
-      if (looksLikePartition || hasFiles) return partitionPath(fs, absolute, shown)
+      const isInRoot = looksLikePartition && dataRootOf(fs, absolute) !== undefined
+      if (hasFiles || isInRoot) return partitionPath(fs, absolute, shown)
+      refuseVolume(fs, absolute, shown)
       throw new NotAPartitionError(
         `${path} is neither a partition nor a log directory: it holds no .log file and no partition directory`,
         { file: path, hint: HINT },
       )
     }
   }
+  const node = new NodeLayout([absolute], { fs })
   const partitions = partitionNames(fs, absolute, names).map((name) =>
-    partitionPath(fs, join(absolute, name), join(shown, name)),
+    partitionPath(fs, join(absolute, name), join(shown, name), node),
   )
-  return { kind: 'data-root', dir: absolute, shown, partitions }
+  return { kind: 'data-root', dir: absolute, shown, partitions, node }
 }
 
 /** The partitions of a log directory without those that are being deleted, were set aside, or are moving in. */
@@ -115,6 +128,12 @@ export function rootStateOf(
   return root === undefined
     ? undefined
     : readRootState(fs, dir, (_, path) => readRootCheckpoint(fs, root, basename(path)))
+}
+
+/** What the metadata log says of the log directory that a partition directory is in, or would be in; undefined outside of one. */
+export function nodeAround(fs: FileSystem, partitionDir: string): NodeLayout | undefined {
+  const root = dataRootOf(fs, partitionDir)
+  return root === undefined ? undefined : new NodeLayout([root], { fs })
 }
 
 /** The `.log` file that a path names: its base offset. Throws NotAPartitionError for any other file. */
@@ -202,10 +221,17 @@ function filePath(fs: FileSystem, { absolute, shown }: Found): FilePath {
   return { kind: 'file', path: absolute, shown, name, partition }
 }
 
-function partitionPath(fs: FileSystem, dir: string, shown: string): PartitionPath {
+/** @param ofRoot shared by all partitions of a log directory, so that its metadata log is read once */
+function partitionPath(
+  fs: FileSystem,
+  dir: string,
+  shown: string,
+  ofRoot?: NodeLayout,
+): PartitionPath {
   const name = basename(dir)
   const folder = parsePartitionFolder(name)
   const names = namesIn(fs, dir)
+  const root = dataRootOf(fs, dir)
   return {
     kind: 'partition',
     dir,
@@ -213,7 +239,8 @@ function partitionPath(fs: FileSystem, dir: string, shown: string): PartitionPat
     name,
     topic: folder?.topic ?? name,
     partition: folder?.partition ?? -1,
-    root: dataRootOf(fs, dir),
+    root,
+    node: root === undefined ? undefined : (ofRoot ?? new NodeLayout([root], { fs })),
     hasLog: mayHold(names, isLogName),
     denial: names instanceof StorageIoError ? names : undefined,
   }

@@ -7,24 +7,25 @@ import {
   parseLogConfig,
   parsePartitionFolder,
 } from '../../storage/index.ts'
-import { metadataOf } from './cluster-metadata.ts'
+import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 
 /** The settings that a partition's topic was given, by Kafka's names. */
 export type TopicSettings = (dir: string) => ConfigProperties
 
 /**
- * Looks up what the metadata log of a partition's log directory says of its topic, and reads each metadata log once. There is nothing
+ * Looks up what the metadata log of a partition's node says of its topic, and reads each metadata log once. There is nothing
  * to find for a directory outside of a log directory, and if the metadata log is missing or damaged. Settings that decide nothing in a log
  * are left out.
  */
 export function topicSettings(fs: FileSystem): TopicSettings {
-  const known = new Map<string, ReadonlyMap<string, ReadonlyMap<string, string>> | undefined>()
+  const nodes = new Map<string, NodeLayout>()
   return (dir) => {
     const root = dataRootOf(fs, dir)
     const topic = parsePartitionFolder(basename(resolve(dir)))?.topic
     if (root === undefined || topic === undefined) return {}
-    if (!known.has(root)) known.set(root, metadataOf(root, fs).found?.image.topicConfigs)
-    return Object.fromEntries([...(known.get(root)?.get(topic) ?? [])].filter(isTaken))
+    const node = nodes.get(root) ?? new NodeLayout([root], { fs })
+    nodes.set(root, node)
+    return Object.fromEntries([...(node.configsOf(topic) ?? [])].filter(isTaken))
   }
 }
 

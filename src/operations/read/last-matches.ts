@@ -13,8 +13,15 @@ export async function openSelected(
   if (selection.last === undefined || isWhole(selection) || source.selectsLast === true) {
     return source.open(selection)
   }
-  const [startAt] = await lastOffsets(source, selection)
-  return source.open({ ...selection, last: undefined, startAt: startAt ?? 'latest' })
+  const offsets = await lastOffsets(source, selection)
+  const isFromStart = (selection.startAt ?? 'earliest') === 'earliest'
+  const wantsEarlier = isFromStart && offsets.length < selection.last
+  return source.open({
+    ...selection,
+    last: undefined,
+    startAt: offsets[0] ?? 'latest',
+    wantsEarlier,
+  })
 }
 
 /** Whether all records are selected, so that a source can count the last ones by itself. */

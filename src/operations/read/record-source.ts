@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError, OffsetOutOfRangeError } from '../../errors.ts'
 import { diskFileSystem, hasLiveWriter, LOG_SUFFIX, offsetOfFileName } from '../../storage/index.ts'
 import {
   currentPartitions,
@@ -13,10 +13,14 @@ import type { PartitionName, ReadEvent, Selection, SourcePass } from './record-p
 import { FollowedFolder, type OpenedPass } from './followed-folder.ts'
 import { RecordReader } from './record-reader.ts'
 import type { SearchThreads } from './search-threads.ts'
+import { remoteOffsetsOf, type Tiering } from '../../internal-topics/placement/tiering.ts'
+import { REMOTE_HINT, remoteOffsetsText } from '../../internal-topics/placement/notes.ts'
 
 /** What is to be read of a partition; `startAt` in place of an offset that may not be known yet. */
 export interface SourceSelection extends Omit<Selection, 'startOffset'> {
   readonly startAt?: bigint | 'earliest' | 'latest' | undefined
+  /** A search from the log start has found `startAt`, and would have taken earlier records too. */
+  readonly wantsEarlier?: boolean | undefined
 }
 
 /** A partition whose records can be read, in a directory or on a cluster. */
@@ -137,7 +141,7 @@ interface SourceFolder {
  */
 function openFolder(
   { partition, segment, threads }: SourceFolder,
-  { startAt, ...selection }: SourceSelection,
+  { startAt, wantsEarlier, ...selection }: SourceSelection,
   continueAt?: bigint,
 ): OpenedPass {
   const state = rootStateOf(partition)
@@ -148,6 +152,9 @@ function openFolder(
     corrects: selection.corrects === true && selection.follow !== true,
     threads,
   })
+  const remote = segment === undefined ? remoteOffsetsOf(partition.node, partition.dir) : undefined
+  if (remote !== undefined && continueAt === undefined)
+    refuseRemoteStart(partition, remote, startAt)
   const startOffset = startAt === 'latest' ? reader.logEndOffset : startAt
   const pass = reader.read(
     continueAt === undefined
@@ -158,17 +165,46 @@ function openFolder(
           startOffset: reader.nearest(continueAt),
         },
   )
+  // Remote records are left out unless the selection begins at a local offset. A time does not say that: timestamps need not rise.
+  const isLocal =
+    continueAt !== undefined ||
+    ((startAt ?? 'earliest') !== 'earliest' && wantsEarlier !== true) ||
+    (selection.last !== undefined && pass.startOffset > reader.logStartOffset)
+  const notes = remote === undefined || isLocal ? [] : [remoteNote(partition, remote)]
   return {
     startOffset: pass.startOffset,
     pass: {
       get isDone() {
         return pass.isDone
       },
-      next: () => letIn(pass.next()),
+      next: () => notes.pop() ?? letIn(pass.next()),
       refresh: () => pass.refresh(rootStateOf(partition)?.highWatermark),
       close: () => pass.close(),
     },
   }
+}
+
+function remoteNote({ name }: PartitionPath, remote: Tiering): ReadEvent {
+  const text = `${remoteOffsetsText(name, remote)}; those records are left out. ${REMOTE_HINT}`
+  return { kind: 'note', text }
+}
+
+/** Throws OffsetOutOfRangeError for a start that Kafka serves, and that is not on this disk. */
+function refuseRemoteStart(
+  { name, dir }: PartitionPath,
+  remote: Tiering,
+  offset: SourceSelection['startAt'],
+): void {
+  if (typeof offset !== 'bigint' || offset >= remote.localLogStartOffset) return
+  const message =
+    offset < remote.logStartOffset
+      ? `offset ${offset} is outside the log, which begins at ${remote.logStartOffset}`
+      : `offset ${offset} is not on this disk`
+  throw new OffsetOutOfRangeError(`${message}: ${remoteOffsetsText(name, remote)}`, {
+    file: dir,
+    offset,
+    hint: `${REMOTE_HINT}; --offset ${remote.localLogStartOffset} is the first one on this disk`,
+  })
 }
 
 /** While the walk waits for a thread, so that its end is noticed. */

@@ -18,6 +18,7 @@ import {
   withWriter,
   writeCheckpointedOffset,
 } from './writer-pass.ts'
+import { refuseTiered } from './tiered.ts'
 
 /** What a pass cleans, and what stays of it. */
 export interface CleanedRecords {
@@ -71,8 +72,14 @@ export function compactionSettings(config: ConfigProperties): ConfigProperties {
   }
 }
 
+/** Throws InvalidArgumentError for a partition with tiered storage. */
+export function refuseTieredCompaction(target: RepairTarget, options: RepairOptions): void {
+  refuseTiered(target, options, 'Kafka does not compact such a topic')
+}
+
 /** One pass of the log cleaner over everything that can be cleaned, however little of it is dirty. */
 export function compactPartition(target: RepairTarget, options: RepairOptions): CompactionPass {
+  refuseTieredCompaction(target, options)
   const settings = compactionSettings(options.config)
   let cleanable: CleanableRange | undefined
   let cleaned: CleanedRecords | null = null

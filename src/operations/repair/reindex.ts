@@ -31,8 +31,10 @@ import {
   readRootState,
   readSnapshotFile,
   replaceFile,
+  segmentBases,
   SNAPSHOT_SUFFIX,
   type VerifiedLogs,
+  snapshotFileName,
   TXN_INDEX_SUFFIX,
 } from '../../storage/index.ts'
 import { type IdentitySources, rebuildMetaProperties } from './identity.ts'
@@ -49,6 +51,7 @@ import {
 } from './side-files.ts'
 import { RepairThreads } from './threads.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
+import { hasRemoteOffsets } from './tiered.ts'
 
 /** Options of {@link reindexPartition}. */
 export interface ReindexOptions extends RepairOptions, IdentitySources, TopicIds {
@@ -160,9 +163,13 @@ function rebuild(
   rebuildMetaProperties(target, overlay, sideFiles, options)
   const damage = rebuildPartitionMetadata(target, overlay, sideFiles, options)
   if (damage !== undefined) throw withoutTopicId(target, damage)
-  const left = withoutMetadata(target, overlay)
+  const left = [...withoutMetadata(target, overlay)]
   const state = readRootState(overlay, dir)
+  const isTiered = hasRemoteOffsets(target, options)
+  // Only this snapshot knows the producers and the open transactions of the remote segments.
+  const seed = isTiered ? snapshotFileName(segmentBases(overlay, dir)[0] ?? 0n) : undefined
   for (const name of overlay.list(dir)) {
+    if (name === seed) continue
     // Recovery makes the epochs from the batches; which ones stay is decided afterwards.
     if (isDerived(name) || name === LEADER_EPOCH_CHECKPOINT_NAME) overlay.remove(join(dir, name))
   }
@@ -175,6 +182,7 @@ function rebuild(
     create: false,
     cleanShutdown: false,
     logStartOffset: state?.logStartOffset,
+    isTiered,
     highWatermark: 'manual',
     producerIdExpirationMs: NEVER, // what is in the log, whatever day it is
     verifiedLogs,
@@ -205,6 +213,12 @@ function rebuild(
     }
   }
   rebuildEpochs(target, options.fs, overlay, sideFiles)
+  if (isTiered && sideFiles.has(join(dir, LEADER_EPOCH_CHECKPOINT_NAME))) {
+    const file = join(target.shown, LEADER_EPOCH_CHECKPOINT_NAME)
+    const message =
+      'the epochs of the remote segments are not in the local batches, and a leader deletes remote segments whose epochs it does not know: copy the file from another replica before a broker starts'
+    left.push({ file, message })
+  }
   const findings = overlay
     .changes()
     .filter(({ path }) => isDerived(basename(path)))

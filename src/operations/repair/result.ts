@@ -6,6 +6,7 @@ import {
   LOG_SUFFIX,
   PARTITION_LOCK_NAME,
 } from '../../storage/index.ts'
+import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
 
 /** A file that a command changed, or would change. */
 export interface ChangedFile {
@@ -80,6 +81,8 @@ export interface RepairTarget {
   readonly dir: string
   /** As it was given, or reached from what was given. */
   readonly shown: string
+  /** What the metadata log says of its log directory, if that is at hand. */
+  readonly node?: NodeLayout | undefined
 }
 
 /** The human-readable path of a file in or beside the partition directory. */

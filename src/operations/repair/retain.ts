@@ -15,6 +15,7 @@ import { newestRecord, timestampText } from '../scan/segment-age.ts'
 import type { RepairFinding, RepairResult, RepairTarget } from './result.ts'
 import { runRepair, type RepairOptions, type RepairOutcome } from './run.ts'
 import { restoreHighWatermark, withWriter, writeCheckpointedOffset } from './writer-pass.ts'
+import { refuseTiered } from './tiered.ts'
 
 const LIMITS = ['cleanup.policy', 'retention.ms', 'retention.bytes'] as const
 
@@ -48,8 +49,16 @@ export function retentionSettings(config: ConfigProperties): ConfigProperties {
   return settings
 }
 
+/** Throws InvalidArgumentError for a partition with tiered storage. */
+export function refuseTieredRetention(target: RepairTarget, options: RepairOptions): void {
+  const why =
+    'retention here would move the log start over the remote segments, and Kafka would then delete them'
+  refuseTiered(target, options, why)
+}
+
 /** One retention pass: removes the segments that are wholly below the log start, too old, or too many. */
 export function retainPartition(target: RepairTarget, options: RepairOptions): RetentionPass {
+  refuseTieredRetention(target, options)
   const settings = retentionSettings(options.config)
   const config = { ...options.config, ...settings }
   let segmentsRemoved = 0

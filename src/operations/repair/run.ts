@@ -12,21 +12,22 @@ import {
   BackupFileSystem,
   backupFolderIn,
   BatchScanner,
-  type CheckpointedOffsets,
   checkpointedName,
+  type CheckpointedOffsets,
+  type ConfigProperties,
   corruptionOf,
   diskFileSystem,
-  type ConfigProperties,
+  ensureLossAccepted,
   type FileChange,
   type FileSystem,
   foreignName,
   type KafkaVersion,
-  ensureLossAccepted,
   type LoadFinding,
   type LockProbe,
   Log,
   LOG_SUFFIX,
   logFileName,
+  type LogOptions,
   lostRecords,
   offsetOfFileName,
   OverlayFileSystem,
@@ -46,6 +47,7 @@ import {
   type RepairTarget,
 } from './result.ts'
 import type { RoutineContext } from './routine.ts'
+import { hasRemoteOffsets } from './tiered.ts'
 
 /** Of the files of a log directory with an offset for each partition. */
 const CHECKPOINT_SUFFIX = '-checkpoint'
@@ -155,7 +157,10 @@ export function runRepair(
       : work.verifiedLogs?.lastKept(path, size),
   )
   // Read from the overlay before the disk below it changes.
-  const after = folderState(overlay, target.dir, logStartOffset)
+  const after = folderState(overlay, target.dir, {
+    logStartOffset,
+    isTiered: hasRemoteOffsets(target, options),
+  })
   const context = { before: fs, after: overlay, ...after, now: options.now }
   const filesChanged = changes.map((change) => ({
     ...changedFile(target, change),
@@ -302,8 +307,12 @@ interface FolderState {
   readonly segments: number
 }
 
-function folderState(fs: FileSystem, dir: string, logStartOffset: bigint): FolderState {
-  const log = Log.open(dir, { fs, readOnly: true, logStartOffset })
+function folderState(
+  fs: FileSystem,
+  dir: string,
+  start: Pick<LogOptions, 'logStartOffset' | 'isTiered'>,
+): FolderState {
+  const log = Log.open(dir, { fs, readOnly: true, ...start })
   try {
     return {
       logStartOffset: log.logStartOffset,

@@ -84,7 +84,7 @@ export function salvagePartition(
 ): SalvageResult {
   const { fs, dryRun } = options
   const isPartition = parsePartitionFolder(basename(resolve(folder))) !== undefined
-  const salvaged = isPartition ? folder : join(folder, basename(target.dir))
+  const salvaged = isPartition ? folder : join(folder, salvagedName(target))
   refuseStrangerInDataRoot(fs, folder, '--salvage')
   const root = dataRootOf(fs, resolve(salvaged))
   if (root !== undefined) {
@@ -123,6 +123,13 @@ export function salvagePartition(
     log?.abandon()
     throw error
   }
+}
+
+/** The name of the new partition directory: that of the source, or for a copy such as `orders-0.orig` one that a broker takes. */
+export function salvagedName({ dir }: RepairTarget): string {
+  const name = basename(dir)
+  if (parsePartitionFolder(name) !== undefined) return name
+  return /^[\w.-]+-\d+(?=\D)/.exec(name)?.[0] ?? `${name.replace(/[^\w.-]/g, '_')}-0`
 }
 
 /** Throws InvalidArgumentError unless the directory is absent or empty. */

@@ -5,6 +5,7 @@ import {
   CLEANER_OFFSET_CHECKPOINT_NAME,
   type ConfigProperties,
   type FileSystem,
+  isCheckpointedFolder,
   type Log,
   LOG_START_OFFSET_CHECKPOINT_NAME,
   readRootState,
@@ -13,6 +14,8 @@ import {
 import type { RepairFinding, RepairResult, RepairTarget } from './result.ts'
 import { runRepair, type RepairOptions, type RepairOutcome } from './run.ts'
 import { updateCheckpoint, withWriter } from './writer-pass.ts'
+import { targetTiering } from './tiered.ts'
+import type { Tiering } from '../../internal-topics/placement/tiering.ts'
 
 /** The point at which a log is to be cut. */
 export type TruncateGoal =
@@ -36,6 +39,7 @@ export function truncatePartition(
   goal: TruncateGoal,
   options: RepairOptions,
 ): RepairResult {
+  const tiering = targetTiering(target, options)
   const truncate = (fs: FileSystem): RepairOutcome => {
     const movesStart = goal.kind === 'before-offset'
     const config = movesStart ? { ...options.config, ...NO_RETENTION } : options.config
@@ -44,8 +48,10 @@ export function truncatePartition(
       const { loadFindings: loaded, logEndOffset } = log
       const notes = movesStart
         ? moveStart(fs, log, target, goal.offset, writer.root)
-        : cutEnd(log, target, goal)
-      if (writer.root !== undefined) adjustCheckpoints(fs, writer.root, log)
+        : cutEnd(log, target, goal, tiering)
+      if (tiering !== undefined)
+        notes.push(...remoteConsequences(target, log, tiering, logEndOffset))
+      if (writer.root !== undefined) adjustCheckpoints(fs, writer.root, log, tiering !== undefined)
       const isWanted = !movesStart && isBelow(goal, log, logEndOffset)
       return { logStartOffset: log.logStartOffset, loaded, findings: notes, isWanted }
     })
@@ -63,9 +69,20 @@ function cutEnd(
   log: Log,
   target: RepairTarget,
   goal: Extract<TruncateGoal, { kind: 'to-offset' | 'to-epoch' }>,
+  tiering: Tiering | undefined,
 ): RepairFinding[] {
   const offset = goal.kind === 'to-offset' ? goal.offset : endOfEpoch(log, goal.epoch)
   const end = log.logEndOffset
+  if (tiering !== undefined && offset < tiering.localLogStartOffset) {
+    throw new OffsetOutOfRangeError(
+      `the log was not truncated to offset ${offset}, because it has tiered storage, and only the offsets from ${tiering.localLogStartOffset} on are on this disk`,
+      {
+        file: target.shown,
+        offset,
+        hint: `--to-offset ${tiering.localLogStartOffset} removes all local records`,
+      },
+    )
+  }
   if (offset >= end) {
     log.truncateTo(offset)
     return [{ file: target.shown, message: `the log ends at ${end}: there is nothing to cut` }]
@@ -87,6 +104,21 @@ function cutEnd(
       message: `the log ends at ${kept}: a batch that reaches offset ${offset} goes as a whole`,
     },
   ]
+}
+
+/** What a broker makes of the remote segments after a truncation. */
+function remoteConsequences(
+  { shown: file }: RepairTarget,
+  { logStartOffset, logEndOffset }: Log,
+  before: Tiering,
+  endBefore: bigint,
+): RepairFinding[] {
+  if (logStartOffset > before.logStartOffset) {
+    const message = `it has tiered storage: a broker that leads it deletes the remote segments below offset ${logStartOffset}, and "kafkats restore" cannot bring those back`
+    return [{ file, message }]
+  }
+  const message = `it has tiered storage: remote segments may still hold records from offset ${logEndOffset} on`
+  return logEndOffset < endBefore ? [{ file, message }] : []
 }
 
 function endOfEpoch(log: Log, epoch: number): bigint {
@@ -137,13 +169,14 @@ function moveStart(
 }
 
 /** The checkpoints of the log directory must not contradict what is left of the partition. */
-function adjustCheckpoints(fs: FileSystem, root: string, log: Log): void {
+function adjustCheckpoints(fs: FileSystem, root: string, log: Log, isTiered: boolean): void {
+  if (!isCheckpointedFolder(basename(log.dir))) return
   const name = checkpointedName(basename(log.dir))
   const first = log.segments.at(0)?.baseOffset ?? 0n
   const active = log.segments.at(-1)?.baseOffset ?? 0n
-  // Like a broker: an entry only if it differs from the first file's name. One above the log end would make a broker delete the log.
+  // Like a broker: an entry only if the log is tiered or starts above its first file's name. One above the log end would make a broker delete the log.
   updateCheckpoint(fs, join(root, LOG_START_OFFSET_CHECKPOINT_NAME), name, () =>
-    log.logStartOffset > first ? log.logStartOffset : undefined,
+    isTiered || log.logStartOffset > first ? log.logStartOffset : undefined,
   )
   updateCheckpoint(fs, join(root, REPLICATION_OFFSET_CHECKPOINT_NAME), name, (before) =>
     before !== undefined && before > log.logEndOffset ? log.logEndOffset : before,

@@ -12,6 +12,7 @@ import {
 } from '../../storage/index.ts'
 import type { RepairTarget } from './result.ts'
 import type { RepairOptions } from './run.ts'
+import { hasRemoteOffsets } from './tiered.ts'
 
 /**
  * Opens a partition for one piece of work, and closes it so that a broker continues from there. If the work fails, the
@@ -32,6 +33,7 @@ export function withWriter<T>(
     now: () => options.now,
     kafkaVersion: options.kafkaVersion,
     create: false,
+    isTiered: hasRemoteOffsets(target, options),
     highWatermark: 'manual',
     brokerIsStopped: options.brokerIsStopped,
     lockProbe: options.lockProbe,

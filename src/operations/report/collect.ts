@@ -22,6 +22,7 @@ import { FindingList, type FoundList } from './findings.ts'
 import { partitionPicture, type PartitionPicture } from './partition.ts'
 import { lastSamples } from './samples.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
+import { nodeOfRoot } from '../locate/nodes.ts'
 
 /** Of a log directory this many partitions are drawn: first those with something wrong, then the largest. */
 const MAX_PICTURES = 30
@@ -71,7 +72,7 @@ export async function collectReport(path: string, options: ReportOptions): Promi
     })
   }
   if (target.kind === 'partition') needLog(target)
-  const info = infoOf(path)
+  const info = infoOf(path, diskFileSystem, now)
   const found = new FindingList()
   const totalBytes = bytesToVerify(diskFileSystem, [path])
   const verified = await run(
@@ -85,7 +86,7 @@ export async function collectReport(path: string, options: ReportOptions): Promi
     const rates = new Map<string, RateSums>()
     const counted = await run(
       { text: 'Counting', totalBytes },
-      topicsOf(target, {
+      topicsOf(nodeOfRoot(target), {
         count: true,
         internal: true,
         onRecords: (topic, timestamp, records) => {
@@ -98,7 +99,7 @@ export async function collectReport(path: string, options: ReportOptions): Promi
     topics = counted.topics.map((topic) => {
       return { ...topic, rate: rateStats(rates.get(topic.topic) ?? newRate()) }
     })
-    groups = groupsOf(target, now)
+    groups = groupsOf(nodeOfRoot(target), now)
     errors.push(...counted.errors, ...groups.errors)
   }
   const all = target.kind === 'partition' ? [target] : target.partitions

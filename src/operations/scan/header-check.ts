@@ -254,9 +254,12 @@ function rightEpoch(
       ? mostRising(next, before ?? 0) > mostRising(next, epoch)
       : known.size > 0 && !epochs.includes(epoch)
   const first = batches.find((batch) => batch.epoch === epoch)
-  const beginsLater = first !== undefined && known.get(first.baseOffset) === epoch
+  // DeleteRecords moves the first entry to the new log start, and leaves the batches before it in their segment.
+  const beginsLater =
+    first !== undefined && known.get(first.baseOffset) === epoch && epoch !== epochs[0]
   if (epoch >= (before ?? 0) && !isTooHigh && !beginsLater) return undefined
-  return before ?? next.find((each) => each >= 0) ?? epochs.at(-1)
+  const right = before ?? next.find((each) => each >= 0) ?? epochs.at(-1)
+  return right === epoch ? undefined : right
 }
 
 /** How many of the epochs, at most, are at least `from` and do not decrease. */

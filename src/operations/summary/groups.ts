@@ -9,12 +9,14 @@ import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import type { KafkatsError } from '../../errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { diskFileSystem } from '../../storage/index.ts'
-import { livePartitions, metadataOf } from '../locate/cluster-metadata.ts'
 import { attempt } from './attempt.ts'
 import { inspectLog } from '../locate/partition-log.ts'
-import { type DataRootPath, type PartitionPath, rootStateOf } from '../locate/resolve-path.ts'
+import { type PartitionPath, rootStateOf } from '../locate/resolve-path.ts'
 import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
 import { withoutRecords, type WithoutRecords } from './unread.ts'
+import { livePartitions, type NodePaths } from '../locate/nodes.ts'
+import { absenceNotes } from '../../internal-topics/placement/notes.ts'
+import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
 
 const OFFSETS_TOPIC = '__consumer_offsets'
 const SHARE_STATE_TOPIC = '__share_group_state'
@@ -77,14 +79,16 @@ export interface GroupsOfRoot {
   readonly unreadable: number
   /** The root has partitions of `__consumer_offsets`. */
   readonly hasOffsets: boolean
+  /** Why groups may be missing, one sentence each. */
+  readonly notes: readonly string[]
 }
 
 /**
- * The groups of a log directory, from `__consumer_offsets` and `__share_group_state` alone, with the lag against the logs beside them.
+ * The groups of a node's log directories, from `__consumer_offsets` and `__share_group_state` alone, with the lag against the logs beside them.
  * @param now in milliseconds, for offsets that expire
  */
-export function groupsOf(root: DataRootPath, now: bigint): GroupsOfRoot {
-  const partitions = livePartitions(root)
+export function groupsOf(named: NodePaths, now: bigint): GroupsOfRoot {
+  const partitions = livePartitions(named)
   const replay = new GroupReplay()
   const errors: KafkatsError[] = []
   const shareState = new ShareStateReplay()
@@ -101,7 +105,7 @@ export function groupsOf(root: DataRootPath, now: bigint): GroupsOfRoot {
   replayed(SHARE_STATE_TOPIC, (_, batch) => {
     shareState.add(batch)
   })
-  const { found, error } = metadataOf(root.dir)
+  const { found, error } = named.node.metadata
   if (error !== undefined) errors.push(error)
   const ends = new LogEnds(partitions, errors)
   const groups = replay.groups().map((group) => {
@@ -123,7 +127,15 @@ export function groupsOf(root: DataRootPath, now: bigint): GroupsOfRoot {
     return summaryOf(group, offsets.sort(byTopicAndNumber), found?.image)
   })
   const hasOffsets = partitions.some(({ topic }) => topic === OFFSETS_TOPIC)
-  return { groups, errors, unreadable: replay.unreadable + shareState.unreadable, hasOffsets }
+  const absent = named.node
+    .absentPartitions()
+    .filter(({ topic }) => topic === OFFSETS_TOPIC || topic === SHARE_STATE_TOPIC)
+  const notes = [
+    ...(hasOffsets ? [] : [`this directory has no partition of ${OFFSETS_TOPIC}`]),
+    ...absenceNotes(absent).map((text) => `${text}; the groups that are kept there are left out`),
+  ]
+  const unreadable = replay.unreadable + shareState.unreadable
+  return { groups, errors, unreadable, hasOffsets, notes }
 }
 
 /** From the log start on. What is damaged is put into `errors`. */
@@ -192,6 +204,7 @@ class LogEnds {
   withoutRecords({ topic, partition }: Place, from: bigint, to: bigint): WithoutRecords | null {
     const path = this.#partitions.get(`${topic}-${partition}`)
     if (path === undefined || from >= to) return null
+    if (from < (remoteOffsetsOf(path.node, path.dir)?.localLogStartOffset ?? from)) return null
     const range = { startOffset: from, endOffset: to }
     return attempt(this.#errors, () => withoutRecords(path, range)) ?? null
   }

@@ -13,9 +13,8 @@ import {
   wasClosedCleanly,
 } from '../../storage/index.ts'
 import { dumpEntries } from '../dump/entries.ts'
-import { livePartitions, metadataOf } from '../locate/cluster-metadata.ts'
 import { dumpTarget, type DumpKind } from '../locate/file-target.ts'
-import { openToInspect } from '../locate/partition-log.ts'
+import { inspectLog, openToInspect } from '../locate/partition-log.ts'
 import {
   resolvePath,
   type DataRootPath,
@@ -33,6 +32,12 @@ import { attempt } from './attempt.ts'
 import { logBytesIn } from './log-bytes.ts'
 import { segmentStats } from './segment-stats.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
+import { livePartitions, nodeOfRoot } from '../locate/nodes.ts'
+import { placementNotes, remoteNotes } from '../../internal-topics/placement/notes.ts'
+import { EXPIRY_HINT, expiryText, expiryTimeOf } from '../loading/expiry.ts'
+import { offsetsOf } from './offsets.ts'
+import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
+import { metadataFileNotes } from '../../internal-topics/metadata/read-metadata-image.ts'
 
 /** Values of facts, by what they measure. */
 export type Fact =
@@ -46,6 +51,8 @@ export interface PathInfo {
   readonly facts: Readonly<Record<string, Fact>>
   /** What looks wrong at a glance; `verify` checks everything. */
   readonly problems: readonly string[]
+  /** What is no damage, and matters all the same: what is not on this disk, and what a broker would soon delete. */
+  readonly notes: readonly string[]
   /** Commands that say more, the most useful first. */
   readonly next: readonly { readonly command: string; readonly why: string }[]
 }
@@ -88,33 +95,38 @@ function problemText({ message, file }: Finding): string {
 }
 
 /** Looks at a path without reading whole logs. Throws NotAPartitionError for a path that is nothing of Kafka's. */
-export function infoOf(path: string, fs: FileSystem = diskFileSystem): PathInfo {
+export function infoOf(
+  path: string,
+  fs: FileSystem = diskFileSystem,
+  now = BigInt(Date.now()),
+): PathInfo {
   const found = resolvePath(path, fs)
   switch (found.kind) {
     case 'data-root':
-      return rootInfo(found, fs)
+      return rootInfo(found, fs, now)
     case 'partition':
-      return partitionInfo(found, fs)
+      return partitionInfo(found, fs, now)
     case 'file':
       return fileInfo(found, fs)
   }
 }
 
-function rootInfo(root: DataRootPath, fs: FileSystem): PathInfo {
+function rootInfo(root: DataRootPath, fs: FileSystem, now: bigint): PathInfo {
   const { dir, shown } = root
-  const { found, notes, error } = metadataOf(dir, fs)
+  const { found, error } = root.node.metadata
   const errors: KafkatsError[] = error === undefined ? [] : [error]
   const metaPath = join(dir, META_PROPERTIES_NAME)
-  // What is wrong with it is in the notes.
+  // What is wrong with it is among the problems.
   const meta = fs.exists(metaPath) ? attempt([], () => readMetaProperties(fs, metaPath)) : undefined
-  const partitions = livePartitions(root)
+  const partitions = livePartitions(nodeOfRoot(root))
   const readable = partitions.filter(({ denial }) => denial === undefined)
   const level = found?.image.features.get(METADATA_VERSION_FEATURE)
   const others = root.partitions.filter(({ name }) => !isLivePartitionFolder(name))
+  const own = partitions.filter(({ topic }) => isKafkasOwn(topic))
   const isBroker = meta !== undefined
   const wasClosed = fs.exists(join(dir, CLEAN_SHUTDOWN_NAME))
   const isRunning = readable.some((partition) => hasLiveWriter(fs, partition.dir, dir))
-  const problems = [...notes, ...errors.map(({ message }) => message)]
+  const problems = [...metadataFileNotes(dir, fs), ...errors.map(({ message }) => message)]
   if (isBroker && !wasClosed && !isRunning) {
     problems.push('the broker was not stopped in order: logs may end inside a batch')
   }
@@ -129,11 +141,14 @@ function rootInfo(root: DataRootPath, fs: FileSystem): PathInfo {
       isRunning,
       closedCleanly: wasClosed,
       topics: new Set(partitions.map(({ topic }) => topic)).size,
+      internalTopics: new Set(own.map(({ topic }) => topic)).size,
       partitions: partitions.length,
+      internalPartitions: own.length,
       bytes: readable.reduce((sum, partition) => sum + logBytesIn(partition.dir, fs), 0),
       beingDeletedOrStray: others.map(({ name }) => name),
     },
     problems,
+    notes: [...placementNotes(root.node), ...notesOn(readable, fs, now)],
     next: withVerify(shown, problems, [
       { command: `topics ${shellQuoted(shown)}`, why: 'what is in it, under which settings' },
       { command: `groups ${shellQuoted(shown)}`, why: 'who reads it, how far behind' },
@@ -142,7 +157,7 @@ function rootInfo(root: DataRootPath, fs: FileSystem): PathInfo {
   }
 }
 
-function partitionInfo(partition: PartitionPath, fs: FileSystem): PathInfo {
+function partitionInfo(partition: PartitionPath, fs: FileSystem, now: bigint): PathInfo {
   const { shown, dir, topic, root } = partition
   const errors: KafkatsError[] = []
   const isBeingWritten = hasLiveWriter(fs, dir, root)
@@ -158,12 +173,12 @@ function partitionInfo(partition: PartitionPath, fs: FileSystem): PathInfo {
     attempt(errors, () => {
       const log = openToInspect(partition, fs)
       try {
-        const { logStartOffset, highWatermark, lastStableOffset, logEndOffset } = log
+        const { highWatermark, lastStableOffset } = log
         Object.assign(facts, {
           closedCleanly: isClosed,
           segments: log.segments.length,
           bytes: log.sizeInBytes,
-          ...{ logStartOffset, highWatermark, lastStableOffset, logEndOffset },
+          ...offsetsOf(log),
           leaderEpoch: log.leaderEpochs.latestEpoch ?? null,
           newestTimestamp: newestTimestamp(log),
           settings: topicSettings(fs)(dir),
@@ -183,12 +198,33 @@ function partitionInfo(partition: PartitionPath, fs: FileSystem): PathInfo {
     kind: 'partition',
     facts,
     problems,
+    notes: partition.hasLog ? notesOn([partition], fs, now) : [],
     next: withVerify(shown, problems, [
       { command: `read ${shellQuoted(shown)} --last 5`, why: 'its newest records' },
       { command: `stats ${shellQuoted(shown)}`, why: 'sizes, codecs, keys' },
       { command: `segments ${shellQuoted(shown)}`, why: 'its files, one by one' },
     ]),
   }
+}
+
+/** What of some partitions is only in remote storage, and which of them a broker would soon empty. */
+function notesOn(partitions: readonly PartitionPath[], fs: FileSystem, now: bigint): string[] {
+  const expired = partitions.filter((each) => isExpired(each, fs, now)).map(({ name }) => name)
+  return [
+    ...remoteNotes(partitions, 'were not looked at'),
+    ...(expired.length === 0 ? [] : [`${expiryText(expired)}; ${EXPIRY_HINT}`]),
+  ]
+}
+
+function isExpired(partition: PartitionPath, fs: FileSystem, now: bigint): boolean {
+  const limit = partition.node && expiryTimeOf(partition.node, partition.topic, now)
+  if (limit === undefined) return false
+  const isOld = (log: Log): boolean => {
+    // The newest segment comes first, because in a log that is in use it decides.
+    const filled = log.segments.filter(({ size }) => size > 0).reverse()
+    return filled.length > 0 && filled.every(({ largestTimestamp }) => largestTimestamp < limit)
+  }
+  return attempt([], () => inspectLog(partition, isOld, fs)) === true
 }
 
 /** The last segment may have no batch yet, and after a crash a time index full of zeros. */
@@ -257,6 +293,7 @@ function fileInfo(file: FilePath, fs: FileSystem): PathInfo {
     kind: 'file',
     facts,
     problems,
+    notes: [],
     next: [...index, { command: `dump ${shellQuoted(shown)}`, why: 'everything in it' }],
   }
 }

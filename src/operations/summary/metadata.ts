@@ -13,7 +13,7 @@ import {
   META_PROPERTIES_NAME,
   readMetaProperties,
 } from '../../storage/index.ts'
-import type { DataRootPath } from '../locate/resolve-path.ts'
+import type { NodePaths } from '../locate/nodes.ts'
 
 /** The metadata of a cluster, from a log directory or from its controllers. */
 export interface ClusterMetadata {
@@ -69,9 +69,10 @@ export interface MetadataSummary {
 
 /** @throws InvalidArgumentError for a root without a metadata log */
 export function metadataOfRoot(
-  { dir }: DataRootPath,
+  { node, roots }: NodePaths,
   fs: FileSystem = diskFileSystem,
 ): ClusterMetadata {
+  const dir = node.metadataDir ?? roots[0]?.dir ?? ''
   const log = readMetadataLog(fs, dir, { withoutQuorumState: true })
   if (log === undefined) throw withoutMetadata(dir, fs)
   const path = join(dir, META_PROPERTIES_NAME)

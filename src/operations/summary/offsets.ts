@@ -16,11 +16,15 @@ export interface FoundOffset {
 
 export interface PartitionOffsets {
   readonly logStartOffset: bigint
+  /** The first offset on this disk; only if the offsets before it are in remote storage. */
+  readonly localLogStartOffset?: bigint
   readonly highWatermark: bigint
   readonly lastStableOffset: bigint
   readonly logEndOffset: bigint
   /** Only if a time was given; null if no record is that late. */
   readonly found?: FoundOffset | null
+  /** In place of `found`: the answer for the time depends on records that are only in remote storage. */
+  readonly needsRemote?: true
 }
 
 export const NAMED_TIMES = {
@@ -32,8 +36,18 @@ export const NAMED_TIMES = {
 /** The offsets of a log, and the one for a time: milliseconds, or one of {@link NAMED_TIMES}. */
 export function offsetsOf(log: Log, timestamp?: bigint): PartitionOffsets {
   const { logStartOffset, highWatermark, lastStableOffset, logEndOffset } = log
-  const offsets = { logStartOffset, highWatermark, lastStableOffset, logEndOffset }
+  const localLogStartOffset = log.segments[0]?.baseOffset ?? logStartOffset
+  const hasRemote = localLogStartOffset > logStartOffset
+  const offsets = {
+    logStartOffset,
+    ...(hasRemote && { localLogStartOffset }),
+    ...{ highWatermark, lastStableOffset, logEndOffset },
+  }
   if (timestamp === undefined) return offsets
+  // Timestamps need not rise, so a remote record may be the answer for any time.
+  if (hasRemote && timestamp !== EARLIEST_TIMESTAMP && timestamp !== LATEST_TIMESTAMP) {
+    return { ...offsets, needsRemote: true }
+  }
   const found = log.offsetForTimestamp(timestamp)
   if (found === undefined || found.offset < 0n) return { ...offsets, found: null }
   return { ...offsets, found: { ...found, leaderEpoch: found.leaderEpoch ?? -1 } }

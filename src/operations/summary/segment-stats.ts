@@ -163,6 +163,8 @@ function addCodec(
   }
   sums.batches++
   sums.bytes += batch.sizeInBytes - headerBytes(batch)
+  // An empty batch has nothing to decompress, whatever codec it names.
+  if (batch.count === 0) return
   if (type === 'none' || sums.sampled + batch.sizeInBytes > MAX_SAMPLED_BYTES) return
   const whole = scanner.whole(batch)
   const compressed =

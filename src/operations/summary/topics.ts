@@ -10,10 +10,12 @@ import {
   parseLogConfig,
   topicIdIn,
 } from '../../storage/index.ts'
-import { livePartitions, metadataOf } from '../locate/cluster-metadata.ts'
 import { openToInspect } from '../locate/partition-log.ts'
-import type { DataRootPath, PartitionPath } from '../locate/resolve-path.ts'
+import type { PartitionPath } from '../locate/resolve-path.ts'
 import { firstTimestampOf } from './segment-stats.ts'
+import { livePartitions, type NodePaths } from '../locate/nodes.ts'
+import { placementNotes } from '../../internal-topics/placement/notes.ts'
+import { isTiered, remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
 
 export interface TopicSummary {
   readonly topic: string
@@ -25,8 +27,10 @@ export interface TopicSummary {
   readonly partitions: number
   /** In the cluster; null if the root does not say. */
   readonly partitionsOfCluster: number | null
-  /** From the log start on; null if they were not counted. */
+  /** From the log start on, without those that are only in remote storage; null if they were not counted. */
   readonly records: bigint | null
+  /** How many offsets are only in remote storage; absent for a topic without tiered storage. */
+  readonly remoteOffsets?: bigint
   readonly bytes: number
   readonly segments: number
   /** Of the first and the latest record, in milliseconds; null without a time, and if records were not counted. */
@@ -44,6 +48,8 @@ export interface TopicsOfRoot {
   readonly errors: readonly KafkatsError[]
   /** How many topics that Kafka keeps for itself are there and not listed. */
   readonly leftOut: number
+  /** Which partitions are absent or stray, one sentence each. */
+  readonly notes: readonly string[]
 }
 
 interface Totals {
@@ -56,13 +62,13 @@ interface Totals {
 }
 
 /**
- * A row for each topic with partitions in a log directory, by name. Yields how many bytes of logs it has passed.
+ * A row for each topic with partitions in the log directories of a node, by name. Yields how many bytes of logs it has passed.
  * @param options.count reads the headers of all batches to count records; otherwise logs are only opened
  * @param options.internal lists the topics that Kafka keeps for itself too
  * @param options.onRecords is called with the greatest time of each batch that is counted, and how many records count
  */
 export function* topicsOf(
-  root: DataRootPath,
+  named: NodePaths,
   options: {
     readonly count: boolean
     readonly internal: boolean
@@ -70,11 +76,11 @@ export function* topicsOf(
   },
   fs: FileSystem = diskFileSystem,
 ): Generator<number, TopicsOfRoot, void> {
-  const { found, error } = metadataOf(root.dir, fs)
+  const { found, error } = named.node.metadata
   const errors = error === undefined ? [] : [error]
   const byTopic = new Map<string, PartitionPath[]>()
   const leftOut = new Set<string>()
-  for (const partition of livePartitions(root)) {
+  for (const partition of livePartitions(named)) {
     if (isKafkasOwn(partition.topic) && !options.internal) {
       leftOut.add(partition.topic)
       continue
@@ -114,7 +120,7 @@ export function* topicsOf(
     }
     topics.push(summaryOf(topic, partitions, totals, { image: found?.image, ...options, fs }))
   }
-  return { topics, errors, leftOut: leftOut.size }
+  return { topics, errors, leftOut: leftOut.size, notes: placementNotes(named.node) }
 }
 
 type OnBatch = (timestamp: bigint, records: number) => void
@@ -187,6 +193,11 @@ function summaryOf(
 ): TopicSummary {
   const { image, count, fs } = context
   const known = image?.topics.get(topic)
+  const remote = partitions.flatMap(({ node, dir }) => remoteOffsetsOf(node, dir) ?? [])
+  const remoteOffsets = remote.reduce(
+    (sum, it) => sum + it.localLogStartOffset - it.logStartOffset,
+    0n,
+  )
   return {
     topic,
     topicId: known?.topicId ?? idInFolders(partitions, fs),
@@ -195,6 +206,7 @@ function summaryOf(
     partitionsOfCluster: known?.partitions.length ?? null,
     ...totals,
     records: count ? totals.records : null,
+    ...((remote.length > 0 || isTiered(image?.topicConfigs.get(topic))) && { remoteOffsets }),
     settings: image === undefined ? null : differingSettings(image.topicConfigs.get(topic)),
   }
 }

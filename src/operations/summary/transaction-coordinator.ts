@@ -1,6 +1,6 @@
 import { KafkatsError } from '../../errors.ts'
 import type { FileSystem } from '../../storage/index.ts'
-import { dataRootAt, livePartitions } from '../locate/cluster-metadata.ts'
+import { dataRootAt, livePartitions } from '../locate/nodes.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
 import {
   type TransactionalId,
@@ -17,16 +17,17 @@ export interface CoordinatorView {
 }
 
 /**
- * Looks up producers in the partitions of `__transaction_state` that the log directory has. A producer that is in none of them may be
+ * Looks up producers in the partitions of `__transaction_state` that the node has. A producer that is in none of them may be
  * another broker's; undefined if the root has none that can be read.
  */
 export function coordinatorViews(
   fs: FileSystem,
-  { root, topic, partition }: PartitionPath,
+  { root, node, topic, partition }: PartitionPath,
   open: readonly { readonly producerId: bigint }[],
 ): ReadonlyMap<bigint, CoordinatorView> | undefined {
   if (root === undefined || open.length === 0) return undefined
-  const read = livePartitions(dataRootAt(root, fs))
+  const roots = [root, ...(node?.nearbyDirectories ?? [])].map((dir) => dataRootAt(dir, fs))
+  const read = livePartitions({ roots })
     .filter((each) => each.topic === TRANSACTIONS_TOPIC)
     .flatMap((each) => readableIds(fs, each))
   if (read.length === 0) return undefined

@@ -1,11 +1,21 @@
 import type { KafkatsError } from '../../errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import { readEndTransactionMarker } from '../../records/control-record.ts'
-import { diskFileSystem, type FileSystem, hasLiveWriter, type Log } from '../../storage/index.ts'
+import {
+  diskFileSystem,
+  type FileSystem,
+  hasLiveWriter,
+  type Log,
+  readSnapshotFile,
+  snapshotFileName,
+} from '../../storage/index.ts'
 import { PartitionWalk, readOnlyContext } from '../scan/partition-walk.ts'
 import { type CoordinatorView, coordinatorViews } from './transaction-coordinator.ts'
 import { inspectLog } from '../locate/partition-log.ts'
 import type { PartitionPath } from '../locate/resolve-path.ts'
+import { join } from 'node:path'
+import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
 
 export interface OpenTransaction {
   readonly producerId: bigint
@@ -177,6 +187,15 @@ function firstTimestamp(
   return undefined
 }
 
+/** The first offsets, by producer, of the transactions that began in remote storage. The snapshot at the first segment has them. */
+function openAtLocalStart(fs: FileSystem, { node, dir }: PartitionPath): Map<bigint, bigint> {
+  const start = remoteOffsetsOf(node, dir)?.localLogStartOffset
+  if (start === undefined) return new Map()
+  const entries = ifReadable(() => readSnapshotFile(fs, join(dir, snapshotFileName(start)))) ?? []
+  const open = entries.filter(({ currentTxnFirstOffset }) => currentTxnFirstOffset >= 0n)
+  return new Map(open.map((entry) => [entry.producerId, entry.currentTxnFirstOffset]))
+}
+
 function* walk(
   fs: FileSystem,
   partition: PartitionPath,
@@ -187,7 +206,7 @@ function* walk(
     // Also what is below the log start, because a transaction may have started there.
     { read: 'headers', startOffset: 0n },
   )
-  const open = new Map<bigint, bigint>()
+  const open = openAtLocalStart(fs, partition)
   let bytes = 0
   try {
     for (let event = walker.next(); event !== undefined; event = walker.next()) {

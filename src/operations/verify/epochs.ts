@@ -64,7 +64,9 @@ export class EpochCheck {
     })
     const bytes = fileSystem.readFile(this.#path, MAX_CANONICAL_BYTES)
     const written = encodeCheckpoint(entries.map(({ epoch, startOffset }) => [epoch, startOffset]))
-    if (bytes.length > 0 && !bytes.equals(written)) {
+    // Kafka ends lines as its platform does, so with CR LF on Windows.
+    const text = written.toString('latin1')
+    if (!['', text, text.replaceAll('\n', '\r\n')].includes(bytes.toString('latin1'))) {
       this.#reporter.report(
         'E1-format',
         { file: this.#path },

@@ -346,8 +346,8 @@ class PartitionVerification {
     if (!this.#fileSystem.exists(path)) return undefined
     try {
       const { version, topicId } = readPartitionMetadata(this.#fileSystem, path)
-      const written = `version: 0\ntopic_id: ${topicId}`
-      if (version !== 0 || this.#fileSystem.readFile(path, 65_536).toString() !== written) {
+      const written = ['\n', '\r\n'].map((end) => `version: 0${end}topic_id: ${topicId}`)
+      if (version !== 0 || !written.includes(this.#fileSystem.readFile(path, 65_536).toString())) {
         this.#reporter.report(
           'K8-metadata-edited',
           { file: path },

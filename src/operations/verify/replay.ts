@@ -208,7 +208,11 @@ export class ProducerReplay {
     say: (code: FindingCode, message: string) => void,
   ): PassedMarker | undefined {
     // The cleaner leaves an emptied control batch as a trace of its producer.
-    if (batch.count === 0) this.#producer(batch.producerId, batch.place.file ?? '')
+    if (batch.count === 0) {
+      this.#producer(batch.producerId, batch.place.file ?? '')
+      // The marker is gone as if its offset were missing, and a snapshot may still know what it said.
+      this.#gap(offset + 1n)
+    }
     const read = readMarker(batch)
     if (read === undefined) return undefined
     const { marker, timestamp } = read

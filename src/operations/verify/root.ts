@@ -3,7 +3,6 @@ import { CorruptCheckpointError, StorageIoError } from '../../errors.ts'
 import {
   CheckpointNumberError,
   CLEANER_OFFSET_CHECKPOINT_NAME,
-  type ConfigProperties,
   type FileSystem,
   isDataRoot,
   isFolder,
@@ -11,7 +10,6 @@ import {
   LOG_START_OFFSET_CHECKPOINT_NAME,
   META_PROPERTIES_NAME,
   type MetaProperties,
-  parseLogConfig,
   parsePartitionFolder,
   PARTITION_METADATA_NAME,
   readMetaProperties,
@@ -32,16 +30,22 @@ import { BEFORE_0_11, zooKeeperReleases } from './writer-era.ts'
 import { hadRecordsAfterEnd } from '../loading/closed-end.ts'
 import { missingTopicIdHint } from '../loading/remedy.ts'
 import { metaProblem } from '../loading/data-root.ts'
-import { identityHint } from '../loading/log-directories.ts'
+import { identityHint, rootsOfNode } from '../loading/log-directories.ts'
 import {
   type LoadedMetadata,
+  loadedNode,
   metadataCure,
+  metadataLogs,
+  type MetadataLogs,
   nodesIn,
-  readableMetadata,
 } from '../loading/metadata-log.ts'
 import { checkStray, type PlacedRoot, strayHint } from '../loading/placement.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
+import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import { remoteOffsetsOf, tieringOf } from '../../internal-topics/placement/tiering.ts'
+import { remoteOffsetsText } from '../../internal-topics/placement/notes.ts'
+import { expiryText, expiryTimeOf } from '../loading/expiry.ts'
 
 const CLEAN_SHUTDOWN_NAME = '.kafka_cleanshutdown'
 /** The directories of a log directory that a broker does not take for partitions; it removes the marker first. Kafka: LogManager.loadLogs */
@@ -78,7 +82,8 @@ export class RootFiles implements PlacedRoot {
   /** Names of the checkpoints that this user may not read. */
   readonly #denied = new Set<string>()
   #withoutTopicId = 0
-  #metadata: { readonly log: LoadedMetadata | undefined } | undefined
+  readonly #logs: MetadataLogs
+  readonly #node: NodeLayout
   #isForeign: boolean | undefined
 
   /** @param named all log directories that were named */
@@ -87,7 +92,10 @@ export class RootFiles implements PlacedRoot {
     dir: string,
     reporter: FindingReporter,
     named: readonly string[] = [],
+    logs = metadataLogs(fileSystem),
   ) {
+    this.#logs = logs
+    this.#node = loadedNode(fileSystem, [dir, ...rootsOfNode(fileSystem, dir, named)], logs)
     this.dir = dir
     this.#fileSystem = fileSystem
     this.#reporter = reporter
@@ -172,6 +180,7 @@ export class RootFiles implements PlacedRoot {
       cleanShutdown: this.wasClosed,
       logStartOffset: this.#logStarts.get(checkpointName(partition)),
       recoveryPoint: this.#recoveryPoints.get(checkpointName(partition)),
+      isTiered: remoteOffsetsOf(this.#node, join(this.dir, partition)) !== undefined,
       mayLackTimeIndexes: this.#olderReleases === BEFORE_0_11,
     }
   }
@@ -209,12 +218,15 @@ export class RootFiles implements PlacedRoot {
     if (aside !== undefined) {
       const dir = join(this.dir, partition)
       const hint =
-        aside === '-stray' ? strayHint(this.metadata, { dir, topicId: report.topicId }) : undefined
+        aside === '-stray'
+          ? strayHint(this.#nodeMetadata, { dir, topicId: report.topicId })
+          : undefined
       this.#reporter.report('K13-set-aside', { file: dir }, ASIDE[aside], hint)
       return
     }
     // All that it lacks is in the directory below.
     if (report.isTooDeep) return
+    this.#checkRemote(report)
     this.#checkGap(report)
     this.#checkAge(report)
     this.#checkTopicId(report)
@@ -232,7 +244,7 @@ export class RootFiles implements PlacedRoot {
       if (logStart > logEndOffset) {
         const message = `log start ${logStart} is beyond the log end ${logEndOffset}`
         say('K2-log-start', LOG_START_OFFSET_CHECKPOINT_NAME, logStart, message)
-      } else if (logStart <= firstBaseOffset) {
+      } else if (logStart <= firstBaseOffset && !this.#isTiered(partition)) {
         const message = `log start ${logStart} is not above the first segment's base ${firstBaseOffset}`
         say('K3-log-start', LOG_START_OFFSET_CHECKPOINT_NAME, logStart, message)
       }
@@ -277,14 +289,31 @@ export class RootFiles implements PlacedRoot {
     if (this.wasClosed) this.#checkClosed(report, start, recoveryPoint)
   }
 
+  /** Kafka writes the log start of a tiered partition always. */
+  #isTiered(partition: string): boolean {
+    return tieringOf(this.#node, join(this.dir, partition)) !== undefined
+  }
+
+  #checkRemote({ partition }: PartitionReport): void {
+    const dir = join(this.dir, partition)
+    const remote = remoteOffsetsOf(this.#node, dir)
+    if (remote === undefined) return
+    this.#reporter.report(
+      'K29-remote-not-checked',
+      { file: dir, offset: remote.logStartOffset },
+      `${remoteOffsetsText(partition, remote)}; those records were not checked`,
+    )
+  }
+
   /** Only compaction takes offsets from the middle of a log. */
   #checkGap({ partition, gap }: PartitionReport): void {
     const { topic = '' } = parsePartitionFolder(partition) ?? {}
     if (gap === undefined || this.#cleaned.has(checkpointName(partition))) return
-    if (this.metadata?.topics.has(topic) !== true) return
+    const configs = this.#node.configsOf(topic)
+    if (configs === undefined) return
     const policies = [
-      this.metadata.state.topicConfigs.get(topic)?.get('cleanup.policy'),
-      this.metadata.state.brokerConfigs.get('')?.get('log.cleanup.policy'),
+      configs.get('cleanup.policy'),
+      this.#node.clusterConfigs.get('log.cleanup.policy'),
     ]
     if (policies.some((policy) => policy?.includes('compact') === true)) return
     const { first, last } = gap
@@ -299,34 +328,25 @@ export class RootFiles implements PlacedRoot {
   /** Remembers a partition that the first retention check of a broker empties, as it does in an old backup. */
   #checkAge({ partition, maxTimestamp, records }: PartitionReport): void {
     const { topic = '' } = parsePartitionFolder(partition) ?? {}
-    if (records === 0 || maxTimestamp < 0n || topic.startsWith('__')) return
-    if (this.metadata?.topics.has(topic) !== true) return
-    const given = this.metadata.state.topicConfigs.get(topic)
-    const settings = ['cleanup.policy', 'retention.ms'].flatMap((name) => {
-      const value = given?.get(name)
-      return value === undefined ? [] : [[name, value]]
-    })
-    const config = parseLogConfig(Object.fromEntries(settings) as ConfigProperties)
-    if (!config.delete || config.retentionMs < 0n) return
-    if (BigInt(Date.now()) - maxTimestamp > config.retentionMs) this.#expired.push(partition)
+    if (records === 0 || maxTimestamp < 0n) return
+    const limit = expiryTimeOf(this.#node, topic, BigInt(Date.now()))
+    if (limit !== undefined && maxTimestamp < limit) this.#expired.push(partition)
   }
 
   #sayExpired(): void {
-    const [first, ...others] = this.#expired
-    if (first === undefined) return
-    const which =
-      others.length === 0 ? first : `${this.#expired.length} partitions, such as ${first}`
-    this.#reporter.report(
-      'K28-expired',
-      { file: this.dir },
-      `a broker soon deletes all records of ${which}: they are older than retention.ms, by the topic's settings or Kafka's default`,
-    )
+    if (this.#expired.length === 0) return
+    this.#reporter.report('K28-expired', { file: this.dir }, expiryText(this.#expired))
   }
 
   /** Read when it is needed; absent if the log is not in this log directory. */
   get metadata(): LoadedMetadata | undefined {
-    this.#metadata ??= { log: readableMetadata(this.#fileSystem, this.dir) }
-    return this.#metadata.log
+    return this.#logs(this.dir)
+  }
+
+  /** The metadata log in this or in another named log directory of the node. */
+  get #nodeMetadata(): LoadedMetadata | undefined {
+    const { metadataDir, isMetadataElsewhere } = this.#node
+    return metadataDir === undefined || isMetadataElsewhere ? undefined : this.#logs(metadataDir)
   }
 
   endOf(partition: string): bigint | undefined {
@@ -362,9 +382,10 @@ export class RootFiles implements PlacedRoot {
     const path = join(dir, PARTITION_METADATA_NAME)
     if (!this.isBrokers) return
     if (topicId !== undefined) {
-      if (partition === METADATA_FOLDER || this.metadata === undefined) return
+      const metadata = this.#nodeMetadata
+      if (partition === METADATA_FOLDER || metadata === undefined) return
       if (this.#checkForeignMetadata()) return
-      checkStray(this.metadata, { dir, topicId }, this.meta?.nodeId, this.#reporter)
+      checkStray(metadata, { dir, topicId }, this.meta?.nodeId, this.#reporter)
       return
     }
     if (this.#fileSystem.exists(path)) return
@@ -378,11 +399,7 @@ export class RootFiles implements PlacedRoot {
       { file: path },
       'the partition has no topic id: a broker sets such a directory aside as stray',
       instead.reindex ??
-        missingTopicIdHint(
-          this.#fileSystem,
-          dir,
-          (_, topic) => this.metadata?.topics.get(topic)?.topicId,
-        ),
+        missingTopicIdHint(this.#fileSystem, dir, (_, topic) => this.#node.topic(topic)?.topicId),
     )
   }
 
@@ -434,9 +451,9 @@ export class RootFiles implements PlacedRoot {
   /** Whether the metadata log has a partition on this node: then more is said of it than that its directory is missing. */
   #isPlaced(name: string): boolean {
     const { nodeId } = this.meta ?? {}
-    if (this.metadata?.failure !== undefined) return false
+    if (this.#nodeMetadata?.failure !== undefined) return false
     const { topic = '', partition = 0 } = parsePartitionFolder(name) ?? {}
-    const replicas = this.metadata?.topics.get(topic)?.partitions.get(partition)?.replicas ?? []
+    const replicas = this.#node.topic(topic)?.partitions.get(partition)?.replicas ?? []
     return nodeId !== undefined && replicas.includes(nodeId)
   }
 

@@ -28,7 +28,7 @@ import { HeaderCheck } from '../scan/header-check.ts'
 import { ROOT_FILE_NAMES, RootFiles } from './root.ts'
 import { checkClusterFiles, checkTwins, sharedIdHint } from '../loading/data-root.ts'
 import { compareRoots } from '../loading/log-directories.ts'
-import { readableMetadata } from '../loading/metadata-log.ts'
+import { metadataLogs, type MetadataLogs, readableMetadata } from '../loading/metadata-log.ts'
 import { checkPlacement } from '../loading/placement.ts'
 import { METADATA_FOLDER } from '../../internal-topics/metadata/log.ts'
 
@@ -118,6 +118,7 @@ class VerifyRun {
   /** All log directories that were named. */
   readonly #named: readonly string[]
   readonly #roots: RootFiles[] = []
+  readonly #logs: MetadataLogs
   /** Topic id by topic, and the directory that has it. */
   readonly #topicIds = new Map<string, { readonly id: string; readonly dir: string }>()
   /** Topic by topic id, and the directory that has it. */
@@ -128,6 +129,7 @@ class VerifyRun {
   constructor(options: VerifyOptions, named: readonly string[]) {
     this.#options = options
     this.#named = named
+    this.#logs = metadataLogs(options.fileSystem)
     this.#reporter = new FindingReporter(options.onFinding)
   }
 
@@ -142,7 +144,13 @@ class VerifyRun {
   }
 
   *#root(dir: string): Generator<number, void, void> {
-    const root = new RootFiles(this.#options.fileSystem, dir, this.#reporter, this.#named)
+    const root = new RootFiles(
+      this.#options.fileSystem,
+      dir,
+      this.#reporter,
+      this.#named,
+      this.#logs,
+    )
     this.#roots.push(root)
     const names = root.partitions()
     let macOsFiles = 0
@@ -170,7 +178,7 @@ class VerifyRun {
     const root =
       rootDir === undefined
         ? undefined
-        : new RootFiles(this.#options.fileSystem, rootDir, this.#reporter)
+        : new RootFiles(this.#options.fileSystem, rootDir, this.#reporter, [], this.#logs)
     const report = yield* this.#walk(shown, root)
     if (report === undefined) {
       throw new NotAPartitionError(`${shown} was deleted while it was checked`, { file: shown })
@@ -365,7 +373,7 @@ class VerifyRun {
     }
     const brokers = this.#roots.filter((root) => root.isBrokers)
     for (const roots of isOneBroker ? [brokers] : brokers.map((root) => [root])) {
-      checkPlacement(roots, this.#reporter)
+      checkPlacement(this.#options.fileSystem, roots, this.#logs, this.#reporter)
     }
     this.#reporter.flush()
   }

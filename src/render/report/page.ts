@@ -2,7 +2,7 @@ import type { Report } from '../../operations/report/collect.ts'
 import type { PartitionPicture } from '../../operations/report/partition.ts'
 import type { Finding } from '../../operations/finding.ts'
 import { verdictOf } from '../findings-text.ts'
-import { formatBytes, formatCount, formatTime, plural } from '../format.ts'
+import { formatBytes, formatCount, formatTime, plural, sentence } from '../format.ts'
 import { factRows } from '../summary/info.ts'
 import { rateChart, segmentsChart } from './charts.ts'
 import { Html, markup } from './html.ts'
@@ -60,7 +60,7 @@ export function reportPage(report: Report, program: string): string {
 <p class="soft">${kind}</p>
 <h1>${info.path}</h1>
 <p class="verdict ${TONES[severity]}">${words}${counted === '' ? '' : ` (${counted})`}</p>
-${info.problems.map((problem) => markup`<p>${problem}</p>\n`)}
+${info.problems.map((problem) => markup`<p>${problem}</p>\n`)}${info.notes.map((note) => markup`<p class="warn">${sentence(note)}</p>\n`)}
 <nav aria-label="Sections"><ul>${links.map(([id, name]) => markup`<li><a href="#${id}">${name}</a></li>`)}</ul></nav>
 ${factList([...sums, ...known])}
 </header>

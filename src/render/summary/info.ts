@@ -1,5 +1,5 @@
 import type { CheckedInfo, Fact, PathInfo } from '../../operations/summary/info.ts'
-import { formatBytes, formatTime } from '../format.ts'
+import { formatBytes, formatTime, sentence } from '../format.ts'
 import { paint } from '../color.ts'
 import { verdictOf } from '../findings-text.ts'
 import { wrap } from '../wrap.ts'
@@ -12,7 +12,7 @@ const KINDS: Readonly<Record<PathInfo['kind'], string>> = {
 
 /** One screen: what the path is, what is wrong with it, and what to ask next. */
 export function infoText(
-  { path, kind, facts, problems, next, found }: CheckedInfo,
+  { path, kind, facts, problems, notes, next, found }: CheckedInfo,
   options: { readonly width?: number; readonly color?: boolean } = {},
 ): string {
   const { width = 80, color = false } = options
@@ -24,11 +24,12 @@ export function infoText(
       `  ${label.padEnd(column)}${wrap(text, width - column - 2).replaceAll('\n', indent)}`,
   )
   const parts = [`${path}: ${KINDS[kind]}\n${shown.join('\n')}`]
-  if (problems.length > 0) {
-    const list = problems.map((problem) => `  ${wrap(problem, width - 2).replaceAll('\n', '\n  ')}`)
-    const head = found === null ? 'Wrong at a glance' : 'Wrong'
-    parts.push(`${paint('bold', head, color)}\n${list.join('\n')}`)
+  const addList = (head: string, items: readonly string[]): void => {
+    const list = items.map((item) => `  ${wrap(item, width - 2).replaceAll('\n', '\n  ')}`)
+    if (items.length > 0) parts.push(`${paint('bold', head, color)}\n${list.join('\n')}`)
   }
+  addList(found === null ? 'Wrong at a glance' : 'Wrong', problems)
+  addList('Take care', notes.map(sentence))
   const commands = next.map(({ command, why }) => `  kafkats ${command}\n      ${why}`)
   parts.push(`${paint('bold', 'Next', color)}\n${commands.join('\n')}`)
   return `${parts.join('\n\n')}\n`
@@ -43,8 +44,16 @@ function verdictRow(found: NonNullable<CheckedInfo['found']>): readonly [string,
 export function factRows(
   facts: PathInfo['facts'],
 ): readonly (readonly [label: string, text: string])[] {
-  return Object.entries(facts).flatMap(([name, value]) => {
-    const text = factText(name, value)
+  const { internalTopics, internalPartitions, ...others } = facts
+  const own: PathInfo['facts'] = {
+    topics: internalTopics ?? 0,
+    partitions: internalPartitions ?? 0,
+  }
+  return Object.entries(others).flatMap(([name, value]) => {
+    const internal = Number(own[name] ?? 0)
+    // As in "topics" and "serve", the count is that of the users' topics.
+    const text =
+      internal > 0 ? `${Number(value) - internal}, and ${internal} internal` : factText(name, value)
     return text === '' ? [] : [[labelOf(name), text] as const]
   })
 }

@@ -7,12 +7,22 @@ export function offsetsText(
   options: { readonly width?: number; readonly color?: boolean } = {},
 ): string {
   const { width = 80, color = false } = options
+  const hasRemote = rows.some(({ result }) => result.localLogStartOffset !== undefined)
+  const ifRemote = <T>(cell: T): T[] => (hasRemote ? [cell] : [])
   const offsets = renderTable({
-    head: ['partition', 'log start', 'high\nwatermark', 'last\nstable', 'log end'],
-    align: ['left', 'right', 'right', 'right', 'right'],
+    head: [
+      'partition',
+      'log start',
+      ...ifRemote('local\nlog start'),
+      'high\nwatermark',
+      'last\nstable',
+      'log end',
+    ],
+    align: ['left', 'right', 'right', 'right', 'right', 'right'],
     rows: rows.map(({ partition, result }) => [
       partition,
       result.logStartOffset.toString(),
+      ...ifRemote(String(result.localLogStartOffset ?? result.logStartOffset)),
       result.highWatermark.toString(),
       result.lastStableOffset.toString(),
       result.logEndOffset.toString(),
@@ -20,13 +30,14 @@ export function offsetsText(
     width,
     color,
   })
-  if (rows.every(({ result }) => result.found === undefined)) return `${offsets}\n`
+  if (rows.every(({ result }) => result.found === undefined && result.needsRemote !== true))
+    return `${offsets}\n`
   const found = renderTable({
     head: ['partition', 'found at', 'time', 'leader\nepoch'],
     align: ['left', 'right', 'left', 'right'],
-    rows: rows.map(({ partition, result: { found } }) =>
+    rows: rows.map(({ partition, result: { found, needsRemote } }) =>
       found === undefined || found === null
-        ? [partition, 'no record', '', '']
+        ? [partition, needsRemote ? 'not known' : 'no record', '', '']
         : [
             partition,
             found.offset.toString(),

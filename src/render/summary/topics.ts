@@ -1,5 +1,6 @@
 import type { TopicSummary } from '../../operations/summary/topics.ts'
 import { formatBytes, formatCount, formatMinute, renderTable } from '../table.ts'
+import { wrap } from '../wrap.ts'
 
 /** A row for each topic, its settings below the table, and how many of Kafka's own are not there. */
 export function topicsText(
@@ -12,12 +13,12 @@ export function topicsText(
   if (topics.length === 0) return `${['No topics.', ...hidden].join('\n')}\n`
   const isCounted = topics.some(({ records }) => records !== null)
   const table = renderTable({
-    head: ['topic', 'parti-\ntions', 'records', 'bytes', 'seg-\nments', 'epoch', 'first and last'],
+    head: ['topic', 'partitions', 'records', 'bytes', 'segments', 'epoch', 'first and last'],
     align: ['left', 'right', 'right', 'right', 'right', 'right', 'left'],
     rows: topics.map((topic) => [
       topic.topic,
       partitionsText(topic),
-      topic.records === null ? '' : formatCount(topic.records),
+      recordsText(topic),
       formatBytes(topic.bytes),
       formatCount(topic.segments),
       topic.leaderEpoch < 0 ? '' : String(topic.leaderEpoch),
@@ -36,14 +37,30 @@ export function topicsText(
     ])
     parts.push(renderTable({ head: ['topic', 'settings'], rows, ...options }))
   } else if (topics.every((topic) => topic.settings === null)) {
-    parts.push('The root has no metadata log that can be read: settings are not known.')
+    parts.push('The settings are not known, because there is no metadata log that can be read.')
   }
-  const notes = [...hidden, ...(isCounted ? [] : ['Records were not counted.'])]
+  const hasRemote = topics.some(({ remoteOffsets = 0n }) => remoteOffsets > 0n)
+  const notes = [
+    ...hidden,
+    ...(isCounted ? [] : ['Records were not counted.']),
+    ...(hasRemote ? [wrap(REMOTE_NOTE, options.width ?? 80)] : []),
+  ]
   if (notes.length > 0) parts.push(notes.join('\n'))
   return `${parts.join('\n\n')}\n`
 }
 
-/** `3`, or `3 of 12` where other brokers have the rest. */
+const REMOTE_NOTE =
+  '"remote" counts the offsets that are only in remote storage. All other figures are those of the local segments.'
+
+function recordsText({ records, remoteOffsets = 0n }: TopicSummary): string {
+  const local = records === null ? [] : [formatCount(records)]
+  if (remoteOffsets === 0n) return local.join('')
+  return [...local.map((count) => `${count} local`), `${formatCount(remoteOffsets)} remote`].join(
+    '\n',
+  )
+}
+
+/** `3`, or `3 of 12` where the rest is elsewhere. */
 function partitionsText({ partitions, partitionsOfCluster: all }: TopicSummary): string {
-  return all === null || all === partitions ? String(partitions) : `${partitions}\nof ${all}`
+  return all === null || all === partitions ? String(partitions) : `${partitions} of ${all}`
 }

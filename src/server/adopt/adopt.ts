@@ -32,6 +32,8 @@ import { copyPartition } from './copy-partition.ts'
 import { CHECKPOINTS, type Source, sourcesOf } from './source.ts'
 import { type OnRefused, tryLogs } from './trial.ts'
 import { shellQuoted } from '../../text/shell-quoted.ts'
+import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import { ensureWholeNode } from '../start/whole-node.ts'
 
 export interface AdoptOptions {
   /** Settings of all adopted topics, before what is known of them. */
@@ -97,6 +99,7 @@ export function adopt(dirs: readonly string[], root: string, options: AdoptOptio
   const level = releaseVersion === undefined ? undefined : levelOfRelease(releaseVersion)
   const named = sourcesOf(dirs, options.onNote)
   if (named.length === 0) throw new InvalidArgumentError('there is no partition to adopt')
+  ensureWholeNode(root, new NodeLayout([root]), false)
   planMetadata(root, { level })
   const image = readMetadataImage(root)
   for (const source of named) ensureOwnTopic(source, root, image)
@@ -248,10 +251,16 @@ function planTopics(
  * only some of those in a directory gets no more. 0 if it is not known.
  */
 function partitionsBefore(topic: string, sources: readonly Source[]): number {
-  const [first] = sources
-  if (first?.from.partitionCounts.get(topic) !== sources.length) return 0
-  return first.from.image?.topics.get(topic)?.partitions.length ?? 0
+  const roots = [...new Set(sources.map(({ from }) => from))]
+  const held = roots.reduce(
+    (sum, { partitionCounts }) => sum + (partitionCounts.get(topic) ?? 0),
+    0,
+  )
+  if (held !== sources.length) return 0
+  return Math.max(...roots.map(({ image }) => image?.topics.get(topic)?.partitions.length ?? 0))
 }
+
+const TIERING = /^(remote|local\.retention)\./
 
 /** Without the metadata of the topic, its compaction shows in the cleaner's checkpoint. */
 function configOf(
@@ -263,7 +272,11 @@ function configOf(
   const wasCleaned = sources.some(
     ({ name, from }) => from.checkpoints.get(CLEANER_OFFSET_CHECKPOINT_NAME)?.has(name) === true,
   )
-  const config = Object.fromEntries(known ?? carefulConfig(topic, wasCleaned))
+  // The copy has the local segments only, and no remote storage.
+  const local = [...(known ?? carefulConfig(topic, wasCleaned))].filter(
+    ([name]) => !TIERING.test(name),
+  )
+  const config = Object.fromEntries(local)
   if (config['cleanup.policy'] !== 'compact') {
     config['retention.ms'] = '-1'
     if (config['retention.bytes'] !== undefined) config['retention.bytes'] = '-1'

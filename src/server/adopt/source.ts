@@ -4,7 +4,6 @@ import { randomUuid } from '../../bytes/uuid.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import { readDamagedMetadata } from '../../internal-topics/metadata/damaged-log.ts'
-import { readReadableMetadata } from '../../internal-topics/metadata/read-metadata-image.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
   CLEANER_OFFSET_CHECKPOINT_NAME,
@@ -20,6 +19,8 @@ import {
   topicIdIn,
   type TopicPartition,
 } from '../../storage/index.ts'
+import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import { logDirectoryAt, mayBeOfOneNode } from '../../internal-topics/placement/directories.ts'
 
 /** The checkpoints of a log directory that name partitions. */
 export const CHECKPOINTS = [
@@ -62,15 +63,24 @@ export function sourcesOf(
 ): Source[] {
   const roots = new Map<string, SourceRoot>()
   const sources = new Map<string, Source>()
+  const all = [...new Set(dirs.map((dir) => dirname(resolve(dir))))]
   for (const dir of dirs) {
     const path = resolve(dir)
     const folder = parsePartitionFolder(basename(path))
-    // What a broker has set aside is a whole partition.
-    const isWhole = folder?.suffix === undefined || folder.suffix === '-stray'
-    if (folder === undefined || !isWhole || !isValidTopicName(folder.topic)) {
+    // What a broker has set aside or is about to delete is a whole partition.
+    if (folder?.suffix === '-future') {
+      throw new InvalidArgumentError(
+        `${dir} is a replica that moves between disks, and may be incomplete`,
+        {
+          file: dir,
+          hint: `name the directory ${partitionFolderName(folder.topic, folder.partition)} in the other log directory`,
+        },
+      )
+    }
+    if (folder === undefined || !isValidTopicName(folder.topic)) {
       throw new InvalidArgumentError(`${dir} is not named like a partition`, {
         file: dir,
-        hint: 'name a directory such as data/orders-0, or the directory that holds such directories',
+        hint: 'adopt takes the topic and the partition from the name: rename it to one such as orders-0',
       })
     }
     const { topic, partition } = folder
@@ -83,17 +93,28 @@ export function sourcesOf(
       })
     }
     const root = dirname(path)
-    const from = roots.get(root) ?? sourceRoot(root, onNote)
-    roots.set(root, from)
+    const around = roots.get(root) ?? sourceRoot(root, all, onNote)
+    roots.set(root, around)
+    // The checkpoints under its name are those of a later topic, and a broker that stops does not close such a log.
+    const from =
+      folder.suffix === undefined ? around : { ...around, checkpoints: new Map(), wasClosed: false }
     const topicId = topicIdIn(diskFileSystem, path) ?? from.image?.topics.get(topic)?.topicId
     sources.set(name, { dir: path, name, topic, partition, topicId, from })
   }
   return [...sources.values()]
 }
 
-function sourceRoot(root: string, onNote: (text: string) => void): SourceRoot {
+/** @param all the log directories of all sources, of which another one may have the metadata log of the node */
+function sourceRoot(
+  root: string,
+  all: readonly string[],
+  onNote: (text: string) => void,
+): SourceRoot {
   ensureNoBroker(diskFileSystem, root)
-  const readable = readReadableMetadata(root)
+  const own = logDirectoryAt(diskFileSystem, root)
+  const isOfNode = (other: string): boolean =>
+    own.meta !== undefined && mayBeOfOneNode(own, logDirectoryAt(diskFileSystem, other))
+  const { metadata: readable, metadataDir = root } = new NodeLayout([root, ...all.filter(isOfNode)])
   const { notes, error } = readable
   for (const note of notes) onNote(note)
   if (error !== undefined) {
@@ -106,7 +127,7 @@ function sourceRoot(root: string, onNote: (text: string) => void): SourceRoot {
     image:
       error === undefined
         ? readable.found?.image
-        : readDamagedMetadata(diskFileSystem, root)?.image(randomUuid(), 1),
+        : readDamagedMetadata(diskFileSystem, metadataDir)?.image(randomUuid(), 1),
     checkpoints: new Map(
       CHECKPOINTS.map((name) => [name, readRootCheckpoint(diskFileSystem, root, name)]),
     ),

@@ -28,12 +28,9 @@ import { ReopeningMetadataStore, unlessStillFull } from '../metadata/reopening-m
 import { MetadataSnapshots } from '../metadata/snapshots.ts'
 import { KraftMetadataStore } from '../metadata/kraft-metadata-store.ts'
 import { MemoryMetadataStore } from '../metadata/memory-metadata-store.ts'
-import type { MetadataImage, MetadataStore } from '../../internal-topics/metadata/image.ts'
+import type { MetadataStore } from '../../internal-topics/metadata/image.ts'
 import { damagedMetadataNotes, metadataNotes, sideFileNotes } from '../metadata/notes.ts'
-import {
-  readMetadata,
-  readReadableMetadata,
-} from '../../internal-topics/metadata/read-metadata-image.ts'
+import { readMetadata } from '../../internal-topics/metadata/read-metadata-image.ts'
 import { levelOfRelease } from '../../internal-topics/metadata/releases.ts'
 import { ensureFree } from '../network/free-address.ts'
 import { SingleNode } from '../nodes.ts'
@@ -52,12 +49,13 @@ import { saltSecret } from '../security/salt-secret.ts'
 import { storedVerifiers } from '../security/stored-verifiers.ts'
 import { checkListener } from '../security/listener-rules.ts'
 import { TopicManager, topicProperties } from '../topics/topic-manager.ts'
-import { isTiered } from '../topics/usable-configs.ts'
 import { TransactionCoordinator } from '../transactions/coordinator.ts'
 import { ownCoordinator, TransactionVerification } from '../transactions/verification.ts'
 import type { BrokerOptions } from '../broker-options.ts'
 import type { BrokerParts } from '../broker-parts.ts'
 import { DEFAULT_HOST, DEFAULT_PORT, listen } from '../listen.ts'
+import { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import { ensureWholeNode, unservedNotes } from './whole-node.ts'
 
 const UNKNOWN_TOPICS =
   'the settings of the topics are unknown, so retention is off for them, and only compaction was recognized'
@@ -99,11 +97,12 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
   const disk = new UntouchedFileSystem(diskFileSystem)
   // Read before the store is opened, so that logs open with their topics' settings.
   const metadataLog = readOnly ? undefined : readMetadataLog(disk, options.dir)
+  const node = new NodeLayout([options.dir], { stateOf: metadataLog && (() => metadataLog.state) })
   const readable = readOnly
-    ? readReadableMetadata(options.dir)
+    ? node.metadata
     : { found: readMetadata(options.dir, disk, metadataLog), notes: [], error: undefined }
   const found = readable.found?.image
-  if (!readOnly && found !== undefined) refuseTieredTopics(found)
+  if (!readOnly) ensureWholeNode(options.dir, node, options.acceptLoss === true)
   let metadata: MetadataStore | undefined
   let isOpen = false
   let onLateFailure: LogManagerOptions['onLateFailure']
@@ -266,7 +265,7 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
     const notes = [
       ...metadataNotes(options.dir, readable.found),
       ...damagedMetadataNotes(readable),
-      ...(readOnly ? sideFileNotes(logs) : []),
+      ...(readOnly ? [...sideFileNotes(logs), ...unservedNotes(node, logs)] : []),
       ...(hasUnknownTopics ? [UNKNOWN_TOPICS] : []),
     ]
     const losses = [
@@ -311,14 +310,4 @@ function freeBytesOf(dir: string): number | undefined {
 function whileOwn(root: string): () => boolean {
   const inode = folderInode(root)
   return () => folderInode(root) === inode && diskFileSystem.exists(join(root, METADATA_FOLDER))
-}
-
-/** As a Kafka without tiered storage does. The checkpoints would lose where such a log starts. */
-function refuseTieredTopics({ topicConfigs }: MetadataImage): void {
-  for (const [topic, configs] of topicConfigs) {
-    if (!isTiered(configs)) continue
-    throw new InvalidConfigError(`the topic ${topic} has tiered storage, which is not supported`, {
-      hint: 'serve the local segments with --read-only',
-    })
-  }
 }

@@ -76,8 +76,3 @@ export function usableTopicProperties(
   }
   return topicProperties(config, usable, topic)
 }
-
-/** Whether Kafka keeps older segments of a topic with these settings in remote storage. */
-export function isTiered(own: ConfigValues | undefined): boolean {
-  return own?.get('remote.storage.enable')?.trim().toLowerCase() === 'true'
-}

@@ -40,6 +40,8 @@ export interface LoadParams {
   readonly hadCleanShutdown: boolean
   /** 0 if none is known. */
   readonly logStartOffsetCheckpoint: bigint
+  /** The log may start below its first segment; see `LogOptions`. */
+  readonly isTiered?: boolean | undefined
   /** 0 if none is known. */
   readonly recoveryPointCheckpoint: bigint
   /** Throw LossNotAcceptedError rather than take bytes from the log. */
@@ -106,10 +108,10 @@ export class LogLoader {
       throw new StorageIoError('no segment was loaded', { file: context.dir })
     active.reserveIndexes()
     leaderEpochs.truncateFromEnd(nextOffset)
-    const { logStartOffsetCheckpoint } = this.#params
+    const { logStartOffsetCheckpoint, isTiered = false } = this.#params
     const firstBase = segments.first?.baseOffset ?? 0n
     const logStartOffset =
-      logStartOffsetCheckpoint > firstBase ? logStartOffsetCheckpoint : firstBase
+      isTiered || logStartOffsetCheckpoint > firstBase ? logStartOffsetCheckpoint : firstBase
     leaderEpochs.truncateFromStart(logStartOffsetCheckpoint)
     producerState.removeStraySnapshots(segments.baseOffsets)
     yield* rebuildProducerState({

@@ -16,7 +16,7 @@ import {
 } from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'
 import { diskFileSystem } from '../files/disk.ts'
-import type { FileSystem } from '../files/file-system.ts'
+import { type FileSystem, isFolder } from '../files/file-system.ts'
 import { OpeningFileSystem } from '../files/opening-file-system.ts'
 import { OverlayFileSystem } from '../files/overlay-file-system.ts'
 import { damageOf, topicIdIn } from '../checkpoints/damaged-files.ts'
@@ -34,6 +34,7 @@ import { LogSegments } from '../segments/segments.ts'
 import { wasClosedCleanly } from './shutdown-state.ts'
 import { SwapView } from './swap-view.ts'
 import { VerifiedLogs } from '../segments/verified-logs.ts'
+import { segmentBases } from '../files/segment-bases.ts'
 
 /** The parts of a log whose directory is open. */
 export interface OpenedLog {
@@ -112,7 +113,8 @@ function* open(
     // A loader may walk a log twice, while it holds the lock.
     verifiedLogs: options.verifiedLogs ?? (readOnly ? undefined : new VerifiedLogs()),
   }
-  if (!readOnly && parsePartitionFolder(basename(dir)) === undefined) {
+  // A copy such as orders-0.orig is a partition by its content.
+  if (!readOnly && parsePartitionFolder(basename(dir)) === undefined && !holdsSegments(fs, dir)) {
     throw new NotAPartitionError(`${dir} is not named like a partition`, {
       file: dir,
       hint: 'a partition directory is named topic-number, such as orders-0',
@@ -126,6 +128,10 @@ function* open(
   return readOnly
     ? openReadOnly({ ...context, fs: SwapView.over(fs, dir) }, options)
     : yield* openForWriting(context, options, losses)
+}
+
+function holdsSegments(fs: FileSystem, dir: string): boolean {
+  return isFolder(fs, dir) && segmentBases(fs, dir).length > 0
 }
 
 function isParsed(config: ConfigProperties | LogConfig | undefined): config is LogConfig {
@@ -174,6 +180,7 @@ function* openForWriting(
       newProducerState: (before) => newProducerState(context, options, before),
       hadCleanShutdown,
       logStartOffsetCheckpoint: options.logStartOffset ?? 0n,
+      isTiered: options.isTiered,
       recoveryPointCheckpoint: options.recoveryPoint ?? 0n,
       refusesLoss: options.refusesLoss === true,
       beforeLoss: (finding) => losses?.add(finding),
@@ -269,7 +276,8 @@ function openReadOnly(given: SegmentContext, options: LogOptions): OpenedLog {
     producerState: newProducerState(context, options),
     producerStateIsLoaded: false,
     lock: undefined,
-    logStartOffset: checkpoint > first.baseOffset ? checkpoint : first.baseOffset,
+    logStartOffset:
+      options.isTiered === true || checkpoint > first.baseOffset ? checkpoint : first.baseOffset,
     recoveryPoint: options.recoveryPoint ?? 0n,
     logEndOffset,
     logEndPosition: lastBatch === undefined ? 0 : lastBatch.position + lastBatch.sizeInBytes,

@@ -28,6 +28,12 @@ export interface LogOptions extends LossOptions, FormerLogOptions {
   readonly recoveryPoint?: bigint | undefined
   /** From `log-start-offset-checkpoint`; 0 by default. */
   readonly logStartOffset?: bigint | undefined
+  /**
+   * The segments before the first one here are in remote storage. As in Kafka, the log then starts at `logStartOffset` even if that
+   * is below its first segment, and keeps the producer snapshot at that segment. Offsets below the first segment cannot be read, and
+   * `deleteOldSegments` would move the log start over them. False by default.
+   */
+  readonly isTiered?: boolean | undefined
   /** `logEndOffset`: the high watermark follows the end, as with a single replica. `manual`: it begins at the log start and is the caller's. */
   readonly highWatermark?: 'logEndOffset' | 'manual' | undefined
   readonly producerIdExpirationMs?: bigint | (() => bigint) | undefined

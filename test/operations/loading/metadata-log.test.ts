@@ -210,7 +210,9 @@ describe('a partition directory that the metadata log', () => {
       rmSync(join(root, name))
     }
     const { stdout } = await runCommand(Verify, [root])
-    expect(stdout).toContain('\nA broker starts on this, makes 1 missing partition anew')
+    expect(stdout).toMatch(
+      /\nThere is no directory for \S+-\d; a broker creates what is missing\.\n/,
+    )
   })
 
   it('has is looked for in all log directories that are named', () => {

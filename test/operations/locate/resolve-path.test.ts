@@ -18,7 +18,7 @@ const ROOT = join(FIXTURES, 'broker-4.1.0')
 
 test('a partition, and the log directory that it is in', () => {
   const found = resolvePath(join(ROOT, 'trimmed-0/'))
-  expect(found).toEqual({
+  expect(found).toMatchObject({
     kind: 'partition',
     dir: join(ROOT, 'trimmed-0'),
     shown: join(ROOT, 'trimmed-0/'),
@@ -109,12 +109,11 @@ test('a link to a file is that file', () => {
   expect(resolvePath(link)).toMatchObject({ kind: 'file', path, partition: { name: 'keyed-1' } })
 })
 
-test('a directory without a log is a partition by its name or its files, and a root by its own files', () => {
+test('a directory without a log is a partition by its files or by its place, and a root by its own files', () => {
   const folder = temporaryFolder()
   const empty = join(folder, 'empty-0')
   mkdirSync(empty)
-  expect(resolvePath(empty)).toMatchObject({ kind: 'partition', hasLog: false })
-  expect(() => partitionsOf([empty])).toThrow('empty-0 holds no .log file')
+  expect(() => resolvePath(empty)).toThrow('neither a partition nor a log directory')
   const lost = join(folder, 'lost-0')
   mkdirSync(join(lost, 'kafkats-cut-20260101'), { recursive: true })
   writeFileSync(join(lost, '00000000000000000000.index'), '')
@@ -123,6 +122,11 @@ test('a directory without a log is a partition by its name or its files, and a r
   const root = temporaryFolder()
   writeFileSync(join(root, 'cleaner-offset-checkpoint'), '0\n0\n')
   writeFileSync(join(root, 'partition.metadata'), '')
+  const other = temporaryFolder()
+  writeFileSync(join(other, 'cleaner-offset-checkpoint'), '0\n0\n')
+  mkdirSync(join(other, 'empty-0'))
+  expect(resolvePath(join(other, 'empty-0'))).toMatchObject({ kind: 'partition', hasLog: false })
+  expect(() => partitionsOf([join(other, 'empty-0')])).toThrow('empty-0 holds no .log file')
   expect(resolvePath(root)).toMatchObject({ kind: 'data-root', partitions: [] })
 })
 

@@ -1,0 +1,63 @@
+import { join } from 'node:path'
+import { NotAPartitionError } from '../../errors.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import { namesText } from '../../internal-topics/placement/notes.ts'
+import { type FileSystem, isDataRoot, parseFileName } from '../../storage/index.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
+
+/** Enough for a volume, a backup of volumes, or a copy of `/var/lib/kafka/data`. */
+const MAX_DEPTH = 4
+/** A path such as `/` is not searched to its end. */
+const MAX_DIRECTORIES = 2000
+
+/** Redpanda names the files of a segment `BASE-TERM-v1.log`, `.base_index` and `.compaction_index`. */
+const REDPANDA_FILE = /^\d+-\d+-v\d+\.(log|base_index|compaction_index)/
+
+/** Throws NotAPartitionError if one of the names is that of a Redpanda segment, whose batches have another format than Kafka's. */
+export function refuseRedpanda(path: string, names: readonly string[]): void {
+  const name = names.find((each) => REDPANDA_FILE.test(each))
+  if (name === undefined) return
+  throw new NotAPartitionError(
+    `${path} is foreign data: the name ${name} is Redpanda's, whose segments are not in Kafka's format`,
+    {
+      file: path,
+      hint: 'start Redpanda on it, and read its topics with --bootstrap-server or "kafkats mirror"',
+    },
+  )
+}
+
+/**
+ * Throws NotAPartitionError for a directory that is itself neither a partition nor a log directory, and has log directories or
+ * Redpanda's data further down: a volume, or a backup. The hint names the log directories.
+ *
+ * @param shown the directory as the user named it
+ */
+export function refuseVolume(fs: FileSystem, dir: string, shown: string): void {
+  const found = logDirectoriesBelow(fs, dir, shown).map(shellQuoted)
+  if (found.length === 0) return
+  throw new NotAPartitionError(`${shown} is neither a partition nor a log directory`, {
+    file: shown,
+    hint: `name the log ${found.length === 1 ? 'directory' : 'directories'} below it: ${namesText(found)}`,
+  })
+}
+
+/** The paths, from `shown` on, of the directories that have a broker's files or a directory with segments. Links are not followed. */
+function logDirectoriesBelow(fs: FileSystem, dir: string, shown: string): string[] {
+  const found = new Set<string>()
+  const queue = [{ below: '', depth: 0 }]
+  for (const { below, depth } of queue) {
+    const path = join(dir, below)
+    const names = ifReadable(() => fs.list(path)) ?? []
+    refuseRedpanda(shown, names)
+    if (depth > 0 && ifReadable(() => isDataRoot(fs, path)) === true) found.add(join(shown, below))
+    else if (depth > 0 && names.some((name) => parseFileName(name)?.kind === 'log')) {
+      found.add(join(shown, below, depth > 1 ? '..' : ''))
+    } else if (depth <= MAX_DEPTH) {
+      for (const name of names.slice(0, MAX_DIRECTORIES - queue.length)) {
+        const isDirectory = ifReadable(() => fs.stat(join(path, name))?.isDirectory) === true
+        if (isDirectory) queue.push({ below: join(below, name), depth: depth + 1 })
+      }
+    }
+  }
+  return [...found]
+}

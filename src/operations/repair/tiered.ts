@@ -1,0 +1,55 @@
+import { InvalidArgumentError } from '../../errors.ts'
+import {
+  isTiered,
+  remoteOffsetsOf,
+  type Tiering,
+  tieringOf,
+} from '../../internal-topics/placement/tiering.ts'
+import { nodeAround } from '../locate/resolve-path.ts'
+import type { RepairTarget } from './result.ts'
+import type { ConfigProperties, FileSystem } from '../../storage/index.ts'
+
+const ENABLE = 'remote.storage.enable'
+
+interface Options {
+  readonly fs: FileSystem
+  readonly config: ConfigProperties
+}
+
+/** The two starts of a tiered partition. `--config remote.storage.enable=false` overrules checkpoints, but not the metadata log. */
+export function targetTiering(target: RepairTarget, options: Options): Tiering | undefined {
+  return unlessDenied(
+    tieringOf(target.node ?? nodeAround(options.fs, target.dir), target.dir),
+    options,
+  )
+}
+
+/** Whether the log starts below its first segment, so that it has to be opened as a tiered one. */
+export function hasRemoteOffsets(target: RepairTarget, options: Options): boolean {
+  const node = target.node ?? nodeAround(options.fs, target.dir)
+  return unlessDenied(remoteOffsetsOf(node, target.dir), options) !== undefined
+}
+
+/**
+ * Throws InvalidArgumentError for a partition with tiered storage.
+ * @param why what the command would do to it, as a sentence
+ */
+export function refuseTiered(target: RepairTarget, options: Options, why: string): void {
+  const tiering = targetTiering(target, options)
+  if (tiering === undefined && !isTiered(new Map(Object.entries(options.config)))) return
+  const isGuess = tiering?.isCertain === false
+  throw new InvalidArgumentError(
+    `${target.shown} ${isGuess ? 'seems to have' : 'has'} tiered storage, so nothing was changed: ${why}`,
+    {
+      file: target.shown,
+      hint: isGuess
+        ? `its log starts below its first segment; if the topic is not tiered, give --config ${ENABLE}=false`
+        : 'leave it to the broker, which knows what is in remote storage; local.retention.ms and local.retention.bytes free the disk',
+    },
+  )
+}
+
+function unlessDenied(tiering: Tiering | undefined, { config }: Options): Tiering | undefined {
+  const isDenied = config[ENABLE]?.trim().toLowerCase() === 'false'
+  return isDenied && tiering?.isCertain === false ? undefined : tiering
+}

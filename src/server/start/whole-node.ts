@@ -1,0 +1,60 @@
+import { InvalidArgumentError, InvalidConfigError } from '../../errors.ts'
+import type { NodeLayout } from '../../internal-topics/placement/node-layout.ts'
+import { absenceNotes, placementNotes, remoteNotes } from '../../internal-topics/placement/notes.ts'
+import { isTiered } from '../../internal-topics/placement/tiering.ts'
+import type { BrokerLogs } from '../../storage/index.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
+
+/**
+ * Refuses to write to a log directory as a node of its own unless all of the node's data is in it. A start creates the partitions
+ * that the directory lacks, and Kafka does not start with a partition in two directories. It also drops the log starts of tiered
+ * topics from the checkpoint.
+ *
+ * @param acceptLoss the partitions in log directories that cannot be found are lost, and may be created empty
+ * @throws InvalidArgumentError, InvalidConfigError
+ */
+export function ensureWholeNode(root: string, node: NodeLayout, acceptLoss: boolean): void {
+  const others = `--read-only serves what is here, and "kafkats adopt ${shellQuoted(root)} OTHER --into NEW" copies all log directories of the node into one`
+  if (node.isMetadataElsewhere && node.hasOtherDirectories) {
+    throw new InvalidArgumentError(
+      `nothing was changed, because ${root} is one of several log directories of its node: the metadata log is in ${node.metadataDir}`,
+      { file: root, hint: others },
+    )
+  }
+  const absent = node.hasOtherDirectories ? node.absentPartitions() : []
+  const own = absent.filter(({ whereabouts }) => whereabouts.kind !== 'other-brokers')
+  const isFound = own.some(
+    ({ whereabouts }) => 'path' in whereabouts && whereabouts.path !== undefined,
+  )
+  if (own.length > 0 && (isFound || !acceptLoss)) {
+    throw new InvalidArgumentError(
+      `nothing was changed, because ${root} is one of several log directories of its node: ${absenceNotes(own).join('; ')}`,
+      {
+        file: root,
+        hint: isFound
+          ? others
+          : `${others}; if the other disks are lost, --accept-loss creates their partitions empty`,
+      },
+    )
+  }
+  const [tiered] = node.topicNames.filter((topic) => isTiered(node.configsOf(topic)))
+  if (tiered === undefined) return
+  throw new InvalidConfigError(`the topic ${tiered} has tiered storage, which is not supported`, {
+    hint: 'serve the local segments with --read-only',
+  })
+}
+
+/** What a broker that only reads cannot give its clients, because it is not in its log directory, one sentence each. */
+export function unservedNotes(
+  node: NodeLayout,
+  { logs }: Pick<BrokerLogs, 'logs'>,
+): readonly string[] {
+  const partitions = [...logs.values()].map(({ log }) => ({ node, dir: log.dir }))
+  const leaderless =
+    'the partitions that are not here have no leader, and some clients, such as KafkaJS, then read nothing of their topics; "kafkats adopt" makes a copy in which they are empty'
+  return [
+    ...placementNotes(node),
+    ...(node.absentPartitions().length > 0 ? [leaderless] : []),
+    ...remoteNotes(partitions, 'are not served'),
+  ]
+}
