@@ -12,7 +12,8 @@ import { FETCH_SNAPSHOT_RESPONSE } from '../protocol/messages/fetch-snapshot-res
 import { runToCompletion, type Steps } from '../concurrency/steps.ts'
 import type { Credentials } from './credentials.ts'
 import { FETCH_BY_ID } from './exchanges.ts'
-import { type Address, NodeConnection } from './node-connection.ts'
+import type { Address, NodeConnection } from './node-connection.ts'
+import { type OpenConnection, openConnection } from './open-connection.ts'
 import { refusal } from './refusal.ts'
 
 export interface ObserverOptions extends Credentials {
@@ -20,6 +21,7 @@ export interface ObserverOptions extends Credentials {
   readonly controllers: readonly Address[]
   /** How long {@link MetadataObserver.open} waits for a controller that leads; 5 seconds by default. */
   readonly giveUpMs?: number | undefined
+  readonly open?: OpenConnection | undefined
   /** Does the steps that replay an answer or a snapshot; without a pause by default. */
   readonly replay?: ((steps: Steps<void>) => void | Promise<void>) | undefined
 }
@@ -124,6 +126,11 @@ export class MetadataObserver {
     return this.#leader?.address
   }
 
+  /** Why the last fetch has failed; undefined if it has succeeded. */
+  get failure(): KafkatsError | undefined {
+    return this.#failure
+  }
+
   get leaderEpoch(): number {
     return this.#leaderEpoch
   }
@@ -161,10 +168,10 @@ export class MetadataObserver {
   /** The leader if it is known, otherwise one that may know it. */
   async #node(): Promise<NodeConnection> {
     if (this.#connection !== undefined) return this.#connection
-    const { controllers } = this.#options
+    const { controllers, open = openConnection } = this.#options
     const address = this.#leader?.address ?? controllers[this.#next++ % controllers.length]
     if (address === undefined) throw new Error('no controller is named')
-    const node = await NodeConnection.open(address, this.#options)
+    const node = await open(address, this.#options)
     this.#connection = node
     this.#clusterId ??= await clusterIdAt(node)
     return node

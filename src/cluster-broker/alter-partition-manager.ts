@@ -35,7 +35,7 @@ const DECLINED: readonly ErrorName[] = ['INELIGIBLE_REPLICA', 'OPERATION_NOT_ATT
  * Kafka: core/server/AlterPartitionManager.scala
  */
 export class AlterPartitionManager {
-  readonly #link: ControllerChannel
+  readonly #channel: ControllerChannel
   readonly #nodeId: number
   readonly #brokerEpoch: () => bigint
   readonly #onFailure: (error: unknown) => void
@@ -44,12 +44,12 @@ export class AlterPartitionManager {
   #isStopped = false
 
   constructor(options: {
-    readonly link: ControllerChannel
+    readonly channel: ControllerChannel
     readonly nodeId: number
     readonly brokerEpoch: () => bigint
     readonly onFailure: (error: unknown) => void
   }) {
-    this.#link = options.link
+    this.#channel = options.channel
     this.#nodeId = options.nodeId
     this.#brokerEpoch = options.brokerEpoch
     this.#onFailure = options.onFailure
@@ -79,7 +79,7 @@ export class AlterPartitionManager {
       try {
         const topics = topicsOf(sent.values())
         if (topics.length === 0) continue
-        const answer = await this.#link.send(
+        const answer = await this.#channel.send(
           ALTER_PARTITION,
           { brokerId: this.#nodeId, brokerEpoch: this.#brokerEpoch(), topics },
           { isElsewhere: isNotController, giveUpMs: ANSWER_MS },

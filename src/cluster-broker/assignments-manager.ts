@@ -27,7 +27,7 @@ const ANSWER_MS = 30_000
  * Kafka: server/AssignmentsManager.java
  */
 export class AssignmentsManager {
-  readonly #link: ControllerChannel
+  readonly #channel: ControllerChannel
   readonly #broker: { readonly brokerId: number; readonly brokerEpoch: bigint }
   readonly #onFailure: (error: unknown) => void
   readonly #waiting = new Map<string, DirectoryAssignment>()
@@ -35,13 +35,13 @@ export class AssignmentsManager {
   #isStopped = false
 
   constructor(options: {
-    readonly link: ControllerChannel
+    readonly channel: ControllerChannel
     readonly brokerId: number
     readonly brokerEpoch: bigint
     readonly onFailure: (error: unknown) => void
   }) {
     const { brokerId, brokerEpoch } = options
-    this.#link = options.link
+    this.#channel = options.channel
     this.#broker = { brokerId, brokerEpoch }
     this.#onFailure = options.onFailure
   }
@@ -65,7 +65,7 @@ export class AssignmentsManager {
       const sent = [...this.#waiting].slice(0, MOST)
       try {
         const directories = byDirectory(sent.map(([, assignment]) => assignment))
-        const { errorCode } = await this.#link.send(
+        const { errorCode } = await this.#channel.send(
           ASSIGN_DIRECTORIES,
           { ...this.#broker, directories },
           { isElsewhere: isNotController, giveUpMs: ANSWER_MS },

@@ -19,7 +19,7 @@ const ANY = 1
 export async function authorizerOf(
   config: BrokerConfig,
   now: () => ClusterImage,
-  link: ControllerChannel,
+  channel: ControllerChannel,
 ): Promise<Authorizer | undefined> {
   const name = config.get('authorizer.class.name')
   if (name !== '' && name !== STANDARD_AUTHORIZER) {
@@ -32,17 +32,17 @@ export async function authorizerOf(
     superUsers: config.get('super.users'),
     allowsUnlisted: config.boolean('allow.everyone.if.no.acl.found'),
   })
-  const isNeeded = name !== '' || now().accessControl.size > 0 || (await haveAuthorizer(link))
+  const isNeeded = name !== '' || now().accessControl.size > 0 || (await haveAuthorizer(channel))
   return isNeeded ? authorizer : undefined
 }
 
 /** Controllers with an authorizer may refuse to tell their lists. */
-async function haveAuthorizer(link: ControllerChannel): Promise<boolean> {
+async function haveAuthorizer(channel: ControllerChannel): Promise<boolean> {
   const everything = {
     ...{ resourceTypeFilter: ANY, resourceNameFilter: null, patternTypeFilter: ANY },
     ...{ principalFilter: null, hostFilter: null, operation: ANY, permissionType: ANY },
   }
-  const { errorCode } = await link.send(DESCRIBE_ACLS, everything, {
+  const { errorCode } = await channel.send(DESCRIBE_ACLS, everything, {
     isElsewhere: () => false,
     giveUpMs: ANSWER_MS,
   })
@@ -50,7 +50,7 @@ async function haveAuthorizer(link: ControllerChannel): Promise<boolean> {
 }
 
 /** @throws InvalidArgumentError if a cluster that had no access control has got it */
-export function refuseNewLists({ accessControl }: ClusterImage): void {
+export function refuseNewAcls({ accessControl }: ClusterImage): void {
   if (accessControl.size === 0) return
   throw new InvalidArgumentError('the cluster has got access control lists', {
     hint: 'start the broker again: then it respects them',

@@ -29,18 +29,18 @@ const REPLICAS: Readonly<Record<InternalTopic, BrokerSetting>> = {
  * Kafka: core/server/AutoTopicCreationManager.scala
  */
 export class AutoTopicCreationManager {
-  readonly #link: Pick<ControllerChannel, 'send' | 'lastVersionOf'>
+  readonly #channel: Pick<ControllerChannel, 'send' | 'lastVersionOf'>
   readonly #config: BrokerConfig
   readonly #onFailure: (error: unknown) => void
   /** What many ask for is created once. */
   readonly #creating = new Set<string>()
 
   constructor(options: {
-    readonly link: Pick<ControllerChannel, 'send' | 'lastVersionOf'>
+    readonly channel: Pick<ControllerChannel, 'send' | 'lastVersionOf'>
     readonly config: BrokerConfig
     readonly onFailure: (error: unknown) => void
   }) {
-    this.#link = options.link
+    this.#channel = options.channel
     this.#config = options.config
     this.#onFailure = options.onFailure
   }
@@ -64,7 +64,7 @@ export class AutoTopicCreationManager {
     const request = { topics, timeoutMs: CREATION_MS, validateOnly: false }
     const answer =
       client === undefined
-        ? await this.#link.send(CREATE_TOPICS, request, { isElsewhere, giveUpMs: CREATION_MS })
+        ? await this.#channel.send(CREATE_TOPICS, request, { isElsewhere, giveUpMs: CREATION_MS })
         : await this.#askFor(client, request)
     for (const { name, errorCode, errorMessage } of answer.topics) {
       const error = errorName(errorCode)
@@ -80,14 +80,18 @@ export class AutoTopicCreationManager {
     const { lastVersion, request: message, response } = CREATE_TOPICS
     const apiVersion = Math.min(
       lastVersion,
-      this.#link.lastVersionOf(message.apiKey) ?? lastVersion,
+      this.#channel.lastVersionOf(message.apiKey) ?? lastVersion,
     )
     const header = { apiVersion, correlationId: 0, clientId: client.clientId }
     const frame = writeRequest(message, header, request).subarray(FRAME_SIZE_BYTES)
-    const { errorCode, responseData } = await this.#link.send(ENVELOPE, envelopeOf(client, frame), {
-      isElsewhere: isNotController,
-      giveUpMs: CREATION_MS,
-    })
+    const { errorCode, responseData } = await this.#channel.send(
+      ENVELOPE,
+      envelopeOf(client, frame),
+      {
+        isElsewhere: isNotController,
+        giveUpMs: CREATION_MS,
+      },
+    )
     if (errorCode !== ERROR_CODES.NONE || !Buffer.isBuffer(responseData)) {
       const names = request.topics.map(({ name }) => name).join(', ')
       throw refusal(errorName(errorCode), `the controllers do not create ${names}`)

@@ -1,14 +1,15 @@
+import { type OpenConnection, openConnection } from '../client/open-connection.ts'
 import type { Pause } from '../client/send-on.ts'
 import type { Brokers } from '../client/cluster.ts'
 import type { Credentials } from '../client/credentials.ts'
 import type { Exchange } from '../client/exchanges.ts'
-import { NodeConnection } from '../client/node-connection.ts'
+import type { NodeConnection } from '../client/node-connection.ts'
 import { refusal } from '../client/refusal.ts'
 import { type ClusterImage, partitionsOf } from './metadata.ts'
 import { endpointOf } from './nodes.ts'
 
 /** `replica.socket.timeout.ms` */
-const ANSWER_MS = 30_000
+const TIMEOUT_MS = 30_000
 
 interface Link {
   /** `host:port` */
@@ -27,7 +28,8 @@ export class BrokerConnections implements Brokers {
   readonly #now: () => ClusterImage
   readonly #listenerName: string
   readonly #credentials: Credentials
-  readonly #answerMs: number
+  readonly #timeoutMs: number
+  readonly #open: OpenConnection
   readonly #pause: Pause | undefined
   readonly #connections = new Map<number, Link>()
   #isClosed = false
@@ -37,11 +39,16 @@ export class BrokerConnections implements Brokers {
     now: () => ClusterImage,
     listenerName: string,
     credentials: Credentials,
-    options: { readonly answerMs?: number; readonly pause?: Pause } = {},
+    options: {
+      readonly timeoutMs?: number
+      readonly pause?: Pause
+      readonly open?: OpenConnection | undefined
+    } = {},
   ) {
     this.#now = now
     this.#listenerName = listenerName
-    this.#answerMs = options.answerMs ?? ANSWER_MS
+    this.#timeoutMs = options.timeoutMs ?? TIMEOUT_MS
+    this.#open = options.open ?? openConnection
     this.#pause = options.pause
     this.#credentials = credentials
   }
@@ -68,7 +75,7 @@ export class BrokerConnections implements Brokers {
     if (known?.at === at && known.opened?.isClosed !== true) return known
     if (known !== undefined) this.#drop(brokerId, known)
     const closing = new AbortController()
-    const node = NodeConnection.open(endpoint, this.#credentials, this.#answerMs, closing.signal)
+    const node = this.#open(endpoint, this.#credentials, this.#timeoutMs, closing.signal)
     const link = { at, epoch: this.#epochInService(brokerId), node, closing }
     this.#connections.set(brokerId, link)
     return link

@@ -12,8 +12,6 @@ import { reportIfSlow } from './report-if-slow.ts'
 
 /** What a new start meets while the session of the one before is not over. */
 const PASSING: readonly ErrorName[] = ['DUPLICATE_BROKER_REGISTRATION', 'NOT_CONTROLLER']
-/** `initial.broker.registration.timeout.ms` */
-export const REGISTRATION_MS = 60_000
 /** Half of `broker.session.timeout.ms`. */
 const ANSWER_MS = 4500
 const CATCHING_UP_MS = 10
@@ -28,7 +26,7 @@ export interface RegisteredListener extends Endpoint {
 }
 
 export interface LifecycleOptions {
-  readonly link: ControllerChannel
+  readonly channel: ControllerChannel
   readonly nodeId: number
   readonly clusterId: string
   /** Of the log directories. */
@@ -38,6 +36,8 @@ export interface LifecycleOptions {
   /** −1 after a crash. */
   readonly previousBrokerEpoch: bigint
   readonly heartbeatMs: number
+  /** `initial.broker.registration.timeout.ms` */
+  readonly registrationMs: number
   /** How far the metadata has been applied. */
   readonly appliedOffset: () => bigint
   readonly onFailure: (error: unknown) => void
@@ -78,11 +78,11 @@ export class BrokerLifecycleManager {
   }
 
   /** @throws BrokerRefusedError, BrokerUnreachableError */
-  static make(options: LifecycleOptions): Promise<BrokerLifecycleManager> {
-    const most = `for at most ${REGISTRATION_MS / 1000} s`
+  static register(options: LifecycleOptions): Promise<BrokerLifecycleManager> {
+    const most = `for at most ${options.registrationMs / 1000} s`
     let refused: ErrorName | undefined
     return reportIfSlow(
-      BrokerLifecycleManager.#make(options, (name) => (refused = name)),
+      BrokerLifecycleManager.#register(options, (name) => (refused = name)),
       () =>
         refused === 'DUPLICATE_BROKER_REGISTRATION'
           ? `the controllers still count broker ${options.nodeId} as running: waiting ${most} until the session of an earlier run is over`
@@ -91,15 +91,15 @@ export class BrokerLifecycleManager {
     )
   }
 
-  static async #make(
+  static async #register(
     options: LifecycleOptions,
     onRefusal: (name: ErrorName) => void,
   ): Promise<BrokerLifecycleManager> {
-    const { link, nodeId, listeners, heartbeatMs } = options
+    const { channel, nodeId, listeners, heartbeatMs, registrationMs } = options
     const incarnationId = randomUuid()
-    const until = performance.now() + REGISTRATION_MS
+    const until = performance.now() + registrationMs
     for (;;) {
-      const { errorCode, brokerEpoch } = await link.send(
+      const { errorCode, brokerEpoch } = await channel.send(
         REGISTRATION,
         {
           brokerId: nodeId,
@@ -116,7 +116,7 @@ export class BrokerLifecycleManager {
           logDirs: [...options.directoryIds].sort(),
           previousBrokerEpoch: options.previousBrokerEpoch,
         },
-        { isElsewhere: isNotController, giveUpMs: REGISTRATION_MS },
+        { isElsewhere: isNotController, giveUpMs: registrationMs },
       )
       if (errorCode === ERROR_CODES.NONE)
         return new BrokerLifecycleManager(options, brokerEpoch ?? -1n)
@@ -138,7 +138,7 @@ export class BrokerLifecycleManager {
   }
 
   /** Takes the broker into service. */
-  enterService(): Promise<void> {
+  unfence(): Promise<void> {
     this.#wish = 'unfenced'
     this.#changed.notifyAll()
     return this.#until(({ isFenced }) => !isFenced, 'the controllers take this broker into service')
@@ -153,7 +153,7 @@ export class BrokerLifecycleManager {
   }
 
   /** Lets the controllers move what the broker leads; resolves when they have, or after five minutes. */
-  async leaveService(): Promise<void> {
+  async controlledShutdown(): Promise<void> {
     this.#wish = 'shut-down'
     this.#changed.notifyAll()
     const until = performance.now() + SHUTDOWN_MS
@@ -200,10 +200,10 @@ export class BrokerLifecycleManager {
 
   /** @returns whether the controllers have answered without an error */
   async #ask(wish: 'fenced' | 'unfenced' | 'shut-down'): Promise<boolean> {
-    const { link, nodeId: brokerId, appliedOffset, onFailure } = this.#options
+    const { channel, nodeId: brokerId, appliedOffset, onFailure } = this.#options
     const { brokerEpoch } = this
     try {
-      const answer = await link.send(
+      const answer = await channel.send(
         HEARTBEAT,
         {
           brokerId,

@@ -1,7 +1,8 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import type { Credentials } from '../client/credentials.ts'
 import type { Exchange } from '../client/exchanges.ts'
-import { type Address, NodeConnection } from '../client/node-connection.ts'
+import type { Address, NodeConnection } from '../client/node-connection.ts'
+import { type OpenConnection, openConnection } from '../client/open-connection.ts'
 import { ERROR_CODES } from '../error-codes.ts'
 import { BrokerUnreachableError } from '../errors.ts'
 import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
@@ -38,6 +39,7 @@ export class ControllerChannel {
   readonly #leader: () => Address | undefined
   readonly #credentials: Credentials
   readonly #timeoutMs: number | undefined
+  readonly #open: OpenConnection
   #connection: { readonly address: Address; readonly node: NodeConnection } | undefined
   #opening: AbortController | undefined
   readonly #turn = new Semaphore()
@@ -52,11 +54,15 @@ export class ControllerChannel {
   constructor(
     leader: () => Address | undefined,
     credentials: Credentials,
-    options: { readonly timeoutMs?: number | undefined } = {},
+    options: {
+      readonly timeoutMs?: number | undefined
+      readonly open?: OpenConnection | undefined
+    } = {},
   ) {
     this.#leader = leader
     this.#credentials = credentials
     this.#timeoutMs = options.timeoutMs
+    this.#open = options.open ?? openConnection
   }
 
   /** Connects to the leader if there is one. */
@@ -70,7 +76,7 @@ export class ControllerChannel {
     return this.#connection?.node.lastVersionOf(apiKey)
   }
 
-  /** @throws BrokerUnreachableError when no leader has answered for `giveUpMs`, or the link is closed; the reason of the signal */
+  /** @throws BrokerUnreachableError when no leader has answered for `giveUpMs`, or the channel is closed; the reason of the signal */
   async send<Q, A>(exchange: Exchange<Q, A>, value: Q, options: Asking<A>): Promise<A> {
     const until = performance.now() + options.giveUpMs
     await this.#turn.acquire(false, options.signal)
@@ -133,7 +139,7 @@ export class ControllerChannel {
       return known.node
     await this.#disconnect()
     const { signal } = (this.#opening = new AbortController())
-    const node = await NodeConnection.open(address, this.#credentials, this.#timeoutMs, signal)
+    const node = await this.#open(address, this.#credentials, this.#timeoutMs, signal)
     this.#opening = undefined
     this.#connection = { address, node }
     return node

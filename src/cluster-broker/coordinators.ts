@@ -16,13 +16,13 @@ const NOT_YET = ['COORDINATOR_NOT_AVAILABLE', 'The coordinator is not available.
 export function coordinatorsHandler(options: {
   readonly now: () => ClusterImage
   readonly listenerName: string
-  readonly missing: AutoTopicCreationManager
+  readonly autoTopics: AutoTopicCreationManager
 }): ApiHandler {
-  const { listenerName, missing } = options
+  const { listenerName, autoTopics } = options
   return coordinatorHandler((kind, key) => {
     const known = options.now()
     const topic = TOPICS[kind]
-    if (!known.image.topics.has(topic)) missing.create([topic])
+    if (!known.image.topics.has(topic)) autoTopics.create([topic])
     const leader = coordinatorOf(known, topic, key)
     const broker = known.brokers.get(leader)
     const endpoint = endpointOf(broker, listenerName)

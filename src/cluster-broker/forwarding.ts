@@ -36,12 +36,13 @@ const FORWARDED: readonly Api[] = [
   APIS.UnregisterBroker,
   APIS.DescribeQuorum,
 ]
-const FORWARDING_MS = 60_000
+/** How long the controllers may take for one request of a client. */
+export const FORWARDING_MS = 60_000
 /** A request is copied several times on its way. */
 const MAX_FORWARDED_BYTES = 8 * 1024 * 1024
 /** Of all that wait for the controllers: they take the memory for requests, which producers need, too. */
 const MAX_WAITING_BYTES = 4 * MAX_FORWARDED_BYTES
-/** Requests of one lane that queue at the link. Each will bring an answer, even if the budget of responses has stopped that lane. */
+/** Requests of one lane that queue at the channel. Each will bring an answer, even if the budget of responses has stopped that lane. */
 const AT_THE_LINK = 4
 const PRINCIPAL_TYPE = 'User'
 
@@ -51,16 +52,16 @@ const PRINCIPAL_TYPE = 'User'
  * Kafka: core/server/ForwardingManager.scala, common/requests/EnvelopeRequest.java
  */
 export function forwardingHandlers(
-  link: ControllerChannel,
+  channel: ControllerChannel,
   image: () => MetadataImage,
 ): ApiHandler[] {
   // What the controllers do not know would come back unanswered.
   const lastVersion = (api: Api): number =>
-    Math.min(api.advertised[1], link.lastVersionOf(api.key) ?? api.advertised[1])
+    Math.min(api.advertised[1], channel.lastVersionOf(api.key) ?? api.advertised[1])
   let waitingBytes = 0
-  const forward: Forward = (context, frame) => askControllers(link, context, frame)
+  const forward: Forward = (context, frame) => askControllers(channel, context, frame)
   const handlers = [
-    ...FORWARDED.map((api) => unreadHandler(api, withinBudget(link))),
+    ...FORWARDED.map((api) => unreadHandler(api, withinBudget(channel))),
     ...forwardedAlterationHandlers(image, forward),
   ]
   return handlers.map((handler) => ({
@@ -113,7 +114,7 @@ function unreadHandler(api: Api, forward: Forward): ApiHandler {
 }
 
 /** For requests whose answers may be much longer. A decoded one must not wait so: it may itself have stopped its lane. */
-function withinBudget(link: ControllerChannel): Forward {
+function withinBudget(channel: ControllerChannel): Forward {
   const places = new Map<Lane, Semaphore>()
   return async (context, frame) => {
     const { connection, requestBytes } = context
@@ -125,7 +126,7 @@ function withinBudget(link: ControllerChannel): Forward {
     await lock.acquire(false, signal)
     try {
       if (lane.isPaused) await new Promise<void>((goOn) => lane.admit(goOn, signal))
-      return await askControllers(link, context, frame, until - performance.now())
+      return await askControllers(channel, context, frame, until - performance.now())
     } finally {
       lock.release()
     }
@@ -133,7 +134,7 @@ function withinBudget(link: ControllerChannel): Forward {
 }
 
 async function askControllers(
-  link: ControllerChannel,
+  channel: ControllerChannel,
   context: RequestContext,
   frame: Buffer,
   giveUpMs = FORWARDING_MS,
@@ -143,7 +144,7 @@ async function askControllers(
   if (connection.isClosed) return undefined
   // From here on a client that leaves gives its connection and its memory back.
   connection.releaseFrame(requestBytes)
-  const { errorCode, responseData } = await link.send(ENVELOPE, envelopeOf(context, frame), {
+  const { errorCode, responseData } = await channel.send(ENVELOPE, envelopeOf(context, frame), {
     isElsewhere: isNotController,
     isOfClient: true,
     giveUpMs,

@@ -1,5 +1,6 @@
 import { join, resolve } from 'node:path'
 import { randomUuid } from '../bytes/uuid.ts'
+import { UNKNOWN_DIRECTORIES } from '../internal-topics/metadata/directory-ids.ts'
 import { METADATA_TOPIC, METADATA_FOLDER } from '../internal-topics/metadata/log.ts'
 import { QUORUM_STATE_NAME, readQuorumState } from '../internal-topics/metadata/quorum-state.ts'
 import { ERROR_CODES } from '../error-codes.ts'
@@ -19,8 +20,6 @@ import {
 import type { ControllerChannel } from './controller-channel.ts'
 import { DESCRIBE_QUORUM } from './exchanges.ts'
 import type { ClusterImage } from './metadata.ts'
-import { UNKNOWN_DIRECTORIES } from './nodes.ts'
-import { REGISTRATION_MS } from './broker-lifecycle-manager.ts'
 
 /** Which broker a log directory belongs to. */
 export interface BrokerIdentity {
@@ -30,6 +29,8 @@ export interface BrokerIdentity {
   /** `meta.properties` is missing, or lacks the id of the directory. */
   readonly isNew: boolean
 }
+
+export type IdentifiedDirectory = BrokerIdentity & { readonly path: string }
 
 /**
  * Reads whose log directory it is, and changes nothing.
@@ -70,7 +71,7 @@ export function identitiesOf(
   roots: readonly string[],
   clusterId: string,
   nodeId: number,
-): readonly (BrokerIdentity & { readonly path: string })[] {
+): readonly IdentifiedDirectory[] {
   const all = roots.map((path) => ({ path, ...identityOf(path, clusterId, nodeId) }))
   for (const [i, { path, directoryId }] of all.entries()) {
     if (all.slice(0, i).some((each) => resolve(each.path) === resolve(path))) {
@@ -92,10 +93,10 @@ export function identitiesOf(
  * @throws InvalidArgumentError if some roots are not formatted, others are, and the metadata knows a further one
  */
 export function refuseMissingDisk(
-  roots: ReturnType<typeof identitiesOf>,
+  roots: readonly IdentifiedDirectory[],
   { brokers, partitions }: ClusterImage,
 ): void {
-  const isFormatted = ({ path }: (typeof roots)[number]): boolean =>
+  const isFormatted = ({ path }: IdentifiedDirectory): boolean =>
     disk.exists(join(path, META_PROPERTIES_NAME))
   const [blank, formatted] = [roots.find((root) => !isFormatted(root)), roots.find(isFormatted)]
   if (blank === undefined || formatted === undefined) return
@@ -151,16 +152,17 @@ const METADATA_PARTITION = { topicName: METADATA_TOPIC, partitions: [{ partition
 export async function refuseControllersId(
   nodeId: number,
   registered: readonly number[],
-  link: Pick<ControllerChannel, 'send'>,
+  channel: Pick<ControllerChannel, 'send'>,
+  giveUpMs: number,
 ): Promise<void> {
   const partitionOf = ({ topics }: DescribeQuorumResponse): PartitionData | undefined =>
     topics[0]?.partitions[0]
-  const answer = await link.send(
+  const answer = await channel.send(
     DESCRIBE_QUORUM,
     { topics: [METADATA_PARTITION] },
     {
       isElsewhere: (each) => partitionOf(each)?.errorCode === ERROR_CODES.NOT_LEADER_OR_FOLLOWER,
-      giveUpMs: REGISTRATION_MS,
+      giveUpMs,
     },
   )
   const voters = (partitionOf(answer)?.currentVoters ?? []).map(({ replicaId }) => replicaId)

@@ -51,15 +51,15 @@ export interface MarkersToLeaders {
  */
 export function markersToLeaders(options: {
   readonly now: () => ClusterImage
-  readonly links: BrokerConnections
+  readonly connections: BrokerConnections
   readonly nodeId: number
   readonly own: () => Pick<BrokerServices, 'replicas' | 'transactions'>
 }): MarkersToLeaders {
-  const { now, links, nodeId, own } = options
+  const { now, connections, nodeId, own } = options
   const batcher = new RequestBatcher({
     ...MARKING,
     send: async (leader, markers: readonly WritableTxnMarker[]) =>
-      byProducer(await links.send(leader, WRITE_MARKERS, { markers })),
+      byProducer(await connections.send(leader, WRITE_MARKERS, { markers })),
     keyOf: ({ producerId }) => producerId,
     sizeOf: ({ topics }) => topics.length,
     maxSize: PARTITIONS_AT_ONCE,

@@ -1,6 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Credentials } from '../client/credentials.ts'
-import { MetadataObserver } from '../client/metadata-observer.ts'
+import { MetadataObserver, type ObserverOptions } from '../client/metadata-observer.ts'
 import type { Address } from '../client/node-connection.ts'
 import type { AccessControlList } from '../internal-topics/metadata/access-control-list.ts'
 import type { MetadataImage, MetadataStore, TopicImage } from '../internal-topics/metadata/image.ts'
@@ -44,6 +43,15 @@ const RETRY_MS = 5000
 /** A start continues after this time: the controllers may have fenced the broker again. */
 const UNFENCING_MS = 5000
 
+type Notice = (text: string, level: 'info' | 'warn') => void
+
+export interface ObservedMetadataOptions extends Omit<ObserverOptions, 'replay'> {
+  readonly nodeId: number
+  readonly onFailure: (error: unknown) => void
+  /** Is told when the active controller is lost, and when one is found. */
+  readonly onNotice?: Notice | undefined
+}
+
 /**
  * The metadata of a cluster as its controllers write it. A change is published before the next one is read.
  *
@@ -53,6 +61,9 @@ export class ObservedMetadata implements MetadataStore {
   readonly #observer: MetadataObserver
   readonly #nodeId: number
   readonly #onFailure: (error: unknown) => void
+  readonly #onNotice: Notice
+  /** The controller that was last reported as active; undefined after its loss was reported. */
+  #activeId: number | undefined
   readonly #usable: UsableBrokerConfigs
   /** The partitions of a topic are listed once for each of its images. */
   readonly #listed = new WeakMap<TopicImage, readonly PartitionState[]>()
@@ -68,15 +79,13 @@ export class ObservedMetadata implements MetadataStore {
   /** Of this node's registration. */
   brokerEpoch = -1n
 
-  private constructor(
-    observer: MetadataObserver,
-    nodeId: number,
-    onFailure: (error: unknown) => void,
-  ) {
+  private constructor(observer: MetadataObserver, options: ObservedMetadataOptions) {
     this.#observer = observer
-    this.#nodeId = nodeId
-    this.#onFailure = onFailure
-    this.#usable = new UsableBrokerConfigs(onFailure)
+    this.#nodeId = options.nodeId
+    this.#onFailure = options.onFailure
+    this.#onNotice = options.onNotice ?? (() => undefined)
+    this.#activeId = observer.leaderId
+    this.#usable = new UsableBrokerConfigs(options.onFailure)
     this.#state = observer.log.state
     this.#changes = this.#state.changes
     this.#lastOffset = observer.log.committed.offset - 1n
@@ -84,18 +93,12 @@ export class ObservedMetadata implements MetadataStore {
   }
 
   /** Reads everything that is committed. @throws as {@link MetadataObserver.open} */
-  static async open(
-    options: Credentials & {
-      readonly controllers: readonly Address[]
-      readonly nodeId: number
-      readonly onFailure: (error: unknown) => void
-    },
-  ): Promise<ObservedMetadata> {
+  static async open(options: ObservedMetadataOptions): Promise<ObservedMetadata> {
     const observer = await MetadataObserver.open({
       ...options,
       replay: (steps) => runInBackground(steps, () => false),
     })
-    return new ObservedMetadata(observer, options.nodeId, options.onFailure)
+    return new ObservedMetadata(observer, options)
   }
 
   /** Begins to follow the controllers, as the broker whose id `refuseControllersId` has checked. */
@@ -176,6 +179,7 @@ export class ObservedMetadata implements MetadataStore {
     while (!this.#isClosed) {
       try {
         await this.#observer.advance()
+        this.#reportController()
         const { state, committed } = this.#observer.log
         const { changes } = state
         const lastOffset = committed.offset - 1n
@@ -192,6 +196,20 @@ export class ObservedMetadata implements MetadataStore {
     }
     // A connection may have opened meanwhile.
     await this.#observer.close()
+  }
+
+  #reportController(): void {
+    const { failure, leaderId, leaderAddress } = this.#observer
+    if (this.#isClosed) return
+    if (failure !== undefined && this.#activeId !== undefined) {
+      const effect = 'leaders and in-sync replicas cannot change until one is active again'
+      this.#onNotice(`lost the active controller (${failure.message}); ${effect}`, 'warn')
+      this.#activeId = undefined
+    } else if (failure === undefined && leaderAddress && leaderId !== this.#activeId) {
+      const { host, port } = leaderAddress
+      this.#onNotice(`controller ${leaderId} at ${host}:${port} is the active controller`, 'info')
+      this.#activeId = leaderId
+    }
   }
 
   *#publish(lastOffset: bigint): Steps<void> {

@@ -1,3 +1,4 @@
+import { isDirectoryOnline } from '../internal-topics/metadata/directory-ids.ts'
 import type { PartitionImage } from '../internal-topics/metadata/image.ts'
 import { ERROR_CODES } from '../error-codes.ts'
 import type { MetadataResponsePartition } from '../protocol/messages/metadata-response.ts'
@@ -81,18 +82,9 @@ export class ClusterNodes implements Nodes {
     return broker?.fenced === false && endpointOf(broker, this.#listenerName) !== undefined
   }
 
-  /** Kafka: common/DirectoryId.java, isOnline */
-  #isOnline(id: number, directory = UNKNOWN_DIRECTORIES[0]): boolean {
-    const online = this.#now().brokers.get(id)?.logDirs ?? []
-    if (UNKNOWN_DIRECTORIES.includes(directory)) return true
-    return directory !== LOST && (online.length === 0 || online.includes(directory))
+  #isOnline(id: number, directory: string | undefined): boolean {
+    return isDirectoryOnline(directory, this.#now().brokers.get(id)?.logDirs ?? [])
   }
 }
 
-/** Ids of log directories that nobody knows yet, and of one that is gone. */
-export const UNKNOWN_DIRECTORIES: readonly [string, string] = [
-  'AAAAAAAAAAAAAAAAAAAAAA',
-  'AAAAAAAAAAAAAAAAAAAAAQ',
-]
-const LOST = 'AAAAAAAAAAAAAAAAAAAAAg'
 const NOBODY = { leader: -1, leaderEpoch: -1 }

@@ -19,7 +19,7 @@ const FEW = 100n
  * Kafka: coordinator/transaction/RPCProducerIdManager.java
  */
 export class ProducerIds {
-  readonly #link: ControllerChannel
+  readonly #channel: ControllerChannel
   readonly #identity: () => { readonly brokerId: number; readonly brokerEpoch: bigint }
   readonly #onFailure: (error: unknown) => void
   #block: Block = { next: 0n, end: 0n }
@@ -27,11 +27,11 @@ export class ProducerIds {
   #isAsking = false
 
   constructor(
-    link: ControllerChannel,
+    channel: ControllerChannel,
     identity: () => { readonly brokerId: number; readonly brokerEpoch: bigint },
     onFailure: (error: unknown) => void,
   ) {
-    this.#link = link
+    this.#channel = channel
     this.#identity = identity
     this.#onFailure = onFailure
     this.#fetch()
@@ -59,7 +59,7 @@ export class ProducerIds {
   }
 
   async #ask(): Promise<void> {
-    const { errorCode, producerIdStart, producerIdLen } = await this.#link.send(
+    const { errorCode, producerIdStart, producerIdLen } = await this.#channel.send(
       PRODUCER_IDS,
       this.#identity(),
       {

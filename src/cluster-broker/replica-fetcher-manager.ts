@@ -1,6 +1,6 @@
 import type { Pause } from '../client/send-on.ts'
 import type { Brokers } from '../client/cluster.ts'
-import { ReplicaFetcher } from '../client/replica-fetcher/replica-fetcher.ts'
+import { type FetchTiming, ReplicaFetcher } from '../client/replica-fetcher/replica-fetcher.ts'
 import type { PartitionCopy } from '../client/replica-fetcher/partition-copy.ts'
 import type { ReplicaIdentity } from '../client/replica-fetcher/replica-fetch.ts'
 import type { KafkatsError } from '../errors.ts'
@@ -26,6 +26,7 @@ export class ReplicaFetcherManager {
   readonly #replica: ReplicaIdentity
   readonly #newLinks: (pause: Pause) => Links
   readonly #onFailure: (error: unknown) => void
+  readonly #timing: FetchTiming | undefined
   readonly #all: ReplicaFetcher[] = []
   readonly #links: Links[] = []
   #isStopped = false
@@ -35,7 +36,9 @@ export class ReplicaFetcherManager {
     replica: ReplicaIdentity,
     newLinks: (pause: Pause) => Links,
     onFailure: (error: unknown) => void,
+    timing?: FetchTiming,
   ) {
+    this.#timing = timing
     this.#replica = replica
     this.#newLinks = newLinks
     this.#onFailure = onFailure
@@ -54,6 +57,7 @@ export class ReplicaFetcherManager {
     const fetcher = new ReplicaFetcher({
       cluster,
       replica: this.#replica,
+      timing: this.#timing,
       once: false,
       giveUpMs: Infinity,
       bytesPerSecond: undefined,

@@ -1,21 +1,15 @@
 import { isDeepStrictEqual } from 'node:util'
 import { MAX_INT32 } from '../bytes/limits.ts'
-import {
-  type CopyOptions,
-  divergingEpochOf,
-  type LeaderRange,
-  PartitionCopy,
-} from '../client/replica-fetcher/partition-copy.ts'
+import { PartitionCopy } from '../client/replica-fetcher/partition-copy.ts'
+import { partitionChangeText } from '../internal-topics/metadata/partition-change-text.ts'
 import type { PartitionState } from '../internal-topics/metadata/partition-state.ts'
-import { refusal } from '../client/refusal.ts'
-import { messageOf } from '../platform/system-errors.ts'
-import { CorruptBatchError, InvalidArgumentError, KafkatsError, StorageIoError } from '../errors.ts'
-import type { PartitionData } from '../protocol/messages/fetch-response.ts'
+import { InvalidArgumentError, KafkatsError, StorageIoError } from '../errors.ts'
 import type { BrokerConfig } from '../server/config/broker-config.ts'
 import type { ReplicaManager } from '../server/replicas/replica-manager.ts'
 import { partitionKey } from '../server/replicas/partition.ts'
 import { minInsyncReplicas } from '../server/replicas/min-insync-replicas.ts'
 import { inTurns, runInBackground } from '../server/scheduling/background.ts'
+import type { StrayFolder } from '../server/topics/folders.ts'
 import { usableTopicProperties } from '../server/topics/usable-configs.ts'
 import {
   type LogDirectories,
@@ -25,6 +19,7 @@ import {
 } from '../storage/index.ts'
 import type { Steps } from '../concurrency/steps.ts'
 import type { DirectoryAssignment } from './assignments-manager.ts'
+import { FollowerReplica } from './follower-replica.ts'
 import type { ReplicaFetcherManager } from './replica-fetcher-manager.ts'
 import type { AlterPartitionManager } from './alter-partition-manager.ts'
 import { type IsrChange, LeaderPartition } from './leader-partition.ts'
@@ -43,12 +38,18 @@ export interface RolesOptions {
   readonly logs: LogDirectories
   readonly replicas: ReplicaManager
   readonly fetchers: ReplicaFetcherManager
-  readonly isrChanges: AlterPartitionManager
+  readonly alterPartitions: AlterPartitionManager
   readonly onFailure: (task: string, error: unknown) => void
   /** The disk that has a partition, or else the error's file, fails: this node must not lead what is on it any more. */
   readonly onDiskFailure: (error: unknown, partition?: TopicPartition) => void
   /** A replica is in another log directory than the metadata has. */
   readonly onPlaced: (assignment: DirectoryAssignment) => void
+  /** The start has renamed a partition directory that the metadata does not assign to this broker. */
+  readonly onStray?: ((stray: StrayFolder) => void) | undefined
+  /** Is told what a follower has truncated or missed. */
+  readonly onNotice?: ((text: string, level: 'info' | 'warn') => void) | undefined
+  /** Is told of each change of leader, ISR or replicas after the first image. */
+  readonly onPartitionChange?: ((text: string) => void) | undefined
   /** Called when a partition that this node leads, or led, gets a leader or a leader epoch. */
   readonly onLeaderChange: (topic: string, partition: number) => void
 }
@@ -61,69 +62,6 @@ interface Assigned {
   readonly state: PartitionState
 }
 
-/** A follower's log also takes the leader's high watermark, up to which it serves consumers. */
-class Replica extends PartitionCopy {
-  readonly #onFatal: (error: unknown) => void
-  readonly #onHighWatermark: () => void
-
-  constructor(
-    options: CopyOptions & {
-      readonly onFatal: (error: unknown) => void
-      readonly onHighWatermark: () => void
-    },
-  ) {
-    const prepareCut = (offset: bigint, isWanted: () => boolean): Promise<void> | undefined => {
-      const steps = this.#eachOnDisk(options.log.approachTruncation(offset, isWanted))
-      const first = steps.next()
-      if (first.done === true) return undefined
-      return Promise.resolve(first.value).then(() => runInBackground(steps, () => false))
-    }
-    super({ ...options, prepareCut, endsAtSync: true })
-    this.#onFatal = options.onFatal
-    this.#onHighWatermark = options.onHighWatermark
-  }
-
-  override take(data: PartitionData): number {
-    return this.#onDisk(() => {
-      const bytes = super.take(data)
-      const { log } = this
-      // What is left after a cut may still be another leader's.
-      if (divergingEpochOf(data) !== undefined) return bytes
-      // After an election it may be lower for a while.
-      if (data.highWatermark !== log.highWatermark) log.updateHighWatermark(data.highWatermark)
-      return bytes
-    })
-  }
-
-  override outOfRange(range: LeaderRange): void {
-    this.#onDisk(() => super.outOfRange(range))
-  }
-
-  *#eachOnDisk(steps: Steps<void>): Steps<void> {
-    for (;;) {
-      const step = this.#onDisk(() => steps.next())
-      if (step.done === true) return
-      yield step.value
-    }
-  }
-
-  /** What the leader sends may be wrong, and is asked for again; anything else makes the disk of no use. */
-  #onDisk<T>(work: () => T): T {
-    const before = this.log.highWatermark
-    try {
-      const result = work()
-      if (this.log.highWatermark !== before) this.#onHighWatermark()
-      return result
-    } catch (error) {
-      if (error instanceof CorruptBatchError) throw error
-      const { kafkaError: name = 'UNKNOWN_SERVER_ERROR' } =
-        error instanceof KafkatsError ? error : { kafkaError: 'KAFKA_STORAGE_ERROR' as const }
-      if (name === 'KAFKA_STORAGE_ERROR') this.#onFatal(error)
-      throw refusal(name, messageOf(error), { cause: error })
-    }
-  }
-}
-
 /**
  * What this node is to each partition: its leader, a follower, or nothing. Each publication of the metadata is compared with the one
  * before, and logs are created, led, followed and deleted accordingly.
@@ -133,12 +71,9 @@ class Replica extends PartitionCopy {
 export class Roles {
   readonly #options: RolesOptions
   readonly #led = new Map<string, LeaderPartition>()
-  readonly #followed = new Map<string, Replica>()
-  /** The partition epochs that were applied. */
-  readonly #applied = new Map<
-    string,
-    { readonly topicId: string; readonly partitionEpoch: number }
-  >()
+  readonly #followed = new Map<string, FollowerReplica>()
+  /** The state of each partition that was last applied. */
+  readonly #applied = new Map<string, Assigned>()
   #now: ClusterImage
   /** Replicas that were reported. */
   #failing: ReadonlyMap<string, unknown> = new Map()
@@ -225,7 +160,7 @@ export class Roles {
       const before = this.#applied.get(key)
       const isApplied =
         before?.topicId === replica.topicId &&
-        before.partitionEpoch === replica.state.partitionEpoch
+        before.state.partitionEpoch === replica.state.partitionEpoch
       if (isApplied && !this.isLeaving) continue
       if (isFirst || logs.has(key) || offline.has(key)) {
         this.#attempt(key, replica, () => this.#take(key, replica))
@@ -296,9 +231,17 @@ export class Roles {
     this.#resign(key, managed)
     this.#unfollow(key)
     this.#applied.delete(key)
-    if (isStray) logs.setStray(managed)
+    if (isStray) this.#setStray(key, managed)
     else logs.delete([{ topic, partition }], { sync: false })
     replicas.removed(topic, partition)
+  }
+
+  #setStray(name: string, managed: ManagedLog): void {
+    const { logStartOffset, logEndOffset } = managed.log
+    const aside = this.#options.logs.setStray(managed)
+    const why = 'the metadata does not assign it to this broker'
+    const { topicId } = managed
+    this.#options.onStray?.({ name, aside, topicId, why, logStartOffset, logEndOffset })
   }
 
   #take(key: string, replica: Assigned): void {
@@ -308,7 +251,7 @@ export class Roles {
     if (logs.offline.has(key)) return
     const obstacle = this.#obstacleTo(key, topic)
     if (obstacle !== undefined) {
-      this.#applied.set(key, { topicId, partitionEpoch: state.partitionEpoch })
+      this.#applied.set(key, replica)
       throw obstacle
     }
     const known = state.directories[state.replicas.indexOf(nodeId)]
@@ -320,7 +263,10 @@ export class Roles {
     }
     if (state.leader === nodeId) this.#lead(key, replica, managed)
     else this.#follow(key, replica, managed)
-    this.#applied.set(key, { topicId, partitionEpoch: state.partitionEpoch })
+    const before = this.#applied.get(key)?.state
+    this.#applied.set(key, replica)
+    const change = before && partitionChangeText(key, before, state)
+    if (change !== undefined) this.#options.onPartitionChange?.(change)
     // Who waits for the partition may have to ask another node.
     replicas.fetches.check(key)
   }
@@ -352,7 +298,7 @@ export class Roles {
       return
     }
     known?.resign()
-    const { nodeId, config, replicas, isrChanges } = this.#options
+    const { nodeId, config, replicas, alterPartitions } = this.#options
     const led: LeaderPartition = new LeaderPartition({
       nodeId,
       log,
@@ -364,7 +310,7 @@ export class Roles {
       rackOf: config.get('replica.selector.class') === '' ? undefined : (id) => this.#rackOf(id),
       onProgress: () => replicas.fetches.check(key),
       onAccepted: (change) => this.isrChanges[change]++,
-      onProposal: () => isrChanges.submit({ topicId, partition, led }),
+      onProposal: () => alterPartitions.submit({ topicId, partition, led }),
     })
     this.#led.set(key, led)
     this.#options.onLeaderChange(topic, partition)
@@ -400,10 +346,20 @@ export class Roles {
     if (known?.log === log && known.leaderEpoch === state.leaderEpoch) return
     // A new leader is asked at once, whatever became of the last question.
     this.#unfollow(key)
-    const { onDiskFailure, replicas } = this.#options
-    const onFatal = (error: unknown): void => onDiskFailure(error, { topic, partition })
-    const onHighWatermark = (): void => replicas.fetches.check(key)
-    const replica = new Replica({ topic, partition, topicId, log, onFatal, onHighWatermark })
+    const { onDiskFailure, onNotice, replicas } = this.#options
+    const replica = new FollowerReplica({
+      ...{ topic, partition, topicId, log },
+      onFatal: (error) => onDiskFailure(error, { topic, partition }),
+      onHighWatermark: () => replicas.fetches.check(key),
+      onTruncated: (from, to) => {
+        const why = `which the log of leader ${state.leader} (epoch ${state.leaderEpoch}) does not have`
+        onNotice?.(`${key}: truncated offsets ${to} to ${from - 1n}, ${why}`, 'info')
+      },
+      onMissed: (offset, start) => {
+        const why = `leader ${state.leader} has deleted the records from offset ${offset} on`
+        onNotice?.(`${key}: begins again at offset ${start}, because ${why}`, 'info')
+      },
+    })
     replica.leader = state.leader
     replica.leaderEpoch = state.leaderEpoch
     this.#followed.set(key, replica)

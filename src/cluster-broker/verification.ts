@@ -32,11 +32,11 @@ const ANSWERING = { lane: SCHEDULER.lane('verification') }
  */
 export function clusterCoordinator(
   now: () => ClusterImage,
-  links: BrokerConnections,
+  connections: BrokerConnections,
   { replicas, transactions }: Pick<BrokerServices, 'replicas' | 'transactions'>,
 ): CoordinatorQuestion {
   const own = ownCoordinator(transactions)
-  const remote = remoteCoordinator(links)
+  const remote = remoteCoordinator(connections)
   const waitingBytes = new Map<number, number>()
   return async (producer, partitions, adds) => {
     const { transactionalId, keptBytes = 0 } = producer
@@ -64,12 +64,12 @@ export function clusterCoordinator(
  * Kafka: core/server/AddPartitionsToTxnManager.java
  */
 function remoteCoordinator(
-  links: BrokerConnections,
+  connections: BrokerConnections,
 ): (brokerId: number, ...question: Parameters<CoordinatorQuestion>) => Promise<ErrorName[]> {
   const batcher = new RequestBatcher({
     ...ANSWERING,
     send: async (brokerId, transactions: readonly AddPartitionsToTxnTransaction[]) => {
-      const answer = await links.send(brokerId, ADD_PARTITIONS, {
+      const answer = await connections.send(brokerId, ADD_PARTITIONS, {
         transactions,
         v3AndBelowTransactionalId: '',
         v3AndBelowProducerId: 0n,

@@ -2,7 +2,6 @@ import type { SecureVersion } from 'node:tls'
 import type { ConfigProperties } from '../storage/index.ts'
 import type { Clock } from './scheduling/clock.ts'
 import type { Connection } from './network/connection.ts'
-import type { InitialTopic } from './initial-topics.ts'
 import type { Endpoint } from './network/listener.ts'
 import type { PartitionObserver } from './replicas/replica-manager.ts'
 import type { SaslOptions } from './security/authentication.ts'
@@ -15,6 +14,16 @@ export interface TlsIdentity {
   readonly passphrase?: string | undefined
   readonly minVersion?: SecureVersion | undefined
 }
+
+/** A topic that a broker creates at its start. */
+export interface InitialTopic {
+  /** `num.partitions` unless given. */
+  readonly partitions?: number | undefined
+  readonly config?: ConfigProperties | undefined
+}
+
+/** @deprecated Use {@link InitialTopic}. */
+export type FirstTopic = InitialTopic
 
 export interface BrokerOptions {
   /** The log directory; created if missing. */

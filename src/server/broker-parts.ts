@@ -19,8 +19,10 @@ export interface BrokerParts extends BoundListener {
   readonly losses: readonly string[]
   readonly upcoming?: readonly string[]
   readonly onClosed: (() => void) | undefined
-  /** What a member of a cluster adds to the broker's metrics. */
+  /** The metrics of replication, which a broker of a cluster adds. */
   readonly metrics?: (() => Iterable<Metric>) | undefined
-  /** What a member of a cluster does first when it stops, while it still serves. */
+  /** The controlled shutdown of a cluster's broker, during which it still serves clients. */
+  readonly handOver?: (() => Promise<void>) | undefined
+  /** Ends the heartbeats and the replication of a cluster's broker. */
   readonly leave?: (() => Promise<void>) | undefined
 }

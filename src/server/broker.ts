@@ -1,6 +1,7 @@
 import type { ErrorName } from '../error-codes.ts'
 import type { BrokerLogs } from '../storage/index.ts'
 import type { ApiName } from '../protocol/api-keys.ts'
+import { formatHostPort } from '../text/host-port.ts'
 import type { BackgroundWork } from './scheduling/background-work.ts'
 import type { BrokerServices } from './services.ts'
 import { MetricsEndpoint, SCRAPES } from './metrics/endpoint.ts'
@@ -24,11 +25,12 @@ export class Broker {
   readonly services: BrokerServices
   readonly #logs: BrokerLogs
   readonly #listener: Listener
-  readonly #entrances: readonly BoundListener[]
+  readonly #listeners: readonly BoundListener[]
   readonly #background: BackgroundWork
   #metrics: MetricsEndpoint | undefined
   readonly #interceptors: Interceptors
   readonly #onClosed: (() => void) | undefined
+  readonly #handOver: () => Promise<void>
   readonly #leave: () => Promise<void>
   readonly #ownMetrics: () => Iterable<Metric>
   #closing: Promise<void> | undefined
@@ -47,10 +49,11 @@ export class Broker {
     this.services = options.services
     this.#logs = options.logs
     this.#listener = options.listener
-    this.#entrances = [options, ...(options.moreEntrances ?? [])]
+    this.#listeners = [options, ...(options.moreEntrances ?? [])]
     this.#background = options.background
     this.#interceptors = options.interceptors
     this.#onClosed = options.onClosed
+    this.#handOver = options.handOver ?? (() => Promise.resolve())
     this.#leave = options.leave ?? (() => Promise.resolve())
     this.#ownMetrics = options.metrics ?? (() => [])
     this.openMs = options.openMs
@@ -68,6 +71,11 @@ export class Broker {
   /** The bound address. */
   get address(): Endpoint {
     return this.#listener.address
+  }
+
+  /** The address that clients connect to, as the list of `host:port` that client libraries take. */
+  get bootstrapServers(): string[] {
+    return [formatHostPort(this.#listener.advertised)]
   }
 
   /** The logs of the log directory. Those that could not be opened are {@link BrokerLogs.offline}. */
@@ -117,7 +125,7 @@ export class Broker {
   }
 
   *#eachMetric(groupIds: ErrorName | readonly string[]): Generator<Metric, void, void> {
-    yield* brokerMetrics(this.services, countsOf(this.#entrances), groupIds)
+    yield* brokerMetrics(this.services, countsOf(this.#listeners), groupIds)
     yield* this.#ownMetrics()
   }
 
@@ -135,16 +143,33 @@ export class Broker {
 
   /** Answers the requests in progress, then flushes and closes everything, as a clean stop does. */
   close(): Promise<void> {
-    this.#closing ??= this.#close()
-    return this.#closing
+    return (this.#closing ??= this.#handOver().then(() => this.#close('clean')))
   }
 
-  async #close(): Promise<void> {
+  /**
+   * Stops without a controlled shutdown. After `crash` no request gets a response, and the files are left as a killed
+   * process leaves them.
+   * @internal
+   */
+  halt(how: 'clean' | 'crash'): Promise<void> {
+    return (this.#closing ??= this.#close(how))
+  }
+
+  async #close(how: 'clean' | 'crash'): Promise<void> {
+    const { metadata } = this.services
+    const disconnect = (): void => {
+      if (how !== 'crash') return
+      for (const { listener } of this.#listeners)
+        for (const each of listener.connections) each.close()
+    }
+    disconnect()
     await this.#leave()
+    // Clients may have connected again meanwhile.
+    disconnect()
     const stopped = this.#background.stop()
     this.#interceptors.stop()
     const closed = Promise.all([
-      ...this.#entrances.map(({ listener }) => listener.close(CLOSE_GRACE_MS)),
+      ...this.#listeners.map(({ listener }) => listener.close(CLOSE_GRACE_MS)),
       this.#metrics?.close(),
       stopped,
     ])
@@ -153,7 +178,6 @@ export class Broker {
     this.services.transactions.close()
     this.services.replicas.fetches.expireAll()
     await closed
-    const { metadata } = this.services
     // Requests of clients that have gone may still be under way.
     if (metadata instanceof ReopeningMetadataStore) await metadata.endChanges()
     this.services.topics.close()
@@ -162,18 +186,19 @@ export class Broker {
       metadata.close()
       // A sync that fails in another thread must be known before the stop counts as clean.
       for (const { log } of this.#logs.opened.values()) while (log.pending) await log.pending
-      await closeEach(this.#logs)
+      if (how === 'clean') await closeEach(this.#logs)
     } finally {
-      this.#logs.close({ brokerEpoch: metadata.brokerEpoch })
+      if (how === 'clean') this.#logs.close({ brokerEpoch: metadata.brokerEpoch })
+      else this.#logs.abandon()
       this.#onClosed?.()
     }
   }
 }
 
-function countsOf(entrances: readonly BoundListener[]): BrokerCounts {
+function countsOf(listeners: readonly BoundListener[]): BrokerCounts {
   let connections = 0
   const requests = new Map<string, number>()
-  for (const { listener, dispatcher } of entrances) {
+  for (const { listener, dispatcher } of listeners) {
     connections += listener.connections.size
     for (const [api, count] of dispatcher.requests) {
       requests.set(api, (requests.get(api) ?? 0) + count)

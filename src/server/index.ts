@@ -17,7 +17,7 @@ export type { BrokerOptions, TlsIdentity } from './broker-options.ts'
 export { type BrokerSettings, withServerProperties } from './config/settings-file.ts'
 export type { FailableApi } from './interceptors/failed-answers.ts'
 export type { Clock } from './scheduling/clock.ts'
-export type { FirstTopic, InitialTopic } from './initial-topics.ts'
+export type { FirstTopic, InitialTopic } from './broker-options.ts'
 export {
   failNext,
   type InterceptedRequest,

@@ -1,22 +1,13 @@
 import { InvalidArgumentError } from '../errors.ts'
-import { type ConfigProperties, isValidTopicName, parseLogConfig } from '../storage/index.ts'
+import { isValidTopicName, parseLogConfig } from '../storage/index.ts'
+import type { InitialTopic } from './broker-options.ts'
 import type { BrokerServices } from './services.ts'
-
-/** A topic that a broker creates at its start. */
-export interface InitialTopic {
-  /** `num.partitions` unless given. */
-  readonly partitions?: number | undefined
-  readonly config?: ConfigProperties | undefined
-}
-
-/** @deprecated Use {@link InitialTopic}. */
-export type FirstTopic = InitialTopic
 
 /**
  * Creates the topics that are missing; existing ones stay as they are.
  * @throws InvalidArgumentError or InvalidConfigError for a topic that cannot be created
  */
-export function createFirstTopics(
+export function createInitialTopics(
   {
     topics,
     metadata,

@@ -1,18 +1,24 @@
 import type { BrokerLogs } from '../storage/index.ts'
+import type { BrokerOptions } from './broker-options.ts'
 import type { BrokerConfig } from './config/broker-config.ts'
-import type { ConfigDescriber } from './topics/config-description.ts'
-import type { ConfigManager } from './topics/config-manager.ts'
-import type { FetchSessionCache } from './replicas/fetch-session.ts'
-import type { GroupCoordinator } from './groups/coordinator.ts'
-import type { MetadataStore } from '../internal-topics/metadata/image.ts'
+import { ConfigDescriber } from './topics/config-description.ts'
+import { ConfigManager } from './topics/config-manager.ts'
+import { type FetchSessionCache, fetchSessionsOf } from './replicas/fetch-session.ts'
+import { GroupCoordinator } from './groups/coordinator.ts'
+import type { MetadataImage, MetadataStore } from '../internal-topics/metadata/image.ts'
 import type { Nodes } from './nodes.ts'
 import type { ProducerIdManager } from './replicas/producer-id-manager.ts'
-import type { ClientQuotas } from './quotas/client-quotas.ts'
+import { type ClientQuotas, clientQuotas } from './quotas/client-quotas.ts'
 import type { ReplicaManager } from './replicas/replica-manager.ts'
 import type { Authorizer } from './security/authorizer.ts'
 import type { TopicManager } from './topics/topic-manager.ts'
-import type { TransactionCoordinator } from './transactions/coordinator.ts'
-import type { TransactionVerification } from './transactions/verification.ts'
+import { TransactionCoordinator } from './transactions/coordinator.ts'
+import type { WriteMarkers } from './transactions/markers.ts'
+import {
+  type CoordinatorQuestion,
+  ownCoordinator,
+  TransactionVerification,
+} from './transactions/verification.ts'
 
 /** The parts of the broker that handlers use. */
 export interface BrokerServices {
@@ -42,4 +48,51 @@ export interface BrokerServices {
   readonly verification: TransactionVerification
   /** A mount: nothing may be written. */
   readonly readOnly: boolean
+}
+
+/** The services that differ between a single node and a broker of a cluster. */
+export interface OwnServices extends Pick<
+  BrokerServices,
+  | 'authorizer'
+  | 'config'
+  | 'logs'
+  | 'metadata'
+  | 'node'
+  | 'nodes'
+  | 'producerIds'
+  | 'replicas'
+  | 'topics'
+> {
+  /** Sends the markers of transactions to other leaders. A single node writes them all itself. */
+  readonly writeMarkers?: WriteMarkers
+  /** Finds the coordinator that verifies a transaction. On a single node that is always its own. */
+  readonly coordinatorOf?: (own: TransactionCoordinator) => CoordinatorQuestion
+}
+
+/** Adds the services that are the same in every broker. The caller starts the two coordinators. */
+export function createServices(
+  options: Pick<BrokerOptions, 'clock' | 'lenientReplication' | 'onTaskFailure' | 'readOnly'>,
+  { writeMarkers, coordinatorOf = ownCoordinator, ...own }: OwnServices,
+): BrokerServices {
+  const { config, logs, metadata, producerIds, replicas } = own
+  const { clock, onTaskFailure, readOnly = false, lenientReplication = false } = options
+  const image = (): MetadataImage => metadata.image
+  const common = { config, replicas, image, readOnly, clock }
+  const groups = new GroupCoordinator({
+    ...common,
+    metadataOffset: () => metadata.lastOffset ?? 0n,
+    onFailure: (error) => onTaskFailure?.('groups', error),
+  })
+  const transactions = new TransactionCoordinator({
+    ...{ ...common, producerIds, groups, writeMarkers },
+    onFailure: (error) => onTaskFailure?.('transactions', error),
+  })
+  return {
+    ...{ ...own, groups, transactions, lenientReplication, readOnly },
+    configs: new ConfigManager({ config, metadata, logs }),
+    descriptions: new ConfigDescriber(config, image),
+    fetchSessions: fetchSessionsOf(config),
+    quotas: clientQuotas(config, image, clock),
+    verification: new TransactionVerification(coordinatorOf(transactions), config),
+  }
 }

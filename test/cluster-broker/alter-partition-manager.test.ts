@@ -16,9 +16,9 @@ test.each([
     .fn()
     .mockResolvedValueOnce(answerOf(ERROR_CODES.UNKNOWN_SERVER_ERROR, answered))
     .mockResolvedValue(answerOf(0))
-  const link = { send } as unknown as ControllerChannel
+  const channel = { send } as unknown as ControllerChannel
   const changes = new AlterPartitionManager({
-    link,
+    channel,
     nodeId: 1,
     brokerEpoch: () => 1n,
     onFailure: vi.fn(),

@@ -80,7 +80,7 @@ function slowControllers(): {
 } {
   const asked: string[][] = []
   const answers: (() => void)[] = []
-  const link = {
+  const channel = {
     lastVersionOf: () => undefined,
     send: (_exchange: unknown, value: unknown) => {
       const { topics } = value as CreateTopicsRequest
@@ -91,7 +91,7 @@ function slowControllers(): {
     },
   }
   const missing = new AutoTopicCreationManager({
-    link,
+    channel,
     config: new BrokerConfig(),
     onFailure: () => undefined,
   })

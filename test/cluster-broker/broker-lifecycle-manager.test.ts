@@ -8,6 +8,7 @@ const OPTIONS = {
   ...{ nodeId: 1, clusterId: 'c', directoryIds: ['a'], listeners: [], rack: null },
   previousBrokerEpoch: -1n,
   heartbeatMs: 3_600_000,
+  registrationMs: 60_000,
   appliedOffset: () => 0n,
   onFailure: () => undefined,
   onWait: () => undefined,
@@ -28,9 +29,9 @@ test('a log directory that fails while a heartbeat is on its way is reported at 
       shouldShutDown: false,
     })
   }
-  const registration = await BrokerLifecycleManager.make({
+  const registration = await BrokerLifecycleManager.register({
     ...OPTIONS,
-    link: { send } as unknown as ControllerChannel,
+    channel: { send } as unknown as ControllerChannel,
     directoryIds: ['gone', 'other'],
   })
   atEndOfTest(() => registration.stop())
@@ -45,10 +46,11 @@ test('a start that meets the registration of an earlier run says what it waits f
     const errorCode = reasons.length === 0 ? ERROR_CODES.DUPLICATE_BROKER_REGISTRATION : 0
     return Promise.resolve({ errorCode, brokerEpoch: 7n })
   }
-  const { brokerEpoch } = await BrokerLifecycleManager.make({
+  const { brokerEpoch } = await BrokerLifecycleManager.register({
     ...OPTIONS,
-    link: { send } as unknown as ControllerChannel,
+    channel: { send } as unknown as ControllerChannel,
     heartbeatMs: 50,
+    registrationMs: 60_000,
     onWait: (reason) => reasons.push(reason),
   })
   expect(brokerEpoch).toBe(7n)
@@ -63,13 +65,13 @@ test('a broker reports a failed log directory before it asks to be unfenced', as
     if (offlineLogDirs.length > 0) wishes.push(wantFence)
     return Promise.resolve({ errorCode: 0, brokerEpoch: 1n, isCaughtUp: true, isFenced: wantFence })
   }
-  const registration = await BrokerLifecycleManager.make({
+  const registration = await BrokerLifecycleManager.register({
     ...OPTIONS,
-    link: { send } as unknown as ControllerChannel,
+    channel: { send } as unknown as ControllerChannel,
   })
   atEndOfTest(() => registration.stop())
   await registration.catchUp()
   registration.directoriesFailed(['a'])
-  await registration.enterService()
+  await registration.unfence()
   expect(wishes).toEqual([true, false])
 })

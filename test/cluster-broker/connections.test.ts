@@ -85,7 +85,7 @@ test.each(
     const broker = { endPoints: [{ ...ADDRESS, ...address }], fenced: false, brokerEpoch: 1n }
     const image = { brokers: new Map([[3, broker]]) } as unknown as ClusterImage
     const links = new BrokerConnections(() => image, ADDRESS.name, credentials, {
-      answerMs: 600_000,
+      timeoutMs: 600_000,
     })
     const answer = links.send(3, ENVELOPE, LETTER)
     links.dropOutdated()

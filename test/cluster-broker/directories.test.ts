@@ -85,7 +85,11 @@ describe('a full disk', () => {
 
   /** `orders-0` cannot be recovered in the first directory that is opened, nor a checkpoint be written. */
   function filled(): void {
-    const open = vi.spyOn(LogManager, 'open').mockImplementationOnce((root, options) => {
+    const openLogs = LogManager.open.bind(LogManager)
+    const open = vi.spyOn(LogManager, 'open').mockImplementation((root, options) => {
+      // The trial of the recovery, in memory, comes first.
+      if (options.fs !== undefined) return openLogs(root, options)
+      open.mockRestore()
       const logs = LogManager.open(root, options)
       const partition = { topic: 'orders', partition: 0 }
       logs.forget(partition)

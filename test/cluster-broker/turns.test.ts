@@ -135,9 +135,9 @@ test('asks a leader for the markers of large transactions in pieces', async () =
   controller.createTopic('orders', [3], undefined, 4500)
   controller.createTopic('__transaction_state', [NODE])
   await expect.poll(() => replicas.partition('__transaction_state', 0)).toHaveProperty('log')
-  const links = new BrokerConnections(() => metadata.now, 'PLAINTEXT', {})
+  const connections = new BrokerConnections(() => metadata.now, 'PLAINTEXT', {})
   const sizes: number[] = []
-  vi.spyOn(links, 'send').mockImplementation((_leader, _exchange, request) => {
+  vi.spyOn(connections, 'send').mockImplementation((_leader, _exchange, request) => {
     const markers = (request as WriteTxnMarkersRequest).markers.map(({ producerId, topics }) => ({
       producerId,
       topics: topics.map(({ name, partitionIndexes }) => ({
@@ -150,7 +150,7 @@ test('asks a leader for the markers of large transactions in pieces', async () =
   })
   const { write } = markersToLeaders({
     now: () => metadata.now,
-    links,
+    connections,
     nodeId: NODE,
     own: () => broker.services,
   })
@@ -248,9 +248,9 @@ test('proposes the in-sync replicas of many partitions in pieces', async () => {
     const partitions = topics[0]?.partitions.map((each) => ({ ...each, errorCode: 0 }))
     return Promise.resolve({ errorCode: 0, topics: [{ topicId: 'id', partitions }] })
   }
-  const link = { send } as unknown as ControllerChannel
+  const channel = { send } as unknown as ControllerChannel
   const changes = new AlterPartitionManager({
-    link,
+    channel,
     nodeId: NODE,
     brokerEpoch: () => 1n,
     onFailure: vi.fn(),
@@ -328,9 +328,9 @@ test('reports in turns the replicas whose leader stays away', async () => {
 test('tells producers in turns that their coordinator is gone', async () => {
   const { broker } = await member()
   const metadata = broker.services.metadata as ObservedMetadata
-  const links = new BrokerConnections(() => metadata.now, 'PLAINTEXT', {})
-  vi.spyOn(links, 'send').mockRejectedValue(new BrokerUnreachableError('gone'))
-  const ask = clusterCoordinator(() => metadata.now, links, broker.services)
+  const connections = new BrokerConnections(() => metadata.now, 'PLAINTEXT', {})
+  vi.spyOn(connections, 'send').mockRejectedValue(new BrokerUnreachableError('gone'))
+  const ask = clusterCoordinator(() => metadata.now, connections, broker.services)
   const producer = { transactionalId: 't', producerId: 1n, producerEpoch: 0 }
   const partitions = [{ topic: 'orders', partition: 0 } as Partition]
   const work = meter()
@@ -346,13 +346,13 @@ test('tells producers in turns that their coordinator is gone', async () => {
 test('refuses producers while 32 MiB wait for their coordinator, and takes them again afterwards', async () => {
   const { broker } = await member()
   const metadata = broker.services.metadata as ObservedMetadata
-  const links = new BrokerConnections(() => metadata.now, 'PLAINTEXT', {})
+  const connections = new BrokerConnections(() => metadata.now, 'PLAINTEXT', {})
   let answer = (): void => undefined
   const answered = new Promise<void>((resolve) => (answer = resolve))
-  vi.spyOn(links, 'send').mockReturnValue(
+  vi.spyOn(connections, 'send').mockReturnValue(
     answered.then(() => ({ errorCode: ERROR_CODES.NOT_COORDINATOR })),
   )
-  const coordinator = clusterCoordinator(() => metadata.now, links, broker.services)
+  const coordinator = clusterCoordinator(() => metadata.now, connections, broker.services)
   const ask = async (mib: number): Promise<string[]> => {
     const producer = { transactionalId: 't', producerId: 1n, producerEpoch: 0 }
     const partitions = [{ topic: 'orders', partition: 0 } as Partition]

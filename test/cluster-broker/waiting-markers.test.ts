@@ -13,8 +13,8 @@ test('while 100,000 markers wait, only small transactions get theirs', async () 
   const now = () => (broker.services.metadata as ObservedMetadata).now
   for (const name of ['orders', '__transaction_state']) controller.createTopic(name, [NODE])
   await expect.poll(() => replicas.partition('__transaction_state', 0)).toHaveProperty('log')
-  const links = new BrokerConnections(now, 'PLAINTEXT', {})
-  const { write } = markersToLeaders({ now, links, nodeId: NODE, own: () => broker.services })
+  const connections = new BrokerConnections(now, 'PLAINTEXT', {})
+  const { write } = markersToLeaders({ now, connections, nodeId: NODE, own: () => broker.services })
   const marker = {
     producerId: 1n,
     producerEpoch: 0,

@@ -1,4 +1,4 @@
-import type { ClusterBrokerOptions } from '../../cluster-broker/start.ts'
+import type { ClusterBrokerOptions } from '../../cluster-broker/options.ts'
 import type { Broker, BrokerOptions, BrokerSettings } from '../../server/index.ts'
 import { reasonOf } from '../errors.ts'
 import { formatHostPort, parseHostPort } from '../../text/host-port.ts'
@@ -29,13 +29,14 @@ export async function startServed(
     brokerConfig: settings.brokerConfig,
     config: parseConfig(flags.config ?? []),
     allowAnonymous: settings.allowAnonymous,
+    backup: !flags['no-backup'],
     tls: settings.tls,
     sasl: settings.sasl,
     ...observersOf(lines),
   }
   try {
     if (controllers !== undefined && nodeId !== undefined) {
-      const member: ClusterBrokerOptions = {
+      const cluster: ClusterBrokerOptions = {
         ...common,
         controllers,
         nodeId,
@@ -45,13 +46,14 @@ export async function startServed(
         rack: settings.rack,
         credentials: settings.credentials,
         controllerCredentials: settings.controllerCredentials,
-        onWait: (reason) => lines.tell(reason),
+        onNotice: (text, level) => lines.tell(text, level),
+        onPartitionChange: (text) => lines.tell(text),
         onFatal: (error) => {
           lines.tell(`this broker leaves the cluster: ${reasonOf(error)}`, 'error')
           onFatal()
         },
       }
-      return await (await import('../../cluster-broker/start.ts')).startClusterBroker(member)
+      return await (await import('../../cluster-broker/start.ts')).startClusterBroker(cluster)
     }
     const topics = (flags.topic ?? []).map(parseFirstTopic)
     const { Broker } = await import('../../server/index.ts')
@@ -62,7 +64,6 @@ export async function startServed(
       readOnly: flags['read-only'],
       toEnd: flags['to-end'],
       acceptLoss: flags['accept-loss'],
-      backup: !flags['no-backup'],
       topics: Object.fromEntries(topics.map(({ name, ...topic }) => [name, topic])),
     })
   } catch (error) {

@@ -21,11 +21,18 @@ const MAX_BYTES = 8 * 1024 * 1024
 const PARTITION_MAX_BYTES = 2 * 1024 * 1024
 /** A partition's answer may have 30,000. */
 const BATCHES_AT_ONCE = 200
-const WAIT_MS = 500
 const FIRST_RETRY_MS = 250
-const LAST_RETRY_MS = 5000
-/** Producers may wait for a replica. The default of Kafka's `replica.fetch.backoff.ms`. */
-const LAST_REPLICA_RETRY_MS = 1000
+
+export interface FetchTiming {
+  /** How long a leader may hold a fetch when it has no new records: `replica.fetch.wait.max.ms`. */
+  readonly maxWaitMs: number
+  /** The longest pause before a partition that has failed is fetched again: `replica.fetch.backoff.ms`. */
+  readonly backoffMs: number
+}
+
+const MIRROR_TIMING: FetchTiming = { maxWaitMs: 500, backoffMs: 5000 }
+/** Kafka's defaults. The backoff is shorter than a mirror's, because producers may be waiting for a replica. */
+const REPLICA_TIMING: FetchTiming = { maxWaitMs: 500, backoffMs: 1000 }
 
 /** What a broker answers while leaders change, or while it does not know of a change yet. */
 const PASSING: readonly ErrorName[] = [
@@ -71,6 +78,7 @@ export interface ReplicaFetcherOptions {
   readonly cluster: Brokers
   /** The broker that follows; without it the copies get what consumers do. */
   readonly replica?: ReplicaIdentity | undefined
+  readonly timing?: FetchTiming | undefined
   /** End at the high watermarks of the leaders' first answers. */
   readonly once: boolean
   /** How long a partition may fail before it is given up; with `once` only. */
@@ -89,6 +97,8 @@ export interface ReplicaFetcherOptions {
 /** Follows the leaders of partitions: one connection and one request at a time for each broker, with all that it leads. */
 export class ReplicaFetcher {
   readonly #options: ReplicaFetcherOptions
+  readonly #timing: FetchTiming
+  readonly #firstRetryMs: number
   readonly #followed = new Map<string, Followed>()
   /** Brokers that are being asked. */
   readonly #asked = new Map<number, Promise<void>>()
@@ -101,6 +111,8 @@ export class ReplicaFetcher {
 
   constructor(options: ReplicaFetcherOptions) {
     this.#options = options
+    this.#timing = options.timing ?? (options.replica ? REPLICA_TIMING : MIRROR_TIMING)
+    this.#firstRetryMs = Math.min(FIRST_RETRY_MS, this.#timing.backoffMs)
   }
 
   /** How many partitions are followed. */
@@ -126,7 +138,7 @@ export class ReplicaFetcher {
       isDone: false,
       isCutting: false,
       pausedUntil: 0,
-      retryMs: FIRST_RETRY_MS,
+      retryMs: this.#firstRetryMs,
       failingSince: undefined,
       problem: undefined,
     })
@@ -187,7 +199,7 @@ export class ReplicaFetcher {
   }
 
   async #follow(leader: number): Promise<void> {
-    let maxWaitMs = this.#options.once ? 0 : WAIT_MS
+    let maxWaitMs = this.#options.once ? 0 : this.#timing.maxWaitMs
     // Nobody waits for other copies, and a cluster has few places for sessions.
     const session = this.#options.replica && new FetchSessionHandler()
     for (;;) {
@@ -197,12 +209,12 @@ export class ReplicaFetcher {
       if (led.length === 0) return
       const due = this.#dueOf(led)
       if (due.length === 0) {
-        await this.#changed.wait(FIRST_RETRY_MS)
+        await this.#changed.wait(this.#firstRetryMs)
         continue
       }
       const bytes = await this.#round(leader, due, maxWaitMs, session)
       // At the end of all logs a request waits for records; whoever ends there does not need them.
-      maxWaitMs = this.#options.once && bytes > 0 ? 0 : WAIT_MS
+      maxWaitMs = this.#options.once && bytes > 0 ? 0 : this.#timing.maxWaitMs
       await this.#keepRate(bytes)
     }
   }
@@ -329,7 +341,7 @@ export class ReplicaFetcher {
     if (this.#options.once && log.logEndOffset >= followed.target) this.#done(followed)
     followed.failingSince = undefined
     followed.problem = undefined
-    followed.retryMs = FIRST_RETRY_MS
+    followed.retryMs = this.#firstRetryMs
     return bytes
   }
 
@@ -371,9 +383,8 @@ export class ReplicaFetcher {
     followed.failingSince ??= now
     followed.problem = problem
     followed.pausedUntil = now + followed.retryMs
-    const { once, giveUpMs, onStale, replica } = this.#options
-    const lastMs = replica === undefined ? LAST_RETRY_MS : LAST_REPLICA_RETRY_MS
-    followed.retryMs = Math.min(followed.retryMs * 2, lastMs)
+    const { once, giveUpMs, onStale } = this.#options
+    followed.retryMs = Math.min(followed.retryMs * 2, this.#timing.backoffMs)
     const isHopeless = now - followed.failingSince >= giveUpMs || !isPassing(problem)
     if (once && isHopeless) this.#done(followed)
     onStale()

@@ -9,7 +9,7 @@ import type { LogLoss, LogBehindCheckpoint } from './plan.ts'
 const BYTES_BESIDE_A_COPY = 16 * 1024
 
 /**
- * Before anything changes: whether the disk takes the copies that {@link keepLosses} makes.
+ * Before anything changes: whether the disk takes the copies that {@link backUpLosses} makes.
  * @throws StorageIoError if it does not
  */
 export function ensureRoomFor(root: string, losses: readonly LogLoss[]): void {
@@ -40,7 +40,10 @@ function noRoom(file: string, why: string, cause?: unknown): StorageIoError {
  * @returns the directories by the name of the partition; zeros are not kept
  * @throws StorageIoError if the disk does not take them
  */
-export function keepLosses(root: string, losses: readonly LogLoss[]): ReadonlyMap<string, string> {
+export function backUpLosses(
+  root: string,
+  losses: readonly LogLoss[],
+): ReadonlyMap<string, string> {
   const now = BigInt(Date.now())
   const kept = new Map<string, string>()
   for (const { name, cuts, findings, onlyZeros } of losses) {

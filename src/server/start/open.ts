@@ -4,7 +4,7 @@ import {
   type LogManagerOptions,
   type UntouchedFileSystem,
 } from '../../storage/index.ts'
-import { ensureRoomFor, keepLosses } from './keep.ts'
+import { ensureRoomFor, backUpLosses } from './keep.ts'
 import type { StartPlan } from './plan.ts'
 
 /** Another process wrote to the directory after the start was planned. */
@@ -42,7 +42,7 @@ export function openPlanned(
         file: changed,
       })
     }
-    kept = keepLosses(root, losses)
+    kept = backUpLosses(root, losses)
   }
   const { verifiedLogs, offline: knownOffline, waiting: knownWaiting, opened } = plan
   opened?.begin(onLocked)

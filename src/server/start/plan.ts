@@ -23,10 +23,11 @@ import {
   REPLICATION_OFFSET_CHECKPOINT_NAME,
   VerifiedLogs,
   type TopicPartition,
-  type UntouchedFileSystem,
+  UntouchedFileSystem,
 } from '../../storage/index.ts'
+import type { InitialTopic } from '../broker-options.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import { createFirstTopics, type InitialTopic } from '../initial-topics.ts'
+import { createInitialTopics } from '../initial-topics.ts'
 import { adoptFolders, type FolderTopics } from '../metadata/folder-image.ts'
 import { ReopeningMetadataStore } from '../metadata/reopening-metadata-store.ts'
 import { KraftMetadataStore } from '../metadata/kraft-metadata-store.ts'
@@ -123,13 +124,7 @@ export function planStart(root: string, options: StartPlanOptions): StartPlan {
     ...{ fs, brokerIsStopped: true, acceptLoss: true, verifiedLogs, ahead: disk.unwatched },
   })
   try {
-    const changes = fs.changes()
-    const losses = [...logs.opened].flatMap(([name, { log }]) => {
-      const { loadFindings: findings, logEndOffset } = log
-      return lossOf({ name, findings, logEndOffset, knownEnd: ends.get(name) ?? 0n }, changes)
-    })
-    const cut = new Set(losses.map(({ name }) => name))
-    const shortened = shortenedLogs(logs, ends).filter(({ name }) => !cut.has(name))
+    const { losses, shortened } = recoveryOf(logs, fs, ends)
     const found = new Set(logs.partitions.map(nameOf))
     const topics = planTopics(logs, fs, options)
     for (const name of logs.partitions.map(nameOf)) {
@@ -148,6 +143,38 @@ export function planStart(root: string, options: StartPlanOptions): StartPlan {
   } finally {
     logs.abandon()
   }
+}
+
+/** What recovery would take from the logs of a directory, for a broker whose metadata is elsewhere. Changes nothing. */
+export function planRecovery(
+  root: string,
+  options: LogManagerOptions,
+): Pick<StartPlan, 'losses' | 'shortened'> {
+  const disk = new UntouchedFileSystem(diskFileSystem)
+  const fs = new OverlayFileSystem(disk)
+  const logs =
+    LogManager.openUntouched(root, { ...options, fs: disk }) ??
+    LogManager.open(root, { ...options, fs, brokerIsStopped: true, ahead: disk.unwatched })
+  try {
+    return recoveryOf(logs, fs, notedEnds(root, disk))
+  } finally {
+    logs.abandon()
+  }
+}
+
+/** @param logs were opened on `fs`, which has kept what their recovery changed */
+function recoveryOf(
+  logs: LogManager,
+  fs: OverlayFileSystem,
+  ends: ReadonlyMap<string, bigint>,
+): { losses: LogLoss[]; shortened: LogBehindCheckpoint[] } {
+  const changes = fs.changes()
+  const losses = [...logs.opened].flatMap(([name, { log }]) => {
+    const { loadFindings: findings, logEndOffset } = log
+    return lossOf({ name, findings, logEndOffset, knownEnd: ends.get(name) ?? 0n }, changes)
+  })
+  const truncated = new Set(losses.map(({ name }) => name))
+  return { losses, shortened: shortenedLogs(logs, ends).filter(({ name }) => !truncated.has(name)) }
 }
 
 /**
@@ -247,7 +274,7 @@ function planTopics(
     const store = ReopeningMetadataStore.of(metadata)
     const manager = new TopicManager({ metadata: store, logs, replicas, config })
     const strays = manager.reconcile()
-    createFirstTopics({ topics: manager, metadata: store, config, readOnly: false }, topics)
+    createInitialTopics({ topics: manager, metadata: store, config, readOnly: false }, topics)
     return { losses, strays }
   } finally {
     metadata.abandon()

@@ -6,21 +6,13 @@ import {
   folderInode,
   LogManager,
   type LogManagerOptions,
-  parseLogConfig,
   UntouchedFileSystem,
 } from '../../storage/index.ts'
 import { awaitInSteps } from '../../concurrency/steps.ts'
 import { InvalidConfigError } from '../../errors.ts'
 import { BackgroundWork } from '../scheduling/background-work.ts'
-import { checkBrokerSettings } from '../config/broker-config-table.ts'
-import { BrokerConfig } from '../config/broker-config.ts'
-import type { BrokerServices } from '../services.ts'
-import { ConfigDescriber } from '../topics/config-description.ts'
-import { ConfigManager } from '../topics/config-manager.ts'
-import { fetchSessionsOf } from '../replicas/fetch-session.ts'
-import { GroupCoordinator } from '../groups/coordinator.ts'
-import { apiHandlers } from '../handlers/index.ts'
-import { createFirstTopics } from '../initial-topics.ts'
+import { createServices } from '../services.ts'
+import { createInitialTopics } from '../initial-topics.ts'
 import { Interceptors } from '../interceptors/interceptors.ts'
 import { adoptFolders, imageOfFolders } from '../metadata/folder-image.ts'
 import { METADATA_FOLDER, readMetadataLog } from '../../internal-topics/metadata/log.ts'
@@ -34,23 +26,17 @@ import { readMetadata } from '../../internal-topics/metadata/read-metadata-image
 import { levelOfRelease } from '../../internal-topics/metadata/releases.ts'
 import { ensureFree } from '../network/free-address.ts'
 import { SingleNode } from '../nodes.ts'
+import { brokerConfigOf, createDispatcher, logOptionsOf } from './common.ts'
 import { lossText, shortenedText, strayText } from './keep.ts'
 import { FolderChangedError, openPlanned } from './open.ts'
 import { planStart } from './plan.ts'
 import { retentionNotes } from './retention.ts'
 import { openRest, runInBackground } from '../scheduling/background.ts'
-import { clientQuotas } from '../quotas/client-quotas.ts'
 import { ProducerIdManager } from '../replicas/producer-id-manager.ts'
 import { ReplicaManager } from '../replicas/replica-manager.ts'
-import { RequestDispatcher } from '../network/request-dispatcher.ts'
-import { authenticationOf } from '../security/authentication.ts'
 import { securityProtocolOf } from '../security/protocol.ts'
-import { saltSecret } from '../security/salt-secret.ts'
-import { storedVerifiers } from '../security/stored-verifiers.ts'
 import { checkListener } from '../security/listener-rules.ts'
 import { TopicManager, topicProperties } from '../topics/topic-manager.ts'
-import { TransactionCoordinator } from '../transactions/coordinator.ts'
-import { ownCoordinator, TransactionVerification } from '../transactions/verification.ts'
 import type { BrokerOptions } from '../broker-options.ts'
 import type { BrokerParts } from '../broker-parts.ts'
 import { DEFAULT_HOST, DEFAULT_PORT, listen } from '../listen.ts'
@@ -74,9 +60,7 @@ export async function startSingleNode(options: BrokerOptions): Promise<BrokerPar
 }
 
 async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
-  const config = new BrokerConfig(options.brokerConfig, options.config)
-  checkBrokerSettings(config.given)
-  parseLogConfig(config.topicDefaults)
+  const config = brokerConfigOf(options)
   if (config.get('authorizer.class.name') !== '') {
     throw new InvalidConfigError('only a broker of a cluster has an authorizer', {
       hint: 'without authorizer.class.name every user may do everything',
@@ -109,14 +93,11 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
   const noConfigs: ReadonlyMap<string, string> = new Map()
   config.useDynamic(() => (metadata?.image ?? found)?.brokerConfigs ?? noConfigs)
   const logOptions: LogManagerOptions = {
+    ...logOptionsOf(config, options),
     readOnly,
-    backgroundSync: true,
-    onSegmentLimit: (notice) => options.onTaskFailure?.('segments', notice),
     toEnd: options.toEnd,
     configOf: (topic) =>
       topicProperties(config, (metadata?.image ?? found)?.topicConfigs.get(topic), topic),
-    dedupeBufferBytes: config.number('log.cleaner.dedupe.buffer.size'),
-    producerIdExpirationMs: () => BigInt(config.number('producer.id.expiration.ms')),
     onLateFailure: (name, failure) => onLateFailure?.(name, failure),
   }
   // Refuses a directory before anything of it changes.
@@ -169,48 +150,18 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
     }
     const replicas = new ReplicaManager(logs, () => store.image, options.onWritability)
     const producerIds = new ProducerIdManager(store, readOnly ? [] : logs.opened.values())
-    const groups = new GroupCoordinator({
-      config,
-      replicas,
-      image: () => store.image,
-      metadataOffset: () => store.lastOffset ?? 0n,
-      readOnly,
-      clock: options.clock,
-      onFailure: (error) => options.onTaskFailure?.('groups', error),
-    })
-    const transactions = new TransactionCoordinator({
-      config,
-      replicas,
-      image: () => store.image,
-      producerIds,
-      groups,
-      readOnly,
-      clock: options.clock,
-      onFailure: (error) => options.onTaskFailure?.('transactions', error),
-    })
     const manager = new TopicManager({ metadata: store, logs, replicas, config })
     // As in Kafka a new partition has its leader at once: KafkaJS fails if any partition in an answer has none.
     const isLed = (topic: string, partition: number): boolean =>
       replicas.isAvailable(topic, partition) || (!readOnly && manager.isChanging(topic, partition))
-    const services: BrokerServices = {
-      config,
-      configs: new ConfigManager({ config, metadata: store, logs }),
-      descriptions: new ConfigDescriber(config, () => store.image),
-      logs,
-      lenientReplication: options.lenientReplication === true,
+    const services = createServices(options, {
+      ...{ config, logs, replicas, producerIds },
       metadata: store,
-      nodes: new SingleNode(isLed, () => store.image),
-      replicas,
-      topics: manager,
-      fetchSessions: fetchSessionsOf(config),
-      quotas: clientQuotas(config, () => store.image, options.clock),
-      producerIds,
-      groups,
-      transactions,
       node: { roles: 'broker,controller', listenerName: securityProtocolOf(options) },
-      verification: new TransactionVerification(ownCoordinator(transactions), config),
-      readOnly,
-    }
+      nodes: new SingleNode(isLed, () => store.image),
+      topics: manager,
+    })
+    const { groups, transactions } = services
     services.topics.onDelete = ({ name }) => {
       replicas.traffic.removed(name)
       return groups.topicsDeleted([name])
@@ -218,15 +169,11 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
     const strays = readOnly ? [] : services.topics.reconcile()
     const removed = [...(metadataLog?.state.removedTopics.values() ?? [])]
     const deletedTopics = removed.filter((name) => !store.image.topics.has(name))
-    createFirstTopics(services, topics)
+    createInitialTopics(services, topics)
     isOpen = true
     const openMs = performance.now() - startedAt
     const interceptors = new Interceptors()
-    const gate = authenticationOf(options, config.number('socket.request.max.bytes'), () => ({
-      saltSecret: saltSecret(options.dir, { readOnly }),
-      stored: storedVerifiers(() => store.image),
-    }))
-    const dispatcher = new RequestDispatcher(apiHandlers(services, gate), { gate, interceptors })
+    const dispatcher = createDispatcher(services, options, { interceptors })
     const listener = await listen(options, config, dispatcher)
     groups.start(deletedTopics)
     transactions.start()

@@ -22,6 +22,7 @@ import { MaintainedLogs } from './maintained-logs.ts'
 /** What a broker does with its logs, whether they are in one log directory or in several. */
 export type BrokerLogs = Pick<
   LogManager,
+  | 'abandon'
   | 'checkpoint'
   | 'checkpointAsync'
   | 'checkpointHighWatermarks'
@@ -323,6 +324,10 @@ export class LogDirectories extends MaintainedLogs implements BrokerLogs {
   close(options: { readonly brokerEpoch?: bigint | undefined } = {}): void {
     while (this.takeOffline().length > 0);
     this.#forEach((logs) => logs.close(options))
+  }
+
+  abandon(): void {
+    for (const { logs } of this.#all) unlessBroken(() => logs.abandon())
   }
 
   /** Does it for every root that has not failed. One that fails now does not stop the others. */

@@ -1,0 +1,55 @@
+import { type LogManagerOptions, parseLogConfig } from '../../storage/index.ts'
+import type { BrokerOptions } from '../broker-options.ts'
+import { checkBrokerSettings } from '../config/broker-config-table.ts'
+import { BrokerConfig } from '../config/broker-config.ts'
+import { apiHandlers } from '../handlers/index.ts'
+import type { Interceptors } from '../interceptors/interceptors.ts'
+import type { ApiHandler } from '../network/api-handler.ts'
+import { RequestDispatcher } from '../network/request-dispatcher.ts'
+import { type Authentication, authenticationOf } from '../security/authentication.ts'
+import { saltSecret } from '../security/salt-secret.ts'
+import { storedVerifiers } from '../security/stored-verifiers.ts'
+import type { BrokerServices } from '../services.ts'
+
+/** What the start of a single node and that of a cluster's broker have in common. */
+
+/** @throws InvalidConfigError for an unknown config or an invalid value */
+export function brokerConfigOf(
+  options: Pick<BrokerOptions, 'brokerConfig' | 'config'>,
+): BrokerConfig {
+  const config = new BrokerConfig(options.brokerConfig, options.config)
+  checkBrokerSettings(config.given)
+  parseLogConfig(config.topicDefaults)
+  return config
+}
+
+/** How every broker opens its logs. The caller adds how the configs of topics are read. */
+export function logOptionsOf(
+  config: BrokerConfig,
+  { onTaskFailure }: Pick<BrokerOptions, 'onTaskFailure'>,
+): Omit<LogManagerOptions, 'configOf'> {
+  return {
+    backgroundSync: true,
+    onSegmentLimit: (notice) => onTaskFailure?.('segments', notice),
+    dedupeBufferBytes: config.number('log.cleaner.dedupe.buffer.size'),
+    producerIdExpirationMs: () => BigInt(config.number('producer.id.expiration.ms')),
+  }
+}
+
+/** Puts authentication, authorization and interceptors in front of the handlers of one listener. */
+export function createDispatcher(
+  services: BrokerServices,
+  listener: Pick<BrokerOptions, 'dir' | 'onFailure' | 'sasl' | 'tls'>,
+  options: {
+    readonly interceptors: Interceptors | undefined
+    readonly handlersOf?: (gate: Authentication | undefined) => readonly ApiHandler[]
+  },
+): RequestDispatcher {
+  const { authorizer, config, metadata, readOnly } = services
+  const gate = authenticationOf(listener, config.number('socket.request.max.bytes'), () => ({
+    saltSecret: saltSecret(listener.dir, { readOnly }),
+    stored: storedVerifiers(() => metadata.image),
+  }))
+  const handlers = options.handlersOf?.(gate) ?? apiHandlers(services, gate)
+  return new RequestDispatcher(handlers, { gate, interceptors: options.interceptors, authorizer })
+}
