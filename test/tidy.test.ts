@@ -63,6 +63,13 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
 /** Layers that other layers take only through a door, and which file that is. */
 const DOORS: Readonly<Record<string, string>> = { storage: 'storage/index.ts' }
 
+/** A handler returns steps and declares its cost. It neither runs them nor chooses a lane. */
+const SCHEDULER_FILES = [
+  'concurrency/scheduler.ts',
+  'concurrency/run-steps.ts',
+  'server/scheduling/lanes.ts',
+]
+
 /** Packages that belong to the terminal: only src/cli and src/commands use them. */
 const TERMINAL_PACKAGES = /^(@oclif\/|ora$)/
 const TERMINAL_LAYERS = ['cli', 'commands']
@@ -193,6 +200,13 @@ describe('imports', () => {
     expect(files.filter((file) => !(layerOf(file) in LAYERS))).toEqual([])
   })
 
+  it('keep the scheduler out of the handlers', () => {
+    const found = imports.filter(
+      ({ from, to = '' }) => from.startsWith('server/handlers/') && SCHEDULER_FILES.includes(to),
+    )
+    expect(found.map(({ place }) => place)).toEqual([])
+  })
+
   it('form no cycle', () => {
     const graph = new Map(
       files.map((file) => [
@@ -273,6 +287,14 @@ describe('every file of src', () => {
       }),
     )
     expect(found).toEqual([])
+  })
+
+  it('leaves it to scheduling/lanes.ts to create the lanes of a broker', () => {
+    const found = [...texts].filter(
+      ([file, text]) =>
+        ['server', 'cluster-broker'].includes(layerOf(file)) && /\.lane\(|\bnew Lane\(/.test(text),
+    )
+    expect(found.map(([file]) => file)).toEqual(['server/scheduling/lanes.ts'])
   })
 
   it('has a kebab-case name', () => {

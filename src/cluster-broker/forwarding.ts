@@ -118,7 +118,8 @@ function withinBudget(channel: ControllerChannel): Forward {
   const places = new Map<Lane, Semaphore>()
   return async (context, frame) => {
     const { connection, requestBytes } = context
-    const { lane, signal } = connection
+    const { signal } = connection
+    const { lane } = context.schedule
     const until = performance.now() + FORWARDING_MS
     const lock = places.get(lane) ?? new Semaphore(AT_THE_LINK)
     places.set(lane, lock)

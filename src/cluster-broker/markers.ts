@@ -12,11 +12,12 @@ import { inLaterTurn, runSteps } from '../concurrency/run-steps.ts'
 import { partitionKey } from '../server/replicas/partition.ts'
 import { eachInSteps, type Steps } from '../concurrency/steps.ts'
 import { TRANSACTIONS_TOPIC } from '../server/transactions/log.ts'
-import { MARKING, type Places, type WriteMarkers } from '../server/transactions/markers.ts'
+import { type Places, type WriteMarkers } from '../server/transactions/markers.ts'
 import { areReplicated } from './coordinator-responses.ts'
 import { WRITE_MARKERS } from './exchanges.ts'
 import type { BrokerConnections } from './broker-connections.ts'
 import { type ClusterImage, partitionsOf } from './metadata.ts'
+import { LANES } from '../server/scheduling/lanes.ts'
 
 /** Of one request. A broker closes the connection above `kafkats.max.request.partitions`, which counts markers and topics, too. */
 const PARTITIONS_AT_ONCE = 2000
@@ -57,7 +58,7 @@ export function markersToLeaders(options: {
 }): MarkersToLeaders {
   const { now, connections, nodeId, own } = options
   const batcher = new RequestBatcher({
-    ...MARKING,
+    lane: LANES.markers,
     send: async (leader, markers: readonly WritableTxnMarker[]) =>
       byProducer(await connections.send(leader, WRITE_MARKERS, { markers })),
     keyOf: ({ producerId }) => producerId,
@@ -78,7 +79,7 @@ export function markersToLeaders(options: {
     try {
       // In a request it would wait for the replicas of other transactions, too.
       const steps = writeAsLeader(own(), [marker])
-      return byProducer(await inLaterTurn(MARKING, () => runSteps(MARKING, steps)))
+      return byProducer(await inLaterTurn(LANES.markers, () => runSteps(LANES.markers, steps)))
     } finally {
       waitingCount -= length
     }
@@ -92,7 +93,7 @@ export function markersToLeaders(options: {
     // One piece after the other: an answer names a producer once.
     for (let from = 0; from < places.length; from += PARTITIONS_AT_ONCE) {
       // Those for a leader that is away fail at once.
-      if (from > 0) await inLaterTurn(MARKING, () => undefined)
+      if (from > 0) await inLaterTurn(LANES.markers, () => undefined)
       const piece = places.slice(from, from + PARTITIONS_AT_ONCE)
       const topics = piece.map(({ topic, partition }) => {
         return { name: topic, partitionIndexes: [partition] }
@@ -129,7 +130,7 @@ export function markersToLeaders(options: {
       led.places.push(place)
       led.indexes.push(errors.length - 1)
     }
-    await runSteps(MARKING, eachInSteps(places, sort))
+    await runSteps(LANES.markers, eachInSteps(places, sort))
     const { outcome, ...known } = marker
     const sent = { ...known, transactionResult: outcome === 'COMMIT' }
     await Promise.all(

@@ -96,7 +96,7 @@ export class ObservedMetadata implements MetadataStore {
   static async open(options: ObservedMetadataOptions): Promise<ObservedMetadata> {
     const observer = await MetadataObserver.open({
       ...options,
-      replay: (steps) => runInBackground(steps, () => false),
+      replay: (steps) => runInBackground(steps),
     })
     return new ObservedMetadata(observer, options)
   }

@@ -4,17 +4,16 @@ import { type FetchTiming, ReplicaFetcher } from '../client/replica-fetcher/repl
 import type { PartitionCopy } from '../client/replica-fetcher/partition-copy.ts'
 import type { ReplicaIdentity } from '../client/replica-fetcher/replica-fetch.ts'
 import type { KafkatsError } from '../errors.ts'
-import { SCHEDULER } from '../concurrency/scheduler.ts'
 import type { BrokerConnections } from './broker-connections.ts'
+import { LANES } from '../server/scheduling/lanes.ts'
 
 /** A fetch is written in one turn, and a leader closes the connection above `kafkats.max.request.partitions`. */
 const PARTITIONS_A_FETCHER = 4000
-const COPYING = SCHEDULER.lane('copying')
 
 type Links = Brokers & Pick<BrokerConnections, 'dropOutdated'>
 
 const pause: Pause = () =>
-  COPYING.canContinue() ? undefined : new Promise((goOn) => COPYING.defer(goOn))
+  LANES.copying.canContinue() ? undefined : new Promise((goOn) => LANES.copying.defer(goOn))
 
 /**
  * Follows the leaders of this node's replicas. Each fetcher has some of the partitions, and a connection of its own to each of their

@@ -8,7 +8,7 @@ import type { BrokerConfig } from '../server/config/broker-config.ts'
 import type { ReplicaManager } from '../server/replicas/replica-manager.ts'
 import { partitionKey } from '../server/replicas/partition.ts'
 import { minInsyncReplicas } from '../server/replicas/min-insync-replicas.ts'
-import { inTurns, runInBackground } from '../server/scheduling/background.ts'
+import { repeatInBackground, runInBackground } from '../server/scheduling/background.ts'
 import type { StrayFolder } from '../server/topics/folders.ts'
 import { usableTopicProperties } from '../server/topics/usable-configs.ts'
 import {
@@ -401,7 +401,8 @@ export class Roles {
       }
       return taken.length > 0
     }
-    if (dropSome()) inTurns(dropSome).catch((error: unknown) => onFailure('log directories', error))
+    if (dropSome())
+      repeatInBackground(dropSome).catch((error: unknown) => onFailure('log directories', error))
   }
 
   async stop(): Promise<void> {

@@ -4,7 +4,6 @@ import type { AddPartitionsToTxnTransaction } from '../protocol/messages/add-par
 import type { AddPartitionsToTxnResult } from '../protocol/messages/add-partitions-to-txn-response.ts'
 import type { BrokerServices } from '../server/services.ts'
 import { inLaterTurn } from '../concurrency/run-steps.ts'
-import { SCHEDULER } from '../concurrency/scheduler.ts'
 import { partitionKey } from '../server/replicas/partition.ts'
 import { TRANSACTIONS_TOPIC } from '../server/transactions/log.ts'
 import {
@@ -16,6 +15,7 @@ import { areReplicated } from './coordinator-responses.ts'
 import { ADD_PARTITIONS } from './exchanges.ts'
 import type { BrokerConnections } from './broker-connections.ts'
 import { type ClusterImage, coordinatorOf } from './metadata.ts'
+import { LANES } from '../server/scheduling/lanes.ts'
 
 /** Of the requests that wait for one coordinator: they take the memory for requests, which other producers need, too. */
 const MAX_WAITING_BYTES = 32 * 1024 * 1024
@@ -23,8 +23,6 @@ const MAX_WAITING_BYTES = 32 * 1024 * 1024
 const PARTITIONS_AT_ONCE = 2000
 /** So much of a transactional id counts as a partition: a broker takes only 32 strings above 8,000 bytes in a request. */
 const ID_BYTES_A_PARTITION = 100
-/** Many who wait for a coordinator hear of it at the same moment. */
-const ANSWERING = { lane: SCHEDULER.lane('verification') }
 
 /**
  * Asks the coordinator of a transactional id, unless too much waits for it. That of this broker is asked without a request, so each
@@ -51,7 +49,9 @@ export function clusterCoordinator(
       // No pause between these two: the wait is for the leader epoch in which the coordinator has decided.
       const errors = own(producer, partitions, adds)
       const isReplicated = await areReplicated(replicas, [led])
-      return await inLaterTurn(ANSWERING, () => (isReplicated ? errors : unavailable(partitions)))
+      return await inLaterTurn(LANES.verification, () =>
+        isReplicated ? errors : unavailable(partitions),
+      )
     } finally {
       waitingBytes.set(coordinator, (waitingBytes.get(coordinator) ?? 0) - keptBytes)
     }
@@ -67,7 +67,7 @@ function remoteCoordinator(
   connections: BrokerConnections,
 ): (brokerId: number, ...question: Parameters<CoordinatorQuestion>) => Promise<ErrorName[]> {
   const batcher = new RequestBatcher({
-    ...ANSWERING,
+    lane: LANES.verification,
     send: async (brokerId, transactions: readonly AddPartitionsToTxnTransaction[]) => {
       const answer = await connections.send(brokerId, ADD_PARTITIONS, {
         transactions,

@@ -4,6 +4,11 @@ import { mergeSort } from '../collections/merge-sort.ts'
 /** Work in short steps, between which others may have a turn. What it yields is to be waited for before the next step, and never rejects. */
 export type Steps<Result> = Generator<void | Promise<void>, Result, void>
 
+/** Whether a function that may return either a result or the steps towards it has returned steps. */
+export function isSteps<Result>(value: Result | Steps<Result>): value is Steps<Result> {
+  return typeof value === 'object' && value !== null && Symbol.iterator in value && 'next' in value
+}
+
 /** What is decompressed, copied or written in one step: some milliseconds. */
 export const BYTES_PER_STEP = 4 * 1024 * 1024
 
@@ -74,6 +79,19 @@ export function* mapInSteps<Item, Result>(
 ): Steps<Result[]> {
   const results: Result[] = []
   yield* eachInSteps(items, (item) => results.push(work(item)))
+  return results
+}
+
+/** Maps items that may take long each, such as logs that have to be opened. It may pause between any two, but not after the last. */
+export function* mapStepByStep<Item, Result>(
+  items: readonly Item[],
+  work: (item: Item, index: number) => Result,
+): Steps<Result[]> {
+  const results: Result[] = []
+  for (const item of items) {
+    if (results.length > 0) yield
+    results.push(work(item, results.length))
+  }
   return results
 }
 

@@ -4,7 +4,7 @@ import type { ApiName } from '../protocol/api-keys.ts'
 import { formatHostPort } from '../text/host-port.ts'
 import type { BackgroundWork } from './scheduling/background-work.ts'
 import type { BrokerServices } from './services.ts'
-import { MetricsEndpoint, SCRAPES } from './metrics/endpoint.ts'
+import { MetricsEndpoint } from './metrics/endpoint.ts'
 import { runSteps } from '../concurrency/run-steps.ts'
 import { type BrokerCounts, brokerMetrics } from './metrics/broker.ts'
 import type { Metric } from './metrics/text.ts'
@@ -17,6 +17,7 @@ import type { BrokerOptions } from './broker-options.ts'
 import type { BrokerParts } from './broker-parts.ts'
 import type { BoundListener } from './listen.ts'
 import { startSingleNode } from './start/single-node.ts'
+import { LANES } from './scheduling/lanes.ts'
 
 const CLOSE_GRACE_MS = 5000
 
@@ -119,7 +120,7 @@ export class Broker {
   async serveMetrics(address: Endpoint): Promise<Endpoint> {
     this.#metrics = await MetricsEndpoint.open(address, async () => {
       await openRest(this.#logs)
-      return this.#eachMetric(await runSteps(SCRAPES, this.services.groups.listIds()))
+      return this.#eachMetric(await runSteps(LANES.metrics, this.services.groups.listIds()))
     })
     return this.#metrics.address
   }

@@ -1,14 +1,13 @@
-import { expect, it } from 'vitest'
-import { runSteps, mapInSlices, mapPartitionsInSlices } from '../../src/concurrency/run-steps.ts'
+import { expect, it, vi } from 'vitest'
+import { runSteps } from '../../src/concurrency/run-steps.ts'
+import { awaitInSteps, mapStepByStep } from '../../src/concurrency/steps.ts'
 
 /** A clock that only the work moves, and turns that come by hand. */
 class Loop {
   readonly #waiting: (() => void)[] = []
   #ms = 0
   readonly now = (): number => this.#ms
-  readonly lane = {
-    defer: (work: () => void): void => void this.#waiting.push(work),
-  }
+  readonly defer = (work: () => void): void => void this.#waiting.push(work)
 
   pass(ms: number): void {
     this.#ms += ms
@@ -28,8 +27,8 @@ it('short work is done at once', () => {
     loop.pass(0.2)
     return item * 2
   }
-  expect(mapInSlices(loop, [1, 2, 3], work, (results) => results, loop.now)).toEqual([2, 4, 6])
-  expect(mapInSlices(loop, [], work, (results) => results, loop.now)).toEqual([])
+  expect(runSteps(loop, mapStepByStep([1, 2, 3], work), loop.now)).toEqual([2, 4, 6])
+  expect(runSteps(loop, mapStepByStep([], work), loop.now)).toEqual([])
   expect(loop.turn()).toBe(false)
 })
 
@@ -53,19 +52,6 @@ it('steps wait for a turn after each 2 ms, and a failure is theirs', async () =>
   await expect(failed).rejects.toThrow('seven')
 })
 
-it('partitions keep their topics', async () => {
-  const topics = [
-    { name: 'a', partitions: [0, 1] },
-    { name: 'b', partitions: [] },
-    { name: 'c', partitions: [5] },
-  ]
-  const work = (partition: number, { name }: { readonly name: string }): string => name + partition
-  const loop = new Loop()
-  const results = mapPartitionsInSlices(loop, topics, work, (all) => all)
-  while (loop.turn());
-  expect(await results).toEqual([['a0', 'a1'], [], ['c5']])
-})
-
 it('long work waits for a turn after each 2 ms, and keeps its order', async () => {
   const loop = new Loop()
   let done = 0
@@ -75,11 +61,10 @@ it('long work waits for a turn after each 2 ms, and keeps its order', async () =
     return item
   }
   const items = Array.from({ length: 10 }, (_, i) => i)
-  const result = mapInSlices(loop, items, work, (results) => results, loop.now)
+  const result = runSteps(loop, mapStepByStep(items, work), loop.now)
   const turns = [done]
   while (loop.turn()) turns.push(done)
-  // The result is built in a turn of its own.
-  expect(turns).toEqual([3, 6, 9, 10, 10])
+  expect(turns).toEqual([3, 6, 9, 10])
   expect(result).toBeInstanceOf(Promise)
   expect(await result).toEqual(items)
 })
@@ -92,7 +77,7 @@ it('requests that take long at the same time take turns', () => {
       loop.pass(20)
       done.push(`${name}${item}`)
     }
-    void mapInSlices(loop, [1, 2, 3], work, () => 'done', loop.now)
+    void runSteps(loop, mapStepByStep([1, 2, 3], work), loop.now)
   }
   while (loop.turn()) continue
   expect(done).toEqual(['a1', 'b1', 'a2', 'b2', 'a3', 'b3'])
@@ -101,7 +86,7 @@ it('requests that take long at the same time take turns', () => {
 it('one item that takes long is not a reason to wait', () => {
   const loop = new Loop()
   const work = (): void => loop.pass(1000)
-  expect(mapInSlices(loop, [1], work, () => 'done', loop.now)).toBe('done')
+  expect(runSteps(loop, mapStepByStep([1], work), loop.now)).toEqual([undefined])
 })
 
 it('what fails in a later slice rejects', async () => {
@@ -110,7 +95,15 @@ it('what fails in a later slice rejects', async () => {
     loop.pass(20)
     if (item === 3) throw new Error('third')
   }
-  const result = mapInSlices(loop, [1, 2, 3], work, () => 'done', loop.now)
+  const result = runSteps(loop, mapStepByStep([1, 2, 3], work), loop.now)
   while (loop.turn()) continue
   await expect(result).rejects.toThrow('third')
+})
+
+it('steps that yield a promise go on in their lane when it has resolved', async () => {
+  const loop = new Loop()
+  const result = runSteps(loop, awaitInSteps(Promise.resolve(7)), loop.now)
+  expect(loop.turn()).toBe(false)
+  await vi.waitUntil(() => loop.turn(), { interval: 1 })
+  expect(await result).toBe(7)
 })

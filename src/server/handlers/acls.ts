@@ -20,7 +20,6 @@ import { apiError, CLUSTER_REFUSED } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { PATTERNS, WILDCARD } from '../../internal-topics/metadata/access-control-list.ts'
 import { eachInSteps, type Steps } from '../../concurrency/steps.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
 import type { BrokerServices } from '../services.ts'
 
 /** In a filter: whatever the type, the operation or the permission is. */
@@ -35,15 +34,15 @@ export function describeAclsHandler({ authorizer }: BrokerServices): ApiHandler 
     api: APIS.DescribeAcls,
     request: DESCRIBE_ACLS_REQUEST,
     response: DESCRIBE_ACLS_RESPONSE,
-    listsAll: () => true,
-    handle: (filter, { connection, rights }) => {
+    cost: { listsAll: () => true },
+    handle: (filter, { rights }) => {
       if (!rights.may('describe', 'cluster')) {
         return { throttleTimeMs: 0, ...CLUSTER_REFUSED, resources: [] }
       }
       if (authorizer === undefined) {
         return { throttleTimeMs: 0, ...DESCRIBE_REFUSED, resources: [] }
       }
-      return runSteps(connection, described([...authorizer.entries], filter))
+      return described([...authorizer.entries], filter)
     },
   })
 }

@@ -7,7 +7,6 @@ import {
 } from '../../protocol/messages/add-offsets-to-txn-response.ts'
 import { OFFSETS_TOPIC } from '../groups/log.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
 import type { Steps } from '../../concurrency/steps.ts'
 import type { BrokerServices } from '../services.ts'
 import { fencedError } from './transaction-errors.ts'
@@ -24,8 +23,8 @@ export function addOffsetsToTxnHandler(services: BrokerServices): ApiHandler {
     request: ADD_OFFSETS_TO_TXN_REQUEST,
     response: ADD_OFFSETS_TO_TXN_RESPONSE,
     writes: true,
-    takesLong: ({ transactionalId }) => transactions.isWide(transactionalId),
-    handle: (request, { apiVersion, connection, rights }) => {
+    cost: { takesLong: ({ transactionalId }) => transactions.isWide(transactionalId) },
+    handle: (request, { apiVersion, rights }) => {
       const { transactionalId, producerId, producerEpoch, groupId } = request
       const refused = (error: ErrorName): AddOffsetsToTxnResponse => {
         return { throttleTimeMs: 0, errorCode: ERROR_CODES[error] }
@@ -45,7 +44,7 @@ export function addOffsetsToTxnHandler(services: BrokerServices): ApiHandler {
         })
         return refused(fencedError(error, apiVersion))
       }
-      return runSteps(connection, steps())
+      return steps()
     },
   })
 }

@@ -11,9 +11,8 @@ import {
   type AddPartitionsToTxnTopicResult,
 } from '../../protocol/messages/add-partitions-to-txn-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { runSteps, mapInSlices } from '../../concurrency/run-steps.ts'
 import { isInternalTopic } from '../replicas/partition.ts'
-import { filterInSteps, type Steps } from '../../concurrency/steps.ts'
+import { filterInSteps, mapStepByStep, type Steps } from '../../concurrency/steps.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from '../services.ts'
 import { fencedError } from './transaction-errors.ts'
@@ -83,11 +82,13 @@ export function addPartitionsToTxnHandler({ metadata, transactions }: BrokerServ
     api: APIS.AddPartitionsToTxn,
     request: ADD_PARTITIONS_TO_TXN_REQUEST,
     response: ADD_PARTITIONS_TO_TXN_RESPONSE,
-    namesPartitions: true,
     writes: true,
-    takesLong: (request, apiVersion) =>
-      apiVersion < BATCH_VERSION && transactions.isWide(request.v3AndBelowTransactionalId),
-    handle: (request, context) => {
+    cost: {
+      namesPartitions: true,
+      takesLong: (request, apiVersion) =>
+        apiVersion < BATCH_VERSION && transactions.isWide(request.v3AndBelowTransactionalId),
+    },
+    *handle(request, context) {
       if (context.apiVersion >= BATCH_VERSION) {
         if (!context.rights.may('clusterAction', 'cluster')) {
           const errorCode = ERROR_CODES.CLUSTER_AUTHORIZATION_FAILED
@@ -96,18 +97,16 @@ export function addPartitionsToTxnHandler({ metadata, transactions }: BrokerServ
             ...{ resultsByTransaction: [], resultsByTopicV3AndBelow: [] },
           }
         }
-        return mapInSlices(
-          context.connection,
-          request.transactions,
-          (transaction) => ({
-            transactionalId: transaction.transactionalId,
-            topicResults: add(transaction, context.apiVersion),
-          }),
-          (resultsByTransaction) => ({
-            ...{ throttleTimeMs: 0, errorCode: ERROR_CODES.NONE },
-            ...{ resultsByTransaction, resultsByTopicV3AndBelow: [] },
-          }),
-        )
+        const resultsByTransaction = yield* mapStepByStep(request.transactions, (transaction) => ({
+          transactionalId: transaction.transactionalId,
+          topicResults: add(transaction, context.apiVersion),
+        }))
+        return {
+          throttleTimeMs: 0,
+          errorCode: ERROR_CODES.NONE,
+          resultsByTransaction,
+          resultsByTopicV3AndBelow: [],
+        }
       }
       const transaction = {
         transactionalId: request.v3AndBelowTransactionalId,
@@ -116,10 +115,7 @@ export function addPartitionsToTxnHandler({ metadata, transactions }: BrokerServ
         verifyOnly: false,
         topics: request.v3AndBelowTopics,
       }
-      return runSteps(
-        context.connection,
-        addForClient(transaction, context.apiVersion, context.rights),
-      )
+      return yield* addForClient(transaction, context.apiVersion, context.rights)
     },
   })
 }

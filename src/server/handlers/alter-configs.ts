@@ -16,8 +16,8 @@ export function alterConfigsHandler(services: BrokerServices): ApiHandler {
     request: ALTER_CONFIGS_REQUEST,
     response: ALTER_CONFIGS_RESPONSE,
     writes: true,
-    handle: ({ resources, validateOnly }, { connection }) =>
-      alterResources(services, resources, validateOnly, connection, (target, { configs }) => {
+    handle: ({ resources, validateOnly }) =>
+      alterResources(services, resources, validateOnly, (target, { configs }) => {
         const changes = new Map<string, string | undefined>()
         for (const name of services.configs.own(target).keys()) changes.set(name, undefined)
         for (const { name, value } of configs) changes.set(name, value ?? undefined)

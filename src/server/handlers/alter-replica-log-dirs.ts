@@ -6,7 +6,6 @@ import {
   type AlterReplicaLogDirPartitionResult,
 } from '../../protocol/messages/alter-replica-log-dirs-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { mapPartitionsInSlices } from '../../concurrency/run-steps.ts'
 import { partitionKey } from '../replicas/partition.ts'
 import type { BrokerServices } from '../services.ts'
 import { int32Key } from '../../collections/safe-key.ts'
@@ -40,7 +39,7 @@ export function alterReplicaLogDirsHandler({ logs, replicas }: BrokerServices): 
     request: ALTER_REPLICA_LOG_DIRS_REQUEST,
     response: ALTER_REPLICA_LOG_DIRS_RESPONSE,
     writes: true,
-    handle: ({ dirs }, { connection, rights }) => {
+    *handle({ dirs }, { rights }) {
       const isAllowed = rights.may('alter', 'cluster')
       // A partition that is named twice goes to the directory that is named last.
       const wanted = new Map<string, Map<number, [partition: number, dir: string]>>()
@@ -51,23 +50,20 @@ export function alterReplicaLogDirsHandler({ logs, replicas }: BrokerServices): 
           for (const partition of partitions) own.set(int32Key(partition), [partition, path])
         }
       }
-      const topics = Array.from(wanted, ([name, own]) => ({ name, partitions: [...own.values()] }))
-      // Looking at a log may open it.
-      return mapPartitionsInSlices(
-        connection,
-        topics,
-        ([partitionIndex, dir], { name }): AlterReplicaLogDirPartitionResult => ({
-          partitionIndex,
-          errorCode:
-            ERROR_CODES[
-              isAllowed ? outcome(dir, name, partitionIndex) : 'CLUSTER_AUTHORIZATION_FAILED'
-            ],
-        }),
-        (answers) => ({
-          throttleTimeMs: 0,
-          results: topics.map(({ name }, i) => ({ topicName: name, partitions: answers[i] ?? [] })),
-        }),
-      )
+      const results = []
+      for (const [topicName, own] of wanted) {
+        const partitions: AlterReplicaLogDirPartitionResult[] = []
+        for (const [partitionIndex, dir] of own.values()) {
+          const error = isAllowed
+            ? outcome(dir, topicName, partitionIndex)
+            : 'CLUSTER_AUTHORIZATION_FAILED'
+          partitions.push({ partitionIndex, errorCode: ERROR_CODES[error] })
+          // Looking at a log may have opened it.
+          yield
+        }
+        results.push({ topicName, partitions })
+      }
+      return { throttleTimeMs: 0, results }
     },
   })
 }

@@ -2,9 +2,7 @@ import { apiError, isRefusal, type ApiError } from '../replicas/api-error.ts'
 import type { BrokerServices } from '../services.ts'
 import type { AlterableResource, Alteration, ConfigChanges } from '../topics/config-manager.ts'
 import { RESOURCE_TYPES } from '../config/resource.ts'
-import type { Connection } from '../network/connection.ts'
 import { eachInSteps, type Steps } from '../../concurrency/steps.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
 
 /** Resources whose alterations are one change of the metadata, which copies the settings of all. */
 const ALTERED_AT_ONCE = 100
@@ -42,11 +40,10 @@ export function alterResources<
   services: BrokerServices,
   resources: readonly Resource<Config>[],
   validateOnly: boolean,
-  connection: Connection,
   changesOf: (target: AlterableResource, resource: Resource<Config>) => ConfigChanges | ApiError,
   needsValue: (config: Config) => boolean = () => true,
-): AlteredResources | Promise<AlteredResources> {
-  return runSteps(connection, alterAll())
+): Steps<AlteredResources> {
+  return alterAll()
 
   function* alterAll(): Steps<AlteredResources> {
     const find = yield* targetsOf(resources, services.metadata.image.nodeId, needsValue)

@@ -8,7 +8,8 @@ import {
   API_VERSIONS_RESPONSE,
   type ApiVersionsResponse,
 } from '../../protocol/messages/api-versions-response.ts'
-import { serveApi, type ApiHandler, FEW_ELEMENTS } from '../network/api-handler.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { FEW_ELEMENTS } from '../scheduling/request-cost.ts'
 import type { MetadataImage, MetadataStore } from '../../internal-topics/metadata/image.ts'
 import { SUPPORTED_FEATURES } from '../../internal-topics/metadata/releases.ts'
 
@@ -33,7 +34,7 @@ export function apiVersionsHandler(
     api: APIS.ApiVersions,
     request: API_VERSIONS_REQUEST,
     response: API_VERSIONS_RESPONSE,
-    maxElements: FEW_ELEMENTS,
+    cost: { maxElements: FEW_ELEMENTS },
     handle: (request, { apiVersion }): ApiVersionsResponse => {
       if (apiVersion >= FEATURES_VERSION) {
         const { clientSoftwareName, clientSoftwareVersion } = request

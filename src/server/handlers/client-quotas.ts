@@ -37,9 +37,9 @@ import {
   type MetadataStore,
   type QuotaEntity,
 } from '../../internal-topics/metadata/image.ts'
-import { CLOSE_CONNECTION, serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { CLOSE_CONNECTION } from '../network/reply.ts'
 import { filterInSteps, mapInSteps, type Steps } from '../../concurrency/steps.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
 import {
   apiError,
   attemptedInSteps,
@@ -68,10 +68,10 @@ export function alterClientQuotasHandler({ metadata }: BrokerServices): ApiHandl
     request: ALTER_CLIENT_QUOTAS_REQUEST,
     response: ALTER_CLIENT_QUOTAS_RESPONSE,
     writes: true,
-    handle: (request, { connection }) =>
+    handle: (request) =>
       request.entries.some(({ entity }) => entity.length > MAX_ENTITY_PARTS)
         ? CLOSE_CONNECTION
-        : runSteps(connection, altered(metadata, request)),
+        : altered(metadata, request),
   })
 }
 
@@ -146,8 +146,8 @@ export function describeClientQuotasHandler({ metadata }: BrokerServices): ApiHa
     api: APIS.DescribeClientQuotas,
     request: DESCRIBE_CLIENT_QUOTAS_REQUEST,
     response: DESCRIBE_CLIENT_QUOTAS_RESPONSE,
-    listsAll: () => true,
-    handle: ({ components, strict }, { rights, connection }) => {
+    cost: { listsAll: () => true },
+    handle: ({ components, strict }, { rights }) => {
       if (!rights.may('describeConfigs', 'cluster')) {
         return { throttleTimeMs: 0, ...CLUSTER_REFUSED, entries: null }
       }
@@ -170,7 +170,7 @@ export function describeClientQuotasHandler({ metadata }: BrokerServices): ApiHa
         // The message is not null, as in Kafka.
         return { throttleTimeMs: 0, errorCode: ERROR_CODES.NONE, errorMessage: '', entries }
       }
-      return runSteps(connection, answered())
+      return answered()
     },
   })
 }

@@ -11,7 +11,6 @@ import {
 import { eachInSteps, filterInSteps, type Steps } from '../../concurrency/steps.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { withoutRepetitions } from '../network/repetitions.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
 import { authorizedOperations, type Rights } from '../security/authorizer.ts'
 import { keptName } from '../long-names.ts'
 import type { BrokerServices } from '../services.ts'
@@ -80,8 +79,10 @@ export function consumerGroupDescribeHandler({ groups, metadata }: BrokerService
     api: APIS.ConsumerGroupDescribe,
     request: CONSUMER_GROUP_DESCRIBE_REQUEST,
     response: CONSUMER_GROUP_DESCRIBE_RESPONSE,
-    listsAll: ({ groupIds }) => groupIds.length > 1 || groupIds.some((id) => groups.isWide(id)),
-    handle: ({ groupIds, includeAuthorizedOperations }, { apiVersion, connection, rights }) => {
+    cost: {
+      listsAll: ({ groupIds }) => groupIds.length > 1 || groupIds.some((id) => groups.isWide(id)),
+    },
+    handle: ({ groupIds, includeAuthorizedOperations }, { apiVersion, rights }) => {
       function* all(): Steps<ConsumerGroupDescribeResponse> {
         const described: DescribedGroup[] = []
         for (const groupId of groupIds.filter(withoutRepetitions())) {
@@ -95,7 +96,7 @@ export function consumerGroupDescribeHandler({ groups, metadata }: BrokerService
         }
         return { throttleTimeMs: 0, groups: described }
       }
-      return runSteps(connection, all())
+      return all()
     },
   })
 }

@@ -9,9 +9,9 @@ import { clientHost } from '../groups/client-host.ts'
 import type { HeartbeatAnswer } from '../groups/consumer/membership.ts'
 import { topicPartitionsOf } from '../groups/consumer/records.ts'
 import { GroupRefusal } from '../groups/consumer/refusal.ts'
-import { type ApiHandler, FEW_ELEMENTS, serveApi } from '../network/api-handler.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
-import { eachInSteps, type Steps } from '../../concurrency/steps.ts'
+import { type ApiHandler, serveApi } from '../network/api-handler.ts'
+import { FEW_ELEMENTS } from '../scheduling/request-cost.ts'
+import { eachInSteps } from '../../concurrency/steps.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from '../services.ts'
 
@@ -24,12 +24,14 @@ export function consumerGroupHeartbeatHandler({ groups }: BrokerServices): ApiHa
     api: APIS.ConsumerGroupHeartbeat,
     request: CONSUMER_GROUP_HEARTBEAT_REQUEST,
     response: CONSUMER_GROUP_HEARTBEAT_RESPONSE,
-    namesPartitions: true,
-    responseBytes: ({ memberEpoch }) => (memberEpoch > 0 ? 0 : CHANGE_BYTES),
-    takesLong: ({ groupId, subscribedTopicNames }) =>
-      (subscribedTopicNames ?? []).length <= FEW_ELEMENTS &&
-      groups.isWide(groupId, subscribedTopicNames ?? []),
-    handle: (request, { apiVersion, clientId, connection, rights }) => {
+    cost: {
+      namesPartitions: true,
+      responseBytes: ({ memberEpoch }) => (memberEpoch > 0 ? 0 : CHANGE_BYTES),
+      takesLong: ({ groupId, subscribedTopicNames }) =>
+        (subscribedTopicNames ?? []).length <= FEW_ELEMENTS &&
+        groups.isWide(groupId, subscribedTopicNames ?? []),
+    },
+    *handle(request, { apiVersion, clientId, connection, rights }) {
       const maySee = visibilityFor(rights)
       if (!rights.may('read', 'group', request.groupId)) {
         return refusalOf(new GroupRefusal('GROUP_AUTHORIZATION_FAILED', ''))
@@ -39,17 +41,11 @@ export function consumerGroupHeartbeatHandler({ groups }: BrokerServices): ApiHa
         clientHost: clientHost(connection.socket.remoteAddress),
         maySee,
       }
-      const steps = function* (): Steps<HeartbeatAnswer> {
+      try {
         yield* eachInSteps(request.subscribedTopicNames ?? [], (topic) => {
           if (!maySee(topic)) throw new GroupRefusal('TOPIC_AUTHORIZATION_FAILED', '')
         })
-        return yield* groups.consumerHeartbeat({ ...request, ...client }, apiVersion)
-      }
-      try {
-        const answer = runSteps(connection, steps())
-        return answer instanceof Promise
-          ? answer.then(responseOf).catch(refusalOf)
-          : responseOf(answer)
+        return responseOf(yield* groups.consumerHeartbeat({ ...request, ...client }, apiVersion))
       } catch (error) {
         return refusalOf(error)
       }

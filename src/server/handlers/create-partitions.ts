@@ -12,7 +12,6 @@ import type { Steps } from '../../concurrency/steps.ts'
 import { apiError, attemptedInSteps, NO_ERROR, type ApiError } from '../replicas/api-error.ts'
 import { isInternalTopic } from '../replicas/partition.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
 import type { BrokerServices } from '../services.ts'
 import { assignmentFault } from '../topics/replica-assignment.ts'
 import { MAX_PARTITIONS, TOO_MANY_PARTITIONS } from './create-topics.ts'
@@ -27,9 +26,9 @@ export function createPartitionsHandler(services: BrokerServices): ApiHandler {
     api: APIS.CreatePartitions,
     request: CREATE_PARTITIONS_REQUEST,
     response: CREATE_PARTITIONS_RESPONSE,
-    namesPartitions: true,
     writes: true,
-    handle: ({ topics, validateOnly }, { connection }) => {
+    cost: { namesPartitions: true },
+    handle: ({ topics, validateOnly }) => {
       const wanted = new Map<string, CreatePartitionsTopic | undefined>()
       for (const topic of topics) {
         wanted.set(topic.name, wanted.has(topic.name) ? undefined : topic)
@@ -46,7 +45,7 @@ export function createPartitionsHandler(services: BrokerServices): ApiHandler {
         }
         return { throttleTimeMs: 0, results }
       }
-      return runSteps(connection, answered())
+      return answered()
     },
   })
 }

@@ -20,7 +20,6 @@ import {
   type ApiError,
 } from '../replicas/api-error.ts'
 import type { BrokerServices } from '../services.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
 import { assignmentFault } from '../topics/replica-assignment.ts'
 import { newTopic } from '../topics/topic-manager.ts'
 import { topicNameFault } from '../topics/names.ts'
@@ -47,9 +46,9 @@ export function createTopicsHandler(services: BrokerServices): ApiHandler {
     api: APIS.CreateTopics,
     request: CREATE_TOPICS_REQUEST,
     response: CREATE_TOPICS_RESPONSE,
-    namesPartitions: true,
     writes: true,
-    handle: (request, { connection }) => runSteps(connection, answered(services, request)),
+    cost: { namesPartitions: true },
+    handle: (request) => answered(services, request),
   })
 }
 

@@ -6,8 +6,8 @@ import {
   DELETE_GROUPS_RESPONSE,
   type DeleteGroupsResponse,
 } from '../../protocol/messages/delete-groups-response.ts'
-import { type ApiHandler, FEW_ELEMENTS, serveApi } from '../network/api-handler.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
+import { type ApiHandler, serveApi } from '../network/api-handler.ts'
+import { FEW_ELEMENTS } from '../scheduling/request-cost.ts'
 import type { Steps } from '../../concurrency/steps.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from '../services.ts'
@@ -19,10 +19,11 @@ export function deleteGroupsHandler({ groups }: BrokerServices): ApiHandler {
     api: APIS.DeleteGroups,
     request: DELETE_GROUPS_REQUEST,
     response: DELETE_GROUPS_RESPONSE,
-    listsAll: ({ groupsNames }) =>
-      groupsNames.length > FEW_ELEMENTS || offsetCountOf(groups, groupsNames) > FEW_ELEMENTS,
-    handle: ({ groupsNames }, { connection, rights }) =>
-      runSteps(connection, deleteAll(new Set(groupsNames), rights)),
+    cost: {
+      listsAll: ({ groupsNames }) =>
+        groupsNames.length > FEW_ELEMENTS || offsetCountOf(groups, groupsNames) > FEW_ELEMENTS,
+    },
+    handle: ({ groupsNames }, { rights }) => deleteAll(new Set(groupsNames), rights),
   })
 
   function* deleteAll(groupIds: Iterable<string>, rights: Rights): Steps<DeleteGroupsResponse> {

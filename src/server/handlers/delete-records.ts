@@ -12,7 +12,6 @@ import {
 import type { Steps } from '../../concurrency/steps.ts'
 import { errorNameOf } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
 import type { BrokerServices } from '../services.ts'
 import {
   type Deletion,
@@ -61,8 +60,8 @@ export function deleteRecordsHandler({ metadata, replicas }: BrokerServices): Ap
     api: APIS.DeleteRecords,
     request: DELETE_RECORDS_REQUEST,
     response: DELETE_RECORDS_RESPONSE,
-    namesPartitions: true,
     writes: true,
+    cost: { namesPartitions: true },
     handle: ({ topics, timeoutMs }, { connection, requestBytes, rights }) => {
       const answer = (
         parts: readonly (DeletionOutcome | Deletion)[],
@@ -97,7 +96,7 @@ export function deleteRecordsHandler({ metadata, replicas }: BrokerServices): Ap
           answer(parts, late),
         )
       }
-      return runSteps(connection, steps())
+      return steps()
     },
   })
 }

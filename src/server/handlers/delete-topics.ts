@@ -17,7 +17,6 @@ import {
   type ApiError,
 } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
 import type { BrokerServices } from '../services.ts'
 import type { TopicImage } from '../../internal-topics/metadata/image.ts'
 import { awaitInSteps, type Steps } from '../../concurrency/steps.ts'
@@ -38,7 +37,7 @@ export function deleteTopicsHandler(services: BrokerServices): ApiHandler {
     request: DELETE_TOPICS_REQUEST,
     response: DELETE_TOPICS_RESPONSE,
     writes: true,
-    handle: (request, { apiVersion, connection }) => {
+    handle: (request, { apiVersion }) => {
       const wanted = wantedTopics(request, apiVersion)
       const responses: DeletableTopicResult[] = []
       if (!services.config.boolean('delete.topic.enable')) {
@@ -49,7 +48,7 @@ export function deleteTopicsHandler(services: BrokerServices): ApiHandler {
         return { responses: wanted.map(({ name, topicId }) => result(name, topicId, refusal)) }
       }
       const found = resolve(services, wanted, responses)
-      return runSteps(connection, answered(services, found, responses))
+      return answered(services, found, responses)
     },
   })
 }

@@ -5,7 +5,8 @@ import {
   DESCRIBE_CLUSTER_RESPONSE,
   type DescribeClusterResponse,
 } from '../../protocol/messages/describe-cluster-response.ts'
-import { serveApi, type ApiHandler, FEW_ELEMENTS } from '../network/api-handler.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { FEW_ELEMENTS } from '../scheduling/request-cost.ts'
 import { clusterOperations } from '../security/authorizer.ts'
 import type { BrokerServices } from '../services.ts'
 
@@ -19,7 +20,7 @@ export function describeClusterHandler({ metadata, nodes }: BrokerServices): Api
     api: APIS.DescribeCluster,
     request: DESCRIBE_CLUSTER_REQUEST,
     response: DESCRIBE_CLUSTER_RESPONSE,
-    maxElements: FEW_ELEMENTS,
+    cost: { maxElements: FEW_ELEMENTS },
     handle: (request, { apiVersion, advertised, rights }) => {
       const endpointType = apiVersion < ENDPOINT_TYPE_VERSION ? BROKERS : request.endpointType
       if (endpointType === CONTROLLERS) {

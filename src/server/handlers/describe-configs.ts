@@ -16,7 +16,8 @@ import {
   NO_ERROR,
   type ApiError,
 } from '../replicas/api-error.ts'
-import { type ApiHandler, FEW_ELEMENTS, serveApi } from '../network/api-handler.ts'
+import { type ApiHandler, serveApi } from '../network/api-handler.ts'
+import { FEW_ELEMENTS } from '../scheduling/request-cost.ts'
 import type { BrokerServices } from '../services.ts'
 import {
   type BrokerFacts,
@@ -25,7 +26,6 @@ import {
 } from '../topics/config-description.ts'
 import { RESOURCE_TYPES } from '../config/resource.ts'
 import type { Endpoint } from '../network/listener.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
 import { filterInSteps, mapInSteps, type Steps } from '../../concurrency/steps.ts'
 import type { Rights } from '../security/authorizer.ts'
 import { topicNameFault } from '../topics/names.ts'
@@ -48,9 +48,11 @@ export function describeConfigsHandler(services: BrokerServices): ApiHandler {
     api: APIS.DescribeConfigs,
     request: DESCRIBE_CONFIGS_REQUEST,
     response: DESCRIBE_CONFIGS_RESPONSE,
-    namesPartitions: true,
-    takesLong: ({ resources }) => hasLongSettings(services, resources),
-    handle: (request, { apiVersion, advertised, connection, rights }) => {
+    cost: {
+      namesPartitions: true,
+      takesLong: ({ resources }) => hasLongSettings(services, resources),
+    },
+    handle: (request, { apiVersion, advertised, rights }) => {
       const facts = factsOf(services, advertised)
       // One of an unknown type is a fault of the whole request.
       const fault = request.resources.some(({ resourceType }) => !KNOWN_TYPES.has(resourceType))
@@ -101,7 +103,7 @@ export function describeConfigsHandler(services: BrokerServices): ApiHandler {
         }
         return { throttleTimeMs: 0, results: [...results.values()] }
       }
-      return runSteps(connection, all())
+      return all()
     },
   })
 }

@@ -7,10 +7,10 @@ import {
 } from '../../protocol/messages/describe-groups-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { withoutRepetitions } from '../network/repetitions.ts'
-import { mapInSlices } from '../../concurrency/run-steps.ts'
 import { authorizedOperations } from '../security/authorizer.ts'
 import { keptName } from '../long-names.ts'
 import type { BrokerServices } from '../services.ts'
+import { mapStepByStep } from '../../concurrency/steps.ts'
 
 /** First version in which an unknown group is an error; before, it is a group in state Dead. */
 const NOT_FOUND_VERSION = 6
@@ -53,8 +53,11 @@ export function describeGroupsHandler({ groups }: BrokerServices): ApiHandler {
     api: APIS.DescribeGroups,
     request: DESCRIBE_GROUPS_REQUEST,
     response: DESCRIBE_GROUPS_RESPONSE,
-    responseBytes: (request) => request.groups.reduce((sum, id) => sum + groups.memberBytes(id), 0),
-    handle: (request, { apiVersion, connection, rights }) => {
+    cost: {
+      responseBytes: (request) =>
+        request.groups.reduce((sum, id) => sum + groups.memberBytes(id), 0),
+    },
+    *handle(request, { apiVersion, rights }) {
       const one = (groupId: string): DescribedGroup => {
         if (!rights.may('describe', 'group', groupId)) {
           return { ...NOTHING, groupId, errorCode: ERROR_CODES.GROUP_AUTHORIZATION_FAILED }
@@ -65,14 +68,7 @@ export function describeGroupsHandler({ groups }: BrokerServices): ApiHandler {
           ? { ...group, authorizedOperations: authorizedOperations(rights, 'group', groupId) }
           : group
       }
-      return mapInSlices(
-        connection,
-        request.groups.filter(withoutRepetitions()),
-        one,
-        (groups) => ({
-          groups,
-        }),
-      )
+      return { groups: yield* mapStepByStep(request.groups.filter(withoutRepetitions()), one) }
     },
   })
 }

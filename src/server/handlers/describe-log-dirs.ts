@@ -17,7 +17,6 @@ import { type ManagedLog, MAX_TOPIC_NAME_LENGTH } from '../../storage/index.ts'
 import { eachInSteps, type Steps } from '../../concurrency/steps.ts'
 import type { BrokerServices } from '../services.ts'
 import { openRest } from '../scheduling/background.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
 import { partitionKey } from '../replicas/partition.ts'
 
 /** First version with the size of the disk. */
@@ -29,15 +28,14 @@ export function describeLogDirsHandler({ logs }: BrokerServices): ApiHandler {
     api: APIS.DescribeLogDirs,
     request: DESCRIBE_LOG_DIRS_REQUEST,
     response: DESCRIBE_LOG_DIRS_RESPONSE,
-    mayListMuch: true,
-    namesPartitions: true,
-    handle: async (request, { apiVersion, connection, rights }) => {
+    cost: { mayListMuch: true, namesPartitions: true },
+    handle: async (request, { apiVersion, schedule, rights }) => {
       if (!rights.may('describe', 'cluster')) {
         const errorCode = ERROR_CODES.CLUSTER_AUTHORIZATION_FAILED
         return { throttleTimeMs: 0, errorCode, results: [] }
       }
       await openRest(logs)
-      return runSteps(connection, describe(request, apiVersion))
+      return schedule.run(describe(request, apiVersion))
     },
   })
 

@@ -14,7 +14,6 @@ import { mapInSteps, retryIfChanged, type Steps } from '../../concurrency/steps.
 import { apiError, DEFAULT_MESSAGES, NO_ERROR, type ApiError } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { partitionsWithoutRepetitions } from '../network/repetitions.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from '../services.ts'
 import { shortenedName, topicNameFault } from '../topics/names.ts'
@@ -51,9 +50,8 @@ export function describeProducersHandler({ metadata, replicas }: BrokerServices)
     api: APIS.DescribeProducers,
     request: DESCRIBE_PRODUCERS_REQUEST,
     response: DESCRIBE_PRODUCERS_RESPONSE,
-    mayListMuch: true,
-    namesPartitions: true,
-    handle: ({ topics }, { connection, rights }) => runSteps(connection, describe(topics, rights)),
+    cost: { mayListMuch: true, namesPartitions: true },
+    handle: ({ topics }, { rights }) => describe(topics, rights),
   })
 
   /** A partition may know hundreds of thousands. */

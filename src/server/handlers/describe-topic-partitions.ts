@@ -11,12 +11,12 @@ import {
 } from '../../protocol/messages/describe-topic-partitions-response.ts'
 import { isValidTopicName } from '../../storage/index.ts'
 import { filterInSteps, sortInSteps, splitInSteps, type Steps } from '../../concurrency/steps.ts'
-import { type ApiHandler, ELEMENT_BYTES, serveApi } from '../network/api-handler.ts'
+import { type ApiHandler, serveApi } from '../network/api-handler.ts'
+import { ELEMENT_BYTES } from '../scheduling/request-cost.ts'
 import { authorizedOperations, type Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from '../services.ts'
 import type { TopicImage } from '../../internal-topics/metadata/image.ts'
 import { isInternalTopic } from '../replicas/partition.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
 import type { RequestContext } from '../network/request-context.ts'
 
 /**
@@ -30,16 +30,18 @@ export function describeTopicPartitionsHandler(services: BrokerServices): ApiHan
     api: APIS.DescribeTopicPartitions,
     request: DESCRIBE_TOPIC_PARTITIONS_REQUEST,
     response: DESCRIBE_TOPIC_PARTITIONS_RESPONSE,
-    namesPartitions: true,
-    listsAll: ({ topics }) => topics.length === 0,
-    responseBytes: ({ topics }) => {
-      const known = services.metadata.image.topics
-      return (
-        ELEMENT_BYTES *
-        topics.reduce((sum, { name }) => sum + (known.get(name)?.partitions.length ?? 0), 0)
-      )
+    cost: {
+      namesPartitions: true,
+      listsAll: ({ topics }) => topics.length === 0,
+      responseBytes: ({ topics }) => {
+        const known = services.metadata.image.topics
+        return (
+          ELEMENT_BYTES *
+          topics.reduce((sum, { name }) => sum + (known.get(name)?.partitions.length ?? 0), 0)
+        )
+      },
     },
-    handle: (request, context) => runSteps(context.connection, answer(request, context)),
+    handle: answer,
   })
 
   function* answer(

@@ -9,7 +9,6 @@ import {
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { withoutRepetitions } from '../network/repetitions.ts'
 import type { Rights } from '../security/authorizer.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
 import { filterInSteps, type Steps } from '../../concurrency/steps.ts'
 import type { BrokerServices } from '../services.ts'
 
@@ -54,10 +53,11 @@ export function describeTransactionsHandler({ transactions }: BrokerServices): A
     api: APIS.DescribeTransactions,
     request: DESCRIBE_TRANSACTIONS_REQUEST,
     response: DESCRIBE_TRANSACTIONS_RESPONSE,
-    listsAll: ({ transactionalIds: ids }) =>
-      ids.length > FEW_IDS || ids.some((id) => transactions.isWide(id)),
-    handle: ({ transactionalIds }, { connection, rights }) =>
-      runSteps(connection, describeAll(transactionalIds, rights)),
+    cost: {
+      listsAll: ({ transactionalIds: ids }) =>
+        ids.length > FEW_IDS || ids.some((id) => transactions.isWide(id)),
+    },
+    handle: ({ transactionalIds }, { rights }) => describeAll(transactionalIds, rights),
   })
 }
 

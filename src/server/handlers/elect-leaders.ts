@@ -7,8 +7,7 @@ import {
 } from '../../protocol/messages/elect-leaders-response.ts'
 import { apiError, DEFAULT_MESSAGES, type ApiError } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { runSteps, mapPartitionsInSlices } from '../../concurrency/run-steps.ts'
-import { mapInSteps, type Steps } from '../../concurrency/steps.ts'
+import { mapInSteps, mapStepByStep } from '../../concurrency/steps.ts'
 import { shortenedName } from '../topics/names.ts'
 import type { BrokerServices } from '../services.ts'
 
@@ -36,10 +35,9 @@ export function electLeadersHandler({ metadata }: BrokerServices): ApiHandler {
     api: APIS.ElectLeaders,
     request: ELECT_LEADERS_REQUEST,
     response: ELECT_LEADERS_RESPONSE,
-    namesPartitions: true,
     writes: true,
-    listsAll: ({ topicPartitions }) => topicPartitions === null,
-    handle: ({ topicPartitions, electionType }, { apiVersion, connection }) => {
+    cost: { namesPartitions: true, listsAll: ({ topicPartitions }) => topicPartitions === null },
+    *handle({ topicPartitions, electionType }, { apiVersion }) {
       const hasType = apiVersion >= ELECTION_TYPE_VERSION
       const isUnknown = hasType && (electionType < 0 || electionType > UNCLEAN)
       const refusal = apiError('INVALID_REQUEST', `Unknown election type ${electionType}`)
@@ -49,23 +47,20 @@ export function electLeadersHandler({ metadata }: BrokerServices): ApiHandler {
         replicaElectionResults,
       })
       // If all partitions are asked for, the response holds only those whose leader changed.
-      function* answerAll(): Steps<ElectLeadersResponse> {
+      if (topicPartitions === null) {
         const names = metadata.image.topics.keys()
         return answer(yield* mapInSteps(names, (topic) => ({ topic, partitionResult: [] })))
       }
-      if (topicPartitions === null) return runSteps(connection, answerAll())
-      return mapPartitionsInSlices(
-        connection,
-        topicPartitions,
-        (partitionId, { topic }) => {
+      const results = []
+      for (const { topic, partitions } of topicPartitions) {
+        const partitionResult = yield* mapStepByStep(partitions, (partitionId) => {
           const { errorCode, errorMessage } = isUnknown ? refusal : elect(topic, partitionId)
           return { partitionId, errorCode, errorMessage }
-        },
-        (results) =>
-          answer(
-            topicPartitions.map(({ topic }, i) => ({ topic, partitionResult: results[i] ?? [] })),
-          ),
-      )
+        })
+        results.push({ topic, partitionResult })
+        yield
+      }
+      return answer(results)
     },
   })
 }

@@ -9,7 +9,6 @@ import {
   type FindCoordinatorResponse,
 } from '../../protocol/messages/find-coordinator-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
 import type { Steps } from '../../concurrency/steps.ts'
 import type { BrokerServices } from '../services.ts'
 import { OFFSETS_TOPIC } from '../groups/log.ts'
@@ -112,7 +111,7 @@ export function coordinatorHandler(
     api: APIS.FindCoordinator,
     request: FIND_COORDINATOR_REQUEST,
     response: FIND_COORDINATOR_RESPONSE,
-    handle: (request, context) => runSteps(context.connection, answered(request, context)),
+    handle: answered,
   })
 }
 

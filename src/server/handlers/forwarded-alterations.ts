@@ -9,9 +9,9 @@ import { INCREMENTAL_ALTER_CONFIGS_REQUEST } from '../../protocol/messages/incre
 import { INCREMENTAL_ALTER_CONFIGS_RESPONSE } from '../../protocol/messages/incremental-alter-configs-response.ts'
 import { eachInSteps, mapInSteps, type Steps } from '../../concurrency/steps.ts'
 import { brokerSettingsAt } from '../config/kafka-broker-settings.ts'
-import { type ApiHandler, CLOSE_CONNECTION, serveApi } from '../network/api-handler.ts'
+import { type ApiHandler, serveApi } from '../network/api-handler.ts'
+import { CLOSE_CONNECTION } from '../network/reply.ts'
 import type { RequestContext } from '../network/request-context.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
 import { apiError, type ApiError } from '../replicas/api-error.ts'
 import { kafkaBrokerFault } from '../topics/config-checks.ts'
 import { type AlteredResources, keyOf, type Resource, targetsOf } from './alter-resources.ts'
@@ -61,22 +61,24 @@ export function forwardedAlterationHandlers(
       context: RequestContext,
     ): Promise<AlteredResources | undefined> => {
       if (body.resources.length === 0) return NOTHING_ASKED
-      const { apiVersion, clientId, connection } = context
+      const { apiVersion, clientId, schedule } = context
       const header = { apiVersion, clientId, correlationId: 0 }
-      const frame = await runSteps(connection, writeRequestInSteps(request, header, body))
+      const frame = await schedule.run(writeRequestInSteps(request, header, body))
       const answer = await forward(context, frame.subarray(FRAME_SIZE_BYTES))
-      return answer && runSteps(connection, readResponseInSteps(response, answer, apiVersion))
+      return answer && schedule.run(readResponseInSteps(response, answer, apiVersion))
     }
     return serveApi({
       ...{ api, request, response },
-      // A reassignment throttles all its topics in one request.
-      namesPartitions: true,
+      cost: {
+        // A reassignment throttles all its topics in one request.
+        namesPartitions: true,
+      },
       handle: async (body, context) => {
-        const refusals = await runSteps(context.connection, refusalsOf(body.resources, image()))
+        const refusals = await context.schedule.run(refusalsOf(body.resources, image()))
         const resources = body.resources.filter((resource) => !refusals.has(resource))
         const answer = await ask({ ...body, resources }, context)
         if (answer === undefined) return CLOSE_CONNECTION
-        return runSteps(context.connection, inOrder(body.resources, refusals, answer))
+        return context.schedule.run(inOrder(body.resources, refusals, answer))
       },
     })
   }

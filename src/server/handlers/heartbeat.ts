@@ -2,7 +2,8 @@ import { APIS } from '../../protocol/api-keys.ts'
 import { ERROR_CODES } from '../../error-codes.ts'
 import { HEARTBEAT_REQUEST } from '../../protocol/messages/heartbeat-request.ts'
 import { HEARTBEAT_RESPONSE } from '../../protocol/messages/heartbeat-response.ts'
-import { serveApi, type ApiHandler, FEW_ELEMENTS } from '../network/api-handler.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { FEW_ELEMENTS } from '../scheduling/request-cost.ts'
 import type { BrokerServices } from '../services.ts'
 
 /** Kafka: core/server/KafkaApis.scala, handleHeartbeatRequest */
@@ -11,7 +12,7 @@ export function heartbeatHandler({ groups }: BrokerServices): ApiHandler {
     api: APIS.Heartbeat,
     request: HEARTBEAT_REQUEST,
     response: HEARTBEAT_RESPONSE,
-    maxElements: FEW_ELEMENTS,
+    cost: { maxElements: FEW_ELEMENTS },
     handle: (request, { rights }) => {
       const { groupId, memberId, groupInstanceId, generationId: generation } = request
       const error = rights.may('read', 'group', groupId)

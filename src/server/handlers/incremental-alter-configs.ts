@@ -28,13 +28,12 @@ export function incrementalAlterConfigsHandler(services: BrokerServices): ApiHan
     request: INCREMENTAL_ALTER_CONFIGS_REQUEST,
     response: INCREMENTAL_ALTER_CONFIGS_RESPONSE,
     writes: true,
-    takesLong: ({ resources }) => hasLongSettings(services, resources),
-    handle: ({ resources, validateOnly }, { connection }) =>
+    cost: { takesLong: ({ resources }) => hasLongSettings(services, resources) },
+    handle: ({ resources, validateOnly }) =>
       alterResources(
         services,
         resources,
         validateOnly,
-        connection,
         (target, { configs }) => changesOf(services, target, configs),
         ({ configOperation }) => configOperation !== OPERATIONS.delete,
       ),

@@ -9,8 +9,8 @@ import {
   INIT_PRODUCER_ID_RESPONSE,
   type InitProducerIdResponse,
 } from '../../protocol/messages/init-producer-id-response.ts'
-import { FEW_ELEMENTS, serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { FEW_ELEMENTS } from '../scheduling/request-cost.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { Steps } from '../../concurrency/steps.ts'
 import type { BrokerServices } from '../services.ts'
@@ -29,8 +29,8 @@ export function initProducerIdHandler(services: BrokerServices): ApiHandler {
     api: APIS.InitProducerId,
     request: INIT_PRODUCER_ID_REQUEST,
     response: INIT_PRODUCER_ID_RESPONSE,
-    maxElements: FEW_ELEMENTS,
-    handle: (request, { apiVersion, connection, rights }) => {
+    cost: { maxElements: FEW_ELEMENTS },
+    handle: (request, { apiVersion, rights }) => {
       const { transactionalId } = request
       if (readOnly) {
         return transactionalId === null || transactionalId === ''
@@ -40,7 +40,7 @@ export function initProducerIdHandler(services: BrokerServices): ApiHandler {
       if (transactionalId !== null && !rights.may('write', 'transactionalId', transactionalId)) {
         return refused('TRANSACTIONAL_ID_AUTHORIZATION_FAILED')
       }
-      return runSteps(connection, assigned(request, apiVersion, rights))
+      return assigned(request, apiVersion, rights)
     },
   })
 

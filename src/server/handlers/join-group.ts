@@ -6,16 +6,16 @@ import {
   JOIN_GROUP_RESPONSE,
   type JoinGroupResponse,
 } from '../../protocol/messages/join-group-response.ts'
-import { FEW_ELEMENTS, serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { FEW_ELEMENTS } from '../scheduling/request-cost.ts'
 import type { BrokerServices } from '../services.ts'
 import { clientHost } from '../groups/client-host.ts'
 import { type JoinAnswer, refusedJoin } from '../groups/answers.ts'
 import type { Steps } from '../../concurrency/steps.ts'
 import type { Connection } from '../network/connection.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
-import type { Lane } from '../../concurrency/scheduler.ts'
 import { MAX_METADATA_BYTES } from '../groups/coordinator.ts'
 import { sizeOfProtocols } from '../groups/member.ts'
+import type { RequestSchedule } from '../scheduling/request-schedule.ts'
 
 const REBALANCE_TIMEOUT_VERSION = 1
 const NULL_PROTOCOL_VERSION = 7
@@ -27,11 +27,13 @@ export function joinGroupHandler({ groups }: BrokerServices): ApiHandler {
     api: APIS.JoinGroup,
     request: JOIN_GROUP_REQUEST,
     response: JOIN_GROUP_RESPONSE,
-    maxElements: FEW_ELEMENTS,
-    // The leader gets the metadata of all members.
-    responseBytes: ({ groupId }) => groups.memberBytes(groupId),
+    cost: {
+      maxElements: FEW_ELEMENTS,
+      // The leader gets the metadata of all members.
+      responseBytes: ({ groupId }) => groups.memberBytes(groupId),
+    },
     handle: (request, context) => {
-      const { apiVersion, clientId, connection, rights } = context
+      const { apiVersion, clientId, connection, schedule, rights } = context
       const { groupId, memberId, groupInstanceId, protocolType, sessionTimeoutMs } = request
       if (!rights.may('read', 'group', groupId)) {
         return responseOf(refusedJoin('GROUP_AUTHORIZATION_FAILED', ''), apiVersion)
@@ -58,9 +60,9 @@ export function joinGroupHandler({ groups }: BrokerServices): ApiHandler {
             clientId: clientId ?? '',
             clientHost: clientHost(connection.socket.remoteAddress),
           },
-          answering(resolve, apiVersion, connection.lane),
+          answering(resolve, apiVersion, schedule),
         )
-        const joined = runSteps(connection, thenReleased(steps, connection))
+        const joined = schedule.run(thenReleased(steps, connection))
         if (joined instanceof Promise) joined.catch(reject)
       })
     },
@@ -80,9 +82,9 @@ function* thenReleased(steps: Steps<void>, connection: Connection): Steps<void> 
 function answering(
   resolve: (response: JoinGroupResponse) => void,
   apiVersion: number,
-  lane: Lane,
+  schedule: RequestSchedule,
 ): (answer: JoinAnswer) => void {
-  return (answer) => lane.run(() => resolve(responseOf(answer, apiVersion)))
+  return (answer) => schedule.runSoon(() => resolve(responseOf(answer, apiVersion)))
 }
 
 function responseOf(answer: JoinAnswer, apiVersion: number): JoinGroupResponse {

@@ -10,7 +10,6 @@ import {
 } from '../../protocol/messages/leave-group-response.ts'
 import type { Steps } from '../../concurrency/steps.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
 import type { BrokerServices } from '../services.ts'
 
 /** First version in which several members leave with one request. */
@@ -22,9 +21,9 @@ export function leaveGroupHandler({ groups }: BrokerServices): ApiHandler {
     api: APIS.LeaveGroup,
     request: LEAVE_GROUP_REQUEST,
     response: LEAVE_GROUP_RESPONSE,
-    handle: (request, { apiVersion, connection, rights }) =>
+    handle: (request, { apiVersion, rights }) =>
       rights.may('read', 'group', request.groupId)
-        ? runSteps(connection, left(groups, request, apiVersion))
+        ? left(groups, request, apiVersion)
         : { errorCode: ERROR_CODES.GROUP_AUTHORIZATION_FAILED, members: [] },
   })
 }

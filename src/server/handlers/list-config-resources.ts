@@ -11,7 +11,6 @@ import {
 } from '../../protocol/messages/list-config-resources-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { RequestContext } from '../network/request-context.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
 import { eachInSteps, type Steps } from '../../concurrency/steps.ts'
 import type { BrokerServices } from '../services.ts'
 import { RESOURCE_TYPES } from '../config/resource.ts'
@@ -26,8 +25,8 @@ export function listConfigResourcesHandler({ metadata }: BrokerServices): ApiHan
     api: APIS.ListConfigResources,
     request: LIST_CONFIG_RESOURCES_REQUEST,
     response: LIST_CONFIG_RESOURCES_RESPONSE,
-    listsAll: () => true,
-    handle: (request, context) => runSteps(context.connection, answer(request, context)),
+    cost: { listsAll: () => true },
+    handle: answer,
   })
 
   function* answer(

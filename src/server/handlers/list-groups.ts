@@ -7,7 +7,6 @@ import {
   type ListGroupsResponse,
 } from '../../protocol/messages/list-groups-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
 import { filterInSteps, mapInSteps, type Steps } from '../../concurrency/steps.ts'
 import type { ListedGroup } from '../groups/description.ts'
 import type { BrokerServices } from '../services.ts'
@@ -25,8 +24,8 @@ export function listGroupsHandler({ groups }: BrokerServices): ApiHandler {
     api: APIS.ListGroups,
     request: LIST_GROUPS_REQUEST,
     response: LIST_GROUPS_RESPONSE,
-    listsAll: () => true,
-    handle: ({ statesFilter, typesFilter }, { apiVersion, connection, rights }) => {
+    cost: { listsAll: () => true },
+    handle: ({ statesFilter, typesFilter }, { apiVersion, rights }) => {
       const states = new Set(statesFilter.map((state) => lowered(state.trim())))
       const types = new Set(typesFilter.map(lowered))
       const seesAll = rights.may('describe', 'cluster')
@@ -47,7 +46,7 @@ export function listGroupsHandler({ groups }: BrokerServices): ApiHandler {
         const wanted = yield* filterInSteps(listed, isWanted)
         return { errorCode: ERROR_CODES.NONE, groups: yield* mapInSteps(wanted, one) }
       }
-      return runSteps(connection, answered())
+      return answered()
     },
   })
 }

@@ -17,7 +17,6 @@ import { eachInSteps, type Steps } from '../../concurrency/steps.ts'
 import { errorNameOf } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { Semaphore } from '../../concurrency/semaphore.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
 import type { BrokerServices } from '../services.ts'
 import { loadProducers } from '../replicas/background-scans.ts'
 import type { Partition } from '../replicas/partition.ts'
@@ -47,8 +46,10 @@ export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
     api: APIS.ListOffsets,
     request: LIST_OFFSETS_REQUEST,
     response: LIST_OFFSETS_RESPONSE,
-    namesPartitions: true,
-    takesLong: ({ topics }) => topics.some(({ partitions }) => partitions.some(isSearch)),
+    cost: {
+      namesPartitions: true,
+      takesLong: ({ topics }) => topics.some(({ partitions }) => partitions.some(isSearch)),
+    },
     handle: (request, { apiVersion, connection, rights }) => {
       /** How often each partition is named, by topic. */
       const asked = new Map<string, Map<number, number>>()
@@ -96,7 +97,7 @@ export function listOffsetsHandler({ replicas }: BrokerServices): ApiHandler {
         }
         return { topics }
       }
-      return runSteps(connection, answerAll())
+      return answerAll()
     },
   })
 }

@@ -11,7 +11,6 @@ import {
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { STATE_NAMES } from '../transactions/transaction.ts'
 import { filterInSteps, mapInSteps, type Steps } from '../../concurrency/steps.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import type { BrokerServices } from '../services.ts'
 
@@ -21,8 +20,8 @@ export function listTransactionsHandler({ transactions }: BrokerServices): ApiHa
     api: APIS.ListTransactions,
     request: LIST_TRANSACTIONS_REQUEST,
     response: LIST_TRANSACTIONS_RESPONSE,
-    listsAll: () => true,
-    handle: (request, context) => runSteps(context.connection, answer(request, context)),
+    cost: { listsAll: () => true },
+    handle: answer,
   })
 
   function* answer(

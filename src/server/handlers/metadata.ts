@@ -15,9 +15,9 @@ import { ZERO_UUID } from '../../protocol/reader.ts'
 import { isValidTopicName } from '../../storage/index.ts'
 import { filterInSteps, type Steps } from '../../concurrency/steps.ts'
 import { errorNameOf } from '../replicas/api-error.ts'
-import { ELEMENT_BYTES, FEW_ELEMENTS, serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { ELEMENT_BYTES, FEW_ELEMENTS, MANY_ELEMENTS } from '../scheduling/request-cost.ts'
 import { withoutRepetitions } from '../network/repetitions.ts'
-import { runSteps, MANY_ELEMENTS } from '../../concurrency/run-steps.ts'
 import { authorizedOperations, clusterOperations, type Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from '../services.ts'
 import { MAX_PARTITIONS } from './create-topics.ts'
@@ -42,21 +42,23 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
     api: APIS.Metadata,
     request: METADATA_REQUEST,
     response: METADATA_RESPONSE,
-    namesPartitions: true,
-    listsAll: (request, apiVersion) =>
-      asksForAll(request, apiVersion) && partitionCountOf(metadata.image) > MANY_ELEMENTS,
-    responseBytes: (request, apiVersion) => {
-      const { image } = metadata
-      if (asksForAll(request, apiVersion)) return partitionCountOf(image) * ELEMENT_BYTES
-      const found = request.topics?.map(({ name, topicId }) =>
-        topicId === ZERO_UUID ? image.topics.get(name ?? '') : image.topicsById.get(topicId),
-      )
-      let partitions = 0
-      for (const topic of found ?? []) partitions += topic?.partitions.length ?? 0
-      return partitions * ELEMENT_BYTES
+    cost: {
+      namesPartitions: true,
+      listsAll: (request, apiVersion) =>
+        asksForAll(request, apiVersion) && partitionCountOf(metadata.image) > MANY_ELEMENTS,
+      responseBytes: (request, apiVersion) => {
+        const { image } = metadata
+        if (asksForAll(request, apiVersion)) return partitionCountOf(image) * ELEMENT_BYTES
+        const found = request.topics?.map(({ name, topicId }) =>
+          topicId === ZERO_UUID ? image.topics.get(name ?? '') : image.topicsById.get(topicId),
+        )
+        let partitions = 0
+        for (const topic of found ?? []) partitions += topic?.partitions.length ?? 0
+        return partitions * ELEMENT_BYTES
+      },
     },
     handle: (request, context) => {
-      const { apiVersion, advertised, connection, rights } = context
+      const { apiVersion, advertised, connection, schedule, rights } = context
       const mayCreate =
         !readOnly &&
         config.boolean('auto.create.topics.enable') &&
@@ -85,7 +87,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
         }
       }
       if (isAll) {
-        return runSteps(connection, all(rights, apiVersion, finish))
+        return all(rights, apiVersion, finish)
       }
       const { controllers } = topics
       const answered = function* (): Steps<MetadataResponse> {
@@ -94,7 +96,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
           mayCreate && controllers === undefined ? createdPartitions(services, wanted) : Infinity
         let createsHere = created <= MAX_PARTITIONS
         // Thousands of topics take minutes.
-        if (createsHere && created > 0) connection.releasePermit?.()
+        if (createsHere && created > 0) schedule.releasePermit()
         // A crowd may wait for new topics: none of it has described a partition by then, and few continue at a time.
         const found: (TopicImage | MetadataResponseTopic)[] = []
         for (const topic of wanted) {
@@ -104,7 +106,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
           yield
         }
         if (created <= MAX_PARTITIONS && found.some((each) => 'errorCode' in each)) {
-          yield new Promise<void>((goOn) => connection.lane.readmit(goOn))
+          yield schedule.readmit()
         }
         const answers: MetadataResponseTopic[] = []
         for (const each of found) {
@@ -114,7 +116,7 @@ export function metadataHandler(services: BrokerServices): ApiHandler {
         if (mayCreate) controllers?.create(missingOf(answers), context)
         return yield* finish(answers)
       }
-      return runSteps(connection, answered())
+      return answered()
     },
   })
 

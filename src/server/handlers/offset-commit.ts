@@ -2,7 +2,6 @@ import { APIS } from '../../protocol/api-keys.ts'
 import { OFFSET_COMMIT_REQUEST } from '../../protocol/messages/offset-commit-request.ts'
 import { OFFSET_COMMIT_RESPONSE } from '../../protocol/messages/offset-commit-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
 import type { BrokerServices } from '../services.ts'
 import { commitKnown } from './committed-topics.ts'
 
@@ -15,25 +14,22 @@ export function offsetCommitHandler({ groups, metadata }: BrokerServices): ApiHa
     api: APIS.OffsetCommit,
     request: OFFSET_COMMIT_REQUEST,
     response: OFFSET_COMMIT_RESPONSE,
-    namesPartitions: true,
-    handle: (request, { apiVersion, connection, rights }) => {
+    cost: { namesPartitions: true },
+    handle: (request, { apiVersion, rights }) => {
       const { groupId, memberId, groupInstanceId, topics } = request
       const isAllowed = rights.may('read', 'group', groupId)
       const refused = isAllowed ? undefined : 'GROUP_AUTHORIZATION_FAILED'
       const asked = { topics, byId: apiVersion >= TOPIC_ID_VERSION, rights, refused } as const
-      return runSteps(
-        connection,
-        commitKnown(metadata, asked, (offsets) =>
-          groups.commitOffsets({
-            groupId,
-            memberId,
-            groupInstanceId,
-            generation: request.generationIdOrMemberEpoch,
-            retentionMs: request.retentionTimeMs,
-            apiVersion,
-            offsets,
-          }),
-        ),
+      return commitKnown(metadata, asked, (offsets) =>
+        groups.commitOffsets({
+          groupId,
+          memberId,
+          groupInstanceId,
+          generation: request.generationIdOrMemberEpoch,
+          retentionMs: request.retentionTimeMs,
+          apiVersion,
+          offsets,
+        }),
       )
     },
   })

@@ -9,7 +9,6 @@ import {
   type OffsetDeleteResponse,
 } from '../../protocol/messages/offset-delete-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
 import { filterInSteps, type Steps } from '../../concurrency/steps.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from '../services.ts'
@@ -20,9 +19,8 @@ export function offsetDeleteHandler({ groups, metadata }: BrokerServices): ApiHa
     api: APIS.OffsetDelete,
     request: OFFSET_DELETE_REQUEST,
     response: OFFSET_DELETE_RESPONSE,
-    namesPartitions: true,
-    takesLong: ({ groupId }) => groups.isWide(groupId),
-    handle: (request, { connection, rights }) => runSteps(connection, answer(request, rights)),
+    cost: { namesPartitions: true, takesLong: ({ groupId }) => groups.isWide(groupId) },
+    handle: (request, { rights }) => answer(request, rights),
   })
 
   function* answer(

@@ -14,10 +14,9 @@ import {
   type OffsetFetchResponsePartition,
   type OffsetFetchResponseTopic,
 } from '../../protocol/messages/offset-fetch-response.ts'
-import { ELEMENT_BYTES, serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { ELEMENT_BYTES, MANY_ELEMENTS } from '../scheduling/request-cost.ts'
 import { partitionsWithoutRepetitions, withoutRepetitions } from '../network/repetitions.ts'
-import { runSteps, MANY_ELEMENTS } from '../../concurrency/run-steps.ts'
-import { SCHEDULER } from '../../concurrency/scheduler.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { BrokerServices } from '../services.ts'
 import type { FetchedOffset } from '../groups/offsets.ts'
@@ -37,7 +36,6 @@ const LEADER_EPOCH_VERSION = 5
 const BATCH_VERSION = 8
 /** First version in which topics have ids instead of names. */
 const TOPIC_ID_VERSION = 10
-const LITTLE_METADATA_CHARS = 4096
 
 interface WantedTopic {
   readonly name: string
@@ -129,29 +127,13 @@ export function offsetFetchHandler({ groups, metadata }: BrokerServices): ApiHan
     api: APIS.OffsetFetch,
     request: OFFSET_FETCH_REQUEST,
     response: OFFSET_FETCH_RESPONSE,
-    namesPartitions: true,
-    listsAll: (request) => offsetCountOf(groups, wholeGroupsOf(request)) >= MANY_OFFSETS,
-    responseBytes: (request) => offsetCountOf(groups, wholeGroupsOf(request)) * ELEMENT_BYTES,
-    handle: (request, context) => runSteps(context.connection, answerUnlessLong(request, context)),
+    cost: {
+      namesPartitions: true,
+      listsAll: (request) => offsetCountOf(groups, wholeGroupsOf(request)) >= MANY_OFFSETS,
+      responseBytes: (request) => offsetCountOf(groups, wholeGroupsOf(request)) * ELEMENT_BYTES,
+    },
+    handle: answer,
   })
-
-  /** Slow readers of much metadata must not stop the lanes that every consumer needs. */
-  function* answerUnlessLong(
-    request: OffsetFetchRequest,
-    context: RequestContext,
-  ): Steps<OffsetFetchResponse | Promise<OffsetFetchResponse>> {
-    const response = yield* answer(request, context)
-    if (!hasMuchMetadata(response)) return response
-    const { connection } = context
-    const lane = (connection.lane = SCHEDULER.lane('offsets with metadata'))
-    if (lane.canStart()) return response
-    connection.releasePermit?.()
-    return new Promise<void>((goOn) => lane.admit(goOn, connection.signal)).then(() =>
-      connection.isClosed
-        ? { topics: [], groups: [] }
-        : runSteps(connection, answer(request, context)),
-    )
-  }
 
   function* answer(
     request: OffsetFetchRequest,
@@ -183,19 +165,6 @@ export function offsetFetchHandler({ groups, metadata }: BrokerServices): ApiHan
     }
     return { topics: [], groups: found }
   }
-}
-
-/** False for very many offsets, which are in a lane of long requests anyway. */
-function hasMuchMetadata({ topics, groups }: OffsetFetchResponse): boolean {
-  let [count, chars] = [0, 0]
-  for (const group of [{ topics }, ...groups]) {
-    for (const { partitions } of group.topics) {
-      count += partitions.length
-      if (count > MANY_ELEMENTS) return false
-      for (const { metadata } of partitions) chars += metadata?.length ?? 0
-    }
-  }
-  return chars > LITTLE_METADATA_CHARS
 }
 
 const NO_OFFSET = { offset: -1n, leaderEpoch: -1, metadata: '' }

@@ -9,9 +9,9 @@ import {
   type EpochEndOffset,
 } from '../../protocol/messages/offset-for-leader-epoch-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { mapPartitionsInSlices } from '../../concurrency/run-steps.ts'
 import type { BrokerServices } from '../services.ts'
 import { checkLeaderEpoch, endOffsetForEpoch } from '../replicas/replica-manager.ts'
+import { mapStepByStep } from '../../concurrency/steps.ts'
 
 /** Kafka: core/server/ReplicaManager.scala, lastOffsetForLeaderEpoch */
 export function offsetForLeaderEpochHandler({ replicas }: BrokerServices): ApiHandler {
@@ -32,21 +32,20 @@ export function offsetForLeaderEpochHandler({ replicas }: BrokerServices): ApiHa
     api: APIS.OffsetForLeaderEpoch,
     request: OFFSET_FOR_LEADER_EPOCH_REQUEST,
     response: OFFSET_FOR_LEADER_EPOCH_RESPONSE,
-    namesPartitions: true,
-    handle: ({ topics }, { connection, rights }) => {
+    cost: { namesPartitions: true },
+    *handle(request, { rights }) {
       // Replicas ask for it, and consumers after a change of the leader.
       const seesAll = rights.may('clusterAction', 'cluster')
-      return mapPartitionsInSlices(
-        connection,
-        topics,
-        (wanted, { topic }) =>
-          seesAll || rights.may('describe', 'topic', topic)
-            ? answer(topic, wanted)
-            : refused(wanted, 'TOPIC_AUTHORIZATION_FAILED'),
-        (answers) => ({
-          topics: topics.map(({ topic }, i) => ({ topic, partitions: answers[i] ?? [] })),
-        }),
-      )
+      const topics = []
+      for (const { topic, partitions } of request.topics) {
+        const isAllowed = seesAll || rights.may('describe', 'topic', topic)
+        const results = yield* mapStepByStep(partitions, (wanted) =>
+          isAllowed ? answer(topic, wanted) : refused(wanted, 'TOPIC_AUTHORIZATION_FAILED'),
+        )
+        topics.push({ topic, partitions: results })
+        yield
+      }
+      return { topics }
     },
   })
 }

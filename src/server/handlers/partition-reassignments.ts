@@ -9,10 +9,10 @@ import { LIST_PARTITION_REASSIGNMENTS_REQUEST } from '../../protocol/messages/li
 import { LIST_PARTITION_REASSIGNMENTS_RESPONSE } from '../../protocol/messages/list-partition-reassignments-response.ts'
 import { apiError, NO_ERROR, type ApiError } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { mapPartitionsInSlices } from '../../concurrency/run-steps.ts'
 import type { BrokerServices } from '../services.ts'
 import { assignmentFault } from '../topics/replica-assignment.ts'
 import { shortenedName } from '../topics/names.ts'
+import { mapStepByStep } from '../../concurrency/steps.ts'
 
 /** No reassignment is ever in progress on a single broker. */
 export function listPartitionReassignmentsHandler(): ApiHandler {
@@ -56,23 +56,25 @@ export function alterPartitionReassignmentsHandler({ metadata }: BrokerServices)
     api: APIS.AlterPartitionReassignments,
     request: ALTER_PARTITION_REASSIGNMENTS_REQUEST,
     response: ALTER_PARTITION_REASSIGNMENTS_RESPONSE,
-    namesPartitions: true,
     writes: true,
-    handle: ({ topics, allowReplicationFactorChange }, { apiVersion, connection }) =>
-      mapPartitionsInSlices(
-        connection,
-        topics,
-        (partition, { name }) => {
+    cost: { namesPartitions: true },
+    *handle({ topics, allowReplicationFactorChange }, { apiVersion }) {
+      const responses = []
+      for (const { name, partitions } of topics) {
+        const results = yield* mapStepByStep(partitions, (partition) => {
           const { errorCode, errorMessage } = answer(name, partition)
           return { partitionIndex: partition.partitionIndex, errorCode, errorMessage }
-        },
-        (results) => ({
-          throttleTimeMs: 0,
-          ...(apiVersion >= 1 && { allowReplicationFactorChange }),
-          errorCode: ERROR_CODES.NONE,
-          errorMessage: null,
-          responses: topics.map(({ name }, i) => ({ name, partitions: results[i] ?? [] })),
-        }),
-      ),
+        })
+        responses.push({ name, partitions: results })
+        yield
+      }
+      return {
+        throttleTimeMs: 0,
+        ...(apiVersion >= 1 && { allowReplicationFactorChange }),
+        errorCode: ERROR_CODES.NONE,
+        errorMessage: null,
+        responses,
+      }
+    },
   })
 }

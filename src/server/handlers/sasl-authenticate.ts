@@ -5,7 +5,8 @@ import {
   SASL_AUTHENTICATE_RESPONSE,
   type SaslAuthenticateResponse,
 } from '../../protocol/messages/sasl-authenticate-response.ts'
-import { serveApi, type ApiHandler, FEW_ELEMENTS } from '../network/api-handler.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { FEW_ELEMENTS } from '../scheduling/request-cost.ts'
 import type { Authentication } from '../security/authentication.ts'
 
 const NOT_ASKED: SaslAuthenticateResponse = {
@@ -23,7 +24,7 @@ export function saslAuthenticateHandler(authentication: Authentication | undefin
     api: APIS.SaslAuthenticate,
     request: SASL_AUTHENTICATE_REQUEST,
     response: SASL_AUTHENTICATE_RESPONSE,
-    maxElements: FEW_ELEMENTS,
+    cost: { maxElements: FEW_ELEMENTS },
     handle: (
       { authBytes },
       context,

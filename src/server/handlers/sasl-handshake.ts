@@ -5,7 +5,8 @@ import {
   SASL_HANDSHAKE_RESPONSE,
   type SaslHandshakeResponse,
 } from '../../protocol/messages/sasl-handshake-response.ts'
-import { serveApi, type ApiHandler, FEW_ELEMENTS } from '../network/api-handler.ts'
+import { serveApi, type ApiHandler } from '../network/api-handler.ts'
+import { FEW_ELEMENTS } from '../scheduling/request-cost.ts'
 import type { Authentication } from '../security/authentication.ts'
 
 /**
@@ -18,7 +19,7 @@ export function saslHandshakeHandler(authentication: Authentication | undefined)
     api: APIS.SaslHandshake,
     request: SASL_HANDSHAKE_REQUEST,
     response: SASL_HANDSHAKE_RESPONSE,
-    maxElements: FEW_ELEMENTS,
+    cost: { maxElements: FEW_ELEMENTS },
     handle: ({ mechanism }, context): SaslHandshakeResponse | Promise<SaslHandshakeResponse> => {
       const code = authentication?.handshake(mechanism, context) ?? ERROR_CODES.ILLEGAL_SASL_STATE
       return typeof code === 'number'

@@ -29,7 +29,6 @@ import type {
 import { METADATA_VERSION_FEATURE, RECORD_LEVELS } from '../../internal-topics/metadata/releases.ts'
 import { MAX_NAME_LENGTH } from '../long-names.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
 import {
   apiError,
   attemptedInSteps,
@@ -71,8 +70,7 @@ export function alterUserScramCredentialsHandler({ metadata }: BrokerServices): 
     request: ALTER_USER_SCRAM_CREDENTIALS_REQUEST,
     response: ALTER_USER_SCRAM_CREDENTIALS_RESPONSE,
     writes: true,
-    handle: ({ deletions, upsertions }, { connection }) =>
-      runSteps(connection, altered(metadata, [...deletions, ...upsertions])),
+    handle: ({ deletions, upsertions }) => altered(metadata, [...deletions, ...upsertions]),
   })
 }
 
@@ -179,8 +177,8 @@ export function describeUserScramCredentialsHandler({ metadata }: BrokerServices
     api: APIS.DescribeUserScramCredentials,
     request: DESCRIBE_USER_SCRAM_CREDENTIALS_REQUEST,
     response: DESCRIBE_USER_SCRAM_CREDENTIALS_RESPONSE,
-    listsAll: ({ users }) => users === null || users.length === 0,
-    handle: (request, context) => runSteps(context.connection, answer(request, context)),
+    cost: { listsAll: ({ users }) => users === null || users.length === 0 },
+    handle: answer,
   })
 
   function* answer(

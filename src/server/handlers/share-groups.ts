@@ -54,21 +54,21 @@ export function shareGroupHandlers(): readonly ApiHandler[] {
       api: APIS.ShareFetch,
       request: SHARE_FETCH_REQUEST,
       response: SHARE_FETCH_RESPONSE,
-      namesPartitions: true,
+      cost: { namesPartitions: true },
       handle: () => ({ ...REFUSED, acquisitionLockTimeoutMs: 0, responses: [], nodeEndpoints: [] }),
     }),
     serveApi({
       api: APIS.ShareAcknowledge,
       request: SHARE_ACKNOWLEDGE_REQUEST,
       response: SHARE_ACKNOWLEDGE_RESPONSE,
-      namesPartitions: true,
+      cost: { namesPartitions: true },
       handle: () => ({ ...REFUSED, responses: [], nodeEndpoints: [] }),
     }),
     serveApi({
       api: APIS.DescribeShareGroupOffsets,
       request: DESCRIBE_SHARE_GROUP_OFFSETS_REQUEST,
       response: DESCRIBE_SHARE_GROUP_OFFSETS_RESPONSE,
-      namesPartitions: true,
+      cost: { namesPartitions: true },
       handle: ({ groups }) => ({
         throttleTimeMs: 0,
         groups: groups.map(({ groupId }) => ({
@@ -82,7 +82,7 @@ export function shareGroupHandlers(): readonly ApiHandler[] {
       api: APIS.AlterShareGroupOffsets,
       request: ALTER_SHARE_GROUP_OFFSETS_REQUEST,
       response: ALTER_SHARE_GROUP_OFFSETS_RESPONSE,
-      namesPartitions: true,
+      cost: { namesPartitions: true },
       handle: () => ({ ...REFUSED, errorMessage: MESSAGE, responses: [] }),
     }),
     serveApi({

@@ -17,8 +17,7 @@ export function syncGroupHandler({ groups }: BrokerServices): ApiHandler {
     api: APIS.SyncGroup,
     request: SYNC_GROUP_REQUEST,
     response: SYNC_GROUP_RESPONSE,
-    waitsForOthers: true,
-    responseBytes: ({ groupId }) => groups.memberBytes(groupId),
+    cost: { waitsForOthers: true, responseBytes: ({ groupId }) => groups.memberBytes(groupId) },
     handle: (request, { apiVersion, connection, rights }) => {
       const { groupId, memberId, groupInstanceId, protocolType, protocolName } = request
       if (apiVersion >= PROTOCOL_VERSION && (protocolType === null || protocolName === null)) {

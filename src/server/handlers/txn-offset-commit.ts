@@ -4,18 +4,14 @@ import {
   TXN_OFFSET_COMMIT_REQUEST,
   type TxnOffsetCommitRequest,
 } from '../../protocol/messages/txn-offset-commit-request.ts'
-import {
-  TXN_OFFSET_COMMIT_RESPONSE,
-  type TxnOffsetCommitResponse,
-} from '../../protocol/messages/txn-offset-commit-response.ts'
+import { TXN_OFFSET_COMMIT_RESPONSE } from '../../protocol/messages/txn-offset-commit-response.ts'
 import { OFFSETS_TOPIC } from '../groups/log.ts'
 import type { OffsetToCommit } from '../groups/offsets.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { coordinatorError } from '../coordinator/append.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { VerificationGuard } from '../../storage/index.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import { awaitInSteps, type Steps } from '../../concurrency/steps.ts'
 import type { BrokerServices } from '../services.ts'
 import type { TransactionalProducer, Verdict } from '../transactions/verification.ts'
 import { commitKnown } from './committed-topics.ts'
@@ -41,30 +37,21 @@ export function txnOffsetCommitHandler(services: BrokerServices): ApiHandler {
     api: APIS.TxnOffsetCommit,
     request: TXN_OFFSET_COMMIT_REQUEST,
     response: TXN_OFFSET_COMMIT_RESPONSE,
-    namesPartitions: true,
     writes: true,
-    handle: (request, { apiVersion, connection, requestBytes, rights }) => {
+    cost: { namesPartitions: true },
+    *handle(request, { apiVersion, requestBytes, rights }) {
       const byId = apiVersion >= TOPIC_ID_VERSION
       const unauthorized = authorizationError(request, rights)
       const loading = errorInVersion('COORDINATOR_LOAD_IN_PROGRESS', apiVersion)
       const asked = { topics: request.topics, byId, rights, refused: unauthorized, loading }
-      const answer = (
-        verdict: Verdict,
-      ): TxnOffsetCommitResponse | Promise<TxnOffsetCommitResponse> =>
-        runSteps(
-          connection,
-          commitKnown(metadata, asked, function* (known) {
-            return typeof verdict === 'string'
-              ? errorInVersion(verdict, apiVersion)
-              : yield* commit(services, request, apiVersion, known, verdict)
-          }),
-        )
-      if (unauthorized !== undefined) return answer(unauthorized)
-      const verdict = runSteps(
-        connection,
-        verify(services, { ...request, keptBytes: requestBytes }, apiVersion),
-      )
-      return verdict instanceof Promise ? verdict.then(answer) : answer(verdict)
+      const verdict =
+        unauthorized ??
+        (yield* verify(services, { ...request, keptBytes: requestBytes }, apiVersion))
+      return yield* commitKnown(metadata, asked, function* (known) {
+        return typeof verdict === 'string'
+          ? errorInVersion(verdict, apiVersion)
+          : yield* commit(services, request, apiVersion, known, verdict)
+      })
     },
   })
 }
@@ -84,7 +71,7 @@ function* verify(
   { groups, replicas, topics, verification }: BrokerServices,
   request: TxnOffsetCommitRequest & TransactionalProducer,
   apiVersion: number,
-): Steps<Verdict | Promise<Verdict>> {
+): Steps<Verdict> {
   const { groupId, producerId } = request
   if (groupId === '') return 'INVALID_GROUP_ID'
   if ((yield* topics.internalOrFailure(OFFSETS_TOPIC)) !== undefined)
@@ -103,8 +90,8 @@ function* verify(
     [{ partition, baseSequence: -1 }],
     apiVersion >= EPOCH_BUMP_VERSION,
   )
-  const first = ([verdict = 'UNKNOWN_SERVER_ERROR']: readonly Verdict[]): Verdict => verdict
-  return verdicts instanceof Promise ? verdicts.then(first) : first(verdicts)
+  const [verdict] = verdicts instanceof Promise ? yield* awaitInSteps(verdicts) : verdicts
+  return verdict ?? 'UNKNOWN_SERVER_ERROR'
 }
 
 /** @returns an error for the whole, else one for each of the offsets */

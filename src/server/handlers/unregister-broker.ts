@@ -6,7 +6,6 @@ import {
 } from '../../protocol/messages/unregister-broker-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { apiError, attemptedInSteps, type ApiError } from '../replicas/api-error.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
 import type { Steps } from '../../concurrency/steps.ts'
 import type { BrokerServices } from '../services.ts'
 
@@ -22,7 +21,7 @@ export function unregisterBrokerHandler({ metadata }: BrokerServices): ApiHandle
     request: UNREGISTER_BROKER_REQUEST,
     response: UNREGISTER_BROKER_RESPONSE,
     writes: true,
-    handle: ({ brokerId }, { connection }) => runSteps(connection, answered(brokerId)),
+    handle: ({ brokerId }) => answered(brokerId),
   })
 
   function* answered(brokerId: number): Steps<UnregisterBrokerResponse> {

@@ -10,7 +10,6 @@ import {
 import { featureChanges } from '../metadata/feature-update.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { apiError, type ApiError, attemptedInSteps, isRefusal } from '../replicas/api-error.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
 import type { MetadataChange } from '../../internal-topics/metadata/image.ts'
 import type { Steps } from '../../concurrency/steps.ts'
 import type { BrokerServices } from '../services.ts'
@@ -27,8 +26,7 @@ export function updateFeaturesHandler({ metadata, config }: BrokerServices): Api
     request: UPDATE_FEATURES_REQUEST,
     response: UPDATE_FEATURES_RESPONSE,
     writes: true,
-    handle: (request, { apiVersion, connection }) =>
-      runSteps(connection, updated(request, apiVersion)),
+    handle: (request, { apiVersion }) => updated(request, apiVersion),
   })
 
   function* updated(

@@ -12,11 +12,10 @@ import {
 } from '../../protocol/messages/write-txn-markers-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { awaitInSteps, type Steps } from '../../concurrency/steps.ts'
-import type { Connection } from '../network/connection.ts'
-import { runSteps } from '../../concurrency/run-steps.ts'
 import { type ReplicatedAppend, whenReplicated } from '../replicas/delayed-produce.ts'
 import { MARKER_BYTES } from '../transactions/markers.ts'
 import type { BrokerServices } from '../services.ts'
+import type { RequestContext } from '../network/request-context.ts'
 
 /** `request.timeout.ms` of the brokers that coordinate transactions. */
 const REPLICATION_MS = 30_000
@@ -32,11 +31,12 @@ export function writeTxnMarkersHandler(services: BrokerServices): ApiHandler {
     api: APIS.WriteTxnMarkers,
     request: WRITE_TXN_MARKERS_REQUEST,
     response: WRITE_TXN_MARKERS_RESPONSE,
-    namesPartitions: true,
     writes: true,
-    handle: ({ markers }, { connection, rights }) => {
+    cost: { namesPartitions: true },
+    handle: ({ markers }, context) => {
+      const { rights } = context
       const isAllowed = rights.may('alter', 'cluster') || rights.may('clusterAction', 'cluster')
-      return runSteps(connection, writeAsLeader(services, markers, { isAllowed, connection }))
+      return writeAsLeader(services, markers, { isAllowed, context })
     },
   })
 }
@@ -45,7 +45,7 @@ export function writeTxnMarkersHandler(services: BrokerServices): ApiHandler {
 export function* writeAsLeader(
   { transactions, replicas }: Pick<BrokerServices, 'replicas' | 'transactions'>,
   markers: readonly WritableTxnMarker[],
-  { isAllowed = true, connection }: { isAllowed?: boolean; connection?: Connection } = {},
+  { isAllowed = true, context }: { isAllowed?: boolean; context?: RequestContext } = {},
 ): Steps<WriteTxnMarkersResponse> {
   const followed: ReplicatedAppend[] = []
   const places: { errorCode: number }[] = []
@@ -84,9 +84,9 @@ export function* writeAsLeader(
     results.push({ producerId: marker.producerId, topics })
   }
   if (followed.length > 0) {
-    connection?.releasePermit?.()
+    context?.schedule.releasePermit()
     const errors = yield* awaitInSteps(
-      whenReplicated(replicas, followed, REPLICATION_MS, connection?.signal),
+      whenReplicated(replicas, followed, REPLICATION_MS, context?.connection.signal),
     )
     const codeOf = (error: ErrorName = 'UNKNOWN_SERVER_ERROR'): number => ERROR_CODES[error]
     for (const [i, place] of places.entries()) place.errorCode = codeOf(errors[i])

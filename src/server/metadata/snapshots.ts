@@ -74,7 +74,7 @@ export class MetadataSnapshots {
       offset = log.logEndOffset
     })
     if (offset === undefined || this.#isClosed) return
-    await runInBackground(finishDeletions(), () => false)
+    await runInBackground(finishDeletions())
     this.#options.store.log?.ensureInPlace()
     await this.#write(offset)
     await this.#withLog(function* (log) {
@@ -86,7 +86,7 @@ export class MetadataSnapshots {
   }
 
   async #withLog(work: (log: Log) => Steps<void>): Promise<void> {
-    if (!this.#isClosed) await runInBackground(this.#options.store.withLog(work), () => false)
+    if (!this.#isClosed) await runInBackground(this.#options.store.withLog(work))
   }
 
   async #write(offset: bigint): Promise<void> {

@@ -5,9 +5,10 @@ import { Duplex } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
 import type { Endpoint } from '../network/listener.ts'
 import { inLaterTurn } from '../../concurrency/run-steps.ts'
-import { TIME_SLICE_MS, SCHEDULER } from '../../concurrency/scheduler.ts'
+import { TIME_SLICE_MS } from '../../concurrency/scheduler.ts'
 import { ProcessMetrics } from './process.ts'
 import { type Metric, metricLines } from './text.ts'
+import { LANES } from '../scheduling/lanes.ts'
 
 /** Lines are put together until they are this long. */
 const PIECE_CHARS = 65_536
@@ -23,9 +24,6 @@ const END_OF_HEAD = '\r\n\r\n'
 const CONTENT_TYPE = 'text/plain; version=0.0.4; charset=utf-8'
 
 type Pieces = Iterable<string> | AsyncIterable<string>
-
-/** Whose work it is to collect and write metrics. */
-export const SCRAPES = { lane: SCHEDULER.lane('metrics') }
 
 /** `/metrics` in Prometheus' text format, and `/health`, over HTTP. */
 export class MetricsEndpoint {
@@ -144,7 +142,7 @@ async function* piecesOf(...all: readonly Iterable<Metric>[]): AsyncGenerator<st
   for (const metrics of all) {
     const lines = metricLines(metrics)
     for (;;) {
-      const { text, isLast } = await inLaterTurn(SCRAPES, () => nextPiece(lines))
+      const { text, isLast } = await inLaterTurn(LANES.metrics, () => nextPiece(lines))
       if (text !== '') yield text
       if (isLast) break
     }

@@ -24,6 +24,8 @@ import { readSocket } from './socket-reader.ts'
 import { EncryptedStream } from './tls/encrypted-stream.ts'
 import { type Lane, SCHEDULER } from '../../concurrency/scheduler.ts'
 import type { ResponsePart } from './whole-response.ts'
+import { LANES } from '../scheduling/lanes.ts'
+import { RequestSchedule } from '../scheduling/request-schedule.ts'
 
 /** The outcome of a request: a response, none (acks 0), or the end of the connection. */
 export type Answer =
@@ -83,9 +85,6 @@ const END_MS = 1000
 /** Why signals are aborted: one for all, because an error of its own with its stack takes most of the time in which a client is let go. */
 const GONE = new DOMException('the client has gone', 'AbortError')
 
-const READING = SCHEDULER.lane('reading')
-const CLOSING = SCHEDULER.lane('closing')
-
 /**
  * One client. Requests are handled one at a time, the next only after the response of the one before was sent, so
  * responses are in the order of the requests; meanwhile the socket is not read, and TCP slows the client down. A frame
@@ -96,8 +95,7 @@ const CLOSING = SCHEDULER.lane('closing')
 export class Connection {
   readonly id: number
   readonly socket: Socket
-  /** Of the request in progress: a long one waits here for its next turn. */
-  lane: Lane = READING
+  #schedule = new RequestSchedule(LANES.reading)
   readonly #assembler: FrameAssembler
   readonly #options: ConnectionOptions
   #budget: RequestMemoryPool
@@ -128,8 +126,6 @@ export class Connection {
   /** Its handler has that frame. Then it counts, and so does the connection, even after a close. */
   #isInUse = false
   #onUnused: (() => void) | undefined
-  /** Set for a request with many elements, which calls it if it waits for others and keeps its frame: another such request may begin. */
-  releasePermit: (() => void) | undefined
   readonly #onRelease: (() => void)[] = []
   #lastProgress = performance.now()
   #sentBefore = 0
@@ -154,7 +150,7 @@ export class Connection {
     this.socket = socket
     socket.setNoDelay(true)
     socket.on('end', () => {
-      CLOSING.run(() => {
+      LANES.closing.run(() => {
         if (this.history.isGivenUp(this.#assembler.apiKeys())) return this.close()
         this.#ended = true
         this.#lastProgress = performance.now()
@@ -164,6 +160,26 @@ export class Connection {
     })
     socket.on('error', () => this.close())
     socket.on('close', () => this.#onClose())
+  }
+
+  /** The schedule of the request in progress. */
+  get schedule(): RequestSchedule {
+    return this.#schedule
+  }
+
+  /** The lane of the request in progress. */
+  get lane(): Lane {
+    return this.#schedule.lane
+  }
+
+  /** @deprecated Use `schedule.releasePermit`. */
+  leavePlace(): void {
+    this.#schedule.releasePermit()
+  }
+
+  /** @deprecated Use {@link authenticated}. */
+  set maxFrameBytes(bytes: number) {
+    this.#assembler.maxFrameBytes = bytes
   }
 
   get isBusy(): boolean {
@@ -342,9 +358,9 @@ export class Connection {
 
   /** Thousands of sockets may have the rests of their frames at the same moment, or continue to send after their last answers. */
   #readInTurn(): void {
-    if (this.#isReadDeferred || READING.canContinue()) return
+    if (this.#isReadDeferred || LANES.reading.canContinue()) return
     this.#isReadDeferred = true
-    READING.defer(() => {
+    LANES.reading.defer(() => {
       SCHEDULER.charge(READ_MS)
       this.#isReadDeferred = false
       this.#readOrPause()
@@ -422,7 +438,7 @@ export class Connection {
   /** Whether the next request may be handled in this turn of the event loop; if not, it is handled in a later one. */
   #mayRun(bytes: number): boolean {
     this.#apiKey = this.#assembler.apiKey
-    this.lane = this.history.laneOf(this.#apiKey, bytes)
+    this.#schedule = new RequestSchedule(this.history.laneOf(this.#apiKey, bytes))
     if (this.#isDue || this.lane.canStart()) {
       this.#isDue = false
       return true
@@ -572,7 +588,7 @@ export class Connection {
   #countUnsent(answer: Exclude<Answer, string>, unreadSince: () => number | undefined): void {
     const bytes = keptBytesOf(answer.parts, answer.tail)
     const longLane = laneOfGrown(this.#apiKey, bytes)
-    const close = (): void => CLOSING.run(() => this.close())
+    const close = (): void => LANES.closing.run(() => this.close())
     this.#unsent = { bytes, lane: this.lane, longLane, unreadSince, close }
     this.#options.responses.add(this.#unsent)
   }
@@ -590,6 +606,6 @@ export class Connection {
     this.#dropIncoming()
     this.#assembler.drop()
     this.#dropUnsent()
-    CLOSING.run(() => this.#aborted.abort(GONE))
+    LANES.closing.run(() => this.#aborted.abort(GONE))
   }
 }

@@ -7,6 +7,7 @@ import type { RequestMemoryPool } from '../memory/request-memory-pool.ts'
 import { ResponseBudget } from '../memory/response-budget.ts'
 import { CHUNK_BYTES } from './socket-reader.ts'
 import { SCHEDULER } from '../../concurrency/scheduler.ts'
+import { LANES } from '../scheduling/lanes.ts'
 
 /** An address that clients connect to. */
 export interface Endpoint {
@@ -226,7 +227,7 @@ export class Listener {
     for (const connection of connections.splice(-SWEPT_AT_ONCE)) {
       if (!connection.isClosed) connection.sweep(now)
     }
-    if (connections.length > 0) return SCHEDULER.lane('sweep').defer(() => this.#sweep(connections))
+    if (connections.length > 0) return LANES.sweep.defer(() => this.#sweep(connections))
     this.#responses.sweep(now)
   }
 }

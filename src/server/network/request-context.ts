@@ -1,25 +1,27 @@
 import type { Api } from '../../protocol/api-keys.ts'
+import type { RequestSchedule } from '../scheduling/request-schedule.ts'
 import type { Rights } from '../security/authorizer.ts'
 import type { Connection } from './connection.ts'
 import type { Endpoint } from './listener.ts'
 
-/** The client of a connection. It lives as long as the connection. */
+/** What is known about the client of a connection. It lives as long as the connection. */
 export interface ClientSession {
-  /** `ANONYMOUS` until a user has authenticated. */
+  /** The user's name, which is `ANONYMOUS` until the client has authenticated. */
   principal: string
 }
 
-/** A request without its body. */
+/** Everything about a request but its body. Kafka: common/requests/RequestContext.java */
 export interface RequestContext {
   readonly api: Api
   readonly apiVersion: number
-  /** Of the whole request, without the size in front of it. */
+  /** The size of the request's frame, without the four bytes that give that size. */
   readonly requestBytes: number
-  /** See `keptName`. */
+  /** The client id from the header, shortened by `keptName` if it is very long. */
   readonly clientId: string | null
   readonly connection: Connection
+  readonly schedule: RequestSchedule
   readonly session: ClientSession
-  /** What the client may do. */
+  /** What the client is authorized to do. */
   readonly rights: Rights
   /** The address that clients of this listener connect to. */
   readonly advertised: Endpoint

@@ -80,6 +80,7 @@ export class RequestDispatcher {
       requestBytes: frame.length,
       clientId: typeof clientId === 'string' ? keptName(clientId) : null,
       connection,
+      schedule: connection.schedule,
       session,
       rights:
         this.#authorizer?.rightsOf(session.principal, connection.socket.remoteAddress) ??

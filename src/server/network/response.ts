@@ -1,8 +1,8 @@
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import { descriptorShares, type OpenFile, transfer } from '../../storage/index.ts'
-import { SCHEDULER } from '../../concurrency/scheduler.ts'
 import { fill, LARGEST_BYTES, type ResponsePart, writeWhole } from './whole-response.ts'
+import { LANES } from '../scheduling/lanes.ts'
 
 const FIRST_PIECE_BYTES = 256 * 1024
 const LAST_PIECE_BYTES = 4 * 1024 * 1024
@@ -22,7 +22,6 @@ const PART_BYTES = 100
 /** Of a socket. Node counts only their bytes, but each short one may keep 8 KiB of its pool of buffers alive. */
 const MAX_QUEUED_ANSWERS = 8
 
-const SENDING = SCHEDULER.lane('sending')
 /** Since the socket's queue was last seen empty. */
 const queuedAnswers = new WeakMap<Socket, number>()
 /** Responses that are being sent in pieces. */
@@ -119,7 +118,7 @@ export async function transferTail(
     if (left === 0 || lengthOf(parts) >= FIRST_PIECE_BYTES) {
       await transferParts(socket, parts.splice(0), options)
     }
-    await new Promise<void>((goOn) => SENDING.run(goOn))
+    await new Promise<void>((goOn) => LANES.sending.run(goOn))
   }
   if (left !== 0) throw new Error('a response has changed since its size was sent')
 }
@@ -136,7 +135,7 @@ export async function transferParts(
   const { signal, pace, onProgress } = options
   const bytes = lengthOf(parts)
   // Its request may have come by a lane of short ones.
-  const waits = bytes >= FIRST_PIECE_BYTES && !SENDING.canContinue()
+  const waits = bytes >= FIRST_PIECE_BYTES && !LANES.sending.canContinue()
   pace.startedAt = waits ? undefined : performance.now()
   const isShort = !waits && bytes <= pace.pieceBytes && parts.length <= PIECE_PARTS
   const whole = isShort ? writeWhole(socket, parts, bytes) : undefined
@@ -151,8 +150,8 @@ export async function transferParts(
   try {
     const rest = new Rest(parts)
     for (let left = bytes; left > 0;) {
-      if (left < bytes ? !SENDING.canContinue() : waits)
-        await new Promise<void>((goOn) => SENDING.defer(goOn))
+      if (left < bytes ? !LANES.sending.canContinue() : waits)
+        await new Promise<void>((goOn) => LANES.sending.defer(goOn))
       signal.throwIfAborted()
       pace.begin()
       const sent = await sendPiece(socket, rest, pace.pieceBytes, signal)

@@ -1,6 +1,6 @@
 import { Socket, type SocketConstructorOpts } from 'node:net'
 import { ReadThrottle, type ThrottledSocket } from '../scheduling/read-throttle.ts'
-import { SCHEDULER } from '../../concurrency/scheduler.ts'
+import { LANES } from '../scheduling/lanes.ts'
 
 /** The most that is read before it is known what it belongs to. */
 export const CHUNK_BYTES = 65_536
@@ -77,7 +77,7 @@ export function readSocket(accepted: Socket, receiver: Receiver): Socket {
 class ClientSocket extends Socket {
   override destroy(error?: NodeJS.ErrnoException): this {
     if (error?.syscall !== 'read') return super.destroy(error)
-    SCHEDULER.lane('closing').run(() => super.destroy(error))
+    LANES.closing.run(() => super.destroy(error))
     return this
   }
 }

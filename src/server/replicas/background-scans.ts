@@ -79,7 +79,7 @@ export class BackgroundScans {
   #begin(log: Log, walk: Steps<void>): void {
     if (this.#waiting.has(log)) return
     this.#waiting.add(log)
-    void runInBackground(this.#turn.hold(walk), () => false)
+    void runInBackground(this.#turn.hold(walk))
       // A fetch meets the same damage. The steps of a log that is closed fail, too.
       .catch(() => undefined)
       .finally(() => this.#waiting.delete(log))

@@ -1,11 +1,8 @@
 import type { ErrorName } from '../../error-codes.ts'
-import { SCHEDULER } from '../../concurrency/scheduler.ts'
 import { whenAllHaveOutcomes } from './delayed-outcomes.ts'
 import type { ReplicaManager } from './replica-manager.ts'
 import type { Partition } from './partition.ts'
-
-/** Each append tries them again. Producers must not wait behind them. */
-const RETRIES = SCHEDULER.lane('deletion retries')
+import { LANES } from '../scheduling/lanes.ts'
 
 /** Records below `offset` were deleted from the leader's log. */
 export interface Deletion {
@@ -43,5 +40,5 @@ export function whenDeleted(
     }
     return { partition, outcome, timedOut: reached }
   })
-  return whenAllHaveOutcomes(replicas, awaited, timeoutMs, { hurry, lane: RETRIES })
+  return whenAllHaveOutcomes(replicas, awaited, timeoutMs, { hurry, lane: LANES.deletionRetries })
 }

@@ -1,15 +1,16 @@
 import { setMaxListeners } from 'node:events'
 import type { ErrorName } from '../../error-codes.ts'
 import type { Steps } from '../../concurrency/steps.ts'
-import { runSteps, MANY_ELEMENTS } from '../../concurrency/run-steps.ts'
-import { type Lane, SCHEDULER } from '../../concurrency/scheduler.ts'
+import { runSteps } from '../../concurrency/run-steps.ts'
+import { MANY_ELEMENTS } from '../scheduling/request-cost.ts'
+import type { Lane } from '../../concurrency/scheduler.ts'
 import type { ReplicaManager } from './replica-manager.ts'
 import { partitionKey, type Partition } from './partition.ts'
 import type { DelayedOperation } from './purgatory.ts'
+import { LANES } from '../scheduling/lanes.ts'
 
 /** About the memory that a partition takes while it waits for its replicas. */
 export const WAITING_PARTITION_BYTES = 1024
-const BEGINNING = { lane: SCHEDULER.lane('outcomes') }
 
 /** What is waited for at one partition. `now` is the partition at that moment, or why this node does not serve it. */
 export interface AwaitedOutcome<T> {
@@ -45,7 +46,7 @@ export function whenAllHaveOutcomes<T>(
     }
     return Promise.all(pieces).then((outcomes) => outcomes.flat())
   }
-  return Promise.resolve(runSteps(BEGINNING, watchInSteps()))
+  return Promise.resolve(runSteps(LANES.outcomes, watchInSteps()))
 }
 
 class DelayedOutcomes<T> implements DelayedOperation {

@@ -1,4 +1,5 @@
-import { type Lane, TIME_SLICE_MS, SCHEDULER } from '../../concurrency/scheduler.ts'
+import { type Lane, TIME_SLICE_MS } from '../../concurrency/scheduler.ts'
+import { LANES } from '../scheduling/lanes.ts'
 
 /** A request that waits for an event, or for its time to pass. */
 export interface DelayedOperation {
@@ -13,6 +14,16 @@ export interface DelayedOperation {
   expire(): void
   /** One of the two above has thrown: answers with that error, and must not throw. */
   fail(error: unknown): void
+}
+
+/** The lanes in which a delayed operation runs. One event or timer can make thousands of operations due. */
+export interface WaitLanes {
+  /** The lane of the attempt after the first event. It is also the default of the other two. */
+  readonly lane?: Pick<Lane, 'run'>
+  /** The lane of later attempts. An operation that failed to complete once is likely to fail again. */
+  readonly laterLane?: Pick<Lane, 'run'>
+  /** The lane in which the operation expires. */
+  readonly expiryLane?: Pick<Lane, 'run'>
 }
 
 interface Waiting {
@@ -43,7 +54,7 @@ export class Purgatory {
   readonly #lane: Pick<Lane, 'run'>
 
   /** @param lane thousands may wait for the same event, or until the same moment */
-  constructor(lane: Pick<Lane, 'run'> = SCHEDULER.lane('purgatory')) {
+  constructor(lane: Pick<Lane, 'run'> = LANES.purgatory) {
     this.#lane = lane
   }
 
@@ -60,19 +71,13 @@ export class Purgatory {
    * Completes the operation now if it can be, else keeps it until an event completes it or `delayMs` have passed.
    * @param options.signal its abort drops the operation
    * @param options.hurry its abort ends the delay
-   * @param options.lane in which it is tried
-   * @param options.expiryLane in which it expires: the delays of a crowd may end together
-   * @param options.laterLane in which it is tried after an event that has not completed it: each append may try a crowd in vain
    */
   tryCompleteElseWatch(
     operation: DelayedOperation,
     delayMs: number,
-    options: {
+    options: WaitLanes & {
       readonly signal?: AbortSignal | undefined
       readonly hurry?: AbortSignal | undefined
-      readonly lane?: Pick<Lane, 'run'>
-      readonly expiryLane?: Pick<Lane, 'run'>
-      readonly laterLane?: Pick<Lane, 'run'>
     } = {},
   ): void {
     const { signal, hurry, lane = this.#lane, laterLane = lane, expiryLane = lane } = options

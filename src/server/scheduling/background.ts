@@ -1,48 +1,44 @@
-import type { BrokerLogs } from '../../storage/index.ts'
+import { inLaterTurn, runSteps } from '../../concurrency/run-steps.ts'
 import type { Steps } from '../../concurrency/steps.ts'
-import { TIME_SLICE_MS, SCHEDULER } from '../../concurrency/scheduler.ts'
+import type { BrokerLogs } from '../../storage/index.ts'
+import { LANES } from './lanes.ts'
 
-const BACKGROUND = SCHEDULER.lane('background')
-
-/** Opens the logs that nobody has asked for yet. Resolves when all are open, or are being closed. */
-export async function openRest(logs: Pick<BrokerLogs, 'openNext' | 'waitingCount'>): Promise<void> {
-  if (logs.waitingCount > 0) await inTurns(() => logs.openNext())
-}
-
-/** Closes each log; what `LogManager.close` does for all of them is left to do. */
-export function closeEach(logs: Pick<BrokerLogs, 'closeNext'>): Promise<void> {
-  return inTurns(() => logs.closeNext())
+/**
+ * Runs work that no request is waiting for. Unlike a request, it starts in a later turn.
+ * @param isStopped checked before each step; once it is true, the remaining steps are dropped
+ */
+export function runInBackground(
+  steps: Steps<unknown>,
+  isStopped: () => boolean = () => false,
+  lane = LANES.background,
+): Promise<void> {
+  function* untilStopped(): Steps<void> {
+    while (!isStopped()) {
+      const step = steps.next()
+      if (step.done === true) return
+      yield step.value
+    }
+  }
+  return inLaterTurn(lane, () => runSteps(lane, untilStopped()))
 }
 
 /**
- * Lets sockets and timers, and other work that is done so, have a turn between steps.
- * @param step returns whether there is more to do, or what to wait for before the next step
+ * Calls `step` in the background until it returns false.
+ * @param step returns true if there is more to do, or a promise to wait for before the next call
  */
-export async function inTurns(
-  step: () => boolean | Promise<void>,
-  lane = BACKGROUND,
-): Promise<void> {
-  for (;;) {
-    await new Promise<void>((goOn) => lane.defer(goOn))
-    const end = performance.now() + TIME_SLICE_MS
-    while (performance.now() < end) {
-      const more = step()
-      if (more === false) return
-      if (more === true) continue
-      await more
-      break
-    }
+export function repeatInBackground(step: () => boolean | Promise<void>): Promise<void> {
+  function* repeat(): Steps<void> {
+    for (let more = step(); more !== false; more = step()) yield more === true ? undefined : more
   }
+  return runInBackground(repeat())
 }
 
-/** Does steps so, until there are no more, or `isStopped`. */
-export function runInBackground(
-  steps: Steps<unknown>,
-  isStopped: () => boolean,
-  lane = BACKGROUND,
-): Promise<void> {
-  return inTurns(() => {
-    const step = isStopped() ? undefined : steps.next()
-    return step?.done === false && (step.value ?? true)
-  }, lane)
+/** Opens the logs that no request has needed yet. Resolves when all are open or are being closed. */
+export async function openRest(logs: Pick<BrokerLogs, 'openNext' | 'waitingCount'>): Promise<void> {
+  if (logs.waitingCount > 0) await repeatInBackground(() => logs.openNext())
+}
+
+/** Closes the logs one by one. `LogManager.close` must still be called, to write the checkpoints. */
+export function closeEach(logs: Pick<BrokerLogs, 'closeNext'>): Promise<void> {
+  return repeatInBackground(() => logs.closeNext())
 }

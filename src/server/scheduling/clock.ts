@@ -1,4 +1,5 @@
-import { type Lane, SCHEDULER } from '../../concurrency/scheduler.ts'
+import type { Lane } from '../../concurrency/scheduler.ts'
+import { LANES } from './lanes.ts'
 
 /** The time that coordinators go by: a parameter, so that tests need not wait. */
 export interface Clock {
@@ -12,13 +13,11 @@ export interface Clock {
 }
 
 const MAX_DELAY_MS = 0x7fffffff
-/** Thousands may be due at the same moment. */
-const TIMERS = SCHEDULER.lane('timers')
 
 /** The machine's time. It keeps no process alive. */
 export const SYSTEM_CLOCK: Clock = {
   now: () => Date.now(),
-  after: (delayMs, run, lane = TIMERS) => {
+  after: (delayMs, run, lane = LANES.timers) => {
     let isWanted = true
     const due = (): void => {
       if (isWanted) run()

@@ -6,11 +6,11 @@ import type { Answer, Connection } from '../network/connection.ts'
 import type { RequestGate } from '../network/request-dispatcher.ts'
 import type { ClientSession, RequestContext } from '../network/request-context.ts'
 import { inLaterTurn } from '../../concurrency/run-steps.ts'
-import { SCHEDULER } from '../../concurrency/scheduler.ts'
 import { AuthenticationAttempts } from './attempts.ts'
 import { PasswordCheckQueue } from './password-check-queue.ts'
 import type { SaslExchange, SaslStep } from './sasl-exchange.ts'
 import { Users, type SaslMechanism, type SaslUser, type StoredVerifiers } from './users.ts'
+import { LANES } from '../scheduling/lanes.ts'
 
 /** How clients of a listener prove who they are. */
 export interface SaslOptions {
@@ -250,7 +250,7 @@ export class Authentication implements RequestGate {
 /** The timers of a crowd fire together. */
 async function pause(ms: number, options?: { readonly ref: boolean }): Promise<void> {
   await sleep(ms, undefined, options)
-  await inLaterTurn({ lane: SCHEDULER.lane('failed logins') }, () => undefined)
+  await inLaterTurn(LANES.failedLogins, () => undefined)
 }
 
 function addressOf({ socket }: Connection): string {

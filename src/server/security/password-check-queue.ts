@@ -1,7 +1,4 @@
-import { SCHEDULER } from '../../concurrency/scheduler.ts'
-
-/** Thousands that wait may be refused at the same moment. */
-const LOGINS = SCHEDULER.lane('logins')
+import { LANES } from '../scheduling/lanes.ts'
 
 /** Runs checks of passwords one at a time. Addresses take turns, so a crowd delays another address by one check. */
 export class PasswordCheckQueue {
@@ -23,7 +20,7 @@ export class PasswordCheckQueue {
       this.#byAddress.delete(address)
       if (starts.length > 0) this.#byAddress.set(address, starts)
       const [[next] = []] = this.#byAddress.values()
-      if (next !== undefined) LOGINS.run(next)
+      if (next !== undefined) LANES.logins.run(next)
     }
   }
 }

@@ -199,7 +199,7 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
       reopenFailed: function* () {
         // To its end also during a stop, which waits for it.
         if (store instanceof ReopeningMetadataStore && !store.isOpen)
-          yield* awaitInSteps(runInBackground(store.retry(), () => false))
+          yield* awaitInSteps(runInBackground(store.retry()))
         yield* logs.reopenFailedInSteps((key, partition) => {
           groups.reopened(partition)
           replicas.reopened(key)

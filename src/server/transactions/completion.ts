@@ -2,15 +2,13 @@ import type { ErrorName } from '../../error-codes.ts'
 import { RestartableTimer, type Clock } from '../scheduling/clock.ts'
 import { runSteps } from '../../concurrency/run-steps.ts'
 import { mapInSteps } from '../../concurrency/steps.ts'
-import { SCHEDULER } from '../../concurrency/scheduler.ts'
-import { MARKING, type Places, type WriteMarkers } from './markers.ts'
+import { type Places, type WriteMarkers } from './markers.ts'
 import { outcomeOf } from './transitions.ts'
 import { eachPartition, type Transaction } from './transaction.ts'
+import { LANES } from '../scheduling/lanes.ts'
 
 const FIRST_RETRY_MS = 100
 const LONGEST_RETRY_MS = 5000
-/** Thousands may fail for as long as a setting stays, and sessions must still end on time. */
-const RETRIES = SCHEDULER.lane('marker retries')
 
 /** What an error of a marker means for the partition. Kafka: TransactionMarkerRequestCompletionHandler.scala */
 const DONE: ReadonlySet<ErrorName> = new Set([
@@ -83,7 +81,7 @@ export class TransactionCompletion {
       if (this.#jobs.get(transaction.transactionalId) === job) this.#run(job)
     }
     const listed = runSteps(
-      MARKING,
+      LANES.markers,
       mapInSteps(eachPartition(transaction.partitions), (place) => place),
     )
     if (listed instanceof Promise) listed.then(run).catch(this.#onFailure)
@@ -133,7 +131,7 @@ export class TransactionCompletion {
     if (job.retryMs === FIRST_RETRY_MS) {
       this.#onFailure(stuck(transaction, errors, 'is tried again until it is complete'))
     }
-    job.timer.start(job.retryMs, () => this.#run(job), RETRIES)
+    job.timer.start(job.retryMs, () => this.#run(job), LANES.markerRetries)
     job.retryMs = Math.min(job.retryMs * 2, LONGEST_RETRY_MS)
   }
 

@@ -4,15 +4,13 @@ import type { Clock } from '../scheduling/clock.ts'
 import type { GroupCoordinator } from '../groups/coordinator.ts'
 import { OFFSETS_TOPIC } from '../groups/log.ts'
 import type { AppendResult, PartitionAppends, ReplicaManager } from '../replicas/replica-manager.ts'
-import { SCHEDULER } from '../../concurrency/scheduler.ts'
 import { partitionKey } from '../replicas/partition.ts'
 import { awaitInSteps, type Steps } from '../../concurrency/steps.ts'
 import { runInBackground } from '../scheduling/background.ts'
 import type { Transaction } from './transaction.ts'
 import type { Outcome } from './transitions.ts'
+import { LANES } from '../scheduling/lanes.ts'
 
-/** Thousands of transactions may end together. Retention and compaction must not wait behind them. */
-export const MARKING = { lane: SCHEDULER.lane('markers') }
 /** Each takes a write. */
 const MARKERS_AT_ONCE = 100
 /** The tables of all logs may grow with a marker's producer. */
@@ -96,7 +94,7 @@ export class TransactionMarkers {
         return answers.every((each) => typeof each === 'string') ? answers : whenWritten(answers)
     }
     const steps = this.#writeInSteps(partitions.slice(answers.length), marker, answers)
-    return runInBackground(steps, () => false, MARKING.lane).then(() => whenWritten(answers))
+    return runInBackground(steps, undefined, LANES.markers).then(() => whenWritten(answers))
   }
 
   *#writeInSteps(partitions: Places, marker: Marker, answers: Written[]): Steps<void> {
@@ -117,7 +115,7 @@ export class TransactionMarkers {
       const steps = function* (): Steps<void> {
         for (const each of few) yield prepareOne(each)
       }
-      return runInBackground(steps(), () => false, MARKING.lane)
+      return runInBackground(steps(), undefined, LANES.markers)
     }
     const waits = few.flatMap((each) => prepareOne(each) ?? [])
     return waits.length === 0 ? undefined : Promise.all(waits)

@@ -6,11 +6,9 @@ import { errorNameOf } from '../replicas/api-error.ts'
 import type { Partition } from '../replicas/partition.ts'
 import type { TransactionCoordinator } from './coordinator.ts'
 import type { ProducerIdAndEpoch } from './transitions.ts'
-import { inLaterTurn, mapInSlices } from '../../concurrency/run-steps.ts'
-import { SCHEDULER } from '../../concurrency/scheduler.ts'
-
-const RETRIES = { lane: SCHEDULER.lane('verification retries') }
-const WIDE = { lane: SCHEDULER.lane('wide verifications') }
+import { inLaterTurn, runSteps } from '../../concurrency/run-steps.ts'
+import { LANES } from '../scheduling/lanes.ts'
+import { mapStepByStep } from '../../concurrency/steps.ts'
 
 /** A producer that appends within its transaction. */
 export interface TransactionalProducer extends ProducerIdAndEpoch {
@@ -121,7 +119,7 @@ export class TransactionVerification {
     while (verdicts.includes('CONCURRENT_TRANSACTIONS') && performance.now() < until) {
       await sleep(pauseMs)
       // From the beginning: a marker may have come to any of the logs meanwhile.
-      verdicts = await inLaterTurn(RETRIES, verify)
+      verdicts = await inLaterTurn(LANES.verificationRetries, verify)
     }
     return verdicts
   }
@@ -186,7 +184,7 @@ function startAll(
     }
   }
   // The tables of all logs may grow with this producer.
-  return mapInSlices(WIDE, appends, start, (started) => started)
+  return runSteps(LANES.largeVerifications, mapStepByStep(appends, start))
 }
 
 /** On the data path a fenced producer gets the error that it got before there was another one. */

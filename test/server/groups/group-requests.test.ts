@@ -42,7 +42,6 @@ import {
   type SyncGroupResponse,
 } from '../../../src/protocol/messages/sync-group-response.ts'
 import { ZERO_UUID } from '../../../src/protocol/reader.ts'
-import { SCHEDULER } from '../../../src/concurrency/scheduler.ts'
 import { requestLane } from '../../../src/server/scheduling/lanes.ts'
 import { startBroker, type Broker, type BrokerOptions } from '../../../src/server/index.ts'
 import { runToCompletion, type Steps } from '../../../src/concurrency/steps.ts'
@@ -520,14 +519,9 @@ it('a join that has waited behind a heartbeat gives its frame back while it wait
   expect(groups.describe('g')).toMatchObject({ state: 'PreparingRebalance' })
 })
 
-it.each([
-  ['JoinGroup', 0],
-  ['SyncGroup', 0],
-  ['OffsetFetch', 0],
-  ['OffsetFetch', 10],
-] as const)(
-  'a short %s for a long answer waits behind slow readers, and one for a short answer does not; metadata of %i',
-  async (api, chars) => {
+it.each(['JoinGroup', 'SyncGroup', 'OffsetFetch'] as const)(
+  'a short %s for a long answer waits behind slow readers, and one for a short answer does not',
+  async (api) => {
     const { broker, client } = await prepared()
     const protocols = [{ name: 'range', metadata: Buffer.alloc(20_000) }]
     const member = await joinOnce(client, 3, { groupId: 'large', protocols })
@@ -537,7 +531,7 @@ it.each([
       topicId,
       offset: 1n,
       leaderEpoch: -1,
-      metadata: 'm'.repeat(chars),
+      metadata: '',
     }
     await sync(client, 3, 'large', member)
     runToCompletion(
@@ -553,8 +547,7 @@ it.each([
       if (api === 'SyncGroup') return sync(own, 3, groupId, member)
       return fetchOffsets(own, 8, groupId, { all: true })
     }
-    const lane =
-      chars > 0 ? SCHEDULER.lane('offsets with metadata') : requestLane(APIS[api].key, 20_000)
+    const lane = requestLane(APIS[api].key, 20_000)
     const enter = vi.spyOn(lane, 'admit')
     opened.push(() => enter.mockRestore())
     const goOn = lane.pause()

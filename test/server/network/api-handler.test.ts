@@ -9,12 +9,18 @@ import { serveApi } from '../../../src/server/network/api-handler.ts'
 import { FileRecords } from '../../../src/server/network/file-records.ts'
 import type { RequestContext } from '../../../src/server/network/request-context.ts'
 import { lengthOf } from '../../../src/server/network/response.ts'
-import { inLaterTurn } from '../../../src/concurrency/run-steps.ts'
-import { SCHEDULER } from '../../../src/concurrency/scheduler.ts'
+import { type Lane, SCHEDULER } from '../../../src/concurrency/scheduler.ts'
 import { fill } from '../../../src/server/network/whole-response.ts'
 import { DescriptorPool } from '../../../src/storage/files/descriptor-pool.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { RequestSchedule } from '../../../src/server/scheduling/request-schedule.ts'
+
+/** The context of a request that has come through `lane`, with only those parts of a connection that a test needs. */
+function contextIn(lane: Lane, connection: object = {}): RequestContext {
+  const schedule = new RequestSchedule(lane)
+  return { apiVersion: 4, requestBytes: 0, connection, schedule } as RequestContext
+}
 
 it('a file that is closed while a long answer is written is sent all the same', async () => {
   const file = new DescriptorPool(diskFileSystem, 4).open(join(temporaryFolder(), 'log'), 'create')
@@ -35,7 +41,7 @@ it('a file that is closed while a long answer is written is sent all the same', 
     handle: () => ({ responses: [{ topic: 'orders', partitions }] }),
   })
   reader.limitElements(handler.maxElements)
-  const context = { apiVersion, connection: { lane: SCHEDULER.lane('test') } } as RequestContext
+  const context = contextIn(SCHEDULER.lane('test'))
   const answer = await handler.handle(reader, context, 1)
   if (typeof answer === 'string') expect.fail(answer)
 
@@ -62,10 +68,12 @@ it.each([
   const waiting: (() => void)[] = []
   const handler = serveApi({
     ...{ api: APIS.ListGroups, request: LIST_GROUPS_REQUEST, response: FETCH_RESPONSE },
-    responseBytes: () => each.responseBytes ?? 0,
-    takesLong: () => each.takesLong === true,
-    handle: (_, { connection }) => {
-      expect(connection.lane).toBe(each.responseBytes === undefined ? lane.large : long)
+    cost: {
+      responseBytes: () => each.responseBytes ?? 0,
+      takesLong: () => each.takesLong === true,
+    },
+    handle: (_, { connection, schedule }) => {
+      expect(schedule.lane).toBe(each.responseBytes === undefined ? lane.large : long)
       if (each.waitsForOthers === true) connection.releaseFrame()
       return new Promise<{ responses: [] }>((done) => waiting.push(() => done({ responses: [] })))
     },
@@ -73,11 +81,10 @@ it.each([
   const [lane, long] = [SCHEDULER.lane('elements'), SCHEDULER.lane('long ListGroups')]
   const answers = Array.from({ length: each.count }, async () => {
     const connection = {
-      lane,
       releaseFrame: (): void => undefined,
       onRelease: (callback: () => void): void => void (connection.releaseFrame = callback),
     }
-    const context = { apiVersion, connection } as RequestContext
+    const context = contextIn(lane, connection)
     const { reader } = readRequestStart(frame.subarray(4))
     reader.limitElements(handler.maxElements)
     return new Promise((done) => lane.admit(() => done(handler.handle(reader, context, 1))))
@@ -110,7 +117,7 @@ it.each([
     let end = (): void => undefined
     const handler = serveApi({
       ...{ api: APIS.ListGroups, request: LIST_GROUPS_REQUEST, response: FETCH_RESPONSE },
-      mayListMuch: true,
+      cost: { mayListMuch: true },
       handle: async () => {
         await new Promise<void>((goOn) => (end = goOn))
         if (outcome === 'failed') throw new Error('failed')
@@ -118,7 +125,7 @@ it.each([
       },
     })
     const lane = SCHEDULER.lane('all')
-    const context = { apiVersion, connection: { lane } } as RequestContext
+    const context = contextIn(lane)
     const answer = handler.handle(readRequestStart(frame.subarray(4)).reader, context, 1)
     let hasBegun = false
     const next = new Promise<void>((begin) => lane.admit(begin)).then(() => (hasBegun = true))
@@ -140,12 +147,11 @@ it('a large request whose client leaves waits for its place no longer', async ()
   })
   const left = new AbortController()
   const connection = {
-    lane: SCHEDULER.lane('leaving'),
     signal: left.signal,
     onRelease: () => undefined,
   }
-  const context = { ...header, connection } as unknown as RequestContext
   const answers = Array.from({ length: 9 }, async () => {
+    const context = contextIn(SCHEDULER.lane('leaving'), connection)
     const { reader } = readRequestStart(frame.subarray(4))
     reader.limitElements(handler.maxElements)
     return handler.handle(reader, context, 1)
@@ -173,7 +179,7 @@ it('above the budget wide requests wait until any has ended, and others of their
     )
     reader.limitElements(length)
     await new Promise<void>((goOn) => lane.admit(goOn))
-    return handler.handle(reader, { apiVersion: 4, connection: { lane } } as RequestContext, 1)
+    return handler.handle(reader, contextIn(lane), 1)
   })
   const narrow = (): number[] => seen.filter((length) => length < 990)
   await expect.poll(() => seen.length, { timeout: 20_000 }).toBe(204)
@@ -191,15 +197,15 @@ it('lists of all are made one at a time, and leave the lanes that they came by',
   const steps: unknown[] = []
   const handler = serveApi({
     ...{ api: APIS.ListGroups, request: LIST_GROUPS_REQUEST, response: FETCH_RESPONSE },
-    listsAll: () => true,
-    handle: async (_, { connection }) => {
-      expect(lanes).not.toContain(connection.lane)
-      for (let i = 0; i < 3; i++) await inLaterTurn(connection, () => steps.push(connection.id))
+    cost: { listsAll: () => true },
+    handle: async (_, { connection, schedule }) => {
+      expect(lanes).not.toContain(schedule.lane)
+      for (let i = 0; i < 3; i++) await schedule.runLater(() => steps.push(connection.id))
       return { responses: [] }
     },
   })
   const answers = lanes.map(async (lane, id) => {
-    const context = { apiVersion: 4, connection: { lane, id } } as RequestContext
+    const context = contextIn(lane, { id })
     return handler.handle(readRequestStart(frame.subarray(4)).reader, context, 1)
   })
   await Promise.all(answers)

@@ -3,9 +3,12 @@ import { APIS } from '../../../src/protocol/api-keys.ts'
 import { writeRequest } from '../../../src/protocol/frame.ts'
 import { SYNC_GROUP_REQUEST } from '../../../src/protocol/messages/sync-group-request.ts'
 import { SYNC_GROUP_RESPONSE } from '../../../src/protocol/messages/sync-group-response.ts'
-import { NO_RESPONSE, serveApi } from '../../../src/server/network/api-handler.ts'
+import { serveApi } from '../../../src/server/network/api-handler.ts'
+import { NO_RESPONSE } from '../../../src/server/network/reply.ts'
 import type { Connection } from '../../../src/server/network/connection.ts'
 import { RequestDispatcher } from '../../../src/server/network/request-dispatcher.ts'
+import { LANES } from '../../../src/server/scheduling/lanes.ts'
+import { RequestSchedule } from '../../../src/server/scheduling/request-schedule.ts'
 
 const LONG = 'x'.repeat(20_000)
 
@@ -27,9 +30,12 @@ it.each([
   const frame = Buffer.from(sent.subarray(4))
   const handler = serveApi({
     ...{ api: APIS.SyncGroup, request: SYNC_GROUP_REQUEST, response: SYNC_GROUP_RESPONSE },
-    ...{ keepsNoBytes, handle: () => NO_RESPONSE },
+    ...{ cost: { keepsNoBytes }, handle: () => NO_RESPONSE },
   })
-  const connection = { onRelease: (release: () => void) => (released = release) } as unknown
+  const connection = {
+    schedule: new RequestSchedule(LANES.reading),
+    onRelease: (release: () => void) => (released = release),
+  } as unknown
   let released = (): void => expect.fail('nothing waits for the release')
   const endpoint = { host: 'localhost', port: 1 }
   expect(new RequestDispatcher([handler]).dispatch(frame, connection as Connection, endpoint)).toBe(

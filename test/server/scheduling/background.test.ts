@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest'
-import { inTurns } from '../../../src/server/scheduling/background.ts'
+import { repeatInBackground } from '../../../src/server/scheduling/background.ts'
 
 it('gives each kind of work a turn of the event loop of its own', async () => {
   const turns: number[] = []
   const work = (): Promise<void> => {
     let left = 5
-    return inTurns(() => {
+    return repeatInBackground(() => {
       turns.push(performance.nodeTiming.uvMetricsInfo.loopCount)
       const end = performance.now() + 10
       while (performance.now() < end);

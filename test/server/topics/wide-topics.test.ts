@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { APIS } from '../../../src/protocol/api-keys.ts'
-import { ELEMENT_BYTES } from '../../../src/server/network/api-handler.ts'
+import { ELEMENT_BYTES } from '../../../src/server/scheduling/request-cost.ts'
 import { requestLane } from '../../../src/server/scheduling/lanes.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'
 import { connected, served } from '../../support/server/served.ts'

@@ -430,7 +430,7 @@ describe('listing', () => {
   ): Promise<unknown> => {
     const filter = { states: [], producerIds: [], durationMs, idPattern }
     const listed = await runSteps(
-      { lane: { defer: (work) => void setImmediate(work) } },
+      { defer: (work) => void setImmediate(work) },
       made.coordinator.list(filter),
     )
     return typeof listed === 'string' ? listed : listed.map((each) => each.transactionalId).sort()

@@ -3,7 +3,6 @@ import type { Clock } from '../../scheduling/clock.ts'
 import type { MetadataImage } from '../../../internal-topics/metadata/image.ts'
 import { filterInSteps, retryIfChanged, type Steps } from '../../../concurrency/steps.ts'
 import { runSteps } from '../../../concurrency/run-steps.ts'
-import { SCHEDULER } from '../../../concurrency/scheduler.ts'
 import type { GroupTable } from '../table.ts'
 import type { ConsumerGroup } from './group.ts'
 import { isSameSet, patternOf, sizeOfNames, type ConsumerMember } from './member.ts'
@@ -11,6 +10,7 @@ import { epochRecord, patternRecord, patternTombstone, type ResolvedPattern } fr
 import { GroupRefusal, refuseChangingGroup } from './refusal.ts'
 import { membershipWith, metadataHashInSteps } from './subscriptions.ts'
 import { TOO_MANY_MATCHES, type TopicPatterns } from './topic-patterns.ts'
+import { LANES } from '../../scheduling/lanes.ts'
 
 /** Topics are not searched more often. Kafka: REGEX_BATCH_REFRESH_MIN_INTERVAL_MS */
 const LEAST_INTERVAL_MS = 10_000
@@ -22,7 +22,6 @@ const MAX_MATCHED = { topics: 20_000, chars: 1_000_000 }
 const MAX_ALONE = { topics: 25_000, chars: 2_000_000 }
 /** Of a group's expressions together. They are copied to a thread in one step, and no batch of a group has room for more. */
 const MAX_PATTERN_CHARS = 8 * 1024 * 1024
-const BACKGROUND = { lane: SCHEDULER.lane('background') }
 
 /**
  * Which topics the regular expressions of groups match. They are searched in the background: the first answer to a new
@@ -183,10 +182,10 @@ export class PatternResolver {
             yield
           }
         }
-        await runSteps(BACKGROUND, takeAnswers(group))
+        await runSteps(LANES.background, takeAnswers(group))
         const stateOf = (): readonly unknown[] => this.#table.stateOf(groupId)
         const write = (): Steps<void> => this.#write(groupId, resolved)
-        await runSteps(BACKGROUND, retryIfChanged(stateOf, write, refuseChangingGroup))
+        await runSteps(LANES.background, retryIfChanged(stateOf, write, refuseChangingGroup))
         this.#resolving.delete(groupId)
       })
       .catch((error: unknown) => {

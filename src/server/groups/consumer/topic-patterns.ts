@@ -1,11 +1,11 @@
 import { Worker } from 'node:worker_threads'
 import { workerEntry } from '../../../platform/worker-entry.ts'
 import { runSteps } from '../../../concurrency/run-steps.ts'
-import { SCHEDULER } from '../../../concurrency/scheduler.ts'
 import { PatternQueue } from './pattern-queue.ts'
 import { isTooLarge } from './pattern-size.ts'
 import type { MostMatched, Question, ThreadAnswer } from './pattern-worker.ts'
 import { GroupRefusal } from './refusal.ts'
+import { LANES } from '../../scheduling/lanes.ts'
 
 /** The fault of an expression that would exceed {@link MostMatched}. */
 export const TOO_MANY_MATCHES = 'it matches too many topics'
@@ -61,7 +61,7 @@ export class TopicPatterns {
     topics: readonly string[],
     most: MostMatched = { topics: Infinity, chars: Infinity },
   ): Promise<PatternAnswer[]> {
-    const sized = runSteps({ lane: SCHEDULER.lane('background') }, withoutTooLarge(patterns))
+    const sized = runSteps(LANES.background, withoutTooLarge(patterns))
     const question = { patterns: sized instanceof Promise ? await sized : sized, topics, most }
     const isPlain = patterns.every((pattern) => PLAIN.test(pattern))
     const thread = isPlain ? this.#plain : this.#quick
@@ -157,7 +157,7 @@ class PatternThread {
         isAsked = from + TOPICS_AT_ONCE >= topics.length
         worker.postMessage(isAsked ? { someTopics, patterns, most } : { someTopics })
         if (isAsked) endAfter(limitMs)
-        else SCHEDULER.lane('background').defer(() => ask(from + TOPICS_AT_ONCE))
+        else LANES.background.defer(() => ask(from + TOPICS_AT_ONCE))
         begin()
       }
       worker.on('message', (message: ThreadAnswer[] | 'ready') => {

@@ -5,6 +5,7 @@ import { acceptsHello, type HelloBudget, helloIn, HelloSizes, MAX_HELLO_BYTES } 
 import { type Piece, PIECE_BYTES, PieceCutter } from './pieces.ts'
 import { readSocket } from '../socket-reader.ts'
 import { type Lane, SCHEDULER } from '../../../concurrency/scheduler.ts'
+import { LANES } from '../../scheduling/lanes.ts'
 
 /** A piece with more is not what producers and consumers send, and takes longer. */
 const FEW_RECORDS = 5
@@ -20,14 +21,6 @@ const LEAST_COUNTED_BYTES = 512
 const READ_MS = 0.05
 
 const NOTHING = Buffer.alloc(0)
-
-const HANDSHAKES = SCHEDULER.lane('handshakes')
-const HELLOS = SCHEDULER.lane('hellos')
-const CLOSING = SCHEDULER.lane('closing')
-const SHORT = SCHEDULER.lane('short decryptions')
-const WAKING = SCHEDULER.lane('waking decryptions')
-const LONG = SCHEDULER.lane('long decryptions')
-const DENSE = SCHEDULER.lane('dense decryptions')
 
 type Done = (error?: Error | null) => void
 
@@ -57,7 +50,7 @@ export class EncryptedStream extends Duplex {
   #piece: Piece | undefined
   #stage: 'greeting' | 'queued' | 'begun' | 'refused' = 'greeting'
   #handshakeBytes = 0
-  #lane: Lane = HANDSHAKES
+  #lane: Lane = LANES.handshakes
   /** Of the last read after the handshake. */
   #readAtMs = -Infinity
   #isWaiting = false
@@ -78,7 +71,7 @@ export class EncryptedStream extends Duplex {
     socket.setNoDelay(true)
     socket.on('end', () => {
       this.#hasEnded = true
-      CLOSING.run(() => (this.#stage === 'begun' ? this.#passOn() : void this.destroy()))
+      LANES.closing.run(() => (this.#stage === 'begun' ? this.#passOn() : void this.destroy()))
     })
     socket.on('error', () => this.destroy())
     accepted.on('close', () => this.destroy())
@@ -123,8 +116,9 @@ export class EncryptedStream extends Duplex {
     this.#rest = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk])
     if (this.#reader !== undefined) {
       const now = performance.now()
-      const short = now - this.#readAtMs > QUIET_MS ? WAKING : SHORT
-      this.#lane = chunk.length < SHORT_BYTES ? short : LONG
+      const short =
+        now - this.#readAtMs > QUIET_MS ? LANES.wakingDecryptions : LANES.shortDecryptions
+      this.#lane = chunk.length < SHORT_BYTES ? short : LANES.longDecryptions
       this.#readAtMs = now
     }
     if (this.#stage === 'begun') this.#passOn()
@@ -134,9 +128,9 @@ export class EncryptedStream extends Duplex {
 
   /** Thousands may send their hellos, or more behind them, byte by byte. */
   #lookInTurn(): void {
-    if (HELLOS.canContinue()) return this.#lookForHello()
+    if (LANES.hellos.canContinue()) return this.#lookForHello()
     this.#socket.pause()
-    HELLOS.defer(() => {
+    LANES.hellos.defer(() => {
       if (this.destroyed || this.#stage === 'begun' || this.#stage === 'refused') return
       SCHEDULER.charge(READ_MS)
       this.#socket.resume()
@@ -167,7 +161,7 @@ export class EncryptedStream extends Duplex {
     this.#socket.pause()
     this.#rest = NOTHING
     this.#stage = 'refused'
-    CLOSING.run(() => {
+    LANES.closing.run(() => {
       this.#options.onRefusal(reason, this.#socket.remoteAddress)
       this.destroy()
     })
@@ -203,9 +197,9 @@ export class EncryptedStream extends Duplex {
   }
 
   #laneOf({ bytes, records, hasControl }: Piece): Lane {
-    if (records > FEW_RECORDS) return DENSE
-    if (this.#reader !== undefined) return hasControl ? DENSE : this.#lane
-    return records === 0 && bytes < LEAST_COUNTED_BYTES ? HELLOS : HANDSHAKES
+    if (records > FEW_RECORDS) return LANES.denseDecryptions
+    if (this.#reader !== undefined) return hasControl ? LANES.denseDecryptions : this.#lane
+    return records === 0 && bytes < LEAST_COUNTED_BYTES ? LANES.hellos : LANES.handshakes
   }
 
   override _read(): void {

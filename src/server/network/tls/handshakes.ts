@@ -10,6 +10,7 @@ import {
 import { EncryptedStream } from './encrypted-stream.ts'
 import { HelloBudget } from './hellos.ts'
 import { TIME_SLICE_MS, SCHEDULER } from '../../../concurrency/scheduler.ts'
+import { LANES } from '../../scheduling/lanes.ts'
 
 /** How long a client may take for its first message, and then for the rest of the handshake. */
 const HANDSHAKE_MS = 10_000
@@ -99,7 +100,7 @@ export class Handshakes {
       onHello: () => {
         clearTimeout(timer)
         this.#waiting.add(stream)
-        SCHEDULER.lane('handshakes').admit(this.#beginNext)
+        LANES.handshakes.admit(this.#beginNext)
       },
       onRefusal: this.#onFailure,
     })

@@ -1,0 +1,209 @@
+import type { Lane } from '../../concurrency/scheduler.ts'
+import { Semaphore } from '../../concurrency/semaphore.ts'
+import { isSteps, type Steps } from '../../concurrency/steps.ts'
+import type { Api } from '../../protocol/api-keys.ts'
+import type { Message } from '../../protocol/message.ts'
+import type { ProtocolReader } from '../../protocol/reader.ts'
+import { ElementBudget } from '../memory/element-budget.ts'
+import {
+  CLOSE_CONNECTION,
+  type Handle,
+  type Reply,
+  type Replying,
+  type RequestHook,
+} from '../network/reply.ts'
+import type { RequestContext } from '../network/request-context.ts'
+import { listingLane, longRequestLane, requestLane } from './lanes.ts'
+import { ELEMENT_BYTES, FEW_ELEMENTS, MANY_ELEMENTS, type RequestCost } from './request-cost.ts'
+
+/** How many requests of one API that take more than one step to decode may be in progress at once. */
+const PERMITS = 8
+
+/** A request whose body has not been decoded completely. */
+interface Undecoded {
+  readonly reader: ProtocolReader
+  readonly context: RequestContext
+  readonly onRequest: RequestHook | undefined
+  /** The reader's `elementsLeft` before decoding. The difference is the number of decoded elements. */
+  readonly maxElements: number
+}
+
+/**
+ * Decides when the requests of one API are decoded and handled. A small, cheap request, which is
+ * nearly every request, passes straight through to its handler. The others may wait at three points:
+ *
+ * 1. With more than 100 elements, in the `large` lane, while the `ElementBudget` has paused it.
+ * 2. With more than 1,000 elements, for a permit.
+ * 3. If the `RequestCost` says that it is more expensive than it looks, in a lane of its like.
+ *
+ * At the first two a request waits undecoded, because its objects take many times the size of its frame.
+ */
+export class RequestAdmission<Request, Response> {
+  readonly #api: Api
+  readonly #message: Message<Request>
+  readonly #cost: RequestCost<Request>
+  readonly #handler: Handle<Request, Response>
+  readonly #permits: Semaphore
+  readonly #elements = new ElementBudget()
+
+  constructor(spec: {
+    readonly api: Api
+    readonly request: Message<Request>
+    readonly cost?: RequestCost<Request>
+    readonly handle: Handle<Request, Response>
+  }) {
+    this.#api = spec.api
+    this.#message = spec.request
+    this.#cost = spec.cost ?? {}
+    this.#handler = spec.handle
+    this.#permits = new Semaphore(this.#cost.waitsForOthers === true ? Infinity : PERMITS)
+  }
+
+  /** Decodes the body at which `reader` stands and runs the handler, each when the request may. */
+  serve(
+    reader: ProtocolReader,
+    context: RequestContext,
+    onRequest: RequestHook | undefined,
+  ): Replying<Response> {
+    const request = { reader, context, onRequest, maxElements: reader.elementsLeft }
+    const body = this.#decodeSome(request)
+    const isLarge = this.#chooseLaneBySize(request, body)
+    if (isLarge && context.schedule.lane.isHeld) {
+      reader.forgetSome()
+      return afterAdmission(context, () => this.#continue(request, this.#decodeSome(request)))
+    }
+    return this.#continue(request, body)
+  }
+
+  /** Decodes up to 1,000 more elements. @returns undefined if the body has more */
+  #decodeSome({ reader, context }: Undecoded): Request | undefined {
+    return reader.readSome(this.#message.read, context.apiVersion)
+  }
+
+  /** The connection chose the lane by the frame's size; this corrects it. @returns whether the request is large */
+  #chooseLaneBySize({ reader, context, maxElements }: Undecoded, body?: Request): boolean {
+    const { schedule } = context
+    const implied = body === undefined ? 0 : (this.#cost.impliedElements?.(body) ?? 0)
+    const impliedBytes = implied * ELEMENT_BYTES
+    if (implied > FEW_ELEMENTS) {
+      if (impliedBytes > context.requestBytes)
+        schedule.moveTo(requestLane(this.#api.key, impliedBytes))
+    } else if (implied > 0) {
+      // This request finishes in one step, so only the connection's next one can take another lane.
+      context.connection.history.implies(impliedBytes)
+    }
+    const isLarge =
+      this.#cost.mayListMuch !== true &&
+      (body === undefined || Math.max(maxElements - reader.elementsLeft, implied) > FEW_ELEMENTS)
+    if (isLarge) schedule.moveTo(schedule.lane.large)
+    return isLarge
+  }
+
+  #continue(request: Undecoded, body: Request | undefined): Replying<Response> {
+    return body === undefined ? this.#decodeWithPermit(request) : this.#decoded(request, body)
+  }
+
+  async #decodeWithPermit(request: Undecoded): Promise<Reply<Response>> {
+    const { connection, schedule } = request.context
+    if (this.#permits.isFull) request.reader.forgetSome()
+    try {
+      await this.#permits.acquire(false, connection.signal)
+    } catch {
+      return CLOSE_CONNECTION
+    }
+    const release = this.#holdPermit(request.context)
+    // The reply is returned and not awaited, so that this call does not keep the body alive.
+    return schedule
+      .runLater(() => schedule.run(this.#decodeRest(request)))
+      .then((body) => this.#decoded(request, body))
+      .finally(release)
+  }
+
+  /** @returns the function that releases the permit, unless the request has done so earlier */
+  #holdPermit({ connection, schedule }: RequestContext): () => void {
+    let isHeld = true
+    const release = (): void => {
+      if (isHeld) this.#permits.release()
+      isHeld = false
+    }
+    // A request that begins a long wait gives its permit up, as long as its elements fit the budget.
+    const releaseEarly = (): void => {
+      if (!this.#elements.isExceeded) release()
+    }
+    schedule.holdPermit(releaseEarly)
+    connection.onRelease(releaseEarly)
+    return release
+  }
+
+  *#decodeRest(request: Undecoded): Steps<Request> {
+    for (;;) {
+      const body = this.#decodeSome(request)
+      if (body !== undefined) return body
+      yield
+    }
+  }
+
+  /** Runs the hook and then the handler. The elements of a large request count until it has its reply. */
+  #decoded(
+    { reader, context, onRequest, maxElements }: Undecoded,
+    body: Request,
+  ): Replying<Response> {
+    const { schedule } = context
+    const { lane } = schedule
+    const elements = maxElements - reader.elementsLeft
+    const hook = onRequest?.(body)
+    const reply =
+      hook === undefined
+        ? this.#start(body, elements, context)
+        : hook.then(() => schedule.runLater(() => this.#start(body, elements, context)))
+    const isCounted = elements > FEW_ELEMENTS && this.#cost.waitsForOthers !== true
+    return isCounted && reply instanceof Promise
+      ? this.#elements.hold(reply, elements, lane)
+      : reply
+  }
+
+  #start(body: Request, elements: number, context: RequestContext): Replying<Response> {
+    if (this.#chooseLaneByCost(body, elements, context))
+      return afterAdmission(context, () => this.#handle(body, context))
+    if (elements > MANY_ELEMENTS)
+      return context.schedule.runLater(() => this.#handle(body, context))
+    return this.#handle(body, context)
+  }
+
+  /** @returns whether the request has moved, because it costs more than its size suggests */
+  #chooseLaneByCost(body: Request, elements: number, context: RequestContext): boolean {
+    const { schedule, apiVersion, requestBytes } = context
+    const { listsAll, takesLong, responseBytes, waitsForOthers } = this.#cost
+    const moveTo = (lane: Lane): true => (schedule.moveTo(lane), true)
+    if (listsAll?.(body, apiVersion) === true) return moveTo(listingLane(this.#api))
+    const isLarge = elements > FEW_ELEMENTS
+    // No budget counts the elements of such a request, so it must not queue once it is decoded.
+    if (isLarge && waitsForOthers === true) return false
+    if (takesLong?.(body, apiVersion) === true) {
+      schedule.releasePermit()
+      return moveTo(longRequestLane(this.#api))
+    }
+    const bytes = responseBytes?.(body, apiVersion) ?? 0
+    const expectedBytes = Math.max(
+      requestBytes,
+      (isLarge ? elements : FEW_ELEMENTS) * ELEMENT_BYTES,
+    )
+    if (bytes <= expectedBytes) return false
+    // A large request may pause the lane that it came through, so it must not queue in such a lane.
+    return moveTo(isLarge ? longRequestLane(this.#api) : requestLane(this.#api.key, bytes))
+  }
+
+  #handle(body: Request, context: RequestContext): Replying<Response> {
+    const handled = this.#handler(body, context)
+    return isSteps(handled) ? context.schedule.run<Reply<Response>>(handled) : handled
+  }
+}
+
+/** Queues the request in its lane as a new one, and runs `work` when it is admitted, unless its client has gone. */
+async function afterAdmission<Response>(
+  { schedule, connection }: RequestContext,
+  work: () => Replying<Response>,
+): Promise<Reply<Response>> {
+  await new Promise<void>((resolve) => schedule.lane.admit(resolve, connection.signal))
+  return connection.isClosed ? CLOSE_CONNECTION : work()
+}
