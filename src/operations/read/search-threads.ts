@@ -1,7 +1,8 @@
 import { availableParallelism } from 'node:os'
-import { Worker } from 'node:worker_threads'
+import type { Worker } from 'node:worker_threads'
 import { diskFileSystem } from '../../storage/index.ts'
 import { workerEntry } from '../../platform/worker-entry.ts'
+import { startOptionalWorker, stopWorkers } from '../parallel/workers.ts'
 import { ChunkWorker, outcomeOf } from '../parallel/chunk-walk.ts'
 import { CHUNK_BYTES, ChunkBoard, type ChunkedLog, planChunks } from '../parallel/chunks.ts'
 import {
@@ -67,15 +68,11 @@ export class SearchThreads {
   #start(): Worker {
     const entry =
       this.#options.workerEntry ?? workerEntry(new URL('./search-worker.js', import.meta.url))
-    const worker = new Worker(entry, { name: 'search' })
-    worker.unref()
-    // The walk finds the same without threads.
-    worker.on('error', () => (this.#hasFailed = true))
-    return worker
+    return startOptionalWorker(entry, 'search', () => (this.#hasFailed = true))
   }
 
   async close(): Promise<void> {
-    await Promise.all((this.#workers ?? []).map((worker) => worker.terminate()))
+    await stopWorkers(this.#workers ?? [])
     this.#workers = undefined
   }
 }

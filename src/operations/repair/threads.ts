@@ -1,5 +1,6 @@
 import { join } from 'node:path'
-import { Worker } from 'node:worker_threads'
+import type { Worker } from 'node:worker_threads'
+import { startOptionalWorker, stopWorkers } from '../parallel/workers.ts'
 import { MAGIC_POSITION, MAGIC_VALUE_V2, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
 import {
   CLEANED_SUFFIX,
@@ -105,7 +106,7 @@ export class RepairThreads {
   close(): void {
     for (const helper of this.#helpers) helper.close()
     for (const board of this.#boards) board.consume(board.plan.chunks)
-    for (const worker of this.#workers) void worker.terminate()
+    void stopWorkers(this.#workers)
   }
 }
 
@@ -130,10 +131,7 @@ function logsToWalk(dir: string, options: RepairThreadsOptions): readonly Planne
 }
 
 function startWorker(entry: URL, boards: readonly ChunkBoard[]): Worker {
-  const worker = new Worker(entry, { name: 'recover' })
-  worker.unref()
-  // Recovery does what a thread does not.
-  worker.on('error', () => undefined)
+  const worker = startOptionalWorker(entry, 'recover')
   for (const { plan } of boards) {
     const unit: VerifyUnit = { kind: 'chunks', plan }
     worker.postMessage(unit)

@@ -1,6 +1,6 @@
 import { Worker } from 'node:worker_threads'
 import { workerEntry } from '../../platform/worker-entry.ts'
-import { letOthersFail } from '../parallel/failing-threads.ts'
+import { stopWorkers } from '../parallel/workers.ts'
 import type { StatsState } from './stats.ts'
 
 /** What a thread reports of its log. */
@@ -45,11 +45,10 @@ export async function sumInThreads(
     await Promise.all(Array.from({ length: Math.min(threads, paths.length) }, run))
   } catch (error) {
     waiting.length = 0
-    await letOthersFail(workers)
+    await stopWorkers(workers, true)
     throw error
-  } finally {
-    await Promise.all(workers.map((worker) => worker.terminate()))
   }
+  await stopWorkers(workers)
 }
 
 /** Passes a log to a thread, and resolves with the thread's answer. */

@@ -1,7 +1,7 @@
 import { Worker } from 'node:worker_threads'
 import { diskFileSystem } from '../../storage/index.ts'
 import { messageOf } from '../../platform/system-errors.ts'
-import { letOthersFail } from '../parallel/failing-threads.ts'
+import { stopWorkers } from '../parallel/workers.ts'
 import type {
   PartitionOutcome,
   PartitionUnit,
@@ -158,8 +158,7 @@ class VerifyPool implements VerifyAhead {
   async close(): Promise<void> {
     this.#isClosing = true
     this.done()
-    if (this.#error !== undefined) await letOthersFail(this.#workers)
-    await Promise.all(this.#workers.map((worker) => worker.terminate()))
+    await stopWorkers(this.#workers, this.#error !== undefined)
   }
 
   /** The answer, which is forgotten. What no thread has taken is left to the walk. */
