@@ -1,10 +1,7 @@
 /** The names that options had in earlier releases. Programs still give them, and the engine reads only the current ones. */
-import type { BackgroundSyncOptions } from './flush/log-flusher.ts'
 import type { VerifiedLogs } from './segments/verified-logs.ts'
 
 export interface FormerLogOptions {
-  /** @deprecated Use `backgroundSync`. */
-  readonly aside?: BackgroundSyncOptions | undefined
   /** @deprecated Use `hasTooManySegments`. */
   readonly isCrowded?: ((segmentCount: number) => boolean) | undefined
   /** @deprecated Use `verifiedLogs`. */
@@ -20,7 +17,9 @@ export interface FormerManagerOptions {
   readonly soundLogs?: VerifiedLogs | undefined
 }
 
-export function currentLogOptions<Options extends FormerLogOptions>(options: Options): Options {
+export function currentLogOptions<Options extends FormerLogOptions & { readonly aside?: unknown }>(
+  options: Options,
+): Options {
   const { aside, isCrowded, soundLogs } = options
   return {
     backgroundSync: aside,

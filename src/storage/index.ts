@@ -21,11 +21,11 @@ export { type EpochEntry, LeaderEpochs } from './checkpoints/leader-epochs.ts'
 export {
   META_PROPERTIES_NAME,
   type MetaProperties,
-  parseProperties,
   readMetaProperties,
   readProperties,
   writeMetaProperties,
 } from './checkpoints/meta-properties.ts'
+export { parseProperties } from './config/properties.ts'
 export {
   CLEANER_OFFSET_CHECKPOINT_NAME,
   LOG_START_OFFSET_CHECKPOINT_NAME,
@@ -50,14 +50,8 @@ export {
   RenamingFileSystem,
   writeEach,
 } from './files/forwarding.ts'
-export {
-  type FileStat,
-  type FileSystem,
-  isFolder,
-  type OpenFile,
-  type OpenMode,
-  replaceFile,
-} from './files/file-system.ts'
+export type { FileStat, FileSystem, OpenFile, OpenMode } from './files/file-system.ts'
+export { isFolder, replaceFile } from './files/file-operations.ts'
 export { leaveToFolderOwner } from './files/folder-owner.ts'
 export { alignedMemory, PAGE_BYTES } from './files/io-buffer.ts'
 export { DescriptorPool } from './files/descriptor-pool.ts'

@@ -8,7 +8,8 @@ import {
   quoted,
   readCheckpointBytes,
 } from './text-checkpoint.ts'
-import { replaceFile, type FileSystem } from '../files/file-system.ts'
+import type { FileSystem } from '../files/file-system.ts'
+import { replaceFile } from '../files/file-operations.ts'
 import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
 
 /**

@@ -1,6 +1,7 @@
 import { InvalidArgumentError } from '../../errors.ts'
 import { damagedSideFile, decodeUtf8, linesOf, parseInt32, quoted } from './text-checkpoint.ts'
-import { type FileSystem, replaceFile } from '../files/file-system.ts'
+import type { FileSystem } from '../files/file-system.ts'
+import { replaceFile } from '../files/file-operations.ts'
 import { formatUuid, parseUuid, ZERO_UUID } from '../../bytes/uuid.ts'
 
 /**

@@ -1,6 +1,7 @@
 import { CorruptCheckpointError, StorageIoError } from '../../errors.ts'
 import { byteOrderMarkProblem } from '../../text/charset.ts'
-import { type FileSystem, replaceFile } from '../files/file-system.ts'
+import type { FileSystem } from '../files/file-system.ts'
+import { replaceFile } from '../files/file-operations.ts'
 
 /**
  * The text format of all checkpoint files, UTF-8:

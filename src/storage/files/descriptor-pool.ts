@@ -1,14 +1,6 @@
 import { StorageIoError } from '../../errors.ts'
-import {
-  replaceFileAside,
-  syncAside,
-  tryOpen,
-  type FileSystem,
-  type FolderEntries,
-  type OpenDisk,
-  type OpenFile,
-  type OpenMode,
-} from './file-system.ts'
+import type { FileSystem, FolderEntries, OpenDisk, OpenFile, OpenMode } from './file-system.ts'
+import { replaceFileAside, syncAside, tryOpen } from './file-operations.ts'
 import { ForwardingFileSystem } from './forwarding.ts'
 import { isOutOfDescriptors } from './io-errors.ts'
 import { TMP_SUFFIX } from './names.ts'

@@ -4,14 +4,8 @@ import { dirname } from 'node:path'
 import { getSystemErrorName, promisify } from 'node:util'
 import { StorageIoError } from '../../errors.ts'
 import { linuxCalls } from '../../platform/linux.ts'
-import {
-  readWhole,
-  type EntryKind,
-  type FileSystem,
-  type FolderEntries,
-  type OpenFile,
-  type OpenMode,
-} from './file-system.ts'
+import type { EntryKind, FileSystem, FolderEntries, OpenFile, OpenMode } from './file-system.ts'
+import { readWhole } from './file-operations.ts'
 import { leaveToFolderOwner } from './folder-owner.ts'
 import { writeBuffers } from './gathered-writes.ts'
 import { attempt, osErrorCode, storageIoError } from './io-errors.ts'

@@ -1,13 +1,13 @@
 import { join, sep } from 'node:path'
-import {
-  entriesOf,
-  type EntryKind,
-  type FileStat,
-  type FileSystem,
-  type FolderEntries,
-  type OpenFile,
-  type OpenMode,
+import type {
+  EntryKind,
+  FileStat,
+  FileSystem,
+  FolderEntries,
+  OpenFile,
+  OpenMode,
 } from './file-system.ts'
+import { entriesOf } from './file-operations.ts'
 import { ForwardingFileSystem } from './forwarding.ts'
 
 /**

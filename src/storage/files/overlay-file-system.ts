@@ -2,13 +2,8 @@ import { basename, dirname, join, resolve } from 'node:path'
 import { StorageIoError } from '../../errors.ts'
 import { writeEach } from './forwarding.ts'
 import { storageIoError } from './io-errors.ts'
-import {
-  readWhole,
-  type FileStat,
-  type FileSystem,
-  type OpenFile,
-  type OpenMode,
-} from './file-system.ts'
+import type { FileStat, FileSystem, OpenFile, OpenMode } from './file-system.ts'
+import { readWhole } from './file-operations.ts'
 
 /** What an overlay would do to one file. */
 export interface FileChange {

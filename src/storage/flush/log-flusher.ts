@@ -1,13 +1,13 @@
 import { join } from 'node:path'
 import type { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import { encodePartitionMetadata } from '../checkpoints/partition-metadata.ts'
+import type { OpenFile } from '../files/file-system.ts'
 import {
   replaceFile,
   replaceFileAside,
   syncAside,
   syncFolderAside,
-  type OpenFile,
-} from '../files/file-system.ts'
+} from '../files/file-operations.ts'
 import { isOutOfSpace } from '../files/io-errors.ts'
 import { LEADER_EPOCH_CHECKPOINT_NAME, PARTITION_METADATA_NAME } from '../files/names.ts'
 import type { LocalLog } from '../segments/local-log.ts'

@@ -1,12 +1,12 @@
 import { basename } from 'node:path'
-import {
-  entriesOf,
-  type FileStat,
-  type FileSystem,
-  type FolderEntries,
-  type OpenFile,
-  type OpenMode,
+import type {
+  FileStat,
+  FileSystem,
+  FolderEntries,
+  OpenFile,
+  OpenMode,
 } from '../files/file-system.ts'
+import { entriesOf } from '../files/file-operations.ts'
 import { ForwardingFile, ForwardingFileSystem } from '../files/forwarding.ts'
 import { PARTITION_LOCK_NAME } from './partition-lock.ts'
 

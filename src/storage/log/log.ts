@@ -1,7 +1,12 @@
 import { strict as assert } from 'node:assert'
 import { basename } from 'node:path'
 import { MAX_INT32 } from '../../bytes/limits.ts'
-import { OffsetOutOfRangeError, PolicyViolationError } from '../../errors.ts'
+import {
+  KafkatsError,
+  OffsetOutOfRangeError,
+  PolicyViolationError,
+  StorageIoError,
+} from '../../errors.ts'
 import type { BatchWorkers } from '../append/batch-workers.ts'
 import { planPrepared } from '../append/prepared.ts'
 import type { Batch } from '../../records/batch.ts'
@@ -14,7 +19,7 @@ import {
   type AppendPlan,
   type LeaderAppendParams,
 } from '../append/plan.ts'
-import type { CleanResult } from '../cleaner/cleaner.ts'
+import { Cleaner, type CleanParams, type CleanResult } from '../cleaner/cleaner.ts'
 import { collectAbortedTxns, fetch, type FetchData } from '../segments/fetch.ts'
 import { currentLogOptions } from '../former-names.ts'
 import { parsePartitionFolder } from '../files/names.ts'
@@ -28,7 +33,7 @@ import {
   type AppendOutcome,
   type ExpectedAppend,
 } from './append.ts'
-import { clean, type CleanRequest } from './cleaning.ts'
+import { isOutOfSpace } from '../files/io-errors.ts'
 import type { LogConfig } from '../config/log-config.ts'
 import { awaitInSteps, runToCompletion, type Steps } from '../../concurrency/steps.ts'
 import type { BatchCodecs } from '../segments/unpacking.ts'
@@ -50,6 +55,12 @@ import {
   type OffsetForTimestamp,
 } from '../segments/timestamp-lookup.ts'
 import { abortedTxnAt, type AbortedTxn } from '../segments/txn-index.ts'
+
+/** What the caller decides of a pass of the cleaner. */
+export interface CleanRequest extends Omit<CleanParams, 'now' | 'highWatermark'> {
+  /** Where the log would start after a crash, if that may be below its start. Aborted records go from there on. */
+  readonly durableStartOffset?: bigint
+}
 
 /**
  * A partition: the directory `topic-partition` with its segments, producer state and leader epochs. It always holds
@@ -583,8 +594,34 @@ export class Log {
    * policy and the log's end end it.
    * @returns undefined if it was ended
    */
-  cleanInSteps(params: CleanRequest): Steps<CleanResult | undefined> {
-    return clean(this.#state, params)
+  *cleanInSteps(params: CleanRequest): Steps<CleanResult | undefined> {
+    const state = this.#state
+    const { producerState, logStartOffset, highWatermark } = state
+    const { context, local } = state
+    const now = context.now()
+    const backlog = params.codecs === undefined ? undefined : state.backlog
+    state.ensureWritable()
+    if (backlog === undefined) state.writing(() => state.backlog?.settle())
+    const all = { ...params, highWatermark, now }
+    const cleaner = new Cleaner(
+      local,
+      producerState,
+      params.durableStartOffset ?? logStartOffset,
+      all,
+      backlog,
+    )
+    const steps = cleaner.run()
+    state.beginCleaning(steps)
+    try {
+      return yield* steps
+    } catch (error) {
+      // Records that cannot be read leave the segments as they were, and so does a copy that finds no space.
+      const isUnreadable = error instanceof KafkatsError && !(error instanceof StorageIoError)
+      if (!isUnreadable && !(isOutOfSpace(error) && cleaner.isTakenBack)) state.fail()
+      throw error
+    } finally {
+      state.cleaned(steps)
+    }
   }
 
   /** Forgets producers that have not written for `producer.id.expiration.ms` and have no open transaction. */

@@ -1,13 +1,13 @@
 import { KafkatsError } from '../../errors.ts'
 import { diskFileSystem } from '../files/disk.ts'
-import {
-  entriesOf,
-  type FileStat,
-  type FileSystem,
-  type FolderEntries,
-  type OpenFile,
-  type OpenMode,
+import type {
+  FileStat,
+  FileSystem,
+  FolderEntries,
+  OpenFile,
+  OpenMode,
 } from '../files/file-system.ts'
+import { entriesOf } from '../files/file-operations.ts'
 import { ForwardingFileSystem } from '../files/forwarding.ts'
 import { LOG_SUFFIX } from '../files/names.ts'
 import { type FileChange, OverlayFileSystem } from '../files/overlay-file-system.ts'

@@ -18,7 +18,7 @@ import {
   offsetOfFileName,
   timeIndexFileName,
 } from '../files/names.ts'
-import { entriesOf } from '../files/file-system.ts'
+import { entriesOf } from '../files/file-operations.ts'
 import { pathIn } from '../files/path-in.ts'
 import type { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import type { ProducerState } from '../producers/state.ts'

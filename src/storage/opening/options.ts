@@ -58,6 +58,8 @@ export interface LogOptions extends LossOptions, FormerLogOptions {
   readonly rootIsLocked?: boolean | undefined
   /** For a broker: other threads wait for the disk wherever the caller need not. */
   readonly backgroundSync?: BackgroundSyncOptions | undefined
+  /** @deprecated Use `backgroundSync`. */
+  readonly aside?: BackgroundSyncOptions | undefined
   /**
    * For a broker, whose clients choose the settings: whether the log has so many segments that each further one is filled to 16 MiB. With
    * it, indexes may outgrow `segment.index.bytes`.

@@ -5,7 +5,8 @@ import {
   RECOVERY_POINT_CHECKPOINT_NAME,
   writeOffsetCheckpoint,
 } from '../checkpoints/offset-checkpoint.ts'
-import { replaceFile, type FileSystem } from '../files/file-system.ts'
+import type { FileSystem } from '../files/file-system.ts'
+import { replaceFile } from '../files/file-operations.ts'
 import { CLEAN_SHUTDOWN_NAME, isDataRoot } from '../locks/data-root.ts'
 
 /** An unreadable checkpoint counts as empty, as for a broker: the logs hold what it held, only slower to find. */

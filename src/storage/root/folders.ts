@@ -1,5 +1,6 @@
 import { NotAPartitionError } from '../../errors.ts'
-import { entriesOf, type FileSystem, isFolder } from '../files/file-system.ts'
+import type { FileSystem } from '../files/file-system.ts'
+import { entriesOf, isFolder } from '../files/file-operations.ts'
 import { parsePartitionFolder, type PartitionFolder } from '../files/names.ts'
 import { pathIn } from '../files/path-in.ts'
 

@@ -1,5 +1,5 @@
 import { join, resolve } from 'node:path'
-import { InvalidArgumentError, KafkatsError, LogClosedError } from '../../errors.ts'
+import { InvalidArgumentError, type KafkatsError, LogClosedError } from '../../errors.ts'
 import { FlushQueue } from '../flush/flush-queue.ts'
 import { Closing } from './closing.ts'
 import { LogCleanerManager } from './log-cleaner-manager.ts'
@@ -11,13 +11,14 @@ import {
 } from '../files/names.ts'
 import type { DescriptorPool } from '../files/descriptor-pool.ts'
 import { diskFileSystem } from '../files/disk.ts'
-import { syncFolderAside, type FileSystem } from '../files/file-system.ts'
+import { syncFolderAside } from '../files/file-operations.ts'
 import { currentManagerOptions } from '../former-names.ts'
 import { pathIn } from '../files/path-in.ts'
 import { tryRemoveTree } from '../files/remove-tree.ts'
 import { parseLogConfig, type ConfigProperties } from '../config/log-config.ts'
 import { DeletedFolders, putAside } from './deleted-folders.ts'
 import { forAll, runAtOnce, runToCompletion, type Steps } from '../../concurrency/steps.ts'
+import { LogOpener, OPENED_AT_ONCE } from './log-opener.ts'
 import { LogsOnDemand } from './logs-on-demand.ts'
 import type {
   Creation,
@@ -30,15 +31,9 @@ import type {
 } from './managed-log.ts'
 import { MaintainedLogs } from './maintained-logs.ts'
 import { OpenLogs } from './open-logs.ts'
-import type { LogOptions } from '../opening/options.ts'
 import { type ReopenedLogs, reopenFailed, reopenFrom, reopeningOf, Retries } from './retries.ts'
-import { segmentLimit } from '../segments/segment-limit.ts'
 import type { BatchCodecs } from '../segments/unpacking.ts'
-import { openRecoveredInMemory } from '../log/recovered-view.ts'
-import { topicIdIn } from '../checkpoints/damaged-files.ts'
-import { rootFolders } from './folders.ts'
-import { openAsLeft, StartupState } from './startup-state.ts'
-import { isOutOfSpace } from '../files/io-errors.ts'
+import { StartupState } from './startup-state.ts'
 import { Checkpoints } from './checkpoints.ts'
 import { markClosed, markOpen, readRootCheckpoint } from './checkpoint-files.ts'
 import { CLEANER_OFFSET_CHECKPOINT_NAME } from '../checkpoints/offset-checkpoint.ts'
@@ -50,9 +45,6 @@ import { WaitingLogs } from './waiting-logs.ts'
 import { ChangeRefused, type UntouchedFileSystem } from '../locks/untouched-file-system.ts'
 
 export type { LogManagerOptions, ManagedLog, OfflineLog, TopicPartition } from './managed-log.ts'
-
-/** Up to so many logs are opened before anything is served; that takes no longer than a connection. */
-const OPENED_AT_ONCE = 100
 
 type PooledOptions = LogManagerOptions & { readonly fs: DescriptorPool }
 
@@ -75,20 +67,16 @@ export class LogManager extends MaintainedLogs {
   /** As the last stop left them. */
   readonly #waiting = new WaitingLogs()
   readonly #onDemand = new LogsOnDemand(this.#logs, this.#waiting, (name) =>
-    this.#openWaiting(name),
+    this.#opener.openWaiting(name),
   )
   readonly #deleted: DeletedFolders
   readonly #startup: StartupState
   readonly #cleaner: LogCleanerManager
   readonly #checkpoints: Checkpoints
   readonly #maintenance = new LogMaintenance(this.#logs)
-  readonly #segmentLimit = segmentLimit(this.#logs, (notice) =>
-    this.#options.onSegmentLimit?.(notice),
-  )
+  readonly #opener: LogOpener
   readonly #disk = new FlushQueue()
   readonly #retries = new Retries()
-  /** Counts them: a log that opens in steps may miss one. */
-  #configChanges = 0
   #isClosed = false
   #closing: Closing | undefined
 
@@ -115,6 +103,20 @@ export class LogManager extends MaintainedLogs {
       startup: this.#startup,
       cleaner: this.#cleaner,
     })
+    this.#opener = new LogOpener({
+      root,
+      fs: this.#fs,
+      options: this.#options,
+      logs: this.#logs,
+      offline: this.#offline,
+      waiting: this.#waiting,
+      deleted: this.#deleted,
+      startup: this.#startup,
+      cleaner: this.#cleaner,
+      checkpoints: this.#checkpoints,
+      disk: this.#disk,
+      isClosing: () => this.#closing !== undefined,
+    })
   }
 
   /**
@@ -130,7 +132,7 @@ export class LogManager extends MaintainedLogs {
     const pooled = { ...options, fs: poolOf(fs, path, options.maxOpenFiles) }
     if (options.readOnly === true) {
       const manager = new LogManager(path, pooled, undefined)
-      manager.#openAll()
+      manager.#opener.openAll()
       return manager
     }
     const lock = lockDataRoot(fs, path, options)
@@ -139,7 +141,7 @@ export class LogManager extends MaintainedLogs {
       const manager = new LogManager(path, pooled, lock)
       markOpen(fs, path)
       // A recovery may need the space of what it removes.
-      pooled.fs.freeAtOnce(() => manager.#openAll(options.ahead))
+      pooled.fs.freeAtOnce(() => manager.#opener.openAll(options.ahead))
       return manager
     } catch (error) {
       lock.release()
@@ -165,7 +167,7 @@ export class LogManager extends MaintainedLogs {
     const manager = new LogManager(path, { ...options, fs: pool }, undefined)
     manager.#untouched = fs
     try {
-      manager.#openAll(fs.unwatched, openedAtOnce)
+      manager.#opener.openAll(fs.unwatched, openedAtOnce)
       if (!fs.hasRefused) return manager
     } catch (error) {
       manager.abandon()
@@ -223,7 +225,7 @@ export class LogManager extends MaintainedLogs {
     const [name] = this.#waiting.keys()
     if (name === undefined) this.#startup.verifiedLogs = undefined
     if (name === undefined || this.#closing !== undefined) return false
-    this.#openWaiting(name)
+    this.#opener.openWaiting(name)
     return true
   }
 
@@ -268,12 +270,14 @@ export class LogManager extends MaintainedLogs {
       if (this.#checkpoints.mayName(name)) this.#checkpoints.write({ withCleaner: true })
       const isInBackground = (how.backgroundSync ?? how.aside) === true
       const backgroundSync = isInBackground
-        ? this.#backgroundSyncOf(topic, name, topicId)
+        ? this.#opener.backgroundSyncOf(topic, name, topicId)
         : undefined
       const id =
         backgroundSync === undefined ? { topicId } : { knownTopicId: topicId, backgroundSync }
       // Without the checkpoints of the start: they may name a deleted partition of the same name.
-      return runToCompletion(this.#open({ topic, partition }, { cleanShutdown: true, ...id }))
+      return runToCompletion(
+        this.#opener.open({ topic, partition }, { cleanShutdown: true, ...id }),
+      )
     } catch (error) {
       // Its remains would obstruct the next attempt.
       tryRemoveTree(this.#fs, pathIn(this.root, name))
@@ -352,7 +356,7 @@ export class LogManager extends MaintainedLogs {
    */
   updateConfig(topic: string, properties: ConfigProperties): void {
     const config = parseLogConfig(properties)
-    this.#configChanges++
+    this.#opener.noteConfigChange()
     for (const { log } of this.#logs.ofTopic(topic)) log.updateConfig(config)
   }
 
@@ -465,87 +469,9 @@ export class LogManager extends MaintainedLogs {
     this.#lock?.release()
   }
 
-  /** @param ahead reads the directories of logs that may wait if there are more than `openedAtOnce`; undefined if none may */
-  #openAll(ahead?: FileSystem, openedAtOnce = OPENED_AT_ONCE): void {
-    const { readOnly = false, knownOffline, knownWaiting } = this.#options
-    const folders = [...rootFolders(this.#fs, this.root, readOnly)]
-    const isLarge = folders.filter(({ suffix }) => suffix === undefined).length > openedAtOnce
-    for (const { name, refusal, suffix, ...partition } of folders) {
-      if (suffix === '-delete' && !readOnly) this.#deleted.add(name, this.#now())
-      if (suffix !== undefined) continue
-      const known = knownOffline?.get(name)
-      const waiting = knownWaiting?.get(name)
-      if (refusal !== undefined) this.setOffline(partition, refusal)
-      else if (known !== undefined) this.#offline.set(name, known)
-      else if (waiting !== undefined) this.#waiting.set(name, waiting)
-      else if (isLarge && ahead !== undefined && this.#canWait(ahead, name, partition)) continue
-      else runToCompletion(this.#tryOpen(partition, this.#startup.optionsOf(name)))
-    }
-    if (this.#waiting.size === 0) this.#startup.verifiedLogs = undefined
-  }
-
-  #canWait(ahead: FileSystem, name: string, partition: TopicPartition): boolean {
-    const left = this.#startup.waitingOf(name)
-    const dir = pathIn(this.root, name)
-    return left !== undefined && this.#waiting.accept(ahead, dir, partition, left)
-  }
-
-  /** Opens a log of {@link logs} that has waited for that. */
-  #openWaiting(name: string): void {
-    const partition = this.#waiting.get(name)
-    // Who still asks while the others are closed gets none.
-    if (partition === undefined || this.#closing !== undefined) return
-    this.#waiting.delete(name)
-    try {
-      const known = { knownTopicId: partition.topicId, ...this.#startup.optionsOf(name) }
-      // After a power loss the same recovery follows. Only what takes bytes from a log needs its order on the disk.
-      const open = (): boolean =>
-        runToCompletion(this.#tryOpen(partition, { refusesLoss: true, ...known }))
-      if (this.#fs.syncLater(open)) return
-    } catch (error) {
-      if (error instanceof ChangeRefused) throw error
-      this.#offline.set(name, { ...partition, dir: pathIn(this.root, name), error })
-    }
-    const failure = this.#offline.get(name)?.error ?? this.#logs.get(name)?.writeFailure
-    this.#options.onLateFailure?.(name, failure)
-  }
-
   /** The partition cannot be served, and the others are not concerned. */
-  setOffline({ topic, partition }: TopicPartition, error: KafkatsError): void {
-    const name = partitionFolderName(topic, partition)
-    const log = this.#logs.get(name)?.log
-    if (log !== undefined) this.#startup.keep(name, log)
-    this.#logs.delete(name)
-    this.#waiting.delete(name)
-    const dir = pathIn(this.root, name)
-    const topicId = log?.topicId ?? (isOutOfSpace(error) ? topicIdIn(this.#fs, dir) : undefined)
-    this.#offline.set(name, { topic, partition, topicId, dir, error })
-    log?.abandon()
-  }
-
-  /**
-   * Opens an existing partition: for reading only if the disk has no space for its recovery. If that fails, too, or if other
-   * replicas can lead it, it is offline.
-   * @returns whether it can be written, or everything is read-only
-   */
-  *#tryOpen({ topic, partition }: TopicPartition, options: LogOptions): Steps<boolean> {
-    const name = partitionFolderName(topic, partition)
-    try {
-      yield* this.#open({ topic, partition }, { create: false, ...options })
-      this.#offline.delete(name)
-      return true
-    } catch (error) {
-      if (!(error instanceof KafkatsError)) throw error
-      try {
-        if (!isOutOfSpace(error) || this.#options.areReplicas === true) throw error
-        yield* this.#open({ topic, partition }, { ...options, readOnly: true }, error)
-        this.#offline.delete(name)
-      } catch (second) {
-        if (!(second instanceof KafkatsError)) throw second
-        this.setOffline({ topic, partition }, error)
-      }
-      return false
-    }
+  setOffline(partition: TopicPartition, error: KafkatsError): void {
+    this.#opener.setOffline(partition, error)
   }
 
   /**
@@ -564,7 +490,10 @@ export class LogManager extends MaintainedLogs {
       retries: this.#retries,
       now: this.#now(),
       open: (name, partition, before) =>
-        this.#tryOpen(partition, { ...this.#startup.optionsOf(name), ...reopeningOf(before) }),
+        this.#opener.tryOpen(partition, {
+          ...this.#startup.optionsOf(name),
+          ...reopeningOf(before),
+        }),
       setOffline: (partition, error) => this.setOffline(partition, error),
     }
     return reopenFailed(logs, onReopened)
@@ -574,61 +503,10 @@ export class LogManager extends MaintainedLogs {
     const name = partitionFolderName(partition.topic, partition.partition)
     const log = this.#logs.get(name)?.log
     if (log === undefined || !this.#retries.mayAttempt(name)) return false
-    const steps = reopenFrom(log, logStartOffset, this.#fs, (how) => this.#tryOpen(partition, how))
+    const steps = reopenFrom(log, logStartOffset, this.#fs, (how) =>
+      this.#opener.tryOpen(partition, how),
+    )
     return yield* this.#retries.attempt(name, steps)
-  }
-
-  /** @param writeFailure why the log is opened with `readOnly` in a root that is not */
-  *#open(
-    { topic, partition }: TopicPartition,
-    options: LogOptions,
-    writeFailure?: unknown,
-  ): Steps<ManagedLog> {
-    const { configOf, readOnly, fs, now, areReplicas } = this.#options
-    const name = partitionFolderName(topic, partition)
-    const dir = pathIn(this.root, name)
-    const highWatermark = this.#startup.highWatermarks.get(name)
-    const changesBefore = this.#configChanges
-    const log = yield* (writeFailure === undefined ? openAsLeft : openRecoveredInMemory)(dir, {
-      config: configOf(topic),
-      highWatermark:
-        highWatermark === undefined && areReplicas !== true ? 'logEndOffset' : 'manual',
-      readOnly,
-      rootIsLocked: readOnly !== true,
-      fs,
-      now,
-      producerIdExpirationMs: this.#options.producerIdExpirationMs,
-      acceptLoss: this.#options.acceptLoss,
-      onLoss: this.#options.onLoss,
-      backgroundSync: this.#backgroundSyncOf(topic, name),
-      hasTooManySegments: this.#options.onSegmentLimit && this.#segmentLimit(name),
-      beforeTruncation: (offset) => {
-        if (this.#cleaner.lowerTo(name, offset))
-          runToCompletion(this.#checkpoints.writeSome('cleaner', false))
-      },
-      ...options,
-    })
-    try {
-      if (this.#configChanges !== changesBefore) log.updateConfig(parseLogConfig(configOf(topic)))
-      if (highWatermark !== undefined) log.updateHighWatermark(highWatermark)
-      const managed = { topic, partition, log, topicId: log.topicId, writeFailure }
-      this.#logs.set(name, managed)
-      return managed
-    } catch (error) {
-      log.abandon()
-      throw error
-    }
-  }
-
-  #backgroundSyncOf(
-    topic: string,
-    name: string,
-    newTopicId?: string,
-  ): LogOptions['backgroundSync'] {
-    if (this.#options.backgroundSync !== true) return undefined
-    const onFailure = (error: unknown): void => this.#options.onLateFailure?.(name, error)
-    const checkpoint = this.#checkpoints.of(name)
-    return { run: (job) => this.#disk.run(topic, job), onFailure, checkpoint, newTopicId }
   }
 
   #now(): bigint {

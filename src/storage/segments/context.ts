@@ -5,7 +5,7 @@ import type { LogConfig } from '../config/log-config.ts'
 import type { VerifiedLogs } from './verified-logs.ts'
 
 /** What all segments of a partition share. The former names are only part of the type: opening a log replaces them. */
-export interface SegmentContext extends Omit<FormerLogOptions, 'aside'> {
+export interface SegmentContext extends FormerLogOptions {
   readonly fs: FileSystem
   readonly dir: string
   /** Replaced when the settings are altered, see `Log.updateConfig`; later reads see it. */

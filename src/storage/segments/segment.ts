@@ -1,14 +1,11 @@
 import {
   CorruptBatchError,
-  CorruptIndexError,
   InvalidRecordError,
   KafkatsError,
   OffsetOverflowError,
   StorageIoError,
 } from '../../errors.ts'
 import { NO_TIMESTAMP, type Batch } from '../../records/batch.ts'
-import { RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
-import { LegacyBatch } from '../../records/legacy-message.ts'
 import { maxSegmentMs } from '../config/log-config.ts'
 import { isZero } from '../files/zeros.ts'
 import type { BatchScanner } from './batch-scanner.ts'
@@ -28,13 +25,12 @@ import type { CompletedTxn } from '../producers/append-info.ts'
 import type { ProducerState } from '../producers/state.ts'
 import type { SegmentContext } from './context.ts'
 import {
-  readLargestTimestamp,
-  readNextOffset,
-  searchAsKafka,
-  Waypoints,
   type BatchPosition,
+  SegmentPositions,
   type VisitHeader,
-} from './header-walks.ts'
+  type Waypoints,
+} from './positions.ts'
+import { readLargestTimestamp, readNextOffset } from './segment-end.ts'
 import { SegmentIndexes } from './indexes.ts'
 import { BYTES_PER_STEP, runAtOnce, runToCompletion, type Steps } from '../../concurrency/steps.ts'
 import { recoverSegment } from './recovery.ts'
@@ -42,10 +38,7 @@ import type { TimeIndex, TimestampOffset } from './time-index.ts'
 import type { TransactionIndex } from './txn-index.ts'
 
 export type { SegmentContext } from './context.ts'
-export type { BatchPosition } from './header-walks.ts'
-
-/** An offset index is sparse if it has fewer entries than one for so many bytes. */
-const SPARSE_BYTES = 2 * 1024 * 1024
+export type { BatchPosition } from './positions.ts'
 
 /** A byte range of a `.log` file. */
 export interface LogSlice {
@@ -83,6 +76,7 @@ export class LogSegment {
   #suffix: FileSuffix
   readonly #log: LogFile
   readonly #indexes: SegmentIndexes
+  readonly #positions: SegmentPositions
   #createdMs: bigint
   /** By how much earlier than others this segment is rolled for its age. */
   readonly rollJitterMs: bigint
@@ -91,8 +85,6 @@ export class LogSegment {
   #bytesSinceLastIndexEntry = 0
   #maxTimestampSoFar: TimestampOffset | undefined
   #firstBatchTimestamp: bigint | undefined
-  #waypoints: Waypoints | undefined
-  #passAppended: ReturnType<Waypoints['passing']> | undefined
 
   private constructor(
     context: SegmentContext,
@@ -105,6 +97,7 @@ export class LogSegment {
     this.#suffix = suffix
     this.#log = log
     this.#indexes = new SegmentIndexes(context, baseOffset, suffix)
+    this.#positions = new SegmentPositions(this, log)
     this.#createdMs = context.now()
     const { segmentJitterMs, segmentMs } = context.config
     const jitterBound = segmentJitterMs < segmentMs ? segmentJitterMs : segmentMs
@@ -158,11 +151,7 @@ export class LogSegment {
 
   /** Of a segment that is only read, or whose offset index is sparse. Kafka does not rebuild one that was emptied. */
   get waypoints(): Waypoints | undefined {
-    const { size } = this
-    const areNeeded =
-      this.#context.readOnly ||
-      (size > SPARSE_BYTES && size > SPARSE_BYTES * (this.offsetIndex.entries + 1))
-    return areNeeded ? (this.#waypoints ??= new Waypoints()) : undefined
+    return this.#positions.waypoints
   }
 
   /** Walks to `offset` where the index does not lead there, so that {@link translateOffset} is quick afterwards. */
@@ -290,10 +279,7 @@ export class LogSegment {
       this.#bytesSinceLastIndexEntry = 0
     }
     this.#bytesSinceLastIndexEntry += batch.sizeInBytes
-    if (this.#context.config.indexIntervalBytes < SPARSE_BYTES) return
-    // No walk would keep up with a busy producer.
-    this.#passAppended ??= (this.#waypoints ??= new Waypoints()).passing(lastOffset)
-    this.#passAppended(batch, position)
+    this.#positions.noteAppended(batch, position, this.#context.config.indexIntervalBytes)
   }
 
   #raiseMaxTimestamp(timestamp: bigint, offset: bigint): TimestampOffset {
@@ -350,27 +336,12 @@ export class LogSegment {
    * @param options.unpacks an old compressed message, for its base offset; otherwise `offset` stands for that
    */
   translateOffset(offset: bigint, { unpacks } = { unpacks: false }): BatchPosition | undefined {
-    let found: BatchPosition | undefined
-    const { waypoints } = this
-    const pass = waypoints?.passing(offset)
-    const start = Math.max(this.#positionFor(offset), waypoints?.positionFor(offset) ?? 0)
-    this.#scan(start, (batch, position, scanner) => {
-      if (batch.lastOffset < offset) return void pass?.(batch, position)
-      const isWrapper = batch instanceof LegacyBatch && batch.isCompressed
-      const known = isWrapper && unpacks ? scanner.whole(batch) : batch
-      const baseOffset = isWrapper && !unpacks ? offset : known.baseOffset
-      found = { position, sizeInBytes: batch.sizeInBytes, baseOffset }
-      return 'stop'
-    })
-    return found
+    return this.#positions.find(offset, unpacks)
   }
 
-  /** {@link translateOffset} by {@link searchAsKafka}, for what decides over the files. */
+  /** {@link translateOffset} by Kafka's own search, for whatever decides over the files. */
   translateOffsetAsKafka(offset: bigint): BatchPosition | undefined {
-    // A log that may be damaged is not decompressed to examine it.
-    if (this.#context.readOnly) return this.translateOffset(offset)
-    const start = Math.max(this.#positionFor(offset), 0)
-    return searchAsKafka(offset, (visit) => this.#scan(start, visit))
+    return this.#positions.findAsKafka(offset)
   }
 
   /**
@@ -378,39 +349,7 @@ export class LogSegment {
    * @throws CorruptIndexError if the index has a negative one, which Kafka refuses, too
    */
   indexedPosition(offset: bigint): number {
-    const position = this.#positionFor(offset)
-    if (position >= 0) return position
-    throw new CorruptIndexError(`the entry for offset ${offset} has position ${position}`, {
-      file: this.offsetIndex.path,
-      offset,
-      hint: '"kafkats reindex" rebuilds the indexes from the log',
-    })
-  }
-
-  /** Read-only, an index entry must fit the log to be believed; otherwise it may be anything, even negative. */
-  #positionFor(offset: bigint): number {
-    const { readOnly } = this.#context
-    const entry = this.offsetIndex.lookup(offset, readOnly)
-    if (!readOnly) return entry.position
-    const passed = this.waypoints?.positionFor(offset) ?? 0
-    const isBetter = entry.position > passed && this.#isBatchAt(entry.position, entry.offset)
-    return isBetter ? entry.position : passed
-  }
-
-  #isBatchAt(position: number, lastOffset: bigint): boolean {
-    if (position < 0 || position > this.size - RECORD_BATCH_OVERHEAD) return false
-    let fits = false
-    try {
-      this.#scan(position, (batch) => {
-        // before 4.1 an entry held the last offset of the whole append call, which may lie a few batches on
-        fits =
-          batch.magic <= 2 && batch.lastOffset <= lastOffset && batch.lastOffset >= this.baseOffset
-        return 'stop'
-      })
-    } catch (error) {
-      if (!(error instanceof CorruptBatchError)) throw error
-    }
-    return fits
+    return this.#positions.indexedPosition(offset)
   }
 
   /**
@@ -464,7 +403,7 @@ export class LogSegment {
     beforeCut: (bytes: number, reason: string) => void,
   ): Steps<number> {
     this.#indexes.reset()
-    this.#waypoints = this.#passAppended = undefined
+    this.#positions.reset()
     this.#maxTimestampSoFar = { timestamp: NO_TIMESTAMP, offset: this.baseOffset }
     const truncated = yield* recoverSegment(
       {
@@ -496,7 +435,7 @@ export class LogSegment {
   truncateTo(offset: bigint, largest?: TimestampOffset): number {
     const mapping = this.translateOffsetAsKafka(offset)
     this.#indexes.truncateTo(offset)
-    this.#waypoints = this.#passAppended = undefined
+    this.#positions.reset()
     let truncated = 0
     if (mapping !== undefined) {
       truncated = this.size - mapping.position

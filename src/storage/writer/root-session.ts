@@ -4,7 +4,8 @@ import {
   readOffsetCheckpoint,
   writeOffsetCheckpoint,
 } from '../checkpoints/offset-checkpoint.ts'
-import { replaceFile, restoreModified, type FileSystem } from '../files/file-system.ts'
+import type { FileSystem } from '../files/file-system.ts'
+import { replaceFile, restoreModified } from '../files/file-operations.ts'
 import { checkpointedName, isCheckpointedFolder } from '../files/names.ts'
 import { ensureNoBroker, type LockProbe } from '../locks/data-root-guard.ts'
 import { CLEAN_SHUTDOWN_NAME } from '../locks/data-root.ts'

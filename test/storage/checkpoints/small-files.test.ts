@@ -9,10 +9,8 @@ import {
 } from '../../../src/errors.ts'
 import { readCheckpoint } from '../../../src/storage/checkpoints/text-checkpoint.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
-import {
-  parseProperties,
-  readMetaProperties,
-} from '../../../src/storage/checkpoints/meta-properties.ts'
+import { readMetaProperties } from '../../../src/storage/checkpoints/meta-properties.ts'
+import { parseProperties } from '../../../src/storage/config/properties.ts'
 import {
   readOffsetCheckpoint,
   writeOffsetCheckpoint,

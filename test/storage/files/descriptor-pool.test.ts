@@ -17,12 +17,8 @@ import { DescriptorPool } from '../../../src/storage/files/descriptor-pool.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import { ForwardingFileSystem } from '../../../src/storage/files/forwarding.ts'
 import { storageIoError } from '../../../src/storage/files/io-errors.ts'
-import {
-  replaceFile,
-  type OpenDisk,
-  type OpenFile,
-  type OpenMode,
-} from '../../../src/storage/files/file-system.ts'
+import type { OpenDisk, OpenFile, OpenMode } from '../../../src/storage/files/file-system.ts'
+import { replaceFile } from '../../../src/storage/files/file-operations.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const MAX_OPEN = 4

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { StorageIoError } from '../../../src/errors.ts'
 import { diskFileSystem as disk } from '../../../src/storage/files/disk.ts'
-import { replaceFile } from '../../../src/storage/files/file-system.ts'
+import { replaceFile } from '../../../src/storage/files/file-operations.ts'
 import { osErrorCode } from '../../../src/storage/files/io-errors.ts'
 import { removeTree } from '../../../src/storage/files/remove-tree.ts'
 

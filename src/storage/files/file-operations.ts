@@ -1,0 +1,133 @@
+/** What the engine does with any {@link FileSystem} in more than one call. */
+import { dirname } from 'node:path'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { StorageIoError } from '../../errors.ts'
+import { TMP_SUFFIX } from './names.ts'
+import type { FileSystem, FolderEntries, OpenFile } from './file-system.ts'
+
+/**
+ * Replaces a small file so that a crash leaves the old content or the new, never a mixture: writes `<path>.tmp`,
+ * makes it durable, renames it over the target and makes the directory durable.
+ * A failure before the rename leaves the target as it was, and perhaps a `.tmp` file, which loaders ignore.
+ *
+ * Kafka: server/common/CheckpointFile.java
+ */
+export function replaceFile(fileSystem: FileSystem, path: string, bytes: Uint8Array): void {
+  const temporary = path + TMP_SUFFIX
+  fileSystem.remove(temporary) // a left-over of another program may be longer, or not a file at all
+  const file = fileSystem.open(temporary, 'create-new')
+  try {
+    file.write(bytes, 0)
+    file.sync()
+  } finally {
+    file.close()
+  }
+  fileSystem.rename(temporary, path)
+  fileSystem.syncDirectory(dirname(path))
+}
+
+/**
+ * {@link replaceFile}, while which other threads wait for the disk.
+ * @param pieces each is written in a turn of its own
+ * @param isWanted asked before the file takes its place
+ * @returns false if it was not wanted any more
+ */
+export async function replaceFileAside(
+  fileSystem: FileSystem,
+  path: string,
+  pieces: readonly Uint8Array[],
+  isWanted: () => boolean,
+): Promise<boolean> {
+  const temporary = path + TMP_SUFFIX
+  fileSystem.remove(temporary)
+  const file = fileSystem.open(temporary, 'create-new')
+  try {
+    let position = 0
+    for (const piece of pieces) {
+      if (position > 0) await nextTurn()
+      file.write(piece, position)
+      position += piece.length
+    }
+    await syncAside(file)
+  } finally {
+    file.close()
+  }
+  if (!isWanted()) return false
+  // The disk frees the old file's blocks with its last descriptor, which may take as long as a sync. Windows replaces no open file.
+  const isHeld = file.closeAside !== undefined && process.platform !== 'win32'
+  const old = isHeld ? tryOpen(fileSystem, path) : undefined
+  try {
+    fileSystem.rename(temporary, path)
+    await syncFolderAside(fileSystem, dirname(path))
+  } finally {
+    await old?.closeAside?.()
+  }
+  return true
+}
+
+/** For reading; undefined if that fails. */
+export function tryOpen(fileSystem: FileSystem, path: string): OpenFile | undefined {
+  try {
+    return fileSystem.open(path, 'read')
+  } catch (error) {
+    if (error instanceof StorageIoError) return undefined
+    throw error
+  }
+}
+
+/** Syncs a file, in another thread if it can. */
+export async function syncAside(file: OpenFile): Promise<void> {
+  if (file.syncAhead === undefined) file.sync()
+  else await file.syncAhead()
+}
+
+/** Syncs a directory, in another thread if the file system can. */
+export async function syncFolderAside(fileSystem: FileSystem, dir: string): Promise<void> {
+  const synced = fileSystem.syncDirectoryAside?.(dir)
+  if (synced === undefined) fileSystem.syncDirectory(dir)
+  await synced
+}
+
+/** Gives a file or directory the time of its last change again. Only its owner may: for others the time stays new. */
+export function restoreModified(fileSystem: FileSystem, path: string, mtimeMs: number): void {
+  try {
+    fileSystem.setModified(path, mtimeMs)
+  } catch (error) {
+    if (!(error instanceof StorageIoError)) throw error
+  }
+}
+
+/** Reads all of a file that was just opened, and closes it. Throws StorageIoError if it has more than `maxBytes`. */
+export function readWhole(file: OpenFile, path: string, maxBytes: number): Buffer {
+  try {
+    const size = file.openedSize ?? file.size()
+    if (size > maxBytes) {
+      throw new StorageIoError(
+        `cannot read ${path}: it has ${size} bytes, more than the ${maxBytes} that such a file may have`,
+        { file: path },
+      )
+    }
+    const bytes = Buffer.allocUnsafe(size)
+    return bytes.subarray(0, file.read(bytes, 0, size, 0))
+  } finally {
+    file.close()
+  }
+}
+
+/** {@link FileSystem.entries} of any file system. */
+export function entriesOf(fs: FileSystem, dir: string): FolderEntries {
+  return fs.entries?.(dir) ?? new Map(fs.list(dir).map((name) => [name, 'other']))
+}
+
+/** Whether there is a directory at the path, or a link to one. */
+export function isFolder(fs: FileSystem, path: string): boolean {
+  const stat = fs.stat(path)
+  if (stat?.isSymbolicLink !== true) return stat?.isDirectory === true
+  try {
+    // A slash at the end follows the link.
+    return fs.stat(`${path}/`)?.isDirectory === true
+  } catch (error) {
+    if (error instanceof StorageIoError) return false // it leads to itself, or to where nobody may look
+    throw error
+  }
+}

@@ -1,0 +1,194 @@
+import { KafkatsError } from '../../errors.ts'
+import type { FlushQueue } from '../flush/flush-queue.ts'
+import type { LogCleanerManager } from './log-cleaner-manager.ts'
+import { partitionFolderName } from '../files/names.ts'
+import type { DescriptorPool } from '../files/descriptor-pool.ts'
+import type { FileSystem } from '../files/file-system.ts'
+import { pathIn } from '../files/path-in.ts'
+import { parseLogConfig } from '../config/log-config.ts'
+import type { DeletedFolders } from './deleted-folders.ts'
+import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
+import type { LogManagerOptions, ManagedLog, OfflineLog, TopicPartition } from './managed-log.ts'
+import type { OpenLogs } from './open-logs.ts'
+import type { LogOptions } from '../opening/options.ts'
+import { segmentLimit } from '../segments/segment-limit.ts'
+import { openRecoveredInMemory } from '../log/recovered-view.ts'
+import { topicIdIn } from '../checkpoints/damaged-files.ts'
+import { rootFolders } from './folders.ts'
+import { openAsLeft, type StartupState } from './startup-state.ts'
+import { isOutOfSpace } from '../files/io-errors.ts'
+import type { Checkpoints } from './checkpoints.ts'
+import type { WaitingLogs } from './waiting-logs.ts'
+import { ChangeRefused } from '../locks/untouched-file-system.ts'
+
+/** Up to so many logs are opened before anything is served; that takes no longer than a connection. */
+export const OPENED_AT_ONCE = 100
+
+/** The parts of a `LogManager` that opening a log reads or changes. */
+interface ManagerParts {
+  readonly root: string
+  readonly fs: DescriptorPool
+  readonly options: LogManagerOptions & { readonly fs: DescriptorPool }
+  readonly logs: OpenLogs
+  readonly offline: Map<string, OfflineLog>
+  readonly waiting: WaitingLogs
+  readonly deleted: DeletedFolders
+  readonly startup: StartupState
+  readonly cleaner: LogCleanerManager
+  readonly checkpoints: Checkpoints
+  readonly disk: FlushQueue
+  readonly isClosing: () => boolean
+}
+
+/** Opens the logs of a log directory for its `LogManager`. Each partition ends up open, waiting for its first use, or offline. */
+export class LogOpener {
+  readonly #parts: ManagerParts
+  readonly #segmentLimit: ReturnType<typeof segmentLimit>
+  #configChanges = 0
+
+  constructor(parts: ManagerParts) {
+    this.#parts = parts
+    this.#segmentLimit = segmentLimit(parts.logs, (notice) =>
+      parts.options.onSegmentLimit?.(notice),
+    )
+  }
+
+  /** A log that is being opened in steps has read its configs already, and reads them again after this. */
+  noteConfigChange(): void {
+    this.#configChanges++
+  }
+
+  /** @param ahead reads the directories of logs that may wait if there are more than `openedAtOnce`; undefined if none may */
+  openAll(ahead?: FileSystem, openedAtOnce = OPENED_AT_ONCE): void {
+    const now = this.#parts.options.now?.() ?? BigInt(Date.now())
+    const { readOnly = false, knownOffline, knownWaiting } = this.#parts.options
+    const folders = [...rootFolders(this.#parts.fs, this.#parts.root, readOnly)]
+    const isLarge = folders.filter(({ suffix }) => suffix === undefined).length > openedAtOnce
+    for (const { name, refusal, suffix, ...partition } of folders) {
+      if (suffix === '-delete' && !readOnly) this.#parts.deleted.add(name, now)
+      if (suffix !== undefined) continue
+      const known = knownOffline?.get(name)
+      const waiting = knownWaiting?.get(name)
+      if (refusal !== undefined) this.setOffline(partition, refusal)
+      else if (known !== undefined) this.#parts.offline.set(name, known)
+      else if (waiting !== undefined) this.#parts.waiting.set(name, waiting)
+      else if (isLarge && ahead !== undefined && this.#canWait(ahead, name, partition)) continue
+      else runToCompletion(this.tryOpen(partition, this.#parts.startup.optionsOf(name)))
+    }
+    if (this.#parts.waiting.size === 0) this.#parts.startup.verifiedLogs = undefined
+  }
+
+  #canWait(ahead: FileSystem, name: string, partition: TopicPartition): boolean {
+    const left = this.#parts.startup.waitingOf(name)
+    const dir = pathIn(this.#parts.root, name)
+    return left !== undefined && this.#parts.waiting.accept(ahead, dir, partition, left)
+  }
+
+  /** Opens a log that has waited for its first use. */
+  openWaiting(name: string): void {
+    const partition = this.#parts.waiting.get(name)
+    // No log is opened while the others are being closed.
+    if (partition === undefined || this.#parts.isClosing()) return
+    this.#parts.waiting.delete(name)
+    try {
+      const known = { knownTopicId: partition.topicId, ...this.#parts.startup.optionsOf(name) }
+      // After a power loss the same recovery follows. Only what takes bytes from a log needs its order on the disk.
+      const open = (): boolean =>
+        runToCompletion(this.tryOpen(partition, { refusesLoss: true, ...known }))
+      if (this.#parts.fs.syncLater(open)) return
+    } catch (error) {
+      if (error instanceof ChangeRefused) throw error
+      this.#parts.offline.set(name, { ...partition, dir: pathIn(this.#parts.root, name), error })
+    }
+    const failure = this.#parts.offline.get(name)?.error ?? this.#parts.logs.get(name)?.writeFailure
+    this.#parts.options.onLateFailure?.(name, failure)
+  }
+
+  /** The partition cannot be served, and the others are not concerned. */
+  setOffline({ topic, partition }: TopicPartition, error: KafkatsError): void {
+    const name = partitionFolderName(topic, partition)
+    const log = this.#parts.logs.get(name)?.log
+    if (log !== undefined) this.#parts.startup.keep(name, log)
+    this.#parts.logs.delete(name)
+    this.#parts.waiting.delete(name)
+    const dir = pathIn(this.#parts.root, name)
+    const topicId =
+      log?.topicId ?? (isOutOfSpace(error) ? topicIdIn(this.#parts.fs, dir) : undefined)
+    this.#parts.offline.set(name, { topic, partition, topicId, dir, error })
+    log?.abandon()
+  }
+
+  /**
+   * Opens an existing partition: for reading only if the disk has no space for its recovery. If that fails, too, or if other
+   * replicas can lead it, it is offline.
+   * @returns whether it can be written, or everything is read-only
+   */
+  *tryOpen({ topic, partition }: TopicPartition, options: LogOptions): Steps<boolean> {
+    const name = partitionFolderName(topic, partition)
+    try {
+      yield* this.open({ topic, partition }, { create: false, ...options })
+      this.#parts.offline.delete(name)
+      return true
+    } catch (error) {
+      if (!(error instanceof KafkatsError)) throw error
+      try {
+        if (!isOutOfSpace(error) || this.#parts.options.areReplicas === true) throw error
+        yield* this.open({ topic, partition }, { ...options, readOnly: true }, error)
+        this.#parts.offline.delete(name)
+      } catch (second) {
+        if (!(second instanceof KafkatsError)) throw second
+        this.setOffline({ topic, partition }, error)
+      }
+      return false
+    }
+  }
+
+  /** @param writeFailure why the log is opened with `readOnly` in a root that is not */
+  *open(
+    { topic, partition }: TopicPartition,
+    options: LogOptions,
+    writeFailure?: unknown,
+  ): Steps<ManagedLog> {
+    const { configOf, readOnly, fs, now, areReplicas } = this.#parts.options
+    const name = partitionFolderName(topic, partition)
+    const dir = pathIn(this.#parts.root, name)
+    const highWatermark = this.#parts.startup.highWatermarks.get(name)
+    const changesBefore = this.#configChanges
+    const log = yield* (writeFailure === undefined ? openAsLeft : openRecoveredInMemory)(dir, {
+      config: configOf(topic),
+      highWatermark:
+        highWatermark === undefined && areReplicas !== true ? 'logEndOffset' : 'manual',
+      readOnly,
+      rootIsLocked: readOnly !== true,
+      fs,
+      now,
+      producerIdExpirationMs: this.#parts.options.producerIdExpirationMs,
+      acceptLoss: this.#parts.options.acceptLoss,
+      onLoss: this.#parts.options.onLoss,
+      backgroundSync: this.backgroundSyncOf(topic, name),
+      hasTooManySegments: this.#parts.options.onSegmentLimit && this.#segmentLimit(name),
+      beforeTruncation: (offset) => {
+        if (this.#parts.cleaner.lowerTo(name, offset))
+          runToCompletion(this.#parts.checkpoints.writeSome('cleaner', false))
+      },
+      ...options,
+    })
+    try {
+      if (this.#configChanges !== changesBefore) log.updateConfig(parseLogConfig(configOf(topic)))
+      if (highWatermark !== undefined) log.updateHighWatermark(highWatermark)
+      const managed = { topic, partition, log, topicId: log.topicId, writeFailure }
+      this.#parts.logs.set(name, managed)
+      return managed
+    } catch (error) {
+      log.abandon()
+      throw error
+    }
+  }
+
+  backgroundSyncOf(topic: string, name: string, newTopicId?: string): LogOptions['backgroundSync'] {
+    if (this.#parts.options.backgroundSync !== true) return undefined
+    const onFailure = (error: unknown): void => this.#parts.options.onLateFailure?.(name, error)
+    const checkpoint = this.#parts.checkpoints.of(name)
+    return { run: (job) => this.#parts.disk.run(topic, job), onFailure, checkpoint, newTopicId }
+  }
+}

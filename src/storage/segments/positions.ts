@@ -1,0 +1,240 @@
+import { CorruptBatchError, CorruptIndexError } from '../../errors.ts'
+import type { Batch } from '../../records/batch.ts'
+import { MAGIC_VALUE_V2, RECORD_BATCH_OVERHEAD } from '../../records/layout.ts'
+import { LegacyBatch } from '../../records/legacy-message.ts'
+import { RecordBatch } from '../../records/record-batch.ts'
+import type { BatchScanner } from './batch-scanner.ts'
+import type { Steps } from '../../concurrency/steps.ts'
+import type { OffsetIndex } from './offset-index.ts'
+import type { LogFile } from './log-file.ts'
+
+/** An offset index is sparse if it has fewer entries than one for so many bytes. */
+const SPARSE_BYTES = 2 * 1024 * 1024
+
+/** How many batch headers a walk reads in one step. It is also the distance between waypoints. */
+export const HEADERS_PER_STEP = 1000
+
+export interface BatchPosition {
+  readonly position: number
+  readonly sizeInBytes: number
+  readonly baseOffset: bigint
+}
+
+export type VisitHeader = (
+  batch: Batch,
+  position: number,
+  scanner: BatchScanner,
+) => 'stop' | undefined
+
+/** What a search needs of a segment. */
+interface SearchedSegment {
+  readonly baseOffset: bigint
+  readonly size: number
+  readonly isReadOnly: boolean
+  readonly logPath: string
+  readonly offsetIndex: OffsetIndex
+  scanner(options: { readonly start: number; readonly read: 'headers' }): BatchScanner
+}
+
+/** Finds the byte position of an offset in a segment: by the offset index, and from there by walking the headers of batches. */
+export class SegmentPositions {
+  readonly #segment: SearchedSegment
+  readonly #log: LogFile
+  #waypoints: Waypoints | undefined
+  #passAppended: ReturnType<Waypoints['passing']> | undefined
+
+  constructor(segment: SearchedSegment, log: LogFile) {
+    this.#segment = segment
+    this.#log = log
+  }
+
+  /** Undefined unless the segment is read-only or its offset index is sparse. */
+  get waypoints(): Waypoints | undefined {
+    const segment = this.#segment
+    const { size } = segment
+    const areNeeded =
+      segment.isReadOnly ||
+      (size > SPARSE_BYTES && size > SPARSE_BYTES * (segment.offsetIndex.entries + 1))
+    return areNeeded ? (this.#waypoints ??= new Waypoints()) : undefined
+  }
+
+  /** With a large `index.interval.bytes` the appends set the waypoints, because no walk would keep up with a busy producer. */
+  noteAppended(batch: Batch, position: number, indexIntervalBytes: number): void {
+    if (indexIntervalBytes < SPARSE_BYTES) return
+    this.#passAppended ??= (this.#waypoints ??= new Waypoints()).passing(batch.lastOffset)
+    this.#passAppended(batch, position)
+  }
+
+  /** Forgets the waypoints, because the segment is truncated or recovered. */
+  reset(): void {
+    this.#waypoints = this.#passAppended = undefined
+  }
+
+  #scan(start: number, visit: VisitHeader): number {
+    return this.#log.scan({ start, name: this.#segment.logPath }, visit)
+  }
+
+  /** See `LogSegment.translateOffset`. */
+  find(offset: bigint, unpacks: boolean): BatchPosition | undefined {
+    let found: BatchPosition | undefined
+    const { waypoints } = this
+    const pass = waypoints?.passing(offset)
+    const start = Math.max(this.#positionFor(offset), waypoints?.positionFor(offset) ?? 0)
+    this.#scan(start, (batch, position, scanner) => {
+      if (batch.lastOffset < offset) return void pass?.(batch, position)
+      const isWrapper = batch instanceof LegacyBatch && batch.isCompressed
+      const known = isWrapper && unpacks ? scanner.whole(batch) : batch
+      const baseOffset = isWrapper && !unpacks ? offset : known.baseOffset
+      found = { position, sizeInBytes: batch.sizeInBytes, baseOffset }
+      return 'stop'
+    })
+    return found
+  }
+
+  /** {@link find} by {@link searchAsKafka}. */
+  findAsKafka(offset: bigint): BatchPosition | undefined {
+    // A log that may be damaged is not decompressed to examine it.
+    if (this.#segment.isReadOnly) return this.find(offset, false)
+    const start = Math.max(this.#positionFor(offset), 0)
+    return searchAsKafka(offset, (visit) => this.#scan(start, visit))
+  }
+
+  /**
+   * Byte position from which on to look for `offset`.
+   * @throws CorruptIndexError if the index has a negative one, which Kafka refuses, too
+   */
+  indexedPosition(offset: bigint): number {
+    const position = this.#positionFor(offset)
+    if (position >= 0) return position
+    throw new CorruptIndexError(`the entry for offset ${offset} has position ${position}`, {
+      file: this.#segment.offsetIndex.path,
+      offset,
+      hint: '"kafkats reindex" rebuilds the indexes from the log',
+    })
+  }
+
+  /** Read-only, an index entry must fit the log to be believed; otherwise it may be anything, even negative. */
+  #positionFor(offset: bigint): number {
+    const readOnly = this.#segment.isReadOnly
+    const entry = this.#segment.offsetIndex.lookup(offset, readOnly)
+    if (!readOnly) return entry.position
+    const passed = this.waypoints?.positionFor(offset) ?? 0
+    const isBetter = entry.position > passed && this.#isBatchAt(entry.position, entry.offset)
+    return isBetter ? entry.position : passed
+  }
+
+  #isBatchAt(position: number, lastOffset: bigint): boolean {
+    if (position < 0 || position > this.#segment.size - RECORD_BATCH_OVERHEAD) return false
+    let fits = false
+    try {
+      this.#scan(position, (batch) => {
+        // before 4.1 an entry held the last offset of the whole append call, which may lie a few batches on
+        fits =
+          batch.magic <= 2 &&
+          batch.lastOffset <= lastOffset &&
+          batch.lastOffset >= this.#segment.baseOffset
+        return 'stop'
+      })
+    } catch (error) {
+      if (!(error instanceof CorruptBatchError)) throw error
+    }
+    return fits
+  }
+}
+
+/**
+ * The batch that holds `offset` or follows it. Base offsets decide, the last offset only of the batch before. That costs one more
+ * header, and in a log with other offsets than it should have it finds another batch. Old batches are decompressed.
+ *
+ * Kafka: common/record/FileRecords.java, searchForOffsetFromPosition
+ * @param scan walks the headers from where the search begins
+ */
+function searchAsKafka(
+  offset: bigint,
+  scan: (visit: VisitHeader) => void,
+): BatchPosition | undefined {
+  let found: BatchPosition | undefined
+  // Of the batch before, in pieces: this runs for every batch between two index entries.
+  let positionBefore = -1
+  let sizeBefore = 0
+  let baseBefore = 0n
+  let lastBefore: number | bigint = 0
+  const before = (): BatchPosition | undefined => {
+    if (positionBefore < 0) return undefined
+    const last =
+      typeof lastBefore === 'bigint'
+        ? lastBefore
+        : BigInt.asIntN(64, baseBefore + BigInt(lastBefore))
+    if (last < offset) return undefined
+    return { position: positionBefore, sizeInBytes: sizeBefore, baseOffset: baseBefore }
+  }
+  scan((batch, position, scanner) => {
+    const { sizeInBytes } = batch
+    const { baseOffset } = batch.magic < MAGIC_VALUE_V2 ? scanner.whole(batch) : batch
+    if (baseOffset < offset) {
+      positionBefore = position
+      sizeBefore = sizeInBytes
+      baseBefore = baseOffset
+      lastBefore = batch instanceof RecordBatch ? batch.lastOffsetDelta : batch.lastOffset
+      return undefined
+    }
+    found = (baseOffset > offset ? before() : undefined) ?? { position, sizeInBytes, baseOffset }
+    return 'stop'
+  })
+  return found ?? before()
+}
+
+interface Waypoint {
+  readonly position: number
+  /** No batch that was passed on the way to it ends above this. */
+  readonly lastOffset: bigint
+}
+
+/** Places that searches have passed in a segment whose offset index may be missing, sparse or far behind. */
+export class Waypoints {
+  /** By position. */
+  readonly #all: Waypoint[] = []
+
+  /** Byte position from which on to look for `offset`; 0 if none is known. */
+  positionFor(offset: bigint): number {
+    return this.#before(offset)?.position ?? 0
+  }
+
+  #before(offset: bigint): Waypoint | undefined {
+    return this.#all.findLast(({ lastOffset }) => lastOffset < offset)
+  }
+
+  /** For one search for `offset`. @returns takes each batch that it passes, and says whether a step is over */
+  passing(offset: bigint): (batch: Batch, position: number) => boolean {
+    let count = 0
+    let lastOffset = this.#before(offset)?.lastOffset ?? -1n
+    return (batch, start) => {
+      if (batch.lastOffset > lastOffset) lastOffset = batch.lastOffset
+      if (++count % HEADERS_PER_STEP !== 0) return false
+      const position = start + batch.sizeInBytes
+      const at = this.#all.findLastIndex((each) => each.position < position) + 1
+      this.#all.splice(at, Number(this.#all[at]?.position === position), { position, lastOffset })
+      return true
+    }
+  }
+
+  /** Walks to `offset`, so that a search for it is quick afterwards. Without a step if it is so already. */
+  *approach(
+    segment: Pick<SearchedSegment, 'scanner'> & Pick<SegmentPositions, 'indexedPosition'>,
+    offset: bigint,
+  ): Steps<void> {
+    const start = Math.max(segment.indexedPosition(offset), this.positionFor(offset))
+    const scanner = segment.scanner({ start, read: 'headers' })
+    const pass = this.passing(offset)
+    try {
+      for (;;) {
+        const { position } = scanner
+        const batch = scanner.next()
+        if (batch === undefined || batch.lastOffset >= offset) return
+        if (pass(batch, position)) yield
+      }
+    } finally {
+      scanner.close()
+    }
+  }
+}

@@ -1,0 +1,84 @@
+/** What a segment ends with, found by walking the headers that follow the last entries of its indexes. */
+import { CorruptBatchError } from '../../errors.ts'
+import { offsetAfter } from '../../records/batches.ts'
+import type { BatchScanner } from './batch-scanner.ts'
+import type { Steps } from '../../concurrency/steps.ts'
+import type { OffsetIndex } from './offset-index.ts'
+import type { TimeIndex, TimestampOffset } from './time-index.ts'
+import { type BatchPosition, HEADERS_PER_STEP } from './positions.ts'
+
+/** What a walk needs of a segment. */
+interface WalkedSegment {
+  readonly baseOffset: bigint
+  readonly isReadOnly: boolean
+  readonly offsetIndex: OffsetIndex
+  readonly timeIndex: TimeIndex
+  translateOffsetAsKafka(offset: bigint): BatchPosition | undefined
+  indexedPosition(offset: bigint): number
+  scanner(options: {
+    readonly start: number
+    readonly end?: number
+    readonly read: 'headers'
+  }): BatchScanner
+}
+
+/**
+ * The last entry of the time index, unless a batch after it has a larger timestamp.
+ * @param cut what it would be after a truncation to that offset, whose batch begins at that position
+ */
+export function* readLargestTimestamp(
+  segment: WalkedSegment,
+  cut?: { readonly offset: bigint; readonly position: number },
+): Steps<TimestampOffset> {
+  const { timeIndex } = segment
+  let largest = cut === undefined ? timeIndex.lastEntry : timeIndex.lastBelow(cut.offset)
+  const start = segment.indexedPosition(largest.offset)
+  const scanner = segment.scanner({ start, read: 'headers', ...(cut && { end: cut.position }) })
+  let count = 0
+  try {
+    for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
+      if (batch.maxTimestamp > largest.timestamp)
+        largest = { timestamp: batch.maxTimestamp, offset: batch.lastOffset }
+      if (++count % HEADERS_PER_STEP === 0) yield
+    }
+    return largest
+  } finally {
+    scanner.close()
+  }
+}
+
+/** See `LogSegment.readNextOffset`. The last entry of the index may lie millions of batches before the end. */
+export function* readNextOffset(segment: WalkedSegment): Steps<bigint> {
+  let next = segment.baseOffset
+  let scanner: BatchScanner | undefined
+  let count = 0
+  try {
+    const first = segment.translateOffsetAsKafka(segment.offsetIndex.lastOffset)
+    if (first === undefined) return next
+    scanner = segment.scanner({ start: first.position, read: 'headers' })
+    for (let batch = scanner.next(); batch !== undefined; batch = scanner.next()) {
+      next = offsetAfter(batch)
+      if (++count % HEADERS_PER_STEP === 0) yield
+    }
+  } catch (error) {
+    // Read-only, the log ends before the damage; reading further reports it.
+    if (!segment.isReadOnly || !(error instanceof CorruptBatchError)) throw error
+  } finally {
+    scanner?.close()
+  }
+  return next
+}
+
+/** Whether no bytes follow the batch at which {@link readNextOffset} ends. */
+export function* endsWithWholeBatch(segment: WalkedSegment): Steps<boolean> {
+  const start = segment.translateOffsetAsKafka(segment.offsetIndex.lastOffset)?.position
+  if (start === undefined) return false
+  const scanner = segment.scanner({ start, read: 'headers' })
+  try {
+    for (let count = 1; scanner.next() !== undefined; count++)
+      if (count % HEADERS_PER_STEP === 0) yield
+    return scanner.position === scanner.end
+  } finally {
+    scanner.close()
+  }
+}
