@@ -68,8 +68,6 @@ export async function bundle(folder = ROOT): Promise<Metafile> {
     splitting: true,
     format: 'esm',
     external: EXTERNAL,
-    // Has its WebAssembly in itself, not in a file beside it.
-    alias: { '@platformatic/wasm-utils': '@platformatic/wasm-utils/bundled' },
     banner: { js: BANNER },
     // Names and lines stay readable: minified, it starts no faster. The maps are for DEBUG=* in a clone, see bin/run.js.
     sourcemap: true,

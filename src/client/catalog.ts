@@ -1,7 +1,7 @@
 import { ERROR_CODES } from '../error-codes.ts'
 import type { DescribeConfigsResourceResult } from '../protocol/messages/describe-configs-response.ts'
 import type { MetadataResponseTopic } from '../protocol/messages/metadata-response.ts'
-import type { Cluster } from './cluster.ts'
+import { type Cluster, metadataRequest } from './cluster.ts'
 import { DESCRIBE_CONFIGS, METADATA_WITH_IDS } from './exchanges.ts'
 
 /** A partition's leader; −1 for none. */
@@ -41,12 +41,10 @@ const DEFAULT_CONFIG = 5
 
 /** All topics that the user may see, each with its id. Throws BrokerRefusedError for a Kafka before 2.8. */
 export async function readCatalog(cluster: Cluster): Promise<Catalog> {
-  const { clusterId, brokers, topics } = await cluster.sendToAny(METADATA_WITH_IDS, {
-    topics: null,
-    allowAutoTopicCreation: false,
-    includeClusterAuthorizedOperations: false,
-    includeTopicAuthorizedOperations: false,
-  })
+  const { clusterId, brokers, topics } = await cluster.sendToAny(
+    METADATA_WITH_IDS,
+    metadataRequest(null),
+  )
   return {
     clusterId: clusterId ?? '',
     brokers: brokers.map(({ nodeId }) => nodeId),

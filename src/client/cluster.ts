@@ -1,182 +1,334 @@
-import type * as Library from '@platformatic/kafka'
-import type { Base, Connection } from '@platformatic/kafka'
-import { setTimeout as sleep } from 'node:timers/promises'
-import { ERROR_CODES, errorName, type ErrorName } from '../error-codes.ts'
 import { ZERO_UUID } from '../bytes/uuid.ts'
-import { sendOn, commonVersion, type ServedVersions } from './send-on.ts'
-import { CLIENT_ID, libraryOptions, type Credentials } from './credentials.ts'
-import { METADATA, type Exchange } from './exchanges.ts'
-import { clientLibrary } from './library.ts'
+import { Retries } from '../concurrency/retries.ts'
+import { ERROR_CODES, errorName, RETRIABLE_ERRORS } from '../error-codes.ts'
+import { BrokerRefusedError, BrokerUnreachableError, KafkatsError } from '../errors.ts'
+import type { MetadataRequest } from '../protocol/messages/metadata-request.ts'
+import type { MetadataResponse } from '../protocol/messages/metadata-response.ts'
+import { formatHostPort, parseHostPort } from '../text/host-port.ts'
+import type { ClientSettings, GivenSettings } from './client-settings.ts'
+import { type Exchange, METADATA } from './exchanges.ts'
+import { type Address, NodeConnection } from './node-connection.ts'
+import { protocolMismatch } from './protocol-mismatch.ts'
 import { refusal } from './refusal.ts'
-import { isClosedAtOnce, unreachable } from './unreachable.ts'
+import { resolveSettings } from './resolve-settings.ts'
+import { isCertificateProblem } from './unreachable.ts'
 
-export interface ClusterOptions extends Credentials {
-  /** `host:port` of brokers to ask first. */
+export interface ClusterOptions extends GivenSettings {
+  /** `host:port` of the brokers to connect to first, with commas between them. */
   readonly bootstrap: string
+  /** Called when requests have failed for some seconds and are still repeated. */
+  readonly onNote?: ((text: string) => void) | undefined
 }
-
-const CONNECT_MS = 10_000
-const REQUEST_MS = 60_000
-const RETRIES = 3
-const RETRY_MS = 250
-const ATTEMPTS = 20
 
 /** The brokers of a cluster, by their ids. */
 export type Brokers = Pick<Cluster, 'send' | 'bootstrap' | 'close' | 'leadersOf'>
 
-/**
- * A cluster as its clients see it. Finding brokers, connecting, TLS and SASL are the library's; requests and answers go
- * through our own codecs, so that batches stay byte for byte as a log holds them.
- */
+/** An address where no broker has ever answered is most likely wrong, so the first contact is not repeated for long. */
+const FIRST_CONTACT_MS = 700
+const NOTE_AFTER_MS = 3000
+/** `max.in.flight.requests.per.connection` */
+const MAX_IN_FLIGHT = 5
+
+interface Link {
+  readonly node: Promise<NodeConnection>
+  /** What {@link node} has resolved to. */
+  opened?: NodeConnection
+  readonly closing: AbortController
+}
+
+/** A cluster as its clients see it: the addresses of its brokers, a connection to each, and one deadline for repeating requests. */
 export class Cluster {
   readonly bootstrap: string
-  readonly #library: typeof Library
-  readonly #client: Base
-  readonly #versions: ServedVersions
+  readonly settings: ClientSettings
+  readonly #onNote: ClusterOptions['onNote']
+  readonly #closing = new AbortController()
+  /** By `host:port`. */
+  readonly #links = new Map<string, Link>()
+  /** By node id, from the latest metadata that named the broker. */
+  readonly #brokers = new Map<number, Address>()
+  /** Where a request for any broker goes, in the order in which they are tried; by `host:port`. */
+  readonly #candidates: Map<string, Address>
+  /** The ids that topics had when they were first looked up. */
+  readonly #topicIds = new Map<string, string>()
+  /** Partitions that fail together share one request for the leaders of their topic. */
+  readonly #lookups = new Map<string, Promise<readonly number[]>>()
+  #notedAtMs = -Infinity
 
-  private constructor(
-    bootstrap: string,
-    library: typeof Library,
-    client: Base,
-    versions: ServedVersions,
-  ) {
+  private constructor({ bootstrap, onNote }: ClusterOptions, settings: ClientSettings) {
     this.bootstrap = bootstrap
-    this.#library = library
-    this.#client = client
-    this.#versions = versions
+    this.settings = settings
+    this.#onNote = onNote
+    const addresses = bootstrap.split(',').map(parseHostPort)
+    this.#candidates = new Map(addresses.map((address) => [formatHostPort(address), address]))
   }
 
-  /** Throws BrokerUnreachableError. Close what it returns. */
+  /**
+   * Close what it returns.
+   * @throws BrokerUnreachableError, BrokerRefusedError for a login that is rejected, InvalidConfigError
+   */
   static async connect(options: ClusterOptions): Promise<Cluster> {
-    const brokers = options.bootstrap.split(',')
-    for (let first = 0; ; first++) {
-      try {
-        return await Cluster.#connect(
-          [...brokers.slice(first), ...brokers.slice(0, first)],
-          options,
-        )
-      } catch (error) {
-        // A proxy before a dead broker takes connections and closes them. The library asks no other address then.
-        if (first === brokers.length - 1 || !isClosedAtOnce(error)) {
-          throw unreachable(options.bootstrap, error)
-        }
-      }
-    }
-  }
-
-  static async #connect(
-    bootstrapBrokers: string[],
-    { bootstrap, ...options }: ClusterOptions,
-  ): Promise<Cluster> {
-    const library = await clientLibrary()
-    const client = new library.Base({
-      clientId: CLIENT_ID,
-      bootstrapBrokers,
-      connectTimeout: CONNECT_MS,
-      requestTimeout: REQUEST_MS,
-      retries: RETRIES,
-      retryDelay: RETRY_MS,
-      ...libraryOptions(library, options),
-    })
+    const cluster = new Cluster(options, await resolveSettings(options))
     try {
-      const apis = await client.listApis()
-      const versions = new Map(
-        apis.map(({ apiKey, minVersion, maxVersion }) => [
-          apiKey,
-          { min: minVersion, max: maxVersion },
-        ]),
-      )
-      return new Cluster(bootstrap, library, client, versions)
+      await cluster.#makeFirstContact()
+      return cluster
     } catch (error) {
-      await client.close().catch(() => undefined)
+      await cluster.close()
       throw error
     }
   }
 
+  async #makeFirstContact(): Promise<void> {
+    const retries = new Retries(FIRST_CONTACT_MS)
+    for (;;) {
+      const failures: KafkatsError[] = []
+      for (const address of [...this.#candidates.values()]) {
+        try {
+          return this.#learn(await this.#sendTo(address, METADATA, metadataRequest([])))
+        } catch (error) {
+          if (!(error instanceof BrokerUnreachableError)) throw error
+          failures.push((await protocolMismatch(address, this.settings, error)) ?? error)
+        }
+      }
+      // Only an error that knows its cause has a hint.
+      const known = failures.find((each) => each.hint !== undefined || isCertificateProblem(each))
+      if (known !== undefined) throw known
+      if (await retries.pause()) continue
+      throw this.#noneAnswers(
+        failures,
+        'give --bootstrap-server the address of a running broker, HOST:PORT',
+      )
+    }
+  }
+
   /**
-   * The brokers that lead a topic's partitions, by partition; -1 for one without a leader. The library's own answer leaves
-   * out internal topics, and is an error if a single partition has no leader.
-   *
+   * Repeats an attempt after the errors that Kafka calls retriable and after a lost connection, until the deadline of
+   * {@link ClientSettings.retryTimeoutMs}.
+   * @param mayRepeat narrows which errors those are
+   */
+  async retrying<T>(
+    attempt: () => Promise<T>,
+    mayRepeat: (error: KafkatsError) => boolean = () => true,
+  ): Promise<T> {
+    const { retryTimeoutMs } = this.settings
+    const retries = new Retries(retryTimeoutMs, this.#closing.signal)
+    for (;;) {
+      try {
+        return await attempt()
+      } catch (error) {
+        if (!(error instanceof KafkatsError) || !isRetriable(error) || !mayRepeat(error))
+          throw error
+        this.#note(error, retries.elapsedMs)
+        // The broker that gave the metadata may be the one that is out of date.
+        const [first] = this.#candidates.values()
+        if (first !== undefined) this.#tryLast(first)
+        if (await retries.pause()) continue
+        const hint = `it was tried for ${retryTimeoutMs / 1000} s; --retry-timeout sets that time`
+        throw reworded(
+          error,
+          error.message,
+          error.hint === undefined ? hint : `${error.hint}; ${hint}`,
+        )
+      }
+    }
+  }
+
+  #note(error: KafkatsError, elapsedMs: number): void {
+    const { retryTimeoutMs } = this.settings
+    if (elapsedMs < NOTE_AFTER_MS || performance.now() < this.#notedAtMs + retryTimeoutMs) return
+    this.#notedAtMs = performance.now()
+    const name = error.kafkaError === undefined ? '' : ` [${error.kafkaError}]`
+    this.#onNote?.(`${error.message}${name}; trying again for up to ${retryTimeoutMs / 1000} s`)
+  }
+
+  /**
+   * The brokers that lead a topic's partitions, by partition; -1 for one without a leader.
    * @param options.create creates a missing topic, if the cluster allows it
    */
   async leadersOf(
     topic: string,
-    options: { readonly create?: boolean } = {},
+    { create = false }: { readonly create?: boolean } = {},
   ): Promise<readonly number[]> {
-    for (let attempt = 1; ; attempt++) {
-      const { topics } = await this.sendToAny(METADATA, {
-        topics: [{ topicId: ZERO_UUID, name: topic }],
-        allowAutoTopicCreation: options.create === true,
-        includeClusterAuthorizedOperations: false,
-        includeTopicAuthorizedOperations: false,
-      })
-      const { errorCode, partitions } = topics[0] ?? NO_TOPIC
-      if (errorCode === ERROR_CODES.NONE) {
-        const leaders: number[] = Array.from({ length: partitions.length }, () => -1)
-        for (const { partitionIndex, leaderId } of partitions) leaders[partitionIndex] = leaderId
-        const isComplete = !options.create || leaders.every((leader) => leader >= 0)
-        if (isComplete || attempt === ATTEMPTS) return leaders
-      } else {
-        const name = errorName(errorCode)
-        const isBeingMade = options.create === true && BEING_MADE.includes(name)
-        const isLast = attempt === ATTEMPTS || !isBeingMade
-        if (isLast) throw refusal(name, `${this.bootstrap} has no topic ${topic}`)
+    // A broker says that a topic is unknown both while it creates it and if it never will.
+    const creation = new Retries(create ? CREATION_MS : 0, this.#closing.signal)
+    for (;;) {
+      try {
+        return await this.retrying(
+          () => this.#lookUp(topic, create),
+          (error) => !isUnknownTopic(error),
+        )
+      } catch (error) {
+        if (!isUnknownTopic(error) || !(await creation.pause())) throw error
       }
-      await sleep(RETRY_MS)
     }
   }
 
-  /** Asks a broker that can be connected to. */
+  /** {@link leadersOf} as one attempt, for a request that is being repeated. */
+  currentLeadersOf(topic: string): Promise<readonly number[]> {
+    let lookup = this.#lookups.get(topic)
+    if (lookup === undefined) {
+      lookup = this.#lookUp(topic, false).finally(() => this.#lookups.delete(topic))
+      this.#lookups.set(topic, lookup)
+    }
+    return lookup
+  }
+
+  async #lookUp(topic: string, create: boolean): Promise<readonly number[]> {
+    const { topics } = await this.sendToAny(METADATA, metadataRequest([topic], create))
+    const { errorCode, partitions, topicId = ZERO_UUID } = topics[0] ?? NO_TOPIC
+    if (errorCode !== ERROR_CODES.NONE) {
+      const isMissing = errorCode === ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION
+      const problem = isMissing ? 'has no topic' : 'does not describe the topic'
+      throw refusal(errorName(errorCode), `${this.bootstrap} ${problem} ${topic}`)
+    }
+    if (topicId !== ZERO_UUID) {
+      if ((this.#topicIds.get(topic) ?? topicId) !== topicId) {
+        throw new BrokerRefusedError(`the topic ${topic} was deleted and created again meanwhile`)
+      }
+      this.#topicIds.set(topic, topicId)
+    }
+    const leaders: number[] = Array.from({ length: partitions.length }, () => -1)
+    for (const { partitionIndex, leaderId } of partitions) leaders[partitionIndex] = leaderId
+    return leaders
+  }
+
+  /** Sends a request to the first broker that answers it. */
   async sendToAny<Q, A>(exchange: Exchange<Q, A>, value: Q): Promise<A> {
-    return this.send(await this.#anyBroker(), exchange, value)
-  }
-
-  /** One that can be connected to. */
-  async #anyBroker(): Promise<number> {
-    let failure: unknown
-    try {
-      const { brokers } = await this.#client.metadata({ topics: [], forceUpdate: true })
-      for (const node of brokers.keys()) {
-        try {
-          await this.#connectionTo(node)
-          return node
-        } catch (error) {
-          failure = error
+    const failures: KafkatsError[] = []
+    for (const address of [...this.#candidates.values()]) {
+      try {
+        const response = await this.#sendTo(address, exchange, value)
+        if (exchange.request.apiKey === METADATA.request.apiKey) {
+          this.#learn(response as MetadataResponse)
         }
+        return response
+      } catch (error) {
+        if (!(error instanceof BrokerUnreachableError)) throw error
+        failures.push(error)
       }
-    } catch (error) {
-      failure = error
     }
-    throw unreachable(this.bootstrap, failure)
+    throw this.#noneAnswers(failures)
   }
 
-  /** Asks one broker. Errors inside the answer are the caller's. */
-  async send<Q, A>(node: number, exchange: Exchange<Q, A>, value: Q): Promise<A> {
-    const version = commonVersion(this.#versions, exchange, this.bootstrap)
-    const connection = await this.#connectionTo(node)
+  /** Sends a request to one broker, once. Errors inside the response are the caller's. */
+  send<Q, A>(brokerId: number, exchange: Exchange<Q, A>, value: Q): Promise<A> {
+    return this.#withBroker(brokerId, (address) => this.#sendTo(address, exchange, value))
+  }
+
+  /** Connects to a broker, for a caller that has to know whether a failed request can have arrived. */
+  async reach(brokerId: number): Promise<void> {
+    await this.#withBroker(brokerId, (address) => this.#connectTo(address))
+  }
+
+  close(): Promise<void> {
+    this.#closing.abort()
+    for (const { closing } of this.#links.values()) closing.abort()
+    return Promise.resolve()
+  }
+
+  /** Makes a failure name the broker. */
+  async #withBroker<T>(brokerId: number, work: (address: Address) => Promise<T>): Promise<T> {
+    if (!this.#brokers.has(brokerId)) await this.sendToAny(METADATA, metadataRequest([]))
+    const address = this.#brokers.get(brokerId)
+    if (address === undefined) {
+      throw refusal('LEADER_NOT_AVAILABLE', `broker ${brokerId} of ${this.bootstrap} is not known`)
+    }
     try {
-      return await sendOn(this.#library, connection, exchange, version, value)
+      return await work(address)
     } catch (error) {
-      throw unreachable(this.bootstrap, error)
+      if (!(error instanceof BrokerUnreachableError)) throw error
+      const isGiven = this.bootstrap.split(',').includes(formatHostPort(address))
+      const hint = isGiven ? undefined : "the address is from that broker's advertised.listeners"
+      throw reworded(error, `broker ${brokerId} at ${error.message}`, error.hint ?? hint)
     }
   }
 
-  async #connectionTo(node: number): Promise<Connection> {
-    let connection: Connection | undefined
+  async #sendTo<Q, A>(address: Address, exchange: Exchange<Q, A>, value: Q): Promise<A> {
     try {
-      connection = (await this.#client.connectToBrokers([node])).get(node)
+      return await (await this.#connectTo(address)).send(exchange, value)
     } catch (error) {
-      throw unreachable(this.bootstrap, error)
+      if (error instanceof BrokerUnreachableError) this.#tryLast(address)
+      throw error
     }
-    if (connection !== undefined) return connection
-    throw refusal('LEADER_NOT_AVAILABLE', `broker ${node} of ${this.bootstrap} is not known`)
   }
 
-  async close(): Promise<void> {
-    await this.#client.close().catch(() => undefined)
+  async #connectTo(address: Address): Promise<NodeConnection> {
+    if (this.#closing.signal.aborted) throw new BrokerRefusedError('the client is closed')
+    const key = formatHostPort(address)
+    let link = this.#links.get(key)
+    if (link === undefined || link.opened?.isClosed === true) {
+      const closing = new AbortController()
+      const { settings } = this
+      const node = NodeConnection.open(address, settings, settings.requestTimeoutMs, closing.signal)
+      this.#links.set(key, (link = { node, closing }))
+    }
+    try {
+      link.opened = await link.node
+    } catch (error) {
+      if (this.#links.get(key) === link) this.#links.delete(key)
+      throw error
+    }
+    link.opened.maxInFlight = MAX_IN_FLIGHT
+    return link.opened
+  }
+
+  #learn({ brokers }: MetadataResponse): void {
+    for (const { nodeId, host, port } of brokers) {
+      this.#brokers.set(nodeId, { host, port })
+      this.#candidates.set(formatHostPort({ host, port }), { host, port })
+    }
+  }
+
+  #tryLast(address: Address): void {
+    this.#candidates.delete(formatHostPort(address))
+    this.#candidates.set(formatHostPort(address), address)
+  }
+
+  /** One error for the failures at all addresses. */
+  #noneAnswers(failures: readonly KafkatsError[], hint?: string): KafkatsError {
+    const messages = failures.map(({ message }) => message)
+    const message =
+      messages.length === 1
+        ? messages.join()
+        : `${this.bootstrap} does not answer at any address: ${messages.join('; ')}`
+    return new BrokerUnreachableError(message, { cause: failures[0]?.cause, hint })
   }
 }
 
-const NO_TOPIC = { errorCode: ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION, partitions: [] }
-/** What a broker answers while it creates a topic. */
-const BEING_MADE: readonly ErrorName[] = ['UNKNOWN_TOPIC_OR_PARTITION', 'LEADER_NOT_AVAILABLE']
+const NO_TOPIC = {
+  errorCode: ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION,
+  partitions: [],
+  topicId: ZERO_UUID,
+}
+/** How long a broker may take to create a topic. */
+const CREATION_MS = 5000
+
+/** @param topics null for all */
+export function metadataRequest(topics: readonly string[] | null, create = false): MetadataRequest {
+  return {
+    topics: topics?.map((name) => ({ topicId: ZERO_UUID, name })) ?? null,
+    allowAutoTopicCreation: create,
+    includeClusterAuthorizedOperations: false,
+    includeTopicAuthorizedOperations: false,
+  }
+}
+
+export function isRetriable(error: KafkatsError): boolean {
+  if (error instanceof BrokerUnreachableError) return !isCertificateProblem(error)
+  if (!(error instanceof BrokerRefusedError) || error.kafkaError === undefined) return false
+  return RETRIABLE_ERRORS.has(error.kafkaError)
+}
+
+function isUnknownTopic(error: unknown): boolean {
+  return error instanceof KafkatsError && error.kafkaError === 'UNKNOWN_TOPIC_OR_PARTITION'
+}
+
+/** The same error of a broker or a connection in other words. */
+export function reworded(
+  error: KafkatsError,
+  message: string,
+  hint: string | undefined,
+): KafkatsError {
+  const { kafkaError, offset, cause } = error
+  const Kind = error instanceof BrokerUnreachableError ? BrokerUnreachableError : BrokerRefusedError
+  return new Kind(message, { kafkaError, offset, cause, hint })
+}

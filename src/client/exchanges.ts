@@ -1,8 +1,12 @@
 import type { Message } from '../protocol/message.ts'
+import { API_VERSIONS_REQUEST } from '../protocol/messages/api-versions-request.ts'
+import { API_VERSIONS_RESPONSE } from '../protocol/messages/api-versions-response.ts'
 import { DESCRIBE_CONFIGS_REQUEST } from '../protocol/messages/describe-configs-request.ts'
 import { DESCRIBE_CONFIGS_RESPONSE } from '../protocol/messages/describe-configs-response.ts'
 import { FETCH_REQUEST } from '../protocol/messages/fetch-request.ts'
 import { FETCH_RESPONSE } from '../protocol/messages/fetch-response.ts'
+import { INIT_PRODUCER_ID_REQUEST } from '../protocol/messages/init-producer-id-request.ts'
+import { INIT_PRODUCER_ID_RESPONSE } from '../protocol/messages/init-producer-id-response.ts'
 import { LIST_GROUPS_REQUEST } from '../protocol/messages/list-groups-request.ts'
 import { LIST_GROUPS_RESPONSE } from '../protocol/messages/list-groups-response.ts'
 import { LIST_OFFSETS_REQUEST } from '../protocol/messages/list-offsets-request.ts'
@@ -13,6 +17,11 @@ import { OFFSET_FETCH_REQUEST } from '../protocol/messages/offset-fetch-request.
 import { OFFSET_FETCH_RESPONSE } from '../protocol/messages/offset-fetch-response.ts'
 import { PRODUCE_REQUEST } from '../protocol/messages/produce-request.ts'
 import { PRODUCE_RESPONSE } from '../protocol/messages/produce-response.ts'
+import { SASL_AUTHENTICATE_REQUEST } from '../protocol/messages/sasl-authenticate-request.ts'
+import { SASL_AUTHENTICATE_RESPONSE } from '../protocol/messages/sasl-authenticate-response.ts'
+import { SASL_HANDSHAKE_REQUEST } from '../protocol/messages/sasl-handshake-request.ts'
+import { SASL_HANDSHAKE_RESPONSE } from '../protocol/messages/sasl-handshake-response.ts'
+import { refusal } from './refusal.ts'
 
 /** A request and what answers it. */
 export interface Exchange<Q, A> {
@@ -24,7 +33,56 @@ export interface Exchange<Q, A> {
   readonly lastVersion: number
 }
 
-/** What a cluster is asked. From version 13 on Fetch and Produce name topics by their ids. */
+/** The versions of each api that a node serves, by its key; both ends are included. */
+export type ServedVersions = ReadonlyMap<number, { readonly min: number; readonly max: number }>
+
+/**
+ * The newest version of a request that both sides know.
+ * @param address for the error
+ * @throws BrokerRefusedError if there is none
+ */
+export function commonVersion<Q, A>(
+  served: ServedVersions,
+  { request, lastVersion, firstVersion }: Exchange<Q, A>,
+  address: string,
+): number {
+  const theirs = served.get(request.apiKey)
+  const version = Math.min(theirs?.max ?? -1, lastVersion)
+  const least = firstVersion ?? request.versions[0]
+  if (theirs !== undefined && version >= theirs.min && version >= least) return version
+  const name = request.name.replace(/Request$/, '')
+  const problem =
+    theirs === undefined
+      ? `does not serve ${name} requests: it is too old, or it is another kind of node`
+      : version < least
+        ? `is too old: it serves ${name} up to version ${theirs.max}, and this needs version ${least}`
+        : `is too new: it serves ${name} from version ${theirs.min} on, and kafkats knows ${lastVersion}`
+  throw refusal('UNSUPPORTED_VERSION', `${address} ${problem}`)
+}
+
+export const API_VERSIONS = {
+  request: API_VERSIONS_REQUEST,
+  response: API_VERSIONS_RESPONSE,
+  lastVersion: 3,
+} as const
+/** After version 0 the messages of a login would follow without requests around them. Kafka 1.0 has version 1. */
+export const SASL_HANDSHAKE = {
+  request: SASL_HANDSHAKE_REQUEST,
+  response: SASL_HANDSHAKE_RESPONSE,
+  firstVersion: 1,
+  lastVersion: 1,
+} as const
+export const SASL_AUTHENTICATE = {
+  request: SASL_AUTHENTICATE_REQUEST,
+  response: SASL_AUTHENTICATE_RESPONSE,
+  lastVersion: 2,
+} as const
+export const INIT_PRODUCER_ID = {
+  request: INIT_PRODUCER_ID_REQUEST,
+  response: INIT_PRODUCER_ID_RESPONSE,
+  lastVersion: 4,
+} as const
+/** From version 13 on Fetch and Produce name topics by their ids. */
 export const FETCH = { request: FETCH_REQUEST, response: FETCH_RESPONSE, lastVersion: 12 } as const
 /** {@link FETCH} of topics by their ids, so that a topic which was created again is never taken for the old one. Kafka 3.1 has it. */
 export const FETCH_BY_ID = { ...FETCH, firstVersion: 13, lastVersion: 18 } as const
@@ -42,6 +100,8 @@ export const LIST_OFFSETS = {
 export const METADATA = {
   request: METADATA_REQUEST,
   response: METADATA_RESPONSE,
+  // Before it, to ask for a topic was to create it. Kafka 0.11 has it.
+  firstVersion: 4,
   lastVersion: 12,
 } as const
 /** {@link METADATA} with the ids of topics. */

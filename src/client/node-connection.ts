@@ -1,107 +1,99 @@
-import type { Socket } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import type * as Library from '@platformatic/kafka'
-import type { Connection } from '@platformatic/kafka'
+import { SerialQueue } from '../concurrency/serial-queue.ts'
 import { ERROR_CODES, errorName } from '../error-codes.ts'
-import { API_VERSIONS_REQUEST } from '../protocol/messages/api-versions-request.ts'
-import { API_VERSIONS_RESPONSE } from '../protocol/messages/api-versions-response.ts'
-import { sendOn, commonVersion, type Pause, type ServedVersions } from './send-on.ts'
-import { CLIENT_ID, libraryOptions, type Credentials } from './credentials.ts'
-import type { Exchange } from './exchanges.ts'
+import { readResponse, readResponseInSteps, writeRequest } from '../protocol/frame.ts'
+import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
+import { formatHostPort, type HostPort } from '../text/host-port.ts'
+import type { ClientCredentials } from './credentials.ts'
+import { API_VERSIONS, commonVersion, type Exchange, type ServedVersions } from './exchanges.ts'
+import { FrameSocket } from './frame-socket.ts'
 import { HostNames } from './host-names.ts'
-import { clientLibrary } from './library.ts'
+import { logIn } from './login.ts'
 import { refusal } from './refusal.ts'
 import { unreachable } from './unreachable.ts'
 
-/** Where a node listens: a name or an IP address without brackets, and a port. */
-export interface Address {
-  readonly host: string
-  readonly port: number
-}
+/** Where a node listens. */
+export type Address = HostPort
 
-/** Every Kafka with KRaft reads this version. */
-const API_VERSIONS = {
-  request: API_VERSIONS_REQUEST,
-  response: API_VERSIONS_RESPONSE,
-  lastVersion: 3,
-} as const
+/** Returns what to wait for if other work is to have a turn. */
+export type Pause = () => Promise<void> | undefined
+
+const CLIENT_ID = 'kafkats'
 /** Controllers answer within half a second; a part of a snapshot may take longer. */
 const TIMEOUT_MS = 5000
-/** Of the requests that wait behind one that fails. */
+const MAX_CONNECT_MS = 10_000
+/** So many of the requests that wait behind a failed one are rejected in one turn of the event loop. */
 const FAILURES_PER_TURN = 100
+/** Kafka's responses to a login have about 200 bytes. */
+const MAX_LOGIN_RESPONSE_BYTES = 2048
+/** The part of its lifetime after which a login is renewed, as in Kafka's clients. */
+const RENEW_AFTER = 0.85
+/** In a response to ApiVersions the error code follows the correlation id. */
+const ERROR_CODE_POSITION = 4
 const HOST_NAMES = new HostNames()
 
 /** One connection to one node, a broker or a controller. {@link Cluster} finds the brokers of a cluster and has one for each. */
 export class NodeConnection {
   readonly address: string
-  readonly #library: typeof Library
-  readonly #connection: Connection
+  /** How many requests may be on their way at once. */
+  maxInFlight = 1
+  readonly #socket: FrameSocket
+  readonly #credentials: ClientCredentials
+  readonly #timeoutMs: number
+  readonly #queue = new SerialQueue()
+  /** Each resolves when its request has a response or has failed. */
+  readonly #inFlight = new Set<Promise<void>>()
   #versions: ServedVersions = new Map()
-  /** The newest request that has no answer yet. */
-  #last: Promise<unknown> | undefined
+  #correlationId = 0
+  #renewAtMs = Infinity
   #failures = 0
 
-  private constructor(address: string, library: typeof Library, connection: Connection) {
+  private constructor(
+    address: string,
+    socket: FrameSocket,
+    credentials: ClientCredentials,
+    timeoutMs: number,
+  ) {
     this.address = address
-    this.#library = library
-    this.#connection = connection
+    this.#socket = socket
+    this.#credentials = credentials
+    this.#timeoutMs = timeoutMs
   }
 
   /**
-   * @param timeoutMs how long an answer may take; 5 seconds by default
+   * Connects, learns which versions of requests the node serves, and logs in.
+   * @param timeoutMs how long a response may take; 5 seconds by default
    * @param signal its abort closes the connection, also while it is being opened
    * @throws BrokerUnreachableError, BrokerRefusedError for a login that was rejected
    */
   static async open(
-    { host, port }: Address,
-    credentials: Credentials,
+    at: Address,
+    credentials: ClientCredentials,
     timeoutMs = TIMEOUT_MS,
     signal?: AbortSignal,
   ): Promise<NodeConnection> {
-    const library = await clientLibrary()
-    const address = `${host}:${port}`
-    const connection = new library.Connection(CLIENT_ID, {
-      ...libraryOptions(library, credentials),
-      connectTimeout: TIMEOUT_MS,
-      requestTimeout: timeoutMs,
-      maxInflights: 1,
-    })
-    const node = new NodeConnection(address, library, connection)
-    const givenUp = new Promise<void>((end) => {
-      signal?.addEventListener('abort', () => {
-        end()
-        void node.close()
-      })
-    })
+    const address = formatHostPort(at)
+    const connectMs = Math.min(Math.max(timeoutMs, TIMEOUT_MS), MAX_CONNECT_MS)
+    let socket: FrameSocket | undefined
     try {
-      await HOST_NAMES.check(host, TIMEOUT_MS, signal)
+      await HOST_NAMES.check(at.host, connectMs, signal)
       signal?.throwIfAborted()
-      await Promise.race([connection.connect(host, port), givenUp])
-      signal?.throwIfAborted()
-      const software = { clientSoftwareName: CLIENT_ID, clientSoftwareVersion: '1' }
-      const { errorCode, apiKeys } = await sendOn(
-        library,
-        connection,
-        API_VERSIONS,
-        API_VERSIONS.lastVersion,
-        { ...software, clusterId: null, nodeId: -1 },
-      )
-      if (errorCode !== ERROR_CODES.NONE) {
-        throw refusal(errorName(errorCode), `${address} does not name its requests`)
-      }
-      node.#versions = new Map(
-        apiKeys.map(({ apiKey, minVersion: min, maxVersion: max }) => [apiKey, { min, max }]),
-      )
+      socket = new FrameSocket(at, credentials, connectMs)
+      signal?.addEventListener('abort', () => socket?.close())
+      await socket.connected
+      const node = new NodeConnection(address, socket, credentials, timeoutMs)
+      node.#versions = await node.#servedVersions()
+      await node.#logIn()
       return node
     } catch (error) {
-      await node.close()
-      throw unreachable(address, error, 'node')
+      socket?.close()
+      throw unreachable(address, error, credentials)
     }
   }
 
   /** By either side. Kafka closes a connection that was idle for ten minutes. */
   get isClosed(): boolean {
-    return this.#connection.socket.destroyed
+    return this.#socket.isClosed
   }
 
   /** The last version of an api that the node serves; undefined if it does not. */
@@ -110,46 +102,109 @@ export class NodeConnection {
   }
 
   /**
-   * Errors inside the answer are the caller's. After any other one the connection is of no use, and the requests that wait fail with it.
-   * They wait here: the library fails its queue by recursion, and thousands overflow the stack.
-   * @param pause asked before the answer is decoded
+   * Errors inside the response are the caller's. After any other one the connection is closed, and the requests that wait fail with it.
+   * @param pause called before each piece of the response is decoded
+   * @throws BrokerUnreachableError, BrokerRefusedError if the node is too old for the request or rejects a renewed login
    */
   async send<Q, A>(exchange: Exchange<Q, A>, value: Q, pause?: Pause): Promise<A> {
     const version = commonVersion(this.#versions, exchange, this.address)
-    const send = (): Promise<A> => this.#send(exchange, version, value, pause)
-    const fail = async (error: unknown): Promise<never> => {
-      if (++this.#failures % FAILURES_PER_TURN === 0) await nextTurn()
-      throw error
-    }
-    const asked = this.#last?.then(send, fail) ?? send()
-    this.#last = asked
     try {
-      return await asked
-    } finally {
-      if (this.#last === asked) this.#last = undefined
+      const { response } = await this.#queue.enqueue(async () => {
+        await this.#makeRoom()
+        return { response: this.#track(this.#exchange(exchange, version, value, pause)) }
+      })
+      return await response
+    } catch (error) {
+      this.#socket.close()
+      throw unreachable(this.address, error, this.#credentials)
     }
   }
 
-  async #send<Q, A>(
+  close(): Promise<void> {
+    this.#socket.close()
+    return Promise.resolve()
+  }
+
+  /** Waits until another request may be sent. Kafka closes a connection whose login has ended, or that sends a request inside a login. */
+  async #makeRoom(): Promise<void> {
+    while (this.#inFlight.size >= this.maxInFlight) await Promise.race(this.#inFlight)
+    if (this.isClosed) {
+      if (++this.#failures % FAILURES_PER_TURN === 0) await nextTurn()
+    } else if (performance.now() >= this.#renewAtMs) {
+      await Promise.all(this.#inFlight)
+      await this.#logIn()
+    }
+  }
+
+  #track<A>(response: Promise<A>): Promise<A> {
+    const leave = (): void => void this.#inFlight.delete(settled)
+    const settled = response.then(leave, leave)
+    this.#inFlight.add(settled)
+    return response
+  }
+
+  async #exchange<Q, A>(
     exchange: Exchange<Q, A>,
     version: number,
     value: Q,
-    pause?: Pause,
+    pause: Pause | undefined,
   ): Promise<A> {
-    try {
-      // Kafka closes a connection that sends a request inside a login.
-      if (this.#connection.status === 'reauthenticating') await this.#connection.ready()
-      return await sendOn(this.#library, this.#connection, exchange, version, value, pause)
-    } catch (error) {
-      throw unreachable(this.address, error, 'node')
+    const frame = await this.#frameFor(exchange, version, value)
+    if (pause === undefined) return readResponse(exchange.response, frame, version).value
+    const steps = readResponseInSteps(exchange.response, frame, version)
+    for (;;) {
+      await pause()
+      const step = steps.next()
+      if (step.done === true) return step.value
     }
   }
 
-  async close(): Promise<void> {
-    const closed = Promise.resolve(this.#connection.close()).catch(() => undefined)
-    // The library would wait until the node has read everything. There is no socket if the address was invalid.
-    const socket = this.#connection.socket as Socket | undefined
-    socket?.destroy()
-    await closed
+  /** Sends a request, and returns the bytes of its response. */
+  async #frameFor<Q, A>(
+    { request }: Exchange<Q, A>,
+    apiVersion: number,
+    value: Q,
+    maxBytes?: number,
+  ): Promise<Buffer> {
+    const correlationId = (this.#correlationId = (this.#correlationId + 1) | 0)
+    const bytes = writeRequest(request, { apiVersion, correlationId, clientId: CLIENT_ID }, value)
+    const frame = await this.#socket.exchange(bytes, this.#timeoutMs, maxBytes)
+    if (frame.readInt32BE() === correlationId) return frame
+    throw new MalformedMessageError(
+      `it is for request ${frame.readInt32BE()}, not ${correlationId}`,
+    )
+  }
+
+  /** A Kafka before 2.4 does not know our version of the request, and says so in version 0, which every one knows. */
+  async #servedVersions(version: number = API_VERSIONS.lastVersion): Promise<ServedVersions> {
+    const software = { clientSoftwareName: CLIENT_ID, clientSoftwareVersion: '1' }
+    const request = { ...software, clusterId: null, nodeId: -1 }
+    const frame = await this.#frameFor(API_VERSIONS, version, request)
+    const isTooNew =
+      frame.length >= ERROR_CODE_POSITION + 2 &&
+      frame.readInt16BE(ERROR_CODE_POSITION) === ERROR_CODES.UNSUPPORTED_VERSION
+    if (isTooNew && version > 0) return this.#servedVersions(0)
+    const { errorCode, apiKeys } = readResponse(API_VERSIONS.response, frame, version).value
+    if (errorCode !== ERROR_CODES.NONE) {
+      const problem = isTooNew ? 'is too old' : 'does not say which requests it serves'
+      throw refusal(errorName(errorCode), `${this.address} ${problem}`)
+    }
+    return new Map(
+      apiKeys.map(({ apiKey, minVersion: min, maxVersion: max }) => [apiKey, { min, max }]),
+    )
+  }
+
+  async #logIn(): Promise<void> {
+    const { sasl } = this.#credentials
+    if (sasl === undefined) return
+    const startMs = performance.now()
+    const send = async <Q, A>(exchange: Exchange<Q, A>, value: Q): Promise<A> => {
+      const version = commonVersion(this.#versions, exchange, this.address)
+      const frame = await this.#frameFor(exchange, version, value, MAX_LOGIN_RESPONSE_BYTES)
+      return readResponse(exchange.response, frame, version).value
+    }
+    const channel = { address: this.address, isClosed: () => this.isClosed, send }
+    const lifetimeMs = await logIn(channel, sasl)
+    this.#renewAtMs = lifetimeMs > 0 ? startMs + RENEW_AFTER * lifetimeMs : Infinity
   }
 }

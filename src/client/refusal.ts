@@ -1,6 +1,11 @@
 import { isErrorName } from '../error-codes.ts'
 import { BrokerRefusedError, type KafkatsErrorOptions } from '../errors.ts'
 
+const NEEDED_ACLS: Readonly<Record<string, string>> = {
+  TOPIC_AUTHORIZATION_FAILED: 'the user to READ the topic, or to WRITE it for an append',
+  GROUP_AUTHORIZATION_FAILED: 'the user to DESCRIBE the group',
+}
+
 /**
  * What a broker answered, as an error.
  *
@@ -11,6 +16,14 @@ export function refusal(
   message: string,
   options: Omit<KafkatsErrorOptions, 'kafkaError'> = {},
 ): BrokerRefusedError {
+  const acl = NEEDED_ACLS[name]
+  if (acl !== undefined && isErrorName(name)) {
+    return new BrokerRefusedError(`${message}: the user is not authorized`, {
+      hint: `the cluster's ACLs must allow ${acl}`,
+      ...options,
+      kafkaError: name,
+    })
+  }
   return isErrorName(name)
     ? new BrokerRefusedError(message, { ...options, kafkaError: name })
     : new BrokerRefusedError(`${message} (${name})`, {

@@ -1,4 +1,6 @@
 import assert from 'node:assert/strict'
+import { ERROR_CODES, errorName } from '../error-codes.ts'
+import { BrokerRefusedError } from '../errors.ts'
 import {
   defaultPartitioner,
   type Partitioner,
@@ -12,7 +14,9 @@ import {
 import { BatchBuilder } from '../records/batch-builder.ts'
 import type { CompressionType } from '../records/compression.ts'
 import type { RecordInput } from '../records/record.ts'
-import type { Cluster } from './cluster.ts'
+import { incrementSequence } from '../records/record-batch.ts'
+import { type Cluster, isRetriable } from './cluster.ts'
+import { INIT_PRODUCER_ID } from './exchanges.ts'
 import { refusal } from './refusal.ts'
 import { TopicPartition } from './topic-partition.ts'
 
@@ -31,9 +35,17 @@ interface ReadyBatch {
   readonly count: number
 }
 
+interface Producer {
+  readonly producerId: bigint
+  readonly producerEpoch: number
+}
+
 /** A partition while it is appended to. */
 interface Lane {
   readonly partition: TopicPartition
+  /** Undefined if the cluster gives out no producer id. */
+  readonly producer: Producer | undefined
+  nextSequence: number
   builder: BatchBuilder | undefined
   ready: ReadyBatch[]
   totals: PartitionTotals | undefined
@@ -41,7 +53,8 @@ interface Lane {
 
 /**
  * Appends records to a topic as a producer does, each to the partition that a partitioner chooses. One batch of a partition is under way at a time, so that
- * records stay in order and nothing follows a batch that was refused.
+ * records stay in order and nothing follows a batch that was refused. Batches carry a producer id and a sequence, so a broker keeps one
+ * that is sent again only once.
  *
  * Kafka: clients/producer/internals/BuiltInPartitioner.java
  */
@@ -71,8 +84,11 @@ export class TopicAppender implements RecordSink {
         `${topic} has ${leaders.length} partitions on ${cluster.bootstrap}, and no partition ${partition}`,
       )
     }
+    const producer = cluster.settings.isIdempotent ? await newProducer(cluster) : undefined
     const lanes = leaders.map((leader, index) => ({
       partition: new TopicPartition(cluster, { topic, partition: index, leader }),
+      producer,
+      nextSequence: 0,
       builder: undefined,
       ready: [],
       totals: undefined,
@@ -100,6 +116,7 @@ export class TopicAppender implements RecordSink {
     const builder = (lane.builder ??= new BatchBuilder({
       compressionType,
       allowsBefore1970: true,
+      ...(lane.producer && { ...lane.producer, baseSequence: lane.nextSequence }),
     }))
     builder.append(timestamp, record)
     if (builder.uncompressedSize >= batchBytes) finishBatch(lane)
@@ -129,12 +146,37 @@ export class TopicAppender implements RecordSink {
   }
 }
 
+/** Undefined if the cluster refuses for good, as a Kafka before 2.8 does to a user without IDEMPOTENT_WRITE. */
+function newProducer(cluster: Cluster): Promise<Producer | undefined> {
+  const attempt = async (): Promise<Producer> => {
+    const {
+      errorCode,
+      producerId = -1n,
+      producerEpoch,
+    } = await cluster.sendToAny(INIT_PRODUCER_ID, {
+      transactionalId: null,
+      transactionTimeoutMs: 0x7fffffff,
+      producerId: -1n,
+      producerEpoch: -1,
+      enable2Pc: false,
+      keepPreparedTxn: false,
+    })
+    if (errorCode === ERROR_CODES.NONE) return { producerId, producerEpoch }
+    throw refusal(errorName(errorCode), `${cluster.bootstrap} gives out no producer id`)
+  }
+  return cluster.retrying(attempt).catch((error: unknown) => {
+    if (error instanceof BrokerRefusedError && !isRetriable(error)) return undefined
+    throw error
+  })
+}
+
 function finishBatch(lane: Lane): void {
   const { builder } = lane
   lane.builder = undefined
   const bytes = builder?.build()
   if (builder !== undefined && bytes !== undefined) {
     lane.ready.push({ bytes, count: builder.count })
+    lane.nextSequence = incrementSequence(lane.nextSequence, builder.count)
   }
 }
 
@@ -142,7 +184,7 @@ async function sendReady(lane: Lane): Promise<void> {
   const { ready, partition } = lane
   lane.ready = []
   for (const { bytes, count } of ready) {
-    const firstOffset = await partition.produce(bytes)
+    const firstOffset = await partition.produce(bytes, lane.producer !== undefined)
     const { totals } = lane
     lane.totals = {
       partition: partition.name,

@@ -1,10 +1,10 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import { ERROR_CODES, errorName, type ErrorName } from '../error-codes.ts'
+import { BrokerUnreachableError, KafkatsError } from '../errors.ts'
 import type { PartitionData } from '../protocol/messages/fetch-response.ts'
 import type { ListOffsetsPartitionResponse } from '../protocol/messages/list-offsets-response.ts'
 import type { PartitionProduceResponse } from '../protocol/messages/produce-response.ts'
 import { ZERO_UUID } from '../bytes/uuid.ts'
-import type { Brokers } from './cluster.ts'
+import { type Cluster, reworded } from './cluster.ts'
 import { FETCH, LIST_OFFSETS, PRODUCE } from './exchanges.ts'
 import { refusal } from './refusal.ts'
 
@@ -24,32 +24,29 @@ export interface FetchWish {
   readonly maxWaitMs: number
 }
 
-const ATTEMPTS = 8
 /** How long a quota may hold back all records. */
 const THROTTLED_MS = 60_000
-const BETWEEN_MS = 250
-const PRODUCE_TIMEOUT_MS = 30_000
+/** The part of the time for a response in which a leader waits for its replicas, so that it answers before the client gives up. */
+const REPLICATION_SHARE = 0.8
 const ALL_REPLICAS = -1
 
-/** The broker that was asked did nothing: another one leads, or none yet. The same request may be sent again. */
-const MOVED: readonly ErrorName[] = [
-  'NOT_LEADER_OR_FOLLOWER',
-  'LEADER_NOT_AVAILABLE',
-  'UNKNOWN_TOPIC_OR_PARTITION',
-  'FENCED_LEADER_EPOCH',
-  'UNKNOWN_LEADER_EPOCH',
-  'OFFSET_NOT_AVAILABLE',
+/** After these errors a batch may be in the log all the same. */
+const IN_DOUBT: readonly ErrorName[] = [
+  'REQUEST_TIMED_OUT',
+  'NOT_ENOUGH_REPLICAS_AFTER_APPEND',
+  'NETWORK_EXCEPTION',
+  'KAFKA_STORAGE_ERROR',
 ]
 
 /** One partition of a topic in a cluster, and what can be asked of its leader. */
 export class TopicPartition {
-  readonly #cluster: Brokers
+  readonly #cluster: Cluster
   readonly topic: string
   readonly partition: number
   #leader: number
 
   constructor(
-    cluster: Brokers,
+    cluster: Cluster,
     place: { readonly topic: string; readonly partition: number; readonly leader: number },
   ) {
     this.#cluster = cluster
@@ -78,7 +75,7 @@ export class TopicPartition {
   }
 
   #listOffset(timestamp: bigint, isolation: Isolation): Promise<ListOffsetsPartitionResponse> {
-    return this.#askLeader('returns no offset of', async (leader) => {
+    return this.#sendToLeader('returns no offset of', async (leader) => {
       const { topics } = await this.#cluster.send(leader, LIST_OFFSETS, {
         replicaId: -1,
         isolationLevel: levelOf(isolation),
@@ -98,7 +95,7 @@ export class TopicPartition {
   async fetch(wish: FetchWish): Promise<PartitionData> {
     const end = performance.now() + THROTTLED_MS
     for (;;) {
-      const { data } = await this.#askLeader('returns no records of', (leader) =>
+      const { data } = await this.#sendToLeader('returns no records of', (leader) =>
         this.#fetchFrom(leader, wish),
       )
       if (data !== undefined) return data
@@ -152,42 +149,70 @@ export class TopicPartition {
     return throttleTimeMs > 0 ? { errorCode } : undefined
   }
 
-  /** Appends one batch, waits until all in-sync replicas have it, and returns the offset of its first record. */
-  async produce(batch: Buffer): Promise<bigint> {
-    const { baseOffset } = await this.#askLeader('refuses an append to', async (leader) => {
-      const { responses } = await this.#cluster.send(leader, PRODUCE, {
-        transactionalId: null,
-        acks: ALL_REPLICAS,
-        timeoutMs: PRODUCE_TIMEOUT_MS,
-        topicData: [
-          {
-            name: this.topic,
-            topicId: ZERO_UUID,
-            partitionData: [{ index: this.partition, records: batch }],
-          },
-        ],
+  /**
+   * Appends one batch, waits until all in-sync replicas have it, and returns the offset of its first record.
+   * @param isIdempotent the batch has a producer id. One without it is not sent again if it may have arrived.
+   */
+  async produce(batch: Buffer, isIdempotent: boolean): Promise<bigint> {
+    const cluster = this.#cluster
+    const request = {
+      transactionalId: null,
+      acks: ALL_REPLICAS,
+      timeoutMs: Math.floor(REPLICATION_SHARE * cluster.settings.requestTimeoutMs),
+      topicData: [
+        {
+          name: this.topic,
+          topicId: ZERO_UUID,
+          partitionData: [{ index: this.partition, records: batch }],
+        },
+      ],
+    }
+    let mayHaveArrived = false
+    const send = async (leader: number): Promise<PartitionProduceResponse | undefined> => {
+      await cluster.reach(leader)
+      const { responses } = await cluster.send(leader, PRODUCE, request).catch((error: unknown) => {
+        mayHaveArrived ||= error instanceof BrokerUnreachableError
+        throw error
       })
-      return responses[0]?.partitionResponses[0]
-    })
-    return baseOffset
+      const response = responses[0]?.partitionResponses[0]
+      mayHaveArrived ||= response !== undefined && IN_DOUBT.includes(errorName(response.errorCode))
+      return response
+    }
+    try {
+      const mayRepeat = (): boolean => isIdempotent || !mayHaveArrived
+      return (await this.#sendToLeader('refuses an append to', send, mayRepeat)).baseOffset
+    } catch (error) {
+      if (!(error instanceof KafkatsError) || !mayHaveArrived) throw error
+      const doubt = `the last batch may be in ${this.name} although it is not counted`
+      throw reworded(error, error.message, [doubt, error.hint ?? []].flat().join('; '))
+    }
   }
 
-  /** Asks, and asks again if the leader has moved. */
-  async #askLeader<T extends { readonly errorCode: number }>(
+  /** Sends a request to the leader, and after a retriable failure to whichever broker leads then. */
+  #sendToLeader<T extends { readonly errorCode: number }>(
     what: string,
-    ask: (leader: number) => Promise<T | undefined>,
+    send: (leader: number) => Promise<T | undefined>,
+    mayRepeat: () => boolean = () => true,
   ): Promise<T> {
-    for (let attempt = 1; ; attempt++) {
-      const answer = this.#leader < 0 ? undefined : await ask(this.#leader)
-      if (answer?.errorCode === ERROR_CODES.NONE) return answer
-      const code = answer?.errorCode ?? ERROR_CODES.LEADER_NOT_AVAILABLE
-      if (attempt === ATTEMPTS || !MOVED.includes(errorName(code))) {
-        throw this.#refused(code, what, answer)
+    const attempt = async (): Promise<T> => {
+      if (this.#leader < 0) {
+        this.#leader = (await this.#cluster.currentLeadersOf(this.topic))[this.partition] ?? -1
       }
-      await sleep(BETWEEN_MS)
-      const leaders = await this.#cluster.leadersOf(this.topic)
-      this.#leader = leaders[this.partition] ?? -1
+      if (this.#leader < 0) throw refusal('LEADER_NOT_AVAILABLE', `${this.name} has no leader`)
+      try {
+        const response = await send(this.#leader)
+        if (response?.errorCode === ERROR_CODES.NONE) return response
+        throw this.#refused(response?.errorCode ?? ERROR_CODES.LEADER_NOT_AVAILABLE, what, response)
+      } catch (error) {
+        this.#leader = -1
+        throw error
+      }
     }
+    // Damage in a log stays, and Kafka's consumer too reports it at once.
+    return this.#cluster.retrying(
+      attempt,
+      (error) => error.kafkaError !== 'CORRUPT_MESSAGE' && mayRepeat(),
+    )
   }
 
   #refused(code: number, what: string, answer?: object): Error {

@@ -1,50 +1,79 @@
 import { BrokerUnreachableError, KafkatsError } from '../errors.ts'
+import { errorCodeOf, messageOf, systemErrorReason } from '../platform/system-errors.ts'
 import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
-import { systemErrorReason } from '../platform/system-errors.ts'
-import { refusal } from './refusal.ts'
+import type { ClientCredentials } from './credentials.ts'
 
-/** The chain of causes of a library error, the error itself first. */
-function* causesOf(error: unknown): Generator<Error, void, void> {
-  if (!(error instanceof Error)) return
-  yield error
-  if (error instanceof AggregateError) for (const each of error.errors) yield* causesOf(each)
-  yield* causesOf(error.cause)
-}
+const UNTRUSTED = /SELF_SIGNED_CERT|^UNABLE_TO_(VERIFY_LEAF|GET_ISSUER)|^CERT_(SIGNATURE|UNTRUSTED)/
+/** The alerts with which a node turns down a client's certificate, or the lack of one. */
+const CERTIFICATE_ALERT =
+  /alert (bad certificate|certificate \w+|unknown ca|unsupported certificate)/
 
-/** The name of the error that a broker answered with. */
-function brokerError(error: unknown): string | undefined {
-  for (const cause of causesOf(error)) {
-    if ('apiId' in cause && typeof cause.apiId === 'string') return cause.apiId
-  }
-  return undefined
-}
-
-/** Whether a node took the connection and closed it without an answer, as the client library tells it. */
-export function isClosedAtOnce(error: unknown): boolean {
-  return [...causesOf(error)].some(({ message }) => message === 'Connection closed')
-}
-
-/** Why an address gave no answer, from an error of the client library or of decoding. Only an address that the user gave gets a hint. */
+/** Why a node gave no response, from an error of the connection or of decoding. Every message begins with the address. */
 export function unreachable(
   address: string,
   error: unknown,
-  origin: 'bootstrap' | 'node' = 'bootstrap',
+  credentials: ClientCredentials,
 ): KafkatsError {
   if (error instanceof MalformedMessageError) {
     const message = `${address} gives an answer that cannot be read: ${error.message}`
     return new BrokerUnreachableError(message, { cause: error })
   }
   if (error instanceof KafkatsError) return error
-  const reasons = [...causesOf(error)].map(systemErrorReason)
-  const reason = reasons.filter((text) => text !== '').at(-1) ?? String(error)
-  const name = brokerError(error)
-  if (name !== undefined) {
-    return refusal(name, `${address} rejected the login: ${reason}`, { cause: error })
+  const [problem, hint] = tlsProblem(error, credentials) ?? [`does not answer: ${reasonOf(error)}`]
+  return new BrokerUnreachableError(`${address} ${problem}`, { cause: error, hint })
+}
+
+function reasonOf(error: unknown): string {
+  if (errorCodeOf(error) === 'EPIPE') return 'the connection was cut'
+  // OpenSSL puts its reason between an error number and a place in its source.
+  const [, ofTls] = /:SSL routines:[^:]*:([^:]+):/.exec(messageOf(error)) ?? []
+  return ofTls === undefined ? systemErrorReason(error) : `TLS failed with "${ofTls}"`
+}
+
+/** Whether the two sides could not agree on certificates. Another attempt does not change that. */
+export function isCertificateProblem(error: KafkatsError): boolean {
+  return tlsProblem(error.cause, {}) !== undefined
+}
+
+function tlsProblem(
+  error: unknown,
+  credentials: ClientCredentials,
+): readonly [problem: string, hint?: string] | undefined {
+  const [code, message] = [errorCodeOf(error) ?? '', messageOf(error)]
+  if (UNTRUSTED.test(code)) {
+    return [
+      `has a certificate that is not trusted: ${message}`,
+      'name the authority that signed it with --tls-ca, or with ssl.truststore.location in a file',
+    ]
   }
-  return new BrokerUnreachableError(`${address} does not answer: ${reason}`, {
-    cause: error,
-    ...(origin === 'bootstrap' && {
-      hint: 'give --bootstrap-server the address of a running broker, HOST:PORT',
-    }),
-  })
+  if (code === 'CERT_HAS_EXPIRED') return ['has a certificate that has expired']
+  if (code === 'CERT_NOT_YET_VALID') {
+    return ['has a certificate that is not valid yet', 'check the clock of this machine']
+  }
+  if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') {
+    return [
+      `has a certificate for another name: ${message.replace(/^[^:]*: /, '')}`,
+      'connect by a name that the certificate has; an empty ssl.endpoint.identification.algorithm turns this check off',
+    ]
+  }
+  if (CERTIFICATE_ALERT.test(message)) return certificateProblem(credentials)
+  // In TLS 1.2 this one alert stands for both causes.
+  if (!message.includes('alert handshake failure')) return undefined
+  const [problem, hint] = certificateProblem(credentials)
+  return [`${problem}, or has no cipher in common with kafkats`, hint]
+}
+
+/** What to say when a node turns down the client's side of the TLS handshake. */
+export function certificateProblem({
+  certificate,
+}: ClientCredentials): readonly [problem: string, hint: string] {
+  return certificate === undefined
+    ? [
+        'requires a client certificate',
+        'name the certificate and its key with ssl.keystore.location in the file of --command-config',
+      ]
+    : [
+        'rejected the client certificate',
+        "the certificate must be valid now, and signed by an authority in the broker's truststore",
+      ]
 }

@@ -1,4 +1,4 @@
-import type { Pause } from '../client/send-on.ts'
+import type { Pause } from '../client/node-connection.ts'
 import type { Brokers } from '../client/cluster.ts'
 import { type FetchTiming, ReplicaFetcher } from '../client/replica-fetcher/replica-fetcher.ts'
 import type { PartitionCopy } from '../client/replica-fetcher/partition-copy.ts'

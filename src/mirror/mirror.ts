@@ -33,7 +33,7 @@ export interface MirrorOptions {
   readonly onProgress?: ((bytes: number) => void) | undefined
   /** How often topics, settings and groups are read again. */
   readonly refreshMs?: number | undefined
-  /** With `once`: how long a partition may fail. */
+  /** With `once`: how long a partition may fail; by default as long as the client repeats requests. */
   readonly giveUpMs?: number | undefined
 }
 
@@ -55,7 +55,6 @@ export interface MirrorResult {
 }
 
 const REFRESH_MS = 30_000
-const GIVE_UP_MS = 30_000
 /** Leaders change in less time. */
 const REPORT_MS = 10_000
 const FIRST_RETRY_MS = 250
@@ -76,8 +75,8 @@ export async function mirror(
   const cluster = await Cluster.connect(target)
   const selection = new Selection(options.topics, internal)
   try {
-    const catalog = await readCatalog(cluster)
-    await selection.check(catalog, target.bootstrap)
+    const catalog = await cluster.retrying(() => readCatalog(cluster))
+    await selection.check(catalog, cluster)
     const folder = MirrorFolder.open(root, { clusterId: catalog.clusterId, internal })
     const mirroring = new Mirroring(cluster, folder, selection, options)
     const failures: unknown[] = []
@@ -117,7 +116,7 @@ class Selection {
    * Checks that there is a topic for each name and expression.
    * @throws InvalidArgumentError for an invalid expression, BrokerRefusedError for a topic that the cluster does not have
    */
-  async check(catalog: Catalog, bootstrap: string): Promise<void> {
+  async check(catalog: Catalog, cluster: Cluster): Promise<void> {
     for (const wanted of this.#wanted) {
       const fault = await this.#patterns.check(wanted)
       if (fault !== undefined) {
@@ -128,7 +127,9 @@ class Selection {
       }
       const found = await this.#namesOf(wanted, catalog)
       if (found.length > 0 || wanted === '.*') continue
-      throw refusal('UNKNOWN_TOPIC_OR_PARTITION', `${bootstrap} has no topic ${wanted}`)
+      // The catalog leaves out what the user may not see. Asked by its name, the cluster says so.
+      if (/^[\w.-]+$/.test(wanted)) await cluster.leadersOf(wanted)
+      throw refusal('UNKNOWN_TOPIC_OR_PARTITION', `${cluster.bootstrap} has no topic ${wanted}`)
     }
   }
 
@@ -178,7 +179,12 @@ class Mirroring {
     selection: Selection,
     options: MirrorOptions,
   ) {
-    const { once = false, giveUpMs = GIVE_UP_MS, bytesPerSecond, onProgress } = options
+    const {
+      once = false,
+      giveUpMs = cluster.settings.retryTimeoutMs,
+      bytesPerSecond,
+      onProgress,
+    } = options
     this.#cluster = cluster
     this.#folder = folder
     this.#selection = selection
@@ -243,7 +249,7 @@ class Mirroring {
 
   /** The cluster answered with its catalog, but a broker that is asked for more may fail meanwhile. */
   async #begin(catalog: Catalog): Promise<void> {
-    const { signal, giveUpMs = GIVE_UP_MS } = this.#options
+    const { signal, giveUpMs = this.#cluster.settings.retryTimeoutMs } = this.#options
     const giveUpAt = Date.now() + giveUpMs
     let known: Catalog | undefined = catalog
     while (signal?.aborted !== true) {

@@ -1,27 +1,72 @@
 import { InvalidConfigError } from '../errors.ts'
 
-const ENTRY = /^\s*[\w.$]+\s+\w+\s+(?<options>.*?)\s*;\s*$/s
-const OPTION =
-  /(?<name>[\w.$-]+)\s*=\s*(?:(?<quote>["'])(?<quoted>(?:\\.|(?!\k<quote>)[^\\])*)\k<quote>|(?<bare>[^\s"']+))\s*/sy
+/** Blanks and comments. */
+const SKIPPED = /\s+|\/\/.*|\/\*[^]*?\*\//y
+const QUOTED = /"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'/sy
+const NAME = /[\w.$\-\u00a1-\uffff]+/y
+const VALUE = /(?:(?!\/\*)[^\s"';])+/y
+const [EQUALS, END] = [/=/y, /;/y]
+const ESCAPES: Readonly<Record<string, string>> = {
+  a: '\x07',
+  b: '\b',
+  f: '\f',
+  n: '\n',
+  r: '\r',
+  t: '\t',
+  v: '\v',
+}
 
 /**
- * The options of a login module, as `sasl.jaas.config` has them: `Module required username="alice" password="…";`.
+ * The options of a login module, as `sasl.jaas.config` has them: `Module required username="alice" password="…";`. Blanks and the
+ * comments of Java may stand between all parts, and the name of an option may be in quotes.
  *
  * Kafka: common/security/JaasConfig.java
  * @param setting for errors, which never show the value
  * @throws InvalidConfigError
  */
 export function jaasOptions(text: string, setting: string): ReadonlyMap<string, string> {
-  const { options = '' } = ENTRY.exec(text)?.groups ?? {}
-  const found = new Map<string, string>()
-  let end = 0
-  for (OPTION.lastIndex = 0; end < options.length; end = OPTION.lastIndex) {
-    const { name, quoted, bare = '' } = OPTION.exec(options)?.groups ?? {}
-    if (name === undefined) break
-    found.set(name, quoted?.replace(/\\(.)/gs, '$1') ?? bare)
+  let at = 0
+  const match = (pattern: RegExp): string | undefined => {
+    pattern.lastIndex = at
+    const [found] = pattern.exec(text) ?? []
+    at += found?.length ?? 0
+    return found
   }
-  if (options !== '' && end === options.length) return found
-  throw new InvalidConfigError(`${setting} cannot be read`, {
-    hint: 'it has the form MODULE required username="…" password="…";',
-  })
+  const next = (pattern: RegExp): string | undefined => {
+    while (match(SKIPPED) !== undefined);
+    return match(pattern)
+  }
+  const need = (pattern: RegExp): string => {
+    const found = next(pattern)
+    if (found !== undefined) return found
+    throw new InvalidConfigError(`${setting} cannot be read`, {
+      hint: 'it has the form MODULE required username="…" password="…"; with the semicolon at its end',
+    })
+  }
+  const word = (bare: RegExp): string => {
+    const quoted = next(QUOTED)
+    return quoted === undefined ? need(bare) : unescaped(quoted.slice(1, -1))
+  }
+  // The module and its control flag.
+  word(NAME)
+  word(NAME)
+  const options = new Map<string, string>()
+  while (next(END) === undefined) {
+    const name = word(NAME)
+    need(EQUALS)
+    options.set(name, word(VALUE))
+  }
+  need(/$/y)
+  return options
+}
+
+/** As Java's StreamTokenizer reads a text in quotes. */
+function unescaped(text: string): string {
+  return text.replace(
+    /\\(?:([0-3][0-7]{2}|[0-7]{1,2})|(.))/gs,
+    (_, octal?: string, letter?: string) =>
+      octal === undefined
+        ? (ESCAPES[letter ?? ''] ?? letter ?? '')
+        : String.fromCharCode(Number.parseInt(octal, 8)),
+  )
 }

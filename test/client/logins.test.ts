@@ -4,8 +4,7 @@ import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { rootCertificates } from 'node:tls'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { served } from '../../benchmarks/attack/member/peer.ts'
-import { libraryOptions } from '../../src/client/credentials.ts'
-import { clientLibrary } from '../../src/client/library.ts'
+import { secureContextOf } from '../../src/client/credentials.ts'
 import { NodeConnection } from '../../src/client/node-connection.ts'
 import { BrokerConnections } from '../../src/cluster-broker/broker-connections.ts'
 import type { ClusterImage } from '../../src/cluster-broker/metadata.ts'
@@ -35,7 +34,7 @@ async function peer(
   const apis = [
     served(VERSIONS, () => ({
       errorCode: 0,
-      apiKeys: [{ apiKey: 18, minVersion: 0, maxVersion: 3 }],
+      apiKeys: [17, 18, 36].map((apiKey) => ({ apiKey, minVersion: 0, maxVersion: 3 })),
     })),
     served(HANDSHAKE, () => ({ errorCode: 0, mechanisms })),
     served(AUTHENTICATE, ({ authBytes }) => ({
@@ -53,7 +52,7 @@ async function peer(
     })
   })
   await once(server.listen(0, '127.0.0.1'), 'listening')
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'clearInterval'] })
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
   onTestFinished(() => {
     vi.useRealTimers()
     for (const socket of sockets) socket.destroy()
@@ -81,9 +80,8 @@ test('a connection that a broker has closed leaves no timer, and the next reques
   const brokers = new Map([[3, { endPoints: [{ name: 'A', ...address }] }]])
   const links = new BrokerConnections(() => ({ brokers }) as unknown as ClusterImage, 'A', { sasl })
   await links.send(3, VERSIONS, REQUEST)
-  expect(vi.getTimerCount()).toBe(1)
-  sockets[0]?.destroy()
-  await expect.poll(() => vi.getTimerCount()).toBe(0)
+  expect(vi.getTimerCount()).toBe(0)
+  await Promise.all(sockets.map((socket) => once(socket.end(), 'close')))
   expect(await links.send(3, VERSIONS, REQUEST)).toHaveProperty('errorCode', 0)
   await links.close()
 })
@@ -115,9 +113,7 @@ test('logins take one thread at a time', async () => {
   expect(counts).toEqual([1, 1, 1])
 })
 
-test('connections share the authorities that were parsed for the first', async () => {
-  const [library, tlsCa] = [await clientLibrary(), Buffer.from(rootCertificates[0] ?? '')]
-  const [one, other] = [1, 2].map(() => libraryOptions(library, { tlsCa }).tls?.secureContext)
-  expect(one).toBeDefined()
-  expect(other).toBe(one)
+test('connections share the authorities that were parsed for the first', () => {
+  const tlsCa = Buffer.from(rootCertificates[0] ?? '')
+  expect(secureContextOf(tlsCa)).toBe(secureContextOf(tlsCa))
 })

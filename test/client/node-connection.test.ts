@@ -3,7 +3,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { Cluster } from '../../src/client/cluster.ts'
-import { clientLibrary, OWN_CONTEXT } from '../../src/client/library.ts'
+import { FrameSocket } from '../../src/client/frame-socket.ts'
 import { type Address, NodeConnection } from '../../src/client/node-connection.ts'
 import { BrokerUnreachableError } from '../../src/errors.ts'
 import { ENVELOPE } from '../../src/cluster-broker/exchanges.ts'
@@ -124,28 +124,18 @@ test('a size that no answer has ends the connection before the rest has come', a
     await expect(Cluster.connect({ bootstrap, sasl })).rejects.toThrow(BrokerUnreachableError)
 })
 
-test('an answer that comes in small chunks is kept in few, and one in single bytes is refused', async () => {
-  const { host, port } = await listening(() => undefined)
-  const { Connection, Writer } = await clientLibrary()
-  const connection = new Connection('a', { context: OWN_CONTEXT })
-  await connection.connect(host, port)
-  const kept = new Promise<Buffer[]>((parsed) => {
-    connection.send(
-      18,
-      0,
-      () => Writer.create(),
-      (...answer) => parsed(answer[3].buffer.buffers),
-      false,
-      false,
-      () => undefined,
-    )
+test('responses go to their requests in order, however they are cut', async () => {
+  const bytes = Buffer.from('00000005616263646500000004666768690000000466676869', 'hex')
+  const address = await listening((socket) => {
+    const trickle = async (): Promise<void> => {
+      for (const byte of bytes.subarray(0, 11)) await nextTurn(socket.write(Buffer.of(byte)))
+      socket.write(bytes.subarray(11))
+    }
+    socket.setNoDelay(true).once('data', () => void trickle())
   })
-  const body = 'abcdefg'.repeat(6000)
-  const frame = Writer.create().appendInt32(1).append(Buffer.from(body)).prependLength().buffer
-  const { socket } = connection
-  for (let at = 0; at < frame.length; at += 10) socket.emit('data', frame.subarray(at, at + 10))
-  expect((await kept).join('')).toBe(body)
-  expect((await kept).length).toBeLessThan(10)
-  for (const byte of frame.subarray(0, 3000)) socket.emit('data', Buffer.of(byte))
-  expect(socket.errored?.message).toContain('a few bytes at a time')
+  const socket = new FrameSocket(address, {}, 600_000)
+  await socket.connected
+  const frames = await Promise.all([1, 2, 3].map(() => socket.exchange(Buffer.of(0), 600_000)))
+  socket.close()
+  expect(frames.map(String)).toEqual(['abcde', 'fghi', 'fghi'])
 })

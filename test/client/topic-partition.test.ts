@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import type { Brokers } from '../../src/client/cluster.ts'
+import type { Cluster } from '../../src/client/cluster.ts'
 import { TopicPartition } from '../../src/client/topic-partition.ts'
 
 it('asks again for records that a quota holds back', async () => {
@@ -10,8 +10,9 @@ it('asks again for records that a quota holds back', async () => {
   ]
   const cluster = {
     bootstrap: 'broker:9092',
+    retrying: (attempt: () => unknown) => attempt(),
     send: () => Promise.resolve(answers.shift()),
-  } as unknown as Brokers
+  } as unknown as Cluster
   const partition = new TopicPartition(cluster, { topic: 'orders', partition: 0, leader: 1 })
   const wish = { offset: 0n, isolation: 'read_uncommitted', maxBytes: 100, maxWaitMs: 0 } as const
   await expect(partition.fetch(wish)).resolves.toBe(data)

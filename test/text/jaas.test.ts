@@ -19,6 +19,19 @@ it('takes single quotes for quotes, as Java does', () => {
 })
 
 it.each([
+  'Module required username = "a" password\t=\n"b" ;',
+  'Module /* why */ required username="a" /* "x"; */ password=b; // password="c"',
+  '// the first line\nModule required "username"="a" // who\n password="\\142";/**/',
+])('takes blanks and comments between all parts: %j', (text) => {
+  expect(Object.fromEntries(jaasOptions(text, SETTING))).toEqual({ username: 'a', password: 'b' })
+})
+
+it('takes a module without options, and no comment inside quotes', () => {
+  expect(jaasOptions('Module required;', SETTING).size).toBe(0)
+  expect(jaasOptions('M required url="http://a/*b*/";', SETTING).get('url')).toBe('http://a/*b*/')
+})
+
+it.each([
   ['no module', 'username="alice";'],
   ['no end', 'Module required username="secret"'],
   ['an open quote', 'Module required username="secret;'],

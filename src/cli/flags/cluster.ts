@@ -1,27 +1,39 @@
 import { Flags } from '@oclif/core'
-import { readFileSync } from 'node:fs'
 import { InvalidArgumentError } from '../../errors.ts'
 import { commaList } from '../../text/comma-list.ts'
+import { isHostPort } from '../../text/host-port.ts'
+import { pemBlocks, pemText } from '../../text/pem.ts'
 import { readTextFile } from '../../text/text-file.ts'
 import { printNote } from '../note.ts'
 
 const MECHANISMS = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512'] as const
 const PROTOCOLS = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL'] as const
-const ADDRESS = /^(\[[0-9a-f:.]+\]|[^\s:/,@[\]]+):\d{1,5}$/i
+/** Node's timers overflow at 24 days. */
+const MAX_RETRY_SECONDS = 86_400
 
-/** @param address the flag that names the nodes */
-const connectionFlagsFor = (address: 'bootstrap-server' | 'bootstrap-controller') => ({
+type Mechanism = (typeof MECHANISMS)[number]
+type AddressFlag = 'bootstrap-server' | 'bootstrap-controller'
+
+/** Lets a flag stand only beside one of those that name the nodes. */
+const beside = (addresses: readonly AddressFlag[]) =>
+  addresses.length === 1
+    ? { dependsOn: [...addresses] }
+    : { relationships: [{ type: 'some' as const, flags: [...addresses] }] }
+
+/** How a client or a broker connects and logs in. */
+const loginFlagsFor = (...addresses: AddressFlag[]) => ({
   'tls-ca': Flags.string({
     summary: 'Connect with TLS and trust the authorities in FILE (PEM).',
     helpValue: 'FILE',
     helpGroup: 'CLUSTER',
-    dependsOn: [address],
+    ...beside(addresses),
   }),
   'sasl-user': Flags.string({
     summary: 'Log in as this user.',
     helpValue: 'NAME',
     helpGroup: 'CLUSTER',
-    dependsOn: [address, 'sasl-password-file'],
+    dependsOn: ['sasl-password-file'],
+    relationships: [{ type: 'some', flags: addresses }],
   }),
   'sasl-password-file': Flags.string({
     summary: "Read the user's password from FILE.",
@@ -37,22 +49,44 @@ const connectionFlagsFor = (address: 'bootstrap-server' | 'bootstrap-controller'
   })(),
 })
 
+/** How a client connects to the nodes that one of `addresses` names. */
+const clientFlagsFor = (...addresses: AddressFlag[]) => ({
+  'command-config': Flags.string({
+    summary: "Connect as this client.properties of Kafka's tools says.",
+    helpValue: 'FILE',
+    helpGroup: 'CLUSTER',
+    ...beside(addresses),
+  }),
+  tls: Flags.boolean({
+    summary: "Connect with TLS and trust the system's authorities.",
+    helpGroup: 'CLUSTER',
+    ...beside(addresses),
+  }),
+  ...loginFlagsFor(...addresses),
+  'retry-timeout': Flags.integer({
+    summary: 'Repeat a failed request for so long [default: 60].',
+    helpValue: 'SECONDS',
+    helpGroup: 'CLUSTER',
+    min: 0,
+    max: MAX_RETRY_SECONDS,
+    ...beside(addresses),
+  }),
+})
+
 /** How to connect to the cluster of `--bootstrap-server`; spread them into `flags`. */
-export const connectionFlags = connectionFlagsFor('bootstrap-server')
-/** The same for the nodes of `--bootstrap-controller`. */
-const nodeConnectionFlags = connectionFlagsFor('bootstrap-controller')
+export const connectionFlags = clientFlagsFor('bootstrap-server')
 export const controllerFlags = {
   'bootstrap-controller': Flags.string({
     summary: 'Ask the controllers of this running cluster.',
     helpValue: 'HOST:PORT',
     helpGroup: 'CLUSTER',
   }),
-  ...nodeConnectionFlags,
+  ...loginFlagsFor('bootstrap-controller'),
 }
 
 /** How a broker connects to the other nodes of its cluster; spread them into `flags`. */
 export const clusterBrokerFlags = {
-  ...nodeConnectionFlags,
+  ...loginFlagsFor('bootstrap-controller'),
   'controller-protocol': Flags.option({
     summary: 'Protocol of the controllers [default: that of the brokers].',
     options: PROTOCOLS,
@@ -96,11 +130,17 @@ export const clusterFlags = {
   ...connectionFlags,
 }
 
-interface ConnectionFlags {
+interface LoginFlags {
   readonly 'tls-ca'?: string | undefined
   readonly 'sasl-user'?: string | undefined
   readonly 'sasl-password-file'?: string | undefined
-  readonly 'sasl-mechanism'?: (typeof MECHANISMS)[number] | undefined
+  readonly 'sasl-mechanism'?: Mechanism | undefined
+}
+
+interface ConnectionFlags extends LoginFlags {
+  readonly 'command-config'?: string | undefined
+  readonly tls?: boolean | undefined
+  readonly 'retry-timeout'?: number | undefined
 }
 
 interface ClusterFlags extends ConnectionFlags {
@@ -109,21 +149,28 @@ interface ClusterFlags extends ConnectionFlags {
   readonly partition?: number | undefined
 }
 
+interface Login {
+  readonly mechanism: Mechanism
+  readonly user: string
+  readonly password: string
+}
+
 /** How to connect and log in to a node. */
 export interface Credentials {
   readonly tlsCa: Buffer | undefined
-  readonly sasl:
-    | {
-        readonly mechanism: (typeof MECHANISMS)[number]
-        readonly user: string
-        readonly password: string
-      }
-    | undefined
+  readonly sasl: Login | undefined
 }
 
 /** How to connect to a cluster. */
-export interface Connection extends Credentials {
+export interface Connection extends Pick<Credentials, 'tlsCa'> {
   readonly bootstrap: string
+  readonly propertiesFile: string | undefined
+  readonly tls: boolean | undefined
+  /** Without a mechanism, the file may name it. */
+  readonly sasl:
+    (Omit<Login, 'mechanism'> & { readonly mechanism: Mechanism | undefined }) | undefined
+  readonly retryTimeoutMs: number | undefined
+  readonly onNote: (text: string) => void
 }
 
 /** A topic of a cluster, and how to connect. */
@@ -142,18 +189,28 @@ export function clusterTargetOf(flags: ClusterFlags): ClusterTarget | undefined 
 /** Throws InvalidArgumentError for an invalid address. */
 export function connectionOf(bootstrap: string, flags: ConnectionFlags): Connection {
   const addresses = commaList(bootstrap)
-  if (addresses.length === 0 || !addresses.every((address) => ADDRESS.test(address))) {
+  if (addresses.length === 0 || !addresses.every(isHostPort)) {
     throw new InvalidArgumentError(
       `"${bootstrap}" is not the address of a broker: give --bootstrap-server HOST:PORT`,
     )
   }
-  return { bootstrap: addresses.join(), ...credentialsOf(flags) }
+  const { tlsCa, sasl } = credentialsOf(flags)
+  const seconds = flags['retry-timeout']
+  return {
+    bootstrap: addresses.join(),
+    propertiesFile: flags['command-config'],
+    tls: flags.tls,
+    tlsCa,
+    sasl: sasl && { ...sasl, mechanism: flags['sasl-mechanism'] },
+    retryTimeoutMs: seconds === undefined ? undefined : 1000 * seconds,
+    onNote: printNote,
+  }
 }
 
-export function credentialsOf(flags: ConnectionFlags): Credentials {
+export function credentialsOf(flags: LoginFlags): Credentials {
   const { 'tls-ca': ca, 'sasl-user': user, 'sasl-password-file': file } = flags
   return {
-    tlsCa: ca === undefined ? undefined : readFileSync(ca),
+    tlsCa: ca === undefined ? undefined : authoritiesIn(ca),
     sasl:
       user === undefined || file === undefined
         ? undefined
@@ -165,6 +222,14 @@ export function credentialsOf(flags: ConnectionFlags): Credentials {
   }
 }
 
+function authoritiesIn(file: string): Buffer {
+  const blocks = pemBlocks(readTextFile(file)).filter(({ label }) => label.endsWith('CERTIFICATE'))
+  if (blocks.length > 0) return Buffer.from(pemText(blocks))
+  throw new InvalidArgumentError(`--tls-ca: ${file} holds no certificate in PEM`, {
+    hint: 'a truststore in PKCS#12 goes into the file of --command-config, as ssl.truststore.location',
+  })
+}
+
 /**
  * The same for the controllers of a broker that connects to the others with `credentials`.
  * @throws InvalidArgumentError if their protocol needs more
@@ -173,7 +238,7 @@ export function controllerCredentialsOf(
   { tlsCa, sasl }: Credentials,
   flags: {
     readonly 'controller-protocol'?: (typeof PROTOCOLS)[number] | undefined
-    readonly 'controller-mechanism'?: (typeof MECHANISMS)[number] | undefined
+    readonly 'controller-mechanism'?: Mechanism | undefined
   },
 ): Credentials {
   const { 'controller-protocol': protocol, 'controller-mechanism': mechanism } = flags

@@ -1,4 +1,4 @@
-import type { Pause } from '../send-on.ts'
+import type { Pause } from '../node-connection.ts'
 import type { Brokers } from '../cluster.ts'
 import { refusal } from '../refusal.ts'
 import { ERROR_CODES, errorName, type ErrorName } from '../../error-codes.ts'

@@ -1,9 +1,9 @@
-import { readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
-import { rootCertificates } from 'node:tls'
 import { InvalidArgumentError, InvalidConfigError } from '../../errors.ts'
+import { systemAuthorities } from '../../platform/system-authorities.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
-import { readSmallFile } from '../../text/text-file.ts'
+import { pemBlocks, pemText } from '../../text/pem.ts'
+import { readSmallFile, readTextFile } from '../../text/text-file.ts'
 import type { TlsIdentity } from '../broker-options.ts'
 import type { Endpoint } from '../network/listener.ts'
 import type { SaslOptions } from '../security/authentication.ts'
@@ -143,8 +143,9 @@ function advertisedAddress(
 
 function identityIn({ source, passphrase, minVersion }: Keystore): TlsIdentity {
   const common = { passphrase, minVersion }
-  if ('key' in source) return { ...common, cert: source.certificateChain, key: source.key }
-  const both = readFileSync(source.location)
+  if ('key' in source)
+    return { ...common, cert: asPem(source.certificateChain), key: asPem(source.key) }
+  const both = Buffer.from(asPem(readTextFile(source.location)))
   return { ...common, cert: both, key: both }
 }
 
@@ -153,10 +154,13 @@ function credentialsOf(connecting: Connecting | undefined): NodeCredentials | un
   const { tls, login: sasl } = connecting
   if (tls === undefined) return { sasl }
   const { truststore } = tls
-  if (truststore === undefined) return { tlsCa: Buffer.from(rootCertificates.join('\n')), sasl }
-  const tlsCa =
-    'location' in truststore
-      ? readFileSync(truststore.location)
-      : Buffer.from(truststore.certificates)
-  return { tlsCa, sasl }
+  if (truststore === undefined) return { tlsCa: systemAuthorities(), sasl }
+  const text =
+    'location' in truststore ? readTextFile(truststore.location) : truststore.certificates
+  return { tlsCa: Buffer.from(asPem(text)), sasl }
+}
+
+/** Gives PEM the line ends that OpenSSL needs and Kafka does not. Other text stays as it is, for the error of whatever reads it. */
+function asPem(text: string): string {
+  return pemText(pemBlocks(text)) || text
 }

@@ -1,0 +1,132 @@
+import { connect, isIP, type Socket } from 'node:net'
+import { connect as connectTls } from 'node:tls'
+import { FRAME_SIZE_BYTES } from '../protocol/frame.ts'
+import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
+import type { HostPort } from '../text/host-port.ts'
+import { type ClientCredentials, secureContextOf } from './credentials.ts'
+
+/** Kafka takes requests of 100 MiB by default, and so no larger batches. */
+const MAX_RESPONSE_BYTES = 256 * 1024 * 1024
+/** A response has a correlation id at least. */
+const MIN_RESPONSE_BYTES = 4
+/** How long one address of a name gets before the next is tried. Node's 250 ms are too few between continents. */
+const ADDRESS_ATTEMPT_MS = 2000
+const KEEP_ALIVE_MS = 60_000
+
+/** What is waited for: the connection first, and then a response for each request. */
+interface Pending {
+  readonly timeoutMs: number
+  readonly maxBytes: number
+  readonly resolve: (frame: Buffer) => void
+  readonly reject: (error: Error) => void
+}
+
+const NOTHING = Buffer.alloc(0)
+
+/** A connection with or without TLS that returns the frame of a response for the frame of each request, in their order. */
+export class FrameSocket {
+  /** Resolves when requests can be sent. Like a request, it rejects with the error that has ended the connection. */
+  readonly connected: Promise<unknown>
+  readonly #socket: Socket
+  readonly #pending: Pending[] = []
+  readonly #size = Buffer.alloc(FRAME_SIZE_BYTES)
+  /** Where arriving bytes go: {@link #size}, or the frame that it has announced. */
+  #target = this.#size
+  #filledBytes = 0
+  #timer: NodeJS.Timeout | undefined
+  #failure: Error | undefined
+
+  /** @param timeoutMs how long connecting may take */
+  constructor({ host, port }: HostPort, credentials: ClientCredentials, timeoutMs: number) {
+    const { tlsCa, certificate, checksHostName = true } = credentials
+    const address = { host, port, autoSelectFamilyAttemptTimeout: ADDRESS_ATTEMPT_MS }
+    this.#socket =
+      tlsCa === undefined
+        ? connect(address)
+        : connectTls({
+            ...address,
+            secureContext: secureContextOf(tlsCa, certificate),
+            // An ingress tells the brokers behind it apart by this name (SNI). RFC 6066 allows no IP address there.
+            ...(isIP(host) === 0 && { servername: host.replace(/\.$/, '') }),
+            ...(!checksHostName && { checkServerIdentity: () => undefined }),
+          })
+    this.connected = this.#expect(timeoutMs, 0)
+    this.#socket
+      .once(tlsCa === undefined ? 'connect' : 'secureConnect', () => {
+        this.#socket.setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_MS)
+        this.#settle(NOTHING)
+      })
+      .on('data', (chunk: Buffer) => this.#receive(chunk))
+      .on('error', (error: Error) => this.close(error))
+      .on('end', () => this.close(new ClosedByNodeError()))
+  }
+
+  get isClosed(): boolean {
+    return this.#failure !== undefined
+  }
+
+  /**
+   * @param timeoutMs counts from when the responses before this one have arrived, because a node handles one request at a time
+   * @returns the bytes that follow the size of the response
+   */
+  exchange(request: Buffer, timeoutMs: number, maxBytes = MAX_RESPONSE_BYTES): Promise<Buffer> {
+    if (this.#failure !== undefined) return Promise.reject(this.#failure)
+    this.#socket.write(request)
+    return this.#expect(timeoutMs, maxBytes)
+  }
+
+  /** Ends the connection at once. What waits, and every later request, fails with the first reason. */
+  close(reason = new Error('the connection is closed')): void {
+    this.#failure ??= reason
+    clearTimeout(this.#timer)
+    this.#socket.destroy()
+    for (const { reject } of this.#pending.splice(0)) reject(this.#failure)
+  }
+
+  #expect(timeoutMs: number, maxBytes: number): Promise<Buffer> {
+    return new Promise((resolve, reject) => {
+      if (this.#pending.push({ timeoutMs, maxBytes, resolve, reject }) === 1) this.#startTimer()
+    })
+  }
+
+  #settle(frame: Buffer): void {
+    clearTimeout(this.#timer)
+    this.#pending.shift()?.resolve(frame)
+    this.#startTimer()
+  }
+
+  #startTimer(): void {
+    const timeoutMs = this.#pending[0]?.timeoutMs
+    if (timeoutMs === undefined) return
+    const giveUp = (): void => this.close(new Error(`it was silent for ${timeoutMs / 1000} s`))
+    this.#timer = setTimeout(giveUp, timeoutMs)
+  }
+
+  #receive(chunk: Buffer): void {
+    for (let at = 0; at < chunk.length && !this.isClosed;) {
+      const copied = chunk.copy(this.#target, this.#filledBytes, at)
+      at += copied
+      this.#filledBytes += copied
+      if (this.#filledBytes < this.#target.length) return
+      this.#filledBytes = 0
+      if (this.#target === this.#size) this.#beginFrame(this.#size.readUInt32BE())
+      else {
+        this.#settle(this.#target)
+        this.#target = this.#size
+      }
+    }
+  }
+
+  #beginFrame(bytes: number): void {
+    const maxBytes = this.#pending[0]?.maxBytes ?? 0
+    if (bytes >= MIN_RESPONSE_BYTES && bytes <= maxBytes) this.#target = Buffer.allocUnsafe(bytes)
+    else this.close(new MalformedMessageError(`it has ${bytes} bytes, of ${maxBytes} at most`))
+  }
+}
+
+/** The other side has ended the connection in order. */
+export class ClosedByNodeError extends Error {
+  constructor() {
+    super('it closed the connection')
+  }
+}

@@ -1,0 +1,116 @@
+import { createHash, createHmac, pbkdf2, randomBytes } from 'node:crypto'
+import { promisify } from 'node:util'
+import { SerialQueue } from '../concurrency/serial-queue.ts'
+import { ERROR_CODES, errorName } from '../error-codes.ts'
+import type { PasswordLogin, TokenLogin } from './credentials.ts'
+import { type Exchange, SASL_AUTHENTICATE, SASL_HANDSHAKE } from './exchanges.ts'
+import { refusal } from './refusal.ts'
+
+/** A connection while it logs in. */
+export interface LoginChannel {
+  readonly address: string
+  readonly isClosed: () => boolean
+  readonly send: <Q, A>(exchange: Exchange<Q, A>, value: Q) => Promise<A>
+}
+
+/** Sends one message of a mechanism, and returns that of the node. */
+type Step = (message: string) => Promise<string>
+
+/** Kafka's clients refuse fewer iterations of SCRAM. */
+const MIN_ITERATIONS = 4096
+/** Kafka stores no more. Logins with up to so many never wait for longer ones. */
+const USUAL_ITERATIONS = 16_384
+const MAX_ITERATIONS = 1_000_000
+const NONCE_BYTES = 18
+/** One hash at a time leaves threads to the disk. */
+const hashing = { usual: new SerialQueue(), long: new SerialQueue() }
+
+/**
+ * Logs in with SASL, for the first time or again.
+ *
+ * Kafka: common/security/authenticator/SaslClientAuthenticator.java
+ * @returns how long the login lasts; 0 if it does not end
+ * @throws BrokerRefusedError
+ */
+export async function logIn(
+  channel: LoginChannel,
+  login: PasswordLogin | TokenLogin,
+): Promise<number> {
+  await agreeOn(channel, login.mechanism)
+  let lifetimeMs = 0
+  const step: Step = async (message) => {
+    const response = await channel.send(SASL_AUTHENTICATE, { authBytes: Buffer.from(message) })
+    const { errorCode, errorMessage, authBytes, sessionLifetimeMs = 0n } = response
+    if (errorCode !== ERROR_CODES.NONE) {
+      const name = errorName(errorCode)
+      throw refusal(name, `${channel.address} rejected the login: ${errorMessage ?? name}`)
+    }
+    lifetimeMs = Number(sessionLifetimeMs)
+    return authBytes.toString()
+  }
+  if (login.mechanism === 'OAUTHBEARER') await withToken(step, login)
+  else if (login.mechanism === 'PLAIN') await step(`\0${login.user}\0${login.password}`)
+  else await withScram(step, login, channel)
+  return lifetimeMs
+}
+
+async function agreeOn({ address, send }: LoginChannel, mechanism: string): Promise<void> {
+  const { errorCode, mechanisms } = await send(SASL_HANDSHAKE, { mechanism })
+  if (errorCode === ERROR_CODES.NONE) return
+  if (errorCode === ERROR_CODES.UNSUPPORTED_SASL_MECHANISM) {
+    throw refusal(
+      errorName(errorCode),
+      `${address} rejected the login: it does not offer ${mechanism}, but ${mechanisms.join(', ')}`,
+      { hint: 'choose one of them with --sasl-mechanism, or with sasl.mechanism in a file' },
+    )
+  }
+  throw refusal(errorName(errorCode), `${address} rejected the login: it does not use SASL`, {
+    hint: 'connect without a login, or to the port of a listener with SASL',
+  })
+}
+
+/** RFC 7628 */
+async function withToken(step: Step, { token, extensions }: TokenLogin): Promise<void> {
+  const pairs = Array.from(extensions, ([name, value]) => `${name}=${value}\x01`).join('')
+  const challenge = await step(`n,,\x01auth=Bearer ${await token()}\x01${pairs}\x01`)
+  // A challenge is a rejection. The node sends its error once the client has acknowledged that.
+  if (challenge !== '') await step('\x01')
+}
+
+/** RFC 5802. Like Kafka, it does not normalize names and passwords. */
+async function withScram(step: Step, login: PasswordLogin, channel: LoginChannel): Promise<void> {
+  const [hash, keyBytes] = login.mechanism === 'SCRAM-SHA-256' ? ['sha256', 32] : ['sha512', 64]
+  const hmac = (key: Buffer, text: string): Buffer => createHmac(hash, key).update(text).digest()
+  const name = login.user.replaceAll('=', '=3D').replaceAll(',', '=2C')
+  const ownNonce = randomBytes(NONCE_BYTES).toString('base64')
+  const first = `n=${name},r=${ownNonce}${login.isDelegationToken === true ? ',tokenauth=true' : ''}`
+  const challenge = await step(`n,,${first}`)
+  const [, nonce = '', salt = '', count] = /^r=([^,]*),s=([^,]*),i=(\d+)/.exec(challenge) ?? []
+  if (!nonce.startsWith(ownNonce)) throw new Error('its challenge of SCRAM is not valid')
+  const iterations = Number(count)
+  if (iterations < MIN_ITERATIONS || iterations > MAX_ITERATIONS) {
+    throw new Error(`it asks for ${iterations} iterations of SCRAM`)
+  }
+  const salted = await hashing[iterations > USUAL_ITERATIONS ? 'long' : 'usual'].enqueue(() => {
+    if (channel.isClosed()) throw new Error('the connection is closed')
+    return promisify(pbkdf2)(
+      login.password,
+      Buffer.from(salt, 'base64'),
+      iterations,
+      keyBytes,
+      hash,
+    )
+  })
+  const last = `c=biws,r=${nonce}`
+  const signed = `${first},${challenge},${last}`
+  const clientKey = hmac(salted, 'Client Key')
+  const signature = hmac(createHash(hash).update(clientKey).digest(), signed)
+  const proof = Buffer.from(clientKey.map((byte, i) => byte ^ signature.readUInt8(i)))
+  const [verifier] = (await step(`${last},p=${proof.toString('base64')}`)).split(',')
+  if (verifier !== `v=${hmac(hmac(salted, 'Server Key'), signed).toString('base64')}`) {
+    throw refusal(
+      'SASL_AUTHENTICATION_FAILED',
+      `${channel.address} did not prove that it knows the password, as SCRAM requires`,
+    )
+  }
+}

@@ -1,0 +1,102 @@
+import { isIP } from 'node:net'
+import { connect as connectTls } from 'node:tls'
+import { ERROR_CODES } from '../error-codes.ts'
+import { BrokerUnreachableError, type KafkatsError } from '../errors.ts'
+import { errorCodeOf, messageOf } from '../platform/system-errors.ts'
+import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
+import { formatHostPort } from '../text/host-port.ts'
+import type { ClientCredentials } from './credentials.ts'
+import { SASL_HANDSHAKE } from './exchanges.ts'
+import { ClosedByNodeError } from './frame-socket.ts'
+import { type Address, NodeConnection } from './node-connection.ts'
+import { certificateProblem } from './unreachable.ts'
+
+const PROBE_MS = 2000
+/** How a connection ends that the other side has accepted and then could not understand. */
+const DROPPED = /^(ECONNRESET|EPIPE|EPROTO|ERR_SSL_)/
+
+type Mismatch = readonly [problem: string, hint: string]
+
+/**
+ * Finds out whether a node has dropped a connection because it expects another security protocol. A node says nothing in that case, so
+ * this connects once more in the other way. It sends no password.
+ *
+ * @returns an error that names the protocol; undefined if that is not the cause
+ */
+export async function protocolMismatch(
+  address: Address,
+  credentials: ClientCredentials,
+  failure: KafkatsError,
+): Promise<KafkatsError | undefined> {
+  const { cause } = failure
+  const isDropped =
+    cause instanceof ClosedByNodeError ||
+    cause instanceof MalformedMessageError ||
+    DROPPED.test(errorCodeOf(cause) ?? '')
+  const mismatch = isDropped ? await mismatchAt(address, credentials) : undefined
+  if (mismatch === undefined) return undefined
+  const [problem, hint] = mismatch
+  return new BrokerUnreachableError(`${formatHostPort(address)} ${problem}`, { cause, hint })
+}
+
+async function mismatchAt(
+  address: Address,
+  credentials: ClientCredentials,
+): Promise<Mismatch | undefined> {
+  const { tlsCa, checksHostName, certificate, sasl } = credentials
+  const node = await tryToOpen(address, { tlsCa, checksHostName, certificate })
+  if (node !== undefined) {
+    const mismatch = sasl === undefined ? await loginExpected(node) : undefined
+    await node.close()
+    return mismatch
+  }
+  const tls = await tlsAt(address)
+  if (tlsCa === undefined) return tls === 'none' ? undefined : TLS_EXPECTED
+  if (tls === 'asks for a certificate') return certificateProblem(credentials)
+  const plain = tls === 'none' ? await tryToOpen(address, {}) : undefined
+  await plain?.close()
+  return plain === undefined ? undefined : NO_TLS
+}
+
+const none = (): undefined => undefined
+
+const TLS_EXPECTED: Mismatch = [
+  'expects TLS',
+  'add --tls, or --tls-ca FILE for an authority of your own; in the file of --command-config, set security.protocol to SSL or SASL_SSL',
+]
+const NO_TLS: Mismatch = [
+  'does not use TLS',
+  'connect without TLS, or to the port of a listener with TLS',
+]
+
+function tryToOpen(
+  address: Address,
+  credentials: ClientCredentials,
+): Promise<NodeConnection | undefined> {
+  return NodeConnection.open(address, credentials, PROBE_MS).catch(none)
+}
+
+/** A listener with SASL responds to a mechanism that it does not have with those that it has. */
+async function loginExpected(node: NodeConnection): Promise<Mismatch | undefined> {
+  const response = await node.send(SASL_HANDSHAKE, { mechanism: '' }).catch(none)
+  if (response?.errorCode !== ERROR_CODES.UNSUPPORTED_SASL_MECHANISM) return undefined
+  return [
+    `expects a SASL login with ${response.mechanisms.join(' or ')}`,
+    'give --sasl-user and --sasl-password-file, or a client.properties with --command-config',
+  ]
+}
+
+/** Makes a TLS handshake and sends nothing after it, so it does not matter whose certificate the node has. */
+function tlsAt({ host, port }: Address): Promise<'none' | 'spoken' | 'asks for a certificate'> {
+  return new Promise((resolve) => {
+    const name = isIP(host) === 0 && { servername: host }
+    const socket = connectTls({ host, port, ...name, rejectUnauthorized: false }, () => {
+      // A client learns of signature algorithms only from a request for its certificate.
+      resolve(socket.getSharedSigalgs().length > 0 ? 'asks for a certificate' : 'spoken')
+      socket.destroy()
+    })
+    socket.setTimeout(PROBE_MS, () => socket.destroy())
+    socket.on('error', (error) => resolve(messageOf(error).includes('alert') ? 'spoken' : 'none'))
+    socket.on('close', () => resolve('none'))
+  })
+}

@@ -1,0 +1,26 @@
+import { systemAuthorities } from '../platform/system-authorities.ts'
+import type { ClientSettings, GivenSettings } from './client-settings.ts'
+
+/** Kafka's defaults of `default.api.timeout.ms` and `request.timeout.ms`. */
+const RETRY_TIMEOUT_MS = 60_000
+const REQUEST_TIMEOUT_MS = 30_000
+
+/**
+ * The flags, then the file that they name, then the defaults.
+ * @throws InvalidConfigError, InvalidArgumentError for a file that cannot be used
+ */
+export async function resolveSettings(given: GivenSettings): Promise<ClientSettings> {
+  const { propertiesFile: file, sasl } = given
+  const found =
+    file === undefined
+      ? {}
+      : await (await import('./client-properties.ts')).readClientProperties(file, given)
+  return {
+    tlsCa: given.tlsCa ?? (given.tls === true ? systemAuthorities() : undefined),
+    sasl: sasl && { ...sasl, mechanism: sasl.mechanism ?? 'SCRAM-SHA-512' },
+    ...found,
+    retryTimeoutMs: given.retryTimeoutMs ?? found.retryTimeoutMs ?? RETRY_TIMEOUT_MS,
+    requestTimeoutMs: found.requestTimeoutMs ?? REQUEST_TIMEOUT_MS,
+    isIdempotent: found.isIdempotent ?? true,
+  }
+}
