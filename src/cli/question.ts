@@ -1,5 +1,7 @@
 import { createInterface } from 'node:readline/promises'
 import { LossNotAcceptedError } from '../errors.ts'
+import { sentence } from '../render/format.ts'
+import { wrap } from '../render/wrap.ts'
 
 /** Whether somebody is there to answer. */
 export function canAsk(): boolean {
@@ -36,7 +38,12 @@ export async function withConsent<T>(
     return await work(acceptLoss)
   } catch (error) {
     if (!(error instanceof LossNotAcceptedError) || !canAsk()) throw error
-    if (!(await agrees(`${error.message}.\n${question}`))) throw error
+    if (!(await agrees(`${wrap(lossText(error), 80)}\n${question}`))) throw error
     return work(true)
   }
+}
+
+/** What is at stake, as it stands before a question. The error's own message says that nothing was changed, which is not decided yet. */
+function lossText({ message }: LossNotAcceptedError): string {
+  return sentence(message.replace(/; nothing was changed$/, ''))
 }

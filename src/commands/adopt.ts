@@ -80,14 +80,17 @@ ROOT must not be in use.`
     for (const text of paths.flatMap(asideNotes)) this.note(text)
     this.noteLeftOut(paths)
     requireDataRoot(flags.into)
-    const run = await withConsent(flags['accept-loss'], 'Adopt the rest?', (acceptLoss) =>
-      adoptEach(dirs, flags.into, {
-        config: parseConfig(flags.config ?? []),
-        link: flags.link,
-        releaseVersion: flags['release-version'],
-        acceptLoss,
-        onNote: (text) => this.note(text),
-      }),
+    const run = await withConsent(
+      flags['accept-loss'],
+      'Adopt the partitions without these records?',
+      (acceptLoss) =>
+        adoptEach(dirs, flags.into, {
+          config: parseConfig(flags.config ?? []),
+          link: flags.link,
+          releaseVersion: flags['release-version'],
+          acceptLoss,
+          onNote: (text) => this.note(text),
+        }),
     )
     const { adoption, refused } = run
     if (adoption.partitions.length > 0) {

@@ -7,7 +7,7 @@ import { kafkaFormat } from '../render/dump/kafka.ts'
 import { checkIndexes, type IndexCheck } from '../operations/verify/indexes.ts'
 import { INDEX_TYPES, segmentIndexes, type SegmentIndex } from '../operations/dump/index-entries.ts'
 import { indexNdjson } from '../render/dump/index-ndjson.ts'
-import { indexText } from '../render/dump/index-text.ts'
+import { checkTotalText, indexText } from '../render/dump/index-text.ts'
 import { findSegments, type SegmentFiles } from '../operations/locate/segment-files.ts'
 import { diskFileSystem as fs } from '../storage/index.ts'
 
@@ -20,7 +20,7 @@ picture with a cell for each part of it, and the entries by offset. The command 
 
 --check compares each entry with the log: a batch begins at its position and ends with its offset, its \
 timestamp is the largest so far, an abort marker is where an aborted transaction ends, and entries \
-rise. If one does not agree, the exit status is 3. Slots that a running or killed broker had \
+rise. If one does not agree, the exit status is 3. The text for several segments ends with a total. Slots that a running or killed broker had \
 preallocated are not entries.`
   static override examples = [
     {
@@ -55,11 +55,13 @@ preallocated are not entries.`
   }
 
   readonly #output = new Output()
+  #failures = 0
 
   override async run(): Promise<void> {
     const { argv, flags } = await this.parse(DumpIndex)
     const types = flags.type === undefined ? INDEX_TYPES : [flags.type]
     let isFirst = true
+    const total = { segments: 0, damaged: 0, entries: 0, problems: 0 }
     for (const path of argv as string[]) {
       for (const segment of await this.#attempt(() => findSegments(fs, path))) {
         if (this.#output.closed) return
@@ -68,11 +70,18 @@ preallocated are not entries.`
         try {
           const indexes = segmentIndexes(fs, segment, types)
           const check = flags.check ? checkIndexes(fs, segment, indexes) : undefined
+          total.segments++
+          total.entries += check?.checkedEntries ?? 0
+          total.problems += check?.problemCount ?? 0
+          if ((check?.problemCount ?? 0) > 0) total.damaged++
           await this.#print(flags.format, segment, indexes, check)
         } catch (error) {
           await this.#report(error)
         }
       }
+    }
+    if (flags.check && flags.format === 'text' && total.segments + this.#failures > 1) {
+      await this.#output.write(checkTotalText({ ...total, failures: this.#failures }))
     }
     await this.#output.end()
   }
@@ -132,6 +141,7 @@ preallocated are not entries.`
   /** After what was printed so far. */
   async #report(error: unknown): Promise<void> {
     await this.#output.flush()
+    this.#failures++
     this.reportError(error)
   }
 }

@@ -106,10 +106,14 @@ function fit(
       -to,
     ]
   }
+  // The first cell of a column is its title, which never breaks inside a word.
+  const narrowest = columns.map(([title]) => Math.max(NARROWEST, title?.[1] ?? 0))
   let over = widths.reduce((sum, each) => sum + each, 0) - width
   while (over > 0) {
     const [cheapest] = widths
-      .flatMap((each, column) => (aligns[column] === 'left' && each > NARROWEST ? column : []))
+      .flatMap((each, column) =>
+        aligns[column] === 'left' && each > (narrowest[column] ?? 0) ? column : [],
+      )
       .map((column) => ({ column, cost: costOf(column) }))
       .sort((a, b) => compare(a.cost, b.cost))
     if (cheapest === undefined) break

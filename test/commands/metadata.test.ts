@@ -33,18 +33,17 @@ it('shows nodes, and partitions with what is unusual about them', async () => {
        4  broker      fenced  rack4  PLAINTEXT://127.0.0.1:29004
        5  broker      fenced         PLAINTEXT://127.0.0.1:29005
 
-    topic  parti-  leader  epoch  replicas  in sync
-             tion
-    ─────  ──────  ──────  ─────  ────────  ───────  ─────────────────────────────────
-    auto1       0    none      3  2                  eligible 2, last known leader 2
-    t1          0    none      9  1 2 3              eligible 2 3, last known leader 3
-                1    none      8  2 3 1              eligible 2 3, last known leader 3
-    t3          0    none      5  4 1 2              eligible 2, last known leader 2
-                1    none      5  4 1 2              eligible 2, last known leader 2
-                2    none      4  1 4 2              eligible 2, last known leader 2
-                3    none      5  2 4 1              eligible 2, last known leader 2
-    t5          0    none      3  1 5                eligible 1, last known leader 1
-                1    none      4  5 1                eligible 1, last known leader 1
+    topic  partition  leader  epoch  replicas  in sync
+    ─────  ─────────  ──────  ─────  ────────  ───────  ─────────────────────────────────
+    auto1          0    none      3  2                  eligible 2, last known leader 2
+    t1             0    none      9  1 2 3              eligible 2 3, last known leader 3
+                   1    none      8  2 3 1              eligible 2 3, last known leader 3
+    t3             0    none      5  4 1 2              eligible 2, last known leader 2
+                   1    none      5  4 1 2              eligible 2, last known leader 2
+                   2    none      4  1 4 2              eligible 2, last known leader 2
+                   3    none      5  2 4 1              eligible 2, last known leader 2
+    t5             0    none      3  1 5                eligible 1, last known leader 1
+                   1    none      4  5 1                eligible 1, last known leader 1
     "
   `)
 })

@@ -64,15 +64,15 @@ describe('segments', () => {
       columns: 80,
     })
     expect(stdout).toMatchInlineSnapshot(`
-      "first  records     bytes  first time           codec         index
-       last  batches            last time
-      ─────  ───────  ────────  ───────────────────  ──────────  ───────
-          0      850  62.3 KiB  2026-01-01 00:00:00  gzip 1.93x  33 33 0
-        849       34            2026-01-01 00:03:32
-        850      875  63.7 KiB  2026-01-01 00:03:32  gzip 1.94x  34 34 0
-       1724       35            2026-01-01 00:07:11
-       1725      275  20.0 KiB  2026-01-01 00:07:11  gzip 1.95x  10 10 0
-       1999       11            2026-01-01 00:08:19
+      "first  records     bytes  first time           codec       index
+       last  batches            last time                        entries
+      ─────  ───────  ────────  ───────────────────  ──────────  ─────────
+          0      850  62.3 KiB  2026-01-01 00:00:00  gzip 1.93x  offset 33
+        849       34            2026-01-01 00:03:32              time 33
+        850      875  63.7 KiB  2026-01-01 00:03:32  gzip 1.94x  offset 34
+       1724       35            2026-01-01 00:07:11              time 34
+       1725      275  20.0 KiB  2026-01-01 00:07:11  gzip 1.95x  offset 10
+       1999       11            2026-01-01 00:08:19              time 10
       "
     `)
     for (const { folder } of PARTITIONS) {

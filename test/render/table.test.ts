@@ -166,3 +166,13 @@ test('bar', () => {
   expect(bar(0, 10, 4)).toBe('')
   expect(bar(20, 10, 2)).toBe('██')
 })
+
+test('a title is never broken inside a word', () => {
+  const rows = [['x'.repeat(70), 'y'.repeat(70)]]
+  const [titles] = renderTable({
+    head: ['transactional id', 'coordinator'],
+    rows,
+    width: 20,
+  }).split('\n')
+  expect(titles).toBe('transactional  coordinator')
+})

@@ -137,10 +137,13 @@ export abstract class PartitionsRepairCommand<
     const targets = paths.flatMap((path) => repairTargets(path))
     if (targets.length > 1) refuseRunningBrokers(targets, options)
     this.noteAbsent(paths)
+    const question = options.backup
+      ? 'Remove these records, and keep them in a backup?'
+      : 'Remove these records for good?'
     const carrying = isList(paths, targets) ? carryingDryRun(options) : options
     const results = await this.each(paths, targets, async (target) => {
       const config = { ...settingsOf(target.dir), ...options.config }
-      const result = await withConsent(options.acceptLoss, 'Remove them?', (acceptLoss) =>
+      const result = await withConsent(options.acceptLoss, question, (acceptLoss) =>
         repair(target, { ...carrying, config, acceptLoss }),
       )
       this.print(repairText(result, { width: this.width }))

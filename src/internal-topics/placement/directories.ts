@@ -56,7 +56,10 @@ export function directoriesNear(fs: FileSystem, named: readonly LogDirectory[]):
   return found
 }
 
-/** For each of the last names of a path, from the right: the paths that differ from it in that name only. */
+/**
+ * For each of the last names of a path, from the right: the paths that differ from it in that name only. Above the directory
+ * itself the names must count disks, as `disk1` and `disk2` or `sdb` and `sdc` do, so that `/backup/kafka` is not taken for a part of `/live/kafka`.
+ */
 function* similarPaths(fs: FileSystem, path: string): Generator<readonly string[], void> {
   let varied = path
   for (let level = 0; level < SEARCHED_LEVELS && dirname(varied) !== varied; level++) {
@@ -64,9 +67,17 @@ function* similarPaths(fs: FileSystem, path: string): Generator<readonly string[
     const rest = relative(varied, path)
     const names = ifReadable(() => fs.list(parent)) ?? []
     const own = basename(varied)
-    yield names.filter((name) => name !== own).map((name) => join(parent, name, rest))
+    const others = names.filter(
+      (name) => name !== own && (level === 0 || stemOf(name) === stemOf(own)),
+    )
+    yield others.map((name) => join(parent, name, rest))
     varied = parent
   }
+}
+
+/** A name without its numbers, or without its last letter if it has none. */
+function stemOf(name: string): string {
+  return /\d/.test(name) ? name.replace(/\d+/g, '') : name.slice(0, -1)
 }
 
 /** Undefined if a file cannot be read. What is wrong with it is for `verify` to report. */

@@ -196,14 +196,17 @@ export class NodeLayout {
     if (replica === -1) return { kind: 'other-brokers', brokers: replicas }
     const directory = this.#namedWith(directories[replica])?.path
     if (!this.hasOtherDirectories) return { kind: 'missing', directory, isReplaced: false }
+    const replacement = this.#replacement()
+    if (replacement !== undefined) {
+      const isReplaced = directory === undefined
+      return { kind: 'missing', directory: directory ?? replacement.path, isReplaced }
+    }
     // Operators move partition directories between disks by hand, so what is on a disk counts before the assignment.
     const path = this.#nearby().get(name)
     if (path !== undefined) return { kind: 'other-directory', path }
     if (directory !== undefined) return { kind: 'missing', directory, isReplaced: false }
     const assigned = this.#near().find(({ meta }) => meta?.directoryId === directories[replica])
-    const replacement = assigned === undefined ? this.#replacement() : undefined
-    if (replacement === undefined) return { kind: 'other-directory', path: assigned?.path }
-    return { kind: 'missing', directory: replacement.path, isReplaced: true }
+    return { kind: 'other-directory', path: assigned?.path }
   }
 
   /** A named directory that the node never registered, if as many directories were named as it has registered. */

@@ -123,7 +123,7 @@ async function draw(
   found: FindingList,
   { samples, run, yieldToEventLoop }: ReportOptions,
 ): Promise<PartitionPicture> {
-  const walk = partitionPicture(diskFileSystem, partition)
+  const walk = partitionPicture(diskFileSystem, partition, { findings: found.findings })
   const picture = await run({ text: `Drawing ${partition.name}` }, walk)
   const counts = found.of(partition.name)
   try {

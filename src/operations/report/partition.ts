@@ -16,6 +16,8 @@ import {
 } from '../summary/transactions.ts'
 import type { SeverityCounts } from './findings.ts'
 import type { SampleRecord } from './samples.ts'
+import type { Finding } from '../finding.ts'
+import { resolve } from 'node:path'
 
 /** A picture has at most this many segments, or groups of neighbouring ones, and leader epochs. */
 const MAX_BLOCKS = 150
@@ -53,6 +55,14 @@ export interface TransactionSpans extends Pick<TransactionOverview, 'open' | 'ho
   readonly longest: readonly CompletedTransaction[]
 }
 
+/** A place at which verify found the log damaged. */
+export interface DamageMark {
+  /** In the logs of all segments, taken one after the other; undefined if the finding names no byte. */
+  readonly position: number | undefined
+  readonly offset: bigint | undefined
+  readonly finding: Finding
+}
+
 /** A partition to be drawn; its size does not depend on that of the logs. */
 export interface PartitionPicture {
   readonly partition: string
@@ -70,6 +80,7 @@ export interface PartitionPicture {
   /** Undefined for a log without any. */
   readonly transactions: TransactionSpans | undefined
   readonly found: SeverityCounts
+  readonly damage: readonly DamageMark[]
   readonly samples: readonly SampleRecord[]
   readonly errors: readonly KafkatsError[]
 }
@@ -77,11 +88,15 @@ export interface PartitionPicture {
 /**
  * Reads headers and indexes of a partition, once or, if it has transactions, twice. Yields the bytes it has passed.
  * @param options.mostBlocks how many segments and leader epochs are kept
+ * @param options.findings of verify, of which those in the partition's log are marked
  */
 export function* partitionPicture(
   fs: FileSystem,
   partition: PartitionPath,
-  { mostBlocks = MAX_BLOCKS }: { readonly mostBlocks?: number } = {},
+  {
+    mostBlocks = MAX_BLOCKS,
+    findings = [],
+  }: { readonly mostBlocks?: number; readonly findings?: readonly Finding[] } = {},
 ): Generator<number, Omit<PartitionPicture, 'found' | 'samples'>, void> {
   const errors: KafkatsError[] = []
   const files = findSegments(fs, partition.shown).filter(({ log }) => fs.exists(log))
@@ -130,8 +145,35 @@ export function* partitionPicture(
     epochs: epochs.slice(-mostBlocks),
     epochsLeftOut: Math.max(0, epochs.length - mostBlocks),
     transactions,
+    damage: damageMarks(partition, files, sizes, findings),
     errors,
   }
+}
+
+function damageMarks(
+  { dir }: PartitionPath,
+  files: readonly SegmentFiles[],
+  sizes: readonly number[],
+  findings: readonly Finding[],
+): DamageMark[] {
+  const starts = new Map<string, number>()
+  let start = 0
+  for (const [i, { log }] of files.entries()) {
+    starts.set(resolve(log), start)
+    start += sizes[i] ?? 0
+  }
+  return findings.flatMap((finding) => {
+    const { severity, code, file, position, offset } = finding
+    const before = starts.get(resolve(file))
+    // Of the findings about the directory, only these name offsets that are gone.
+    const isGap = resolve(file) === dir && (code === 'N8-segment-missing' || code === 'P4-lost-end')
+    if (severity === 'info' || (before === undefined && !isGap)) return []
+    return {
+      position: before === undefined ? undefined : before + (position ?? 0),
+      offset,
+      finding,
+    }
+  })
 }
 
 /** Segments in groups of neighbours, of the same number each. */

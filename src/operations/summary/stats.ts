@@ -257,7 +257,8 @@ function addBatch(sums: StatsSums, batch: Batch): void {
   const before = sums.records
   const codec = sums.codec(batch.compressionType)
   if (batch instanceof RecordBatch) {
-    const payload = batch.payload()
+    // An empty batch has nothing to decompress, whatever codec it names.
+    const payload = batch.count === 0 ? Buffer.alloc(0) : batch.payload()
     addRecords(sums, batch, payload)
     codec.bytes += batch.sizeInBytes - RECORD_BATCH_OVERHEAD
     codec.uncompressedBytes += payload.length

@@ -174,3 +174,22 @@ function* verdict(check: IndexCheck): Generator<string, void, void> {
     ? `  checked ${entries} against the log: all intact\n`
     : `  checked ${entries} against the log: ${plural(problemCount, 'problem')}\n`
 }
+
+/** The last line of a check of several segments, so that the verdict of the last one is not taken for that of all. */
+export function checkTotalText(total: {
+  readonly segments: number
+  /** How many of them have problems. */
+  readonly damaged: number
+  readonly entries: number
+  readonly problems: number
+  /** Segments and paths that could not be read. */
+  readonly failures: number
+}): string {
+  const { segments, damaged, entries, problems, failures } = total
+  const found = [
+    ...(problems === 0 ? [] : [`${plural(problems, 'problem')} in ${plural(damaged, 'segment')}`]),
+    ...(failures === 0 ? [] : [`${formatCount(failures)} could not be read`]),
+  ]
+  const checked = `${plural(entries, 'entry', 'entries')} of ${plural(segments, 'segment')}`
+  return `\nTotal: checked ${checked}: ${found.length === 0 ? 'all intact' : found.join(', ')}\n`
+}

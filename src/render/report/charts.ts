@@ -1,6 +1,6 @@
 import { scaleLinear, scaleUtc } from 'd3-scale'
 import { area, curveStepAfter } from 'd3-shape'
-import type { IndexDensity, SegmentBlock } from '../../operations/report/partition.ts'
+import type { DamageMark, IndexDensity, SegmentBlock } from '../../operations/report/partition.ts'
 import type { RateStats } from '../../operations/summary/stats-rate.ts'
 import {
   formatBytes,
@@ -11,6 +11,8 @@ import {
   plural,
 } from '../format.ts'
 import { type Html, markup } from './html.ts'
+import type { Finding } from '../../operations/finding.ts'
+import { basename } from 'node:path'
 
 /**
  * Pictures as SVG. Places along an axis are percentages and heights pixels, so that a picture fits any width without distorting
@@ -116,7 +118,11 @@ const CELL_GROUPS = [1, 2, 4, 5, 10, 20]
 const FEW_ENTRIES = 6
 
 /** Segments side by side, as wide as their logs are large, and below them how close the entries of the offset index are. */
-export function segmentsChart(segments: readonly SegmentBlock[], index: IndexDensity): Html {
+export function segmentsChart(
+  segments: readonly SegmentBlock[],
+  index: IndexDensity,
+  damage: readonly DamageMark[] = [],
+): Html {
   const bytes = segments.reduce((sum, each) => sum + each.bytes, 0)
   let before = 0
   const blocks = segments.map((segment) => {
@@ -134,17 +140,42 @@ export function segmentsChart(segments: readonly SegmentBlock[], index: IndexDen
   })
   const count = segments.reduce((sum, each) => sum + each.segments, 0)
   const density = indexText(index, bytes)
+  const placed = damage.flatMap(({ position, finding }) =>
+    position === undefined ? [] : [{ at: (position / Math.max(1, bytes)) * PERCENT, finding }],
+  )
   return figure({
     title: 'Segments, as wide as their logs are large',
-    label: `${plural(count, 'segment')} with ${formatBytes(bytes)}. ${density}`,
+    label: `${plural(count, 'segment')} with ${formatBytes(bytes)}${placed.length === 0 ? '' : `, damaged at ${plural(placed.length, 'place')}`}. ${density}`,
     height: DENSITY_TOP + DENSITY_HEIGHT,
     content: [
       ...blocks,
+      ...placed.map(({ at, finding }) => damageLine(at, SEGMENT_TOP + SEGMENT_HEIGHT + 6, finding)),
       rowName('offset index', DENSITY_TOP - 6),
       steps(readable(index), { y: DENSITY_TOP, height: DENSITY_HEIGHT, kind: 'density' }),
     ],
-    note: markup`<p class="legend">${density}</p>`,
+    note: markup`${damageLegend(placed.map(({ finding }) => finding))}<p class="legend">${density}</p>`,
   })
+}
+
+/** A red line from the top of a picture down to `bottom`. @param at percent of the width */
+export function damageLine(at: number, bottom: number, finding: Finding): Html {
+  return markup`<line class="damage" x1="${percent(at)}" x2="${percent(at)}" y1="-5" y2="${bottom}"><title>${placeText(finding)}: ${finding.message}</title></line>`
+}
+
+const MAX_PLACES_NAMED = 3
+
+/** Says what the red lines of a picture are; nothing if it has none. */
+export function damageLegend(findings: readonly Finding[]): Html | undefined {
+  const places = [...new Set(findings.map(placeText))]
+  if (places.length === 0) return undefined
+  const more = places.length - MAX_PLACES_NAMED
+  const rest = more > 0 ? `; and ${plural(more, 'more place')}` : ''
+  return markup`<p class="legend bad"><i class="damage"></i>Damage: ${places.slice(0, MAX_PLACES_NAMED).join('; ')}${rest}.</p>`
+}
+
+function placeText({ file, position, offset }: Finding): string {
+  const byte = position === undefined ? '' : `, byte ${position}`
+  return `${basename(file)}${byte}${offset === undefined ? '' : `, offset ${offset}`}`
 }
 
 function indexText({ entries, widestGapBytes }: IndexDensity, bytes: number): string {

@@ -1,7 +1,16 @@
 import type { PartitionPicture, TransactionSpans } from '../../operations/report/partition.ts'
 import type { PartitionOffsets } from '../../operations/summary/offsets.ts'
 import { formatCount, formatLogOffsets, formatOffsets, plural } from '../format.ts'
-import { block, figure, OffsetScale, percent, rowName, segmentTitle } from './charts.ts'
+import {
+  block,
+  damageLegend,
+  damageLine,
+  figure,
+  OffsetScale,
+  percent,
+  rowName,
+  segmentTitle,
+} from './charts.ts'
 import { type Html, markup } from './html.ts'
 
 const ROW_GAP = 24
@@ -78,6 +87,10 @@ export function offsetsChart(picture: PartitionPicture, offsets: PartitionOffset
   const axisY = y - ROW_GAP / 2
   const marks = marksOf(offsets)
   content.push(...marks.map((mark) => markLine(mark, scale, axisY)))
+  const damage = picture.damage.filter(({ offset }) => offset !== undefined)
+  content.push(
+    ...damage.map(({ offset = 0n, finding }) => damageLine(scale.at(offset), axisY, finding)),
+  )
   content.push(markup`<line class="axis" x1="0" x2="100%" y1="${axisY}" y2="${axisY}"/>`)
   content.push(...scale.axis(axisY + 14))
   return figure({
@@ -85,7 +98,7 @@ export function offsetsChart(picture: PartitionPicture, offsets: PartitionOffset
     label: labelOf(picture, offsets),
     height: axisY + AXIS_HEIGHT,
     content,
-    note: markup`${transactions && transactionsNote(transactions)}${marks.map(({ text }) => markup`<p class="legend"><i class="line"></i>${text}</p>`)}`,
+    note: markup`${damageLegend(damage.map(({ finding }) => finding))}${transactions && transactionsNote(transactions)}${marks.map(({ text }) => markup`<p class="legend"><i class="line"></i>${text}</p>`)}`,
   })
 }
 

@@ -145,7 +145,9 @@ function pictureOf(picture: PartitionPicture, isAlone = false): Html {
   )
   return markup`${isAlone ? undefined : factList(facts)}
 ${errors.map(({ message }) => markup`<p class="bad">${message}</p>`)}${
-    picture.bytes === 0 ? markup`<p>The log is empty.</p>` : segmentsChart(segments, index)
+    picture.bytes === 0
+      ? markup`<p>The log is empty.</p>`
+      : segmentsChart(segments, index, picture.damage)
   }${offsets === undefined || offsets.logEndOffset === 0n ? undefined : offsetsChart(picture, offsets)}${
     epochsLeftOut > 0
       ? markup`<p class="more">${formatCount(epochsLeftOut)} earlier leader epochs are not drawn.</p>`

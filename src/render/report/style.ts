@@ -34,6 +34,7 @@ svg text{font-size:11px;fill:var(--soft);font-variant-numeric:tabular-nums}
 svg .on{text-anchor:middle;fill:var(--ink)}.segment+.on{fill:#fff!important}
 .segment{fill:var(--seg);stroke:var(--card)}.epoch{fill:var(--epoch)}.epoch.odd{fill:var(--epoch2)}
 .bar,.density{fill:var(--seg)}.axis{stroke:var(--line)}.mark{stroke:var(--mark);stroke-dasharray:3 3}
+line.damage{stroke:var(--bad);stroke-width:3px}i.damage{background:var(--bad)}.legend.bad{color:var(--bad)}
 .span{stroke-width:1px}.commit{fill:var(--commit);stroke:var(--commit)}.abort{fill:var(--abort);stroke:var(--abort)}
 .open{fill:var(--open);stroke:var(--open)}
 .legend{font-size:.85rem}.legend i{display:inline-block;width:10px;height:10px;border-radius:2px;margin:0 5px 0 8px}

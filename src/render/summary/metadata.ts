@@ -35,7 +35,7 @@ export function metadataText(
     ...options,
   })
   const partitionTable = renderTable({
-    head: ['topic', 'parti-\ntion', 'leader', 'epoch', 'replicas', 'in sync', ''],
+    head: ['topic', 'partition', 'leader', 'epoch', 'replicas', 'in sync', ''],
     align: ['left', 'right', 'right', 'right'],
     rows: partitions.map((partition, i) => [
       partitions[i - 1]?.topic === partition.topic ? '' : partition.topic,

@@ -6,18 +6,31 @@ const DIGITS_TO_SECOND = 19
 /** Two lines for each segment, so that a row fits 80 columns. */
 export function segmentsText(segments: readonly SegmentStats[]): string {
   const table = renderTable({
-    head: ['first\nlast', 'records\nbatches', 'bytes', 'first time\nlast time', 'codec', 'index'],
-    align: ['right', 'right', 'right', 'left', 'left', 'right'],
+    head: [
+      'first\nlast',
+      'records\nbatches',
+      'bytes',
+      'first time\nlast time',
+      'codec',
+      'index\nentries',
+    ],
+    align: ['right', 'right', 'right', 'left', 'left', 'left'],
     rows: segments.map((segment) => [
       `${segment.baseOffset}\n${segment.lastOffset ?? 'empty'}`,
       `${formatCount(segment.records)}\n${formatCount(segment.batches)}`,
       formatBytes(segment.size),
       [segment.firstTimestamp, segment.lastTimestamp].map(timeText).join('\n'),
       Object.entries(segment.compression).map(codecText).join('\n'),
-      [segment.indexEntries, segment.timeIndexEntries, segment.txnIndexEntries].join(' '),
+      indexesText(segment),
     ]),
   })
   return `${table}\n`
+}
+
+/** The entries of each index, by its name. Few segments have a transaction index. */
+function indexesText({ indexEntries, timeIndexEntries, txnIndexEntries }: SegmentStats): string {
+  const txn = txnIndexEntries === 0 ? [] : [`txn ${txnIndexEntries}`]
+  return [`offset ${indexEntries}`, `time ${timeIndexEntries}`, ...txn].join('\n')
 }
 
 function codecText([type, { ratio }]: [string, CodecStats]): string {

@@ -111,6 +111,12 @@ const OWN: readonly Entry[] = [
   ['group.consumer.heartbeat.interval.ms', 'INT', 'Time between heartbeats of a member.'],
   ['group.consumer.min.heartbeat.interval.ms', 'INT', 'Shortest heartbeat interval of a group.'],
   ['group.consumer.max.heartbeat.interval.ms', 'INT', 'Longest heartbeat interval of a group.'],
+  [
+    'log.initial.task.delay.ms',
+    'LONG',
+    'Time until the first look for old segments.',
+    { check: atLeast(0) },
+  ],
   ['log.retention.check.interval.ms', 'LONG', 'Time between two looks for old segments.'],
   ['log.flush.offset.checkpoint.interval.ms', 'INT', 'Time between recovery point checkpoints.'],
   ['log.flush.scheduler.interval.ms', 'LONG', 'Time between two checks of flush.ms.'],

@@ -49,6 +49,8 @@ export const BROKER_DEFAULTS = {
   'group.consumer.min.heartbeat.interval.ms': '5000',
   'group.consumer.max.heartbeat.interval.ms': '15000',
   'log.retention.check.interval.ms': '300000',
+  // Kafka has 30 seconds. Here the first retention check comes after one interval unless this is set.
+  'log.initial.task.delay.ms': '-1',
   'log.flush.offset.checkpoint.interval.ms': '60000',
   'log.flush.scheduler.interval.ms': '9223372036854775807',
   'replica.high.watermark.checkpoint.interval.ms': '5000',

@@ -41,13 +41,27 @@ export class BackgroundWork {
     const { logs, config } = options
     const work = new BackgroundWork(options.onFailure ?? (() => undefined))
     if (options.readOnly) return work
-    const every = (setting: BrokerSetting, task: string, run: () => unknown): void =>
+    const every = (
+      setting: BrokerSetting,
+      task: string,
+      run: () => unknown,
+      firstMs?: number,
+    ): void =>
       // They are for all logs.
-      work.#every(config.number(setting), task, () => (logs.waitingCount === 0 ? run() : undefined))
+      work.#every(
+        config.number(setting),
+        task,
+        () => (logs.waitingCount === 0 ? run() : undefined),
+        firstMs,
+      )
     const inSteps = (steps: Steps<unknown>): Promise<void> =>
       runInBackground(steps, () => work.#isStopped)
-    every('log.retention.check.interval.ms', 'retention', () =>
-      inSteps(logs.deleteOldSegmentsInSteps()),
+    const delayMs = config.number('log.initial.task.delay.ms')
+    every(
+      'log.retention.check.interval.ms',
+      'retention',
+      () => inSteps(logs.deleteOldSegmentsInSteps()),
+      delayMs < 0 ? undefined : delayMs,
     )
     every('log.flush.offset.checkpoint.interval.ms', 'checkpoints', () => logs.checkpointAsync())
     every('replica.high.watermark.checkpoint.interval.ms', 'high watermarks', () =>
@@ -83,9 +97,10 @@ export class BackgroundWork {
     await this.#snapshots?.close()
   }
 
-  #every(intervalMs: number, task: string, run: () => unknown): void {
+  /** @param firstMs the time until the first run */
+  #every(intervalMs: number, task: string, run: () => unknown, firstMs = intervalMs): void {
     // Kafka's "never" is a number of milliseconds that no timer takes.
-    if (intervalMs > MAX_TIMER_MS) return
+    if (intervalMs > MAX_TIMER_MS || firstMs > MAX_TIMER_MS) return
     let isRunning = false
     const once = async (): Promise<void> => {
       if (isRunning) return
@@ -97,8 +112,10 @@ export class BackgroundWork {
       }
       isRunning = false
     }
-    const timer = setInterval(() => void once(), intervalMs)
-    timer.unref()
-    this.#timers.push(timer)
+    const begin = (): void => {
+      this.#timers.push(setInterval(() => void once(), intervalMs).unref())
+      void once()
+    }
+    this.#timers.push(setTimeout(begin, firstMs).unref())
   }
 }
