@@ -23,6 +23,7 @@ const CLOSE_GRACE_MS = 5000
 
 /** A running broker over a log directory. */
 export class Broker {
+  /** @internal */
   readonly services: BrokerServices
   readonly #logs: BrokerLogs
   readonly #listener: Listener
