@@ -4,6 +4,8 @@ import { defineConfig } from 'vitest/config'
 export default defineConfig({
   test: {
     include: ['test/interop/**/*.test.ts'],
+    exclude: ['**/node_modules/**'],
+    globalSetup: ['test/interop/oracle/fetch.ts'],
     setupFiles: ['test/support/setup.ts'],
     // The limits only end what hangs, on a machine with other work too.
     testTimeout: 300_000,

@@ -4,7 +4,16 @@
  */
 import { CompilerState, Extractor, ExtractorConfig } from '@microsoft/api-extractor'
 import type { Interfaces } from '@oclif/core'
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
@@ -34,9 +43,13 @@ function entries(): Entry[] {
 
 /** Writes the declarations that the entries lead to into `work/dist`. Checking their sources is left to `npm run typecheck`. */
 function emitDeclarations(work: string, all: readonly Entry[]): void {
-  const { config } = ts.readConfigFile(join(ROOT, 'tsconfig.build.json'), (path) => ts.sys.readFile(path)) as { config: object }
+  const { config } = ts.readConfigFile(join(ROOT, 'tsconfig.build.json'), (path) =>
+    ts.sys.readFile(path),
+  ) as { config: object }
   const { options } = ts.parseJsonConfigFileContent(config, ts.sys, ROOT)
-  const sources = all.map(({ types }) => join(ROOT, types.replace('dist', 'src').replace('.d.ts', '.ts')))
+  const sources = all.map(({ types }) =>
+    join(ROOT, types.replace('dist', 'src').replace('.d.ts', '.ts')),
+  )
   const program = ts.createProgram(sources, {
     ...options,
     outDir: join(work, 'dist'),
@@ -58,7 +71,14 @@ function emitDeclarations(work: string, all: readonly Entry[]): void {
 }
 
 function extractorConfig(work: string, { name, types }: Entry): ExtractorConfig {
-  const compilerOptions = { module: 'nodenext', target: 'es2023', lib: ['es2023'], types: ['node'], strict: true, skipLibCheck: true }
+  const compilerOptions = {
+    module: 'nodenext',
+    target: 'es2023',
+    lib: ['es2023'],
+    types: ['node'],
+    strict: true,
+    skipLibCheck: true,
+  }
   return ExtractorConfig.prepare({
     configObjectFullPath: undefined,
     packageJsonFullPath: join(work, 'package.json'),
@@ -68,7 +88,13 @@ function extractorConfig(work: string, { name, types }: Entry): ExtractorConfig 
       compiler: { skipLibCheck: true, overrideTsconfig: { compilerOptions, files: [types] } },
       newlineKind: 'lf',
       // A program reaches these types through the exported ones, so their members are promised too.
-      apiReport: { enabled: true, reportFileName: name, reportFolder: work, reportTempFolder: join(work, 'temp'), includeForgottenExports: true },
+      apiReport: {
+        enabled: true,
+        reportFileName: name,
+        reportFolder: work,
+        reportTempFolder: join(work, 'temp'),
+        includeForgottenExports: true,
+      },
     },
   })
 }
@@ -78,7 +104,9 @@ function extractorConfig(work: string, { name, types }: Entry): ExtractorConfig 
  * report. The base of an exported class stays.
  */
 function withoutInternals(report: string): string {
-  const blocks = report.replaceAll(/^ *\/\/ (@public )?\(undocumented\)\n|^\/\/ @public\n/gm, '').split(/\n\n(?=\S)/)
+  const blocks = report
+    .replaceAll(/^ *\/\/ (@public )?\(undocumented\)\n|^\/\/ @public\n/gm, '')
+    .split(/\n\n(?=\S)/)
   const nameOf = (block: string): string | undefined =>
     /^(?:abstract )?(?:class|interface|type|const|function) (\w+)/m.exec(block)?.[1]
   const hidden = new Map(blocks.map((block) => [nameOf(block), block]))
@@ -86,7 +114,8 @@ function withoutInternals(report: string): string {
   for (const block of kept) {
     for (const [, isBase, name] of block.matchAll(/(class \w+ extends )?\b(\w+)/g)) {
       const used = hidden.get(name)
-      if (used !== undefined && (isBase !== undefined || !/^(abstract )?class /m.test(used))) kept.add(used)
+      if (used !== undefined && (isBase !== undefined || !/^(abstract )?class /m.test(used)))
+        kept.add(used)
     }
   }
   return blocks.filter((block) => kept.has(block)).join('\n\n')
@@ -106,7 +135,11 @@ export function libraryReports(): Map<string, string> {
       all.map((entry) => {
         const config = extractorConfig(work, entry)
         compilerState ??= CompilerState.create(config, { additionalEntryPoints })
-        Extractor.invoke(config, { compilerState, localBuild: true, messageCallback: (message) => (message.handled = true) })
+        Extractor.invoke(config, {
+          compilerState,
+          localBuild: true,
+          messageCallback: (message) => (message.handled = true),
+        })
         const file = `${entry.name}.api.md`
         return [file, withoutInternals(readFileSync(join(work, file), 'utf8'))]
       }),
@@ -125,7 +158,8 @@ export function commandReport(): string {
     const add = (head: string, ...more: (string | false)[]): void => {
       facts.push(head, ...more.flatMap((fact) => (fact === false ? [] : `${head} ${fact}`)))
     }
-    const values = (options: readonly string[] = []): string[] => options.map((value) => `takes ${value}`)
+    const values = (options: readonly string[] = []): string[] =>
+      options.map((value) => `takes ${value}`)
     for (const [index, { required, options }] of Object.values(args).entries()) {
       add(` argument ${index + 1}`, required !== true && 'is optional', ...values(options))
     }
@@ -137,7 +171,11 @@ export function commandReport(): string {
         ...(flag.aliases ?? []).map((alias) => `alias --${alias}`),
         ...(flag.type === 'boolean'
           ? [flag.allowNo && `negated by --no-${flag.name}`]
-          : [flag.multiple === true && 'repeats', flag.default !== undefined && `default ${JSON.stringify(flag.default)}`, ...values(flag.options)]),
+          : [
+              flag.multiple === true && 'repeats',
+              flag.default !== undefined && `default ${JSON.stringify(flag.default)}`,
+              ...values(flag.options),
+            ]),
       )
     }
     return facts.map((fact) => `${id.replaceAll(':', ' ')}${fact}\n`)
@@ -170,7 +208,11 @@ export function reportChange(name: string, checkedIn: string, current: string): 
     ...list('ADDED, which the next release will promise:', now, before),
   ]
   if (lines.length === 0) return undefined
-  return [`api/${name} is out of date.`, ...lines, 'If this is meant, run "npm run api" and commit api/.'].join('\n')
+  return [
+    `api/${name} is out of date.`,
+    ...lines,
+    'If this is meant, run "npm run api" and commit api/.',
+  ].join('\n')
 }
 
 export function allReports(): Map<string, string> {

@@ -104,7 +104,7 @@ async function docsPages(): Promise<ReadonlyMap<string, string>> {
 
 test('the pages that help names come with the package', async () => {
   const { files } = config.pjson as unknown as { readonly files: readonly string[] }
-  expect(files).toContain('docs/*.md')
+  expect(files).toContain('docs')
   const texts = await Promise.all(every.map(pageOf))
   const named = texts.flatMap((text) => text.match(/docs\/[\w/-]+\.md/g) ?? [])
   expect(named).toContain('docs/verify.md')

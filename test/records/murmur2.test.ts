@@ -1,7 +1,11 @@
-import { murmur2 as otherMurmur2 } from '@platformatic/kafka'
 import fc from 'fast-check'
+import { createRequire } from 'node:module'
 import { describe, expect, it } from 'vitest'
 import { murmur2, partitionForKey } from '../../src/records/murmur2.ts'
+
+const otherMurmur2 = createRequire(import.meta.url)(
+  'kafkajs/src/producer/partitioners/default/murmur2',
+) as (key: Buffer) => number
 
 /** Key, hash, partition of 7 and of 12, as Kafka 4.1.0's BuiltInPartitioner returns them. */
 const VECTORS = [

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { platformaticModule } from './install-platformatic.ts'
 import { classPath } from '../../support/kafka/oracle.ts'
 import { pythonPath } from './python-path.ts'
 
@@ -42,7 +43,10 @@ async function lookForCopiers(): Promise<ReadonlyMap<ClientName, Copier>> {
   const copiers = new Map<ClientName, Copier>([
     ['java', (protocol) => ['java', ...JAVA, '-cp', classPaths[protocol], 'Copier']],
     ['librdkafka', () => [...librdkafka, 'copy']],
-    ['platformatic', () => [process.execPath, '--import', 'tsx', join(CLIENTS, 'copier.ts')]],
+    [
+      'platformatic',
+      () => [process.execPath, '--import', 'tsx', fileURLToPath(platformaticModule('copier.ts'))],
+    ],
   ])
   const franzGo = await buildFranzGo()
   if (franzGo !== undefined) copiers.set('franz-go', () => [franzGo])

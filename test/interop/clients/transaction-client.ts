@@ -1,10 +1,10 @@
-import { Producer, stringSerializers } from '@platformatic/kafka'
 import { Kafka, logLevel, type Transaction } from 'kafkajs'
 import { spawn, type ChildProcessWithoutNullStreams } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { classPath } from '../../support/kafka/oracle.ts'
+import { platformaticModule } from './install-platformatic.ts'
 import { pythonPath } from './python-path.ts'
 
 const PYTHON = fileURLToPath(new URL('transaction_clients.py', import.meta.url))
@@ -114,51 +114,6 @@ export class TransactionProgram implements TransactionClient {
   }
 }
 
-/**
- * @platformatic/kafka adds partitions by the form of the request that brokers use. It ends transactions by EndTxn 5 but does
- * not take over the epoch of the answer, so every transaction needs its own producer.
- */
-export class PlatformaticTransactions implements TransactionClient {
-  /** It commits offsets of messages that its own consumer has read, not of any others. */
-  readonly sendsOffsets = false
-
-  open(bootstrap: string, transactionalId: string): Promise<TransactionSession> {
-    const producers: Producer<string, string, string, string>[] = []
-    let transaction: Awaited<ReturnType<(typeof producers)[0]['beginTransaction']>> | undefined
-    return Promise.resolve({
-      begin: async () => {
-        const producer = new Producer({
-          clientId: 'transactions',
-          bootstrapBrokers: [bootstrap],
-          idempotent: true,
-          transactionalId,
-          // By default it names producer 0 in epoch 0.
-          producerId: -1n,
-          producerEpoch: -1,
-          serializers: stringSerializers,
-        })
-        producers.push(producer)
-        transaction = await producer.beginTransaction()
-      },
-      send: async (topic, partition, values) => {
-        await transaction?.send({ messages: values.map((value) => ({ topic, partition, value })) })
-      },
-      sendOffset: () => Promise.reject(new Error('not by this client')),
-      commit: async () => transaction?.commit(),
-      abort: async () => transaction?.abort(),
-      close: async () => {
-        for (const producer of producers) {
-          await new Promise<void>((resolve) => producer.close(true, () => resolve()))
-        }
-      },
-    })
-  }
-
-  close(): Promise<void> {
-    return Promise.resolve()
-  }
-}
-
 /** kafkajs: the oldest versions of all requests. */
 export class KafkaJsTransactions implements TransactionClient {
   readonly sendsOffsets = true
@@ -208,6 +163,13 @@ export class KafkaJsTransactions implements TransactionClient {
 export const TRANSACTION_CLIENTS: Readonly<Record<string, () => Promise<TransactionClient>>> = {
   java: () => TransactionProgram.java(),
   'confluent-kafka': () => TransactionProgram.python(),
-  platformatic: () => Promise.resolve(new PlatformaticTransactions()),
+  platformatic: async () => {
+    const { PlatformaticTransactions } = (await import(
+      platformaticModule('transactions.ts').href
+    )) as {
+      PlatformaticTransactions: new () => TransactionClient
+    }
+    return new PlatformaticTransactions()
+  },
   kafkajs: () => Promise.resolve(new KafkaJsTransactions()),
 }

@@ -2,7 +2,7 @@ import { Consumer, Producer, stringSerializers, type Message } from '@platformat
 import { setTimeout as sleep } from 'node:timers/promises'
 
 /**
- * `@platformatic/kafka` as a copier of a topic; see ../oracle/Copier.java.
+ * `@platformatic/kafka` as a copier of a topic; see ../../oracle/Copier.java.
  *
  *   copier.ts BOOTSTRAP ID GROUP PROTOCOL FROM TO     until it is killed
  *

@@ -12,7 +12,7 @@ import {
   type Produce,
   type Read,
   type ReadRecord,
-} from './matrix-client.ts'
+} from '../matrix-client.ts'
 
 const ACKS = { '0': 0, '1': 1, all: -1 }
 /** Its zstd is Node's own, which Node 20 does not have. */

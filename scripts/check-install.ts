@@ -1,0 +1,145 @@
+/**
+ * Installs kafkats as a user would, in an empty directory, and lets it do its main jobs on a real broker's files.
+ *
+ *   npx tsx scripts/check-install.ts tarball|git [project|global …]
+ *
+ * `git` installs the last commit, not the work tree. With NODE_BINARY the jobs run under that Node too.
+ */
+import assert from 'node:assert/strict'
+import { execFileSync, spawnSync } from 'node:child_process'
+import * as fs from 'node:fs'
+import { tmpdir } from 'node:os'
+import { delimiter, dirname, join } from 'node:path'
+import { fileURLToPath, pathToFileURL } from 'node:url'
+
+const ROOT = fileURLToPath(new URL('..', import.meta.url))
+const MAX_INSTALLED_BYTES = 40e6
+const CODECS = ['none', 'gzip', 'snappy', 'lz4', 'zstd']
+
+function npm(cwd: string, ...argv: string[]): string {
+  const run = spawnSync('npm', [...argv, '--no-audit', '--no-fund', '--prefer-offline'], {
+    cwd,
+    encoding: 'utf8',
+  })
+  assert.equal(run.status, 0, `npm ${argv.join(' ')} failed:\n${run.stdout}${run.stderr}`)
+  assert.doesNotMatch(run.stderr, /EBADENGINE/)
+  return run.stdout
+}
+
+/** @returns the `node_modules` that has kafkats, and the directory of its command */
+function install(spec: string, how: string, dir: string): { modules: string; bin: string } {
+  if (how === 'global') {
+    npm(
+      dir,
+      'install',
+      '--global',
+      '--prefix',
+      dir,
+      ...(spec.startsWith('git+') ? ['--install-links'] : []),
+      spec,
+    )
+    return { modules: join(dir, 'lib/node_modules'), bin: join(dir, 'bin') }
+  }
+  fs.writeFileSync(join(dir, 'package.json'), '{ "private": true }\n')
+  npm(dir, 'install', spec)
+  return { modules: join(dir, 'node_modules'), bin: join(dir, 'node_modules/.bin') }
+}
+
+function useCommands(env: NodeJS.ProcessEnv, cwd: string): void {
+  const kafkats = (line: string, input = ''): string =>
+    execFileSync('kafkats', line.split(' '), { cwd, env, input, encoding: 'utf8' })
+  fs.cpSync(join(ROOT, 'fixtures/broker-4.1.0'), join(cwd, 'data'), { recursive: true })
+  for (const codec of CODECS) {
+    assert.match(kafkats(`read data/orders-${codec}-0 -n 1 --format ndjson`), /^\{"offset":0,.*\n$/)
+  }
+  kafkats(`dump-index data/orders-none-0/${'0'.repeat(20)}.index --check`)
+  kafkats('append data/orders-none-0', 'installed\n')
+  assert.match(
+    kafkats('read data/orders-none-0 --last 1 --format ndjson'),
+    /"offset":2000,.*"installed"/,
+  )
+  assert.match(kafkats('verify data --json'), /"ok": ?true/)
+  assert.match(kafkats('bench write --size 1MiB --rounds 1 --fsync never'), /MiB\/s/)
+  // A start after a kill needs the native module.
+  spawnSync(
+    'kafkats',
+    ['serve', 'killed', '--listen', '127.0.0.1:0', '--', 'sh', '-c', 'kill -9 $PPID'],
+    { cwd, env },
+  )
+  assert(fs.existsSync(join(cwd, 'killed/.lock')), 'the broker was not killed')
+  kafkats('serve killed --listen 127.0.0.1:0 -- true')
+}
+
+function useLibrary(env: NodeJS.ProcessEnv, modules: string, cwd: string): void {
+  const program = `
+    import assert from 'node:assert/strict'
+    import manifest from 'kafkats/package.json' with { type: 'json' }
+    import { Log } from 'kafkats'
+    import { startBroker } from 'kafkats/server'
+    for (const [path, { types }] of Object.entries(manifest.exports)) if (types) await import('kafkats' + path.slice(1))
+    const log = Log.open(process.argv[1], { readOnly: true })
+    assert.equal(log.logEndOffset, 2001n)
+    log.close()
+    await (await startBroker()).close()`
+  const argv = [
+    '--no-warnings',
+    '--input-type=module',
+    '-e',
+    program,
+    join(cwd, 'data/orders-none-0'),
+  ]
+  execFileSync('node', argv, { cwd: dirname(modules), env, stdio: 'inherit' })
+}
+
+function checkFiles(modules: string): void {
+  const files = fs
+    .readdirSync(modules, { recursive: true, encoding: 'utf8' })
+    .map((name) => join(modules, name))
+  const bytes = files.reduce((sum, file) => sum + fs.lstatSync(file).size, 0)
+  assert(bytes < MAX_INSTALLED_BYTES, `the installed packages have ${bytes} bytes`)
+  const own = join(modules, 'kafkats/')
+  const pages = files.filter(
+    (file) =>
+      file.startsWith(own) && file.endsWith('.md') && !file.startsWith(`${own}node_modules`),
+  )
+  const dead = pages.flatMap((page) =>
+    [...fs.readFileSync(page, 'utf8').matchAll(/\]\((?!\w+:)([^)#\s]+)/g)]
+      .filter(([, target = '']) => !fs.existsSync(join(dirname(page), target)))
+      .map(([, target = '']) => `${page.slice(own.length)}: ${target}`),
+  )
+  assert.deepEqual(dead, [], 'links in the installed docs lead to files that are not installed')
+}
+
+const [source, ...ways] = process.argv.slice(2)
+if (source !== 'tarball' && source !== 'git') {
+  console.error('usage: check-install.ts tarball|git [project|global …]')
+  process.exit(2)
+}
+const work = fs.mkdtempSync(join(tmpdir(), 'kafkats-install-'))
+try {
+  const spec =
+    source === 'git'
+      ? `git+${pathToFileURL(ROOT).href.replace(/\/$/, '')}#${execFileSync('git', ['rev-parse', 'HEAD'], { cwd: ROOT, encoding: 'utf8' }).trim()}`
+      : join(work, npm(ROOT, 'pack', '--pack-destination', work).trim().split('\n').at(-1) ?? '')
+  for (const how of ways.length > 0 ? ways : ['project', 'global']) {
+    const { modules, bin } = install(spec, how, fs.mkdtempSync(join(work, how)))
+    for (const node of new Set([
+      process.execPath,
+      process.env['NODE_BINARY'] ?? process.execPath,
+    ])) {
+      const env = {
+        ...process.env,
+        PATH: [bin, dirname(node), process.env['PATH']].join(delimiter),
+      }
+      const cwd = fs.mkdtempSync(join(work, 'user'))
+      useCommands(env, cwd)
+      useLibrary(env, modules, cwd)
+      console.log(
+        `${source}, ${how}, Node ${execFileSync('node', ['-v'], { env, encoding: 'utf8' }).trim()}: works`,
+      )
+    }
+    checkFiles(modules)
+  }
+} finally {
+  fs.rmSync(work, { recursive: true })
+}
