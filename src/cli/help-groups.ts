@@ -39,6 +39,7 @@ export const FLAG_GROUPS = [
   'FILTER', // which records, by what is in them
   'RANGE', // which records or batches
   'FORMAT', // how records and results are written as text
+  'TABLE', // how CSV and TSV are read
   'BATCHES', // how records become batches
   'PRODUCER', // who writes the records, in which transaction
   'SIZE', // how large what a benchmark writes is

@@ -16,11 +16,11 @@ import { encodingsOf, nowOf } from '../cli/flags/common.ts'
 import { withProgress } from '../cli/progress.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import { batchFeed } from '../operations/append/batch-feed.ts'
-import { feedLines, recordParser } from '../operations/append/feed.ts'
-import { notingTimeUnit } from '../operations/append/time-unit.ts'
+import { recordFeed } from '../operations/append/feed.ts'
 import { appendToFolder } from '../operations/append/folder.ts'
-import { openInput, readerOf } from '../operations/append/input.ts'
 import { partitionerOf } from '../operations/append/partitioner.ts'
+import { lineRecords, textRecords } from '../operations/input/formats.ts'
+import { Input } from '../operations/input/input.ts'
 
 export default class Append extends AppendCommand {
   static override enableJsonFlag = true
@@ -28,7 +28,8 @@ export default class Append extends AppendCommand {
   static override description = `Appends the records of FILE or stdin as the leader of the partition does: checked, in batches, with \
 offsets and indexes. DIR must be named topic-partition; it is created, with parents, if missing.
 
-Each line is a value, or a key and a value with -K. --input ndjson accepts the output of "read \
+Each line is a value, or a key and a value with -K. Lines are bytes; --input text reads them as a text \
+file, without byte order mark and carriage returns and converted to UTF-8. --input ndjson accepts the output of "read \
 --format ndjson" and uses timestamp, key, value and headers. --input batches accepts batches as \
 a .log file holds them, each as one append.
 
@@ -96,25 +97,26 @@ replicas; FILE is then the only argument.`
     }
     const partitioner = await partitionerOf(flags.partitioner ?? 'murmur2')
     const headers = headersOf(flags)
-    const input = openInput(target.file)
-    const reader = flags.input === 'lines' ? readerOf(target.file) : undefined
-    if (reader !== undefined) {
-      this.note(`each line of ${target.file} becomes a value; ${reader} reads the records in it`)
-    }
+    const input = Input.open(target.file)
     const options = { text: 'Appending', totalBytes: input.sizeInBytes }
     const outcome = await withProgress(options, async (onProgress) => {
       const onNote = (text: string): void => this.note(text)
-      const lines = notingTimeUnit(
-        (sink) =>
-          feedLines(sink, input, {
-            parse: recordParser(flags.input, encodingsOf(flags), flags['key-separator']),
-            lingerMs: flags['linger-ms'],
-            headers,
-            timestamp: () => flags.timestamp ?? nowOf(flags.now),
-            onProgress,
-          }),
+      const reading = { charset: flags.charset, encodings: encodingsOf(flags), onNote }
+      const groups =
+        flags.input === 'ndjson'
+          ? textRecords(input, 'ndjson', { ...reading, columns: undefined })
+          : lineRecords(input, {
+              ...reading,
+              isText: flags.input === 'text',
+              separator: flags['key-separator'],
+            })
+      const lines = recordFeed(groups, {
+        headers,
+        now: () => flags.timestamp ?? nowOf(flags.now),
+        lingerMs: input.sizeInBytes === undefined ? flags['linger-ms'] : undefined,
+        onProgress: () => onProgress(input.doneBytes),
         onNote,
-      )
+      })
       if (target.kind === 'cluster') {
         const { appendToTopic } = await import('../client/append.ts')
         const topicOptions = topicOptionsOf(flags, target.cluster, partitioner)
@@ -128,7 +130,7 @@ replicas; FILE is then the only argument.`
       const allowLowerEpoch = flags['allow-lower-epoch']
       const batches = batchFeed(input, { as, allowLowerEpoch, onProgress })
       return appendToFolder(target.dir, { ...folderOptions, onNote }, batches)
-    })
+    }).finally(() => input.close())
     return this.report(outcome)
   }
 }

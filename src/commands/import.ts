@@ -5,21 +5,16 @@ import {
   batchFlags,
   folderOptionsOf,
   topicOptionsOf,
-  type Destination,
   writeFlags,
 } from '../cli/flags/append.ts'
 import { clusterFlags } from '../cli/flags/cluster.ts'
-import { encodingFlags, encodingsOf, nowOf } from '../cli/flags/common.ts'
+import { nowOf } from '../cli/flags/common.ts'
+import { importFlags, importOptionsOf } from '../cli/flags/import.ts'
 import { withProgress } from '../cli/progress.ts'
-import {
-  formatOfName,
-  IMPORT_FORMATS,
-  openImport,
-  type PartitionChoice,
-} from '../operations/append/import.ts'
+import { countRecords, dryRunFileSystem, recordCountOf } from '../operations/append/dry-run.ts'
+import { recordFeed } from '../operations/append/feed.ts'
 import { partitionerOf } from '../operations/append/partitioner.ts'
-import { CountingSink } from '../operations/append/sink.ts'
-import { notingTimeUnit } from '../operations/append/time-unit.ts'
+import { openImport } from '../operations/input/import.ts'
 import { plural } from '../render/format.ts'
 
 export type ImportResult = AppendResult | { readonly dryRun: true; readonly records: number }
@@ -30,7 +25,9 @@ export default class Import extends AppendCommand<ImportResult> {
   static override description = `Appends what "kafkats export" wrote, with the same timestamps, keys, values and headers; offsets \
 and producers are those of the log that is written. DIR must be named topic-partition; it is \
 created, with parents, if missing. In other tables --key-column and --value-column name \
-the keys and values; without a column of values each row becomes a JSON value.
+the keys and values; without a column of values each row becomes a JSON value. It also reads what \
+"kcat -J", "rpk topic consume" and kafka-console-consumer print. Charset, delimiter, title rows and \
+gzip are recognised, and a note names every guess and every column that is left out.
 
 If DIR is a log directory, each record goes back to the partition that it was exported from; with --topic \
 to the partitions of that topic, by key. For one partition choose the records of an export of several \
@@ -44,6 +41,11 @@ and is reported, and the exit status is 1.`
       description: 'Count the records that would be appended.',
       command:
         "printf 'key,value\\na,1\\nb,2\\n' | <%= config.bin %> import new/orders-0 --format csv --dry-run",
+    },
+    {
+      description: 'Import a table without a header, each row as a JSON value.',
+      command:
+        "printf '7;Ada\\n8;Bob\\n' | <%= config.bin %> import new/customers-0 --columns id,name --key-column id",
     },
     {
       description: 'Copy a partition by way of CSV.',
@@ -62,32 +64,7 @@ and is reported, and the exit status is 1.`
     }),
   }
   static override flags = {
-    format: Flags.option({
-      summary: 'Read FILE in this format [default: by its name, else ndjson].',
-      helpGroup: 'FORMAT',
-      options: IMPORT_FORMATS,
-    })(),
-    'key-column': Flags.string({
-      summary: 'Take keys from this column [default: key].',
-      helpGroup: 'FORMAT',
-      helpValue: 'NAME',
-    }),
-    'value-column': Flags.string({
-      summary: 'Take values from this column [default: value, else the row as JSON].',
-      helpGroup: 'FORMAT',
-      helpValue: 'NAME',
-    }),
-    ...encodingFlags,
-    'from-partition': Flags.string({
-      summary: 'Import only the records that were exported from this partition.',
-      helpGroup: 'RANGE',
-      helpValue: 'NAME',
-      exclusive: ['merge'],
-    }),
-    merge: Flags.boolean({
-      summary: 'Import the records of all exported partitions.',
-      helpGroup: 'RANGE',
-    }),
+    ...importFlags,
     ...batchFlags,
     ...writeFlags,
     'dry-run': Flags.boolean({
@@ -100,48 +77,37 @@ and is reported, and the exit status is 1.`
   override async run(): Promise<ImportResult> {
     const { args, flags } = await this.parse(Import)
     const target = appendTargetOf(args, flags, { acceptsRoot: true })
-    const input = await openImport(target.file, {
-      format: flags.format ?? formatOfName(target.file),
-      encodings: encodingsOf(flags),
-      columns: { key: flags['key-column'], value: flags['value-column'] },
-      now: () => nowOf(flags.now),
-      partitions: choiceOf(flags, target),
-    })
+    const partitioner = await partitionerOf(flags.partitioner ?? 'murmur2')
+    const onNote = (text: string): void => this.note(text)
+    const input = await openImport(target.file, { ...importOptionsOf(flags, target), onNote })
     const options = { text: 'Importing', totalBytes: input.sizeInBytes }
-    const counted = flags['dry-run'] ? new CountingSink() : undefined
     const outcome = await withProgress(options, async (onProgress) => {
-      const feed = notingTimeUnit(input.feed(onProgress), (text) => this.note(text))
-      if (counted !== undefined) {
-        await feed(counted)
-        return undefined
+      const feed = recordFeed(input.groups, {
+        now: () => nowOf(flags.now),
+        onProgress: () => onProgress(input.doneBytes()),
+        onNote,
+      })
+      if (target.kind !== 'cluster') {
+        const folderOptions = folderOptionsOf('import', flags)
+        if (!flags['dry-run']) return this.appendTo(target, flags, partitioner, folderOptions, feed)
+        const dryOptions = { ...folderOptions, fs: dryRunFileSystem() }
+        return recordCountOf(await this.appendTo(target, flags, partitioner, dryOptions, feed))
       }
-      const partitioner = await partitionerOf(flags.partitioner ?? 'murmur2')
-      if (target.kind === 'cluster') {
-        const { appendToTopic } = await import('../client/append.ts')
-        return appendToTopic(
-          target.cluster,
-          topicOptionsOf(flags, target.cluster, partitioner),
-          feed,
+      if (flags['dry-run']) {
+        this.note(
+          'a dry run checks the input only; it does not ask the cluster what it would refuse',
         )
+        return countRecords(feed)
       }
-      return this.appendTo(target, flags, partitioner, folderOptionsOf('import', flags), feed)
-    })
-    if (outcome !== undefined) return this.report(outcome)
-    const records = counted?.records ?? 0
+      const { appendToTopic } = await import('../client/append.ts')
+      const topicOptions = topicOptionsOf(flags, target.cluster, partitioner)
+      return appendToTopic(target.cluster, topicOptions, feed)
+    }).finally(input.close)
+    return typeof outcome === 'number' ? this.#reportDryRun(outcome) : this.report(outcome)
+  }
+
+  #reportDryRun(records: number): ImportResult {
     this.print(`${plural(records, 'record')} would be appended\n`)
     return { dryRun: true, records }
   }
-}
-
-/** Keys determine the partition of a topic's records, so its partitions may come together. */
-function choiceOf(
-  flags: { readonly 'from-partition'?: string | undefined; readonly merge: boolean },
-  target: Destination,
-): PartitionChoice {
-  const name = flags['from-partition']
-  if (name !== undefined) return { take: 'one', name }
-  if (flags.merge || (target.kind === 'root' && target.topic === undefined)) return { take: 'all' }
-  const isOfTopic =
-    target.kind === 'root' || (target.kind === 'cluster' && target.cluster.partition === undefined)
-  return { take: isOfTopic ? 'one-topic' : 'one-partition' }
 }

@@ -188,14 +188,20 @@ function readBlock(
   at: number,
   output: DecompressedOutput,
 ): Buffer {
-  const sized = Buffer.allocUnsafe(4 + data.length)
-  // The library sets this much aside, so many tiny blocks must not each ask for a full one.
-  sized.writeUInt32LE(Math.min(maxBlockBytes, data.length * MAX_EXPANSION), 0)
-  data.copy(sized, 4)
-  const library = lz4()
+  // A missing library is not a broken block.
+  lz4()
   try {
-    return library.uncompressSync(sized)
+    return readLz4Block(data, maxBlockBytes)
   } catch (cause) {
     throw output.broken('lz4', `the block at byte ${at} is broken`, cause)
   }
+}
+
+/** Decompresses a raw block, which has no frame around it. Throws what the library throws. */
+export function readLz4Block(data: Buffer, maxBytes: number): Buffer {
+  const sized = Buffer.allocUnsafe(4 + data.length)
+  // The library sets this much aside, so many tiny blocks must not each ask for a full one.
+  sized.writeUInt32LE(Math.min(maxBytes, data.length * MAX_EXPANSION), 0)
+  data.copy(sized, 4)
+  return lz4().uncompressSync(sized)
 }

@@ -76,7 +76,8 @@ describe('lines', () => {
   test('become values; the last needs no newline, an empty one counts, and \\r stays', async () => {
     const dir = newDir()
     const run = await append(dir, [], 'one\n\nthree\r\nfour')
-    expect(run).toMatchObject({ exitStatus: 0, stderr: '' })
+    expect(run.exitStatus).toBe(0)
+    expect(run.stderr).toMatch(/^Note: line 3 ends with a carriage return .*\n$/)
     expect(run.stdout).toBe('4 records in 1 batch (102 B) at offsets 0 to 3, the log ends at 4\n')
     expect(await values(dir)).toEqual(['one', '', 'three\r', 'four'])
     expect(await records(dir)).toMatchObject([
@@ -324,9 +325,13 @@ describe('ndjson', () => {
     expect(run.stderr).toContain('Error: line 4: value is a number')
     expect(run.stdout).toContain('2 records in 1 batch')
     expect(await values(dir)).toEqual(['a', 'b'])
-    const bytes = await append(dir, ['--input', 'ndjson'], Buffer.from([0x22, 0xff, 0x22]))
+    const bytes = await append(
+      dir,
+      ['--input', 'ndjson'],
+      Buffer.from('{"value":"\xc3\xa4\xff"}', 'latin1'),
+    )
     expect(bytes.stderr).toContain('line 1: it is not UTF-8')
-    const control = await append(dir, ['--input', 'ndjson'], '{"isControl":true}')
+    const control = await append(dir, ['--input', 'ndjson'], '{"value":"","isControl":true}')
     expect(control.stderr).toContain('a control record cannot be appended')
   })
 })
@@ -469,7 +474,7 @@ describe('leader epochs', () => {
 
 describe('a failure before anything is accepted', () => {
   const failures: readonly (readonly [string, readonly string[], string])[] = [
-    ['a line that is not a record', ['--input', 'ndjson'], '{"Value":"a"}\n'],
+    ['a line that is not a record', ['--input', 'ndjson'], '{"vlaue":"a"}\n'],
     ['a batch that is too large', ['--config', 'max.message.bytes=100'], 'x'.repeat(200)],
     ['a batch that is none', ['--input', 'batches'], 'x'.repeat(200)],
     ['an abort without a transaction', ['--producer-id', '7', '--transactional', '--abort'], ''],

@@ -145,6 +145,9 @@ test('a day that does not exist is refused', async () => {
   expect(run.stderr).toContain('timestamp')
 })
 
+const leftOut = (column: string): string =>
+  `Note: the column "${column}" is left out; --whole-row keeps all columns, as a JSON value\n`
+
 describe('the partition of a record', () => {
   async function root(): Promise<string> {
     const dir = temporaryFolder()
@@ -224,7 +227,7 @@ describe('the partition of a record', () => {
   test('is left alone in a table that has only a topic', async () => {
     const dir = join(temporaryFolder(), 'news-0')
     const run = await runCommand(Import, [dir], { stdin: '{"topic":"sport","value":"x"}\n' })
-    expect(run).toMatchObject({ stderr: '', exitStatus: 0 })
+    expect(run).toMatchObject({ stderr: leftOut('topic'), exitStatus: 0 })
   })
 })
 
@@ -232,9 +235,10 @@ describe('any table', () => {
   const LONG = '9007199254740993'
 
   async function imported(stdin: string, argv: readonly string[]): Promise<string> {
+    const stderr = argv.includes('--value-column') && !argv.includes('id') ? leftOut('id') : ''
     const dir = join(temporaryFolder(), 'people-0')
     const run = await runCommand(Import, [dir, '--now', '5', ...argv], { stdin })
-    expect(run).toMatchObject({ stderr: '', exitStatus: 0 })
+    expect(run).toMatchObject({ stderr, exitStatus: 0 })
     return (await runCommand(Read, [dir, '--template', '%T %k=%s|'])).stdout
   }
 
@@ -265,18 +269,21 @@ describe('any table', () => {
     await runCommand(Export, [await partition('a:1\n'), '--output', file])
     const dir = join(temporaryFolder(), 'copy-0')
     const argv = [dir, file, '--key-column', 'offset', '--value-column', 'key']
-    expect(await runCommand(Import, argv)).toMatchObject({ stderr: '', exitStatus: 0 })
+    expect(await runCommand(Import, argv)).toMatchObject({
+      stderr: leftOut('value'),
+      exitStatus: 0,
+    })
     expect((await runCommand(Read, [dir, '--template', '%k=%s'])).stdout).toBe('0=a')
   })
 
   test.each(['csv', 'json', 'ndjson'])('of %s without the column is refused', async (format) => {
     const dir = join(temporaryFolder(), 'people-0')
     const stdin = format === 'csv' ? 'id,name\n7,Ada\n' : '{"id":7,"name":"Ada"}'
-    const argv = [dir, '--format', format, '--key-column', 'ID', '--json']
+    const argv = [dir, '--format', format, '--key-column', 'nr', '--json']
     const run = await runCommand(Import, argv, { stdin })
     expect(run.exitStatus).not.toBe(0)
     expect(JSON.parse(run.stdout)).toMatchObject({
-      error: { message: 'line 1: there is no column "ID"', hint: 'there are id, name' },
+      error: { message: 'line 1: there is no column "nr"', hint: 'the columns are "id", "name"' },
     })
   })
 })

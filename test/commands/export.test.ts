@@ -83,7 +83,7 @@ async function parquetWith(codec: CompressionCodec): Promise<Buffer> {
     GZIP: (bytes: Uint8Array) => gzipSync(bytes),
     ZSTD: (bytes: Uint8Array) => compress('zstd', Buffer.from(bytes)),
     BROTLI: (bytes: Uint8Array) => brotliCompressSync(bytes),
-    LZ4_RAW: (bytes: Uint8Array) => bytes,
+    LZO: (bytes: Uint8Array) => bytes,
   }
   const parquet = new ParquetWriter({ writer, schema, codec, compressors })
   const data = Array.from({ length: ROWS }, (_, row) => Buffer.from(`value ${row}`))
@@ -362,9 +362,9 @@ describe('import', () => {
   })
 
   it.each([
-    ['csv', 'a,b\n1,"2\n3"\n4,5,6\n', 'line 4: Invalid Record Length'],
+    ['csv', 'a,b\n1,"2\n3"\n4,5,6\n', 'line 4: it has 3 fields, but the table has 2 columns'],
     ['csv', 'value,timestamp\n"1\n2",3\n4,soon\n', 'line 4: timestamp'],
-    ['tsv', 'a,b\n1,"2"\n', 'line 2: Invalid Opening Quote'],
+    ['tsv', 'a\tb\n1\t"2\n', 'line 2: a field begins with a quote that is never closed'],
     [undefined, 'a,b\n1,2\n', 'line 1: this is not JSON'],
   ])('names the line that is wrong, as %s: %j', async (format, stdin, message) => {
     const dir = join(temporaryFolder(), 'wrong-0')
@@ -385,9 +385,9 @@ describe('import', () => {
   })
 
   it.each([
-    ['csv', 'key,Value\na,1\n'],
+    ['csv', 'key,vlaue\na,1\n'],
     ['csv', '\ufeffkeys,value\na,1\n'],
-    ['ndjson', '{"key":"a","Value":"1"}\n'],
+    ['ndjson', '{"key":"a","vlaue":"1"}\n'],
   ] as const)('refuses a misspelt column of %s: %j', async (format, stdin) => {
     const folder = temporaryFolder()
     const run = await runCommand(Import, [join(folder, 'a-0'), '--format', format], { stdin })
@@ -422,7 +422,7 @@ describe('import', () => {
       'cannot be read as Parquet',
       () => Promise.resolve(Buffer.from('PAR1....\xff\xff\xff\x7fPAR1')),
     ],
-    ['compressed with LZ4_RAW, which is not supported', () => parquetWith('LZ4_RAW')],
+    ['compressed with LZO, which is not supported', () => parquetWith('LZO')],
     ['cannot be read as Parquet', async () => withHarm(await parquetWith('ZSTD'))],
   ] as const)('reports that a file %s', async (talk, bytes) => {
     const folder = temporaryFolder()

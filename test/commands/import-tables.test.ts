@@ -43,18 +43,12 @@ describe('a table is read as spreadsheets and scripts write it', () => {
 })
 
 test.each([
-  ['Report,,\nid,name,amount\n1,Ada,12.5\n', 'line 1: several columns have no name'],
-  ['id,name,id\n1,Ada,12.5\n', 'line 1: two columns are named "id"'],
-])('a first line that does not name the columns is refused: %j', async (table, message) => {
+  ['id,name,id\n1,Ada,12.5\n', 1],
+  ['sep=;\nid;name;id\n1;Ada;12.5\n', 2],
+])('two columns of one name are refused: %j', async (table, line) => {
   const { stderr } = await importOf(table)
-  expect(stderr).toContain(message)
-  expect(stderr).toContain('the first line must name the columns')
-})
-
-test('after a declared separator the second line names the columns', async () => {
-  const { stderr } = await importOf('sep=;\nid;name;id\n1;Ada;12.5\n')
-  expect(stderr).toContain('line 2: two columns are named "id"')
-  expect(stderr).toContain('this line must name the columns')
+  expect(stderr).toContain(`line ${line}: two columns are named "id"`)
+  expect(stderr).toContain('--skip-lines N')
 })
 
 test('an error after empty lines and fields of several lines names its line', async () => {

@@ -24,7 +24,8 @@ export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
     options: Omit<FolderAppendOptions, 'onNote'>,
     feed: RecordFeed,
   ): Promise<AppendOutcome<AppendedTotals>> {
-    const all = { ...options, onNote: (text: string) => this.note(text) }
+    const prefix = options.fs === undefined ? '' : 'without --dry-run: '
+    const all = { ...options, onNote: (text: string) => this.note(prefix + text) }
     if (target.kind === 'folder') {
       const outcome = await appendToFolder(target.dir, all, feed)
       return this.#noteUnknown(outcome, outcome.totals.records > 0 ? [target.dir] : [])

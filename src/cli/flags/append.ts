@@ -2,9 +2,10 @@ import { Flags } from '@oclif/core'
 import { join } from 'node:path'
 import { InvalidArgumentError } from '../../errors.ts'
 import type { FolderAppendOptions } from '../../operations/append/folder.ts'
-import { parseHeader } from '../../operations/append/lines.ts'
+import { parseHeader } from '../../operations/input/lines.ts'
 import { destinationOf, isPartitionName } from '../../operations/locate/destination.ts'
 import { PARTITIONERS, type PartitionerFactory } from '../../operations/append/partitioner.ts'
+import { parseCharset } from '../../text/charset.ts'
 import { clusterTargetOf, needOneTarget, type ClusterTarget } from './cluster.ts'
 import {
   acceptLossFlag,
@@ -68,18 +69,27 @@ export const writeFlags = {
   }),
 }
 
+export const charsetFlag = Flags.string({
+  summary: 'Read text in this charset [default: UTF-8 or UTF-16, else Windows-1252].',
+  helpGroup: 'FORMAT',
+  helpValue: 'NAME',
+  parse: (text) => Promise.resolve(parseCharset(text)),
+})
+
 /** The records of `append`. */
 export const appendFlags = {
   input: Flags.option({
-    summary: 'Read the input as lines, JSON or batches.',
+    summary: 'Read the input as lines of bytes, lines of text, JSON or batches.',
     helpGroup: 'FORMAT',
-    options: ['lines', 'ndjson', 'batches'] as const,
+    options: ['lines', 'text', 'ndjson', 'batches'] as const,
     default: 'lines' as const,
   })(),
+  charset: charsetFlag,
   ...encodingFlags,
   'key-separator': Flags.string({
     char: 'K',
-    summary: 'Split each line into key and value at TEXT; a line without it has a null key.',
+    summary:
+      'Split each line into key and value at TEXT, such as : or \\t; a line without it has a null key.',
     helpGroup: 'FORMAT',
     helpValue: 'TEXT',
   }),
@@ -178,7 +188,8 @@ interface WriteFlags {
 }
 
 interface AppendFlags extends WriteFlags {
-  readonly input: 'lines' | 'ndjson' | 'batches'
+  readonly charset?: string | undefined
+  readonly input: 'lines' | 'text' | 'ndjson' | 'batches'
   readonly 'key-separator'?: string | undefined
   readonly header?: readonly string[] | undefined
   readonly timestamp?: bigint | undefined
@@ -246,9 +257,10 @@ export function checkAppendFlags(flags: AppendFlags): void {
     throw new InvalidArgumentError(`--${name} goes with --input ${input} only`)
   }
   if (flags['key-separator'] === '') throw new InvalidArgumentError('--key-separator is empty')
-  if (flags['key-separator'] !== undefined && flags.input !== 'lines') {
+  if (flags['key-separator'] !== undefined && flags.input !== 'lines' && flags.input !== 'text') {
     only('key-separator', 'lines')
   }
+  if (flags.charset !== undefined && flags.input === 'batches') only('charset', 'text')
   if (flags.input !== 'batches') {
     if (flags.as !== undefined) only('as', 'batches')
     return

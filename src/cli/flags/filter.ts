@@ -1,5 +1,5 @@
 import { Args, Flags } from '@oclif/core'
-import { decodeText } from '../../operations/append/json.ts'
+import { decodeText } from '../../operations/input/encoding.ts'
 import { parseCondition, parsePattern } from '../../operations/read/condition.ts'
 import { RecordFilter } from '../../operations/read/filter.ts'
 import { parseOffset } from './parse.ts'

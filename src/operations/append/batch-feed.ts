@@ -2,9 +2,9 @@ import { InvalidArgumentError } from '../../errors.ts'
 import { HEADER_SIZE_UP_TO_MAGIC } from '../../records/layout.ts'
 import { batchAt } from '../../records/batches.ts'
 import type { Log } from '../../storage/index.ts'
+import type { Input } from '../input/input.ts'
 import { BatchSplitter } from './batches.ts'
 import type { FolderFeed } from './folder.ts'
-import { chunksOf, type Input } from './input.ts'
 
 /** Appends the batches of an input as they are, each as one append. */
 export function batchFeed(
@@ -20,15 +20,14 @@ export function batchFeed(
   return async (appender, log) => {
     const { segmentBytes, maxMessageBytes } = log.config
     const splitter = new BatchSplitter(input.name, Math.max(segmentBytes, maxMessageBytes))
-    let doneBytes = 0
     try {
-      for await (const chunk of chunksOf(input)) {
+      for await (const chunk of input.chunks()) {
         for (const bytes of splitter.push(chunk)) {
           if (as === 'follower' && !allowLowerEpoch) refuseLowerEpoch(log, bytes)
           appender.appendBatch(bytes, as)
         }
         appender.appendReady()
-        onProgress?.((doneBytes += chunk.length))
+        onProgress?.(input.doneBytes)
       }
     } finally {
       appender.appendReady()

@@ -5,6 +5,7 @@ import {
   type AppendTotals,
   BatchAppender,
   diskFileSystem,
+  type FileSystem,
   lastBatchEpoch,
   LEADER_EPOCH_CHECKPOINT_NAME,
   LeaderEpochs,
@@ -34,6 +35,8 @@ export interface AppendProducer {
 export interface FolderAppendOptions {
   /** Name of the command, which the backup of a damaged log records. */
   readonly command: string
+  /** What a dry run writes to instead of the disk. */
+  readonly fs?: FileSystem | undefined
   /** Topic settings by Kafka's names; they go before those in the metadata log of the log directory. */
   readonly config: Readonly<Record<string, string>>
   readonly now: () => bigint
@@ -113,6 +116,7 @@ export class FolderAppender {
     const writer = PartitionWriter.open(dir, {
       config: parseLogConfig({ ...topicSettings(diskFileSystem)(dir), ...options.config }),
       isTiered: remoteOffsetsOf(nodeAround(diskFileSystem, dir), dir) !== undefined,
+      fs: options.fs ?? diskFileSystem,
       now: options.now,
       topicId: options.topicId,
       maxDecompressedBytes: options.maxDecompressedBytes,
@@ -128,7 +132,7 @@ export class FolderAppender {
     if (writer.cut !== undefined) {
       const { backup, validRecords } = writer.cut
       if (validRecords > 0) options.onNote(`${validRecords} valid records were cut off`)
-      options.onNote(`what was cut is kept in ${backup}`)
+      if (options.fs === undefined) options.onNote(`what was cut is kept in ${backup}`)
     }
     try {
       const appender = new BatchAppender(log, appenderOptions(log, epochOnDisk, options))

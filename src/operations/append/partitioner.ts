@@ -70,7 +70,13 @@ export async function partitionerOf(name: string): Promise<PartitionerFactory> {
   const choose = await loadFunction(name)
   return ({ topic, partitions }) => ({
     partitionFor: ({ key, value, headers = [] }) => {
-      const partition = choose({ topic, key, value, headers, partitions })
+      const partition = choose({
+        ...{ topic, key: copyOf(key), value: copyOf(value), partitions },
+        headers: headers.map((header) => ({
+          key: Buffer.from(header.key),
+          value: copyOf(header.value),
+        })),
+      })
       if (Number.isInteger(partition) && Number(partition) >= 0 && Number(partition) < partitions) {
         return Number(partition)
       }
@@ -80,6 +86,11 @@ export async function partitionerOf(name: string): Promise<PartitionerFactory> {
       )
     },
   })
+}
+
+/** A module gets Buffers of its own, because the readers use their memory again. */
+function copyOf(bytes: Uint8Array | null): Buffer | null {
+  return bytes === null ? null : Buffer.from(bytes)
 }
 
 async function loadFunction(path: string): Promise<(record: RecordToPartition) => unknown> {

@@ -53,7 +53,7 @@ export async function appendToRoot(
     ? exportedName(root, options.onNote)
     : chosenName(destination, partitions, options)
   const session = isDataRoot(diskFileSystem, root)
-    ? RootSession.prepare(diskFileSystem, root, options)
+    ? RootSession.prepare(options.fs ?? diskFileSystem, root, options)
     : undefined
   try {
     const sink = new RootSink(root, folderOf, options, session)

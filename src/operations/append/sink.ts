@@ -8,7 +8,11 @@ export const DEFAULT_BATCH_BYTES = 16_384
 export interface RecordSink {
   /** Whether records wait, for their batch to become full or to be appended. */
   readonly hasPending: boolean
-  /** @param from name of the partition that the record was exported from */
+  /**
+   * Copies the record, whose bytes the caller may then use again.
+   *
+   * @param from name of the partition that the record was exported from
+   */
   add(timestamp: bigint, record: RecordInput, from?: string): void
   /** Appends the full batches. */
   appendReady(): void | Promise<void>
@@ -40,21 +44,3 @@ export interface PartitionTotals {
 
 /** What was appended to a directory, or to each partition of a topic that got something. */
 export type AppendedTotals = AppendTotals | readonly PartitionTotals[]
-
-/** Counts records and keeps none of them. */
-export class CountingSink implements RecordSink {
-  readonly hasPending = false
-  records = 0
-
-  add(): void {
-    this.records++
-  }
-
-  appendReady(): undefined {
-    return undefined
-  }
-
-  flush(): undefined {
-    return undefined
-  }
-}

@@ -10,7 +10,7 @@ import type { LogRecord } from '../../records/record.ts'
 import { parsePartitionFolder, partitionFolderName } from '../../storage/index.ts'
 
 /**
- * Records as lines of JSON. `append/json.ts` reads them back without loss.
+ * Records as lines of JSON. `input/json` reads them back without loss.
  *
  *   {"offset":42,"timestamp":1767225600000,"timestampType":"CreateTime","key":"k","value":null,
  *    "headers":[["trace-id","0ff"],["nil",null]],"partitionLeaderEpoch":0,

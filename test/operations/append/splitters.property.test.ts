@@ -1,9 +1,12 @@
 import fc from 'fast-check'
+import { Readable } from 'node:stream'
 import { describe, expect, test } from 'vitest'
 import { CorruptBatchError } from '../../../src/errors.ts'
 import { BatchSplitter } from '../../../src/operations/append/batches.ts'
-import { LineSplitter } from '../../../src/operations/append/lines.ts'
+import { lineRecords } from '../../../src/operations/input/formats.ts'
+import { Input } from '../../../src/operations/input/input.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
+import { kept } from '../../support/input.ts'
 import { runs } from '../../support/part.ts'
 
 /** A buffer cut at the given positions, so that an item may begin in one chunk and end some chunks later. */
@@ -63,19 +66,19 @@ describe('a splitter returns the same whatever the chunks', () => {
     )
   })
 
-  test('lines', () => {
+  test('lines', async () => {
     const line = fc
       .array(fc.constantFrom(97, 98, 0xff), { maxLength: 30 })
       .map((bytes) => Buffer.from(bytes))
-    fc.assert(
-      fc.property(fc.array(line, { maxLength: 20 }), cuts, (lines, cuts) => {
+    await fc.assert(
+      fc.asyncProperty(fc.array(line, { maxLength: 20 }), cuts, async (lines, cuts) => {
         const input = Buffer.concat(lines.map((line) => Buffer.concat([line, Buffer.from('\n')])))
-        const splitter = new LineSplitter()
-        const found: Buffer[] = []
-        for (const chunk of chunksOf(input, cuts)) found.push(...splitter.push(chunk))
-        found.push(...splitter.end())
-        expect(found).toEqual(lines)
-        expect(splitter.lineNumber).toBe(lines.length)
+        const groups = lineRecords(new Input('input', Readable.from(chunksOf(input, cuts))), {
+          ...{ isText: false, charset: undefined, separator: undefined },
+          encodings: { key: 'utf8', value: 'utf8' },
+          onNote: () => undefined,
+        })
+        expect((await kept(groups)).map(({ value }) => value)).toEqual(lines)
       }),
       { numRuns: runs(100) },
     )

@@ -1,6 +1,5 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { parseRecordLine } from '../../../src/operations/append/json.ts'
 import {
   type Encodings,
   type RecordContext,
@@ -8,6 +7,7 @@ import {
 } from '../../../src/operations/read/record-json.ts'
 import { KafkatsError } from '../../../src/errors.ts'
 import type { LogRecord } from '../../../src/records/record.ts'
+import { readText } from '../../support/input.ts'
 
 const INT64 = { min: -(2n ** 63n), max: 2n ** 63n - 1n }
 
@@ -55,22 +55,49 @@ const context: fc.Arbitrary<RecordContext> = fc.record({
 const encoding = fc.constantFrom('utf8' as const, 'base64' as const, 'hex' as const)
 const encodings: fc.Arbitrary<Encodings> = fc.record({ key: encoding, value: encoding })
 
-test('a record comes back from its line as it went in', () => {
-  fc.assert(
-    fc.property(record, context, encodings, (original, facts, how) => {
-      const line = recordToJsonLine(original, facts, how)
-      expect(line).not.toMatch(/[\n\r]/)
-      const { timestamp, key, value, headers: readHeaders } = parseRecordLine(line, 1, how)
-      expect(timestamp).toBe(original.timestamp)
-      expect(key).toEqual(original.key)
-      expect(value).toEqual(original.value)
-      expect(readHeaders).toEqual(original.headers)
+test('a record comes back from its line as it went in, wherever the chunks end', async () => {
+  await fc.assert(
+    fc.asyncProperty(
+      record,
+      context,
+      encodings,
+      fc.integer({ min: 1, max: 300 }),
+      async (original, facts, how, chunkBytes) => {
+        const line = recordToJsonLine(original, facts, how)
+        expect(line).not.toMatch(/[\n\r]/)
+        const { timestamp, key, value, headers } = original
+        expect(await readText(line, 'ndjson', { encodings: how, chunkBytes })).toEqual({
+          records: [{ timestamp, key, value, headers }],
+          notes: [],
+        })
+      },
+    ),
+    { numRuns: 300 },
+  )
+})
+
+test('an object is accepted exactly if JSON.parse accepts it, and becomes the same JSON', async () => {
+  const change = fc.option(fc.tuple(fc.nat(), fc.constantFrom('', ...'"\\,:{}[]0-.eu \t')))
+  await fc.assert(
+    fc.asyncProperty(fc.json(), change, async (json, changed) => {
+      const [place = 0, text] = changed ?? []
+      const at = place % json.length
+      const line = `{"a":${text === undefined ? json : json.slice(0, at) + text + json.slice(at + 1)},"b":0}`
+      const reading = readText(line, 'ndjson', { columns: { isWholeRow: true } })
+      const found = await reading.then(
+        ({ records }): unknown => JSON.parse(String(records[0]?.value)),
+        () => 'refused',
+      )
+      const expected = await Promise.resolve(line)
+        .then((each): unknown => JSON.parse(each))
+        .catch(() => 'refused')
+      expect(found).toEqual(expected)
     }),
     { numRuns: 500 },
   )
 })
 
-test('any text ends with a record or a KafkatsError', () => {
+test('any text ends with a record or a KafkatsError', async () => {
   const anything = fc.oneof(
     fc.string(),
     fc.json(),
@@ -86,10 +113,10 @@ test('any text ends with a record or a KafkatsError', () => {
       )
       .map((value) => JSON.stringify(value)),
   )
-  fc.assert(
-    fc.property(anything, encodings, (line, how) => {
+  await fc.assert(
+    fc.asyncProperty(anything, encodings, async (line, how) => {
       try {
-        parseRecordLine(line, 1, how)
+        await readText(line, 'ndjson', { encodings: how })
       } catch (error) {
         expect(error).toBeInstanceOf(KafkatsError)
       }

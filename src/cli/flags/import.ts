@@ -1,0 +1,114 @@
+import { Flags, type Interfaces } from '@oclif/core'
+import { parseDelimiter } from '../../operations/input/csv/dialect.ts'
+import { QUOTINGS } from '../../operations/input/csv/fields.ts'
+import { IMPORT_FORMATS } from '../../operations/input/formats.ts'
+import type { ImportOptions } from '../../operations/input/import.ts'
+import type { PartitionChoice } from '../../operations/input/partitions.ts'
+import { commaList } from '../../text/comma-list.ts'
+import { charsetFlag, type Destination } from './append.ts'
+import { encodingFlags, encodingsOf } from './common.ts'
+
+/** How `import` reads its input; spread them into `flags`. */
+export const importFlags = {
+  format: Flags.option({
+    summary: 'Read FILE in this format [default: by its start or name, else ndjson].',
+    helpGroup: 'FORMAT',
+    options: IMPORT_FORMATS,
+  })(),
+  charset: charsetFlag,
+  'key-column': Flags.string({
+    summary: 'Take keys from this column [default: key].',
+    helpGroup: 'FORMAT',
+    helpValue: 'NAME',
+  }),
+  'value-column': Flags.string({
+    summary: 'Take values from this column [default: value, else the row as JSON].',
+    helpGroup: 'FORMAT',
+    helpValue: 'NAME',
+  }),
+  'timestamp-column': Flags.string({
+    summary: 'Take timestamps from this column [default: timestamp, beside a column of values].',
+    helpGroup: 'FORMAT',
+    helpValue: 'NAME',
+  }),
+  'whole-row': Flags.boolean({
+    summary: 'Make a JSON value of each row, even if it has a column named value.',
+    helpGroup: 'FORMAT',
+    exclusive: ['value-column'],
+  }),
+  ...encodingFlags,
+  delimiter: Flags.string({
+    summary: 'Split rows at this character, or at tab [default: found in the first rows].',
+    helpGroup: 'TABLE',
+    helpValue: 'CHAR',
+    parse: (text) => Promise.resolve(parseDelimiter(text)),
+  }),
+  quoting: Flags.option({
+    summary: 'How a quoted field has a quote; with none all quotes are text [default: double].',
+    helpGroup: 'TABLE',
+    options: QUOTINGS,
+  })(),
+  'skip-lines': Flags.integer({
+    summary: 'Pass over N lines before the table [default: its title].',
+    helpGroup: 'TABLE',
+    helpValue: 'N',
+    min: 0,
+  }),
+  'no-header': Flags.boolean({
+    summary: 'Read the first row as data, and name the columns 1, 2, 3 and so on.',
+    helpGroup: 'TABLE',
+  }),
+  columns: Flags.string({
+    summary: 'Read the first row as data, and give the columns these names.',
+    helpGroup: 'TABLE',
+    helpValue: 'NAME,…',
+  }),
+  'from-partition': Flags.string({
+    summary: 'Import only the records that were exported from this partition.',
+    helpGroup: 'RANGE',
+    helpValue: 'NAME',
+    exclusive: ['merge'],
+  }),
+  merge: Flags.boolean({
+    summary: 'Import the records of all exported partitions.',
+    helpGroup: 'RANGE',
+  }),
+}
+
+type ImportFlags = Omit<Interfaces.InferredFlags<typeof importFlags>, 'json'>
+
+export function importOptionsOf(
+  flags: ImportFlags,
+  target: Destination,
+): Omit<ImportOptions, 'onNote'> {
+  const names = flags.columns === undefined ? undefined : commaList(flags.columns)
+  return {
+    format: flags.format,
+    charset: flags.charset,
+    encodings: encodingsOf(flags),
+    columns: {
+      key: flags['key-column'],
+      value: flags['value-column'],
+      timestamp: flags['timestamp-column'],
+      isWholeRow: flags['whole-row'],
+    },
+    csv: {
+      delimiter: flags.delimiter,
+      quoting: flags.quoting,
+      skipLines: flags['skip-lines'],
+      hasHeader: flags['no-header'] || names !== undefined ? false : undefined,
+      names,
+    },
+    partitions: choiceOf(flags, target),
+  }
+}
+
+/** Keys determine the partition of a topic's records, so its partitions may come together. */
+function choiceOf(flags: ImportFlags, target: Destination): PartitionChoice {
+  const name = flags['from-partition']
+  if (name !== undefined) return { take: 'one', name }
+  if (flags.merge || (target.kind === 'root' && target.topic === undefined)) return { take: 'all' }
+  const isOfTopic =
+    target.kind === 'root' || (target.kind === 'cluster' && target.cluster.partition === undefined)
+  return { take: isOfTopic ? 'one-topic' : 'one-partition' }
+}

@@ -1,0 +1,172 @@
+import { InvalidArgumentError } from '../../errors.ts'
+import { COLUMNS } from '../export/row.ts'
+import { listed, quoted } from './record.ts'
+
+/** The fields of a record that a column can fill. */
+const FIELDS = [
+  ...(['key', 'value', 'timestamp', 'headers', 'keyEncoding', 'valueEncoding'] as const),
+  ...(['topic', 'partition', 'isControl'] as const),
+] as const
+
+type Field = (typeof FIELDS)[number]
+
+/** The fields that a flag can give another column. */
+const CHOSEN_FIELDS = ['key', 'value', 'timestamp'] as const
+
+/** In lower case. They describe the log that a record was read from, and are of no use to another. */
+const OF_EXPORTS: ReadonlySet<string> = new Set(
+  [...FIELDS, ...COLUMNS].map((name) => name.toLowerCase()),
+)
+const OF_KCAT = /^(?:tstype|broker|(?:key|value)_schema_id)$/
+const KCAT_NAMES: Partial<Record<Field, string>> = { value: 'payload', timestamp: 'ts' }
+
+/** What the user says about the columns of a table. Names match in any letter case. */
+export interface ColumnChoice {
+  readonly key?: string | undefined
+  readonly value?: string | undefined
+  readonly timestamp?: string | undefined
+  /** Every row becomes a JSON value, even if the table has a column `value`. */
+  readonly isWholeRow?: boolean | undefined
+}
+
+/** Which column fills each field of a record, -1 for none. */
+export interface Layout extends Readonly<Record<Field, number>> {
+  /** The value is the whole row as JSON. */
+  readonly isWholeRow: boolean
+  /** A key or value may be any JSON. In an export it is text, null or `{"base64":"…"}`, and anything else is a mistake. */
+  readonly takesJson: boolean
+  /** The columns whose contents reach no record. */
+  readonly dropped: readonly string[]
+}
+
+/**
+ * Decides what the columns of a table are. A table with a column of values, or with nothing but the columns of an export, has a
+ * record in each row. Of any other table the whole row becomes the value, and its other columns are data like the rest.
+ *
+ * Throws InvalidArgumentError for a chosen column that is missing, and for a field that is probably misspelt: a missing value is a
+ * null, which deletes the key from a compacted topic.
+ *
+ * @param names undefined for an empty column
+ * @param choice undefined where only records are accepted, and no other tables
+ */
+export function layoutOf(
+  names: readonly (string | undefined)[],
+  choice: ColumnChoice | undefined,
+): Layout {
+  const lowerNames = names.map((name) => name?.toLowerCase())
+  const namesOf = (test: (column: number) => boolean): string[] =>
+    names.flatMap((name, column) => (name !== undefined && test(column) ? [name] : []))
+  const find = (name: string): number => {
+    const exact = names.lastIndexOf(name)
+    return exact === -1 ? lowerNames.indexOf(name.trim().toLowerCase()) : exact
+  }
+  const isKcat =
+    find('value') === -1 &&
+    ['topic', 'partition', 'offset', 'payload'].every((name) => names.includes(name))
+  const columns = fieldsOf((field) => find((isKcat ? KCAT_NAMES[field] : undefined) ?? field))
+  for (const field of CHOSEN_FIELDS) {
+    const name = choice?.[field]
+    if (name === undefined) continue
+    const column = find(name)
+    if (column === -1) {
+      throw new InvalidArgumentError(`there is no column ${quoted(name)}`, {
+        hint: `the columns are ${listed(namesOf(() => true))}`,
+      })
+    }
+    // The encodings of an export belong to its own keys and values.
+    if (field !== 'timestamp' && column !== columns[field]) columns[`${field}Encoding`] = -1
+    columns[field] = column
+  }
+  const used = new Set(Object.values(columns))
+  const unused = namesOf((column) => !used.has(column))
+  const foreign = unused.filter(
+    (name) => !OF_EXPORTS.has(name.toLowerCase()) && !(isKcat && OF_KCAT.test(name)),
+  )
+  const isChosen = choice?.key !== undefined || choice?.value !== undefined
+  if (
+    choice?.isWholeRow === true ||
+    (choice !== undefined && columns.value === -1 && (isChosen || foreign.length > 0))
+  ) {
+    if (!isChosen && choice.isWholeRow !== true && foreign.length === 1)
+      refuseMisspelt(foreign, ['value'], true)
+    const { key, timestamp, keyEncoding } = columns
+    const kept = { key, keyEncoding, ...(choice.timestamp !== undefined && { timestamp }) }
+    return { ...fieldsOf(() => -1), ...kept, isWholeRow: true, takesJson: true, dropped: [] }
+  }
+  if (!isChosen) refuseIncomplete(columns, foreign, choice !== undefined)
+  const isExport = lowerNames.includes('offset')
+  const isLost = (name: string): boolean => !isExport || /^(?:key|value|timestamp)$/i.test(name)
+  const lostTopic = columns.partition === -1 ? namesOf((column) => column === columns.topic) : []
+  const dropped = [...new Set([...foreign, ...[...unused, ...lostTopic].filter(isLost)])]
+  return { ...columns, isWholeRow: false, takesJson: isChosen || isKcat, dropped }
+}
+
+function fieldsOf(columnOf: (field: Field) => number): Record<Field, number> {
+  return Object.fromEntries(FIELDS.map((field) => [field, columnOf(field)])) as Record<
+    Field,
+    number
+  >
+}
+
+function refuseIncomplete(
+  columns: Record<Field, number>,
+  foreign: readonly string[],
+  hasFlags: boolean,
+): void {
+  const missing = (['key', 'value', 'timestamp', 'headers'] as const).filter(
+    (field) => columns[field] === -1,
+  )
+  refuseMisspelt(foreign, missing, hasFlags)
+  if (columns.value !== -1) return
+  const hint = hasFlags
+    ? '--whole-row makes a JSON value of each row'
+    : '"kafkats import" makes a value of any JSON object'
+  if (columns.key === -1)
+    throw new InvalidArgumentError('it has neither "key" nor "value"', { hint })
+  if (foreign[0] === undefined) return
+  throw new InvalidArgumentError(
+    `it has no "value", and ${quoted(foreign[0])} is not a field of a record; give "value":null for a null`,
+    { hint },
+  )
+}
+
+function refuseMisspelt(
+  names: readonly string[],
+  missing: readonly Field[],
+  hasFlags: boolean,
+): void {
+  for (const name of names) {
+    const meant = missing.find((field) => isNearly(name, field))
+    if (meant === undefined) continue
+    const flag =
+      meant === 'headers'
+        ? '--value-column value leaves it out'
+        : `--${meant}-column takes it as the ${meant}`
+    throw new InvalidArgumentError(
+      `${quoted(name)} is not a field of a record; is "${meant}" meant?`,
+      {
+        hint: hasFlags ? `${flag}, and --whole-row makes a JSON value of each row` : undefined,
+      },
+    )
+  }
+}
+
+/** Equal but for case and punctuation, or for one letter that is missing, added, wrong, or swapped with the next. */
+function isNearly(name: string, known: string): boolean {
+  const [a, b] = [plain(name), plain(known)]
+  if (a === b) return true
+  if (Math.min(a.length, b.length) < 3 || Math.abs(a.length - b.length) > 1) return false
+  let start = 0
+  while (start < a.length && a[start] === b[start]) start++
+  const [restA, restB] = [a.slice(start), b.slice(start)]
+  return (
+    restA.slice(1) === restB ||
+    restA === restB.slice(1) ||
+    restA.slice(1) === restB.slice(1) ||
+    (restA.slice(2) === restB.slice(2) && restA[0] === restB[1] && restA[1] === restB[0])
+  )
+}
+
+function plain(name: string): string {
+  return name.toLowerCase().replace(/[^a-z]/g, '')
+}

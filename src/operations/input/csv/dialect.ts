@@ -1,0 +1,174 @@
+import { InvalidArgumentError } from '../../../errors.ts'
+import type { ColumnChoice } from '../columns.ts'
+import { InvalidLineError } from '../record.ts'
+import { CARRIAGE_RETURN, LINE_FEED } from '../text-reader.ts'
+import type { CsvSyntax } from './fields.ts'
+import { findHeader, fits } from './header.ts'
+import { sampleOf, type SampleRow } from './sample.ts'
+
+/** What the user says about a table of text. What is not said is found out. */
+export interface CsvOptions {
+  readonly delimiter?: string | undefined
+  readonly quoting?: CsvSyntax['quoting'] | undefined
+  /** So many lines at the start are not part of the table, and the line after them is. */
+  readonly skipLines?: number | undefined
+  /** False if the first row is data. The columns are then named by `names`, or 1, 2, 3 and so on. */
+  readonly hasHeader?: boolean | undefined
+  readonly names?: readonly string[] | undefined
+}
+
+/** How a table is written, and how it begins. */
+export interface CsvDialect {
+  readonly syntax: CsvSyntax
+  /** The first rows of the table. The first one is the header, if the table has one. */
+  readonly rows: readonly SampleRow[]
+  /** The rows above the table. */
+  readonly titles: readonly SampleRow[]
+  /** Where the table begins if there are no {@link rows}. */
+  readonly start: { readonly position: number; readonly line: number }
+}
+
+const DELIMITERS = [',', ';', '\t', '|']
+const DELIMITER_NAMES: Readonly<Record<string, string>> = {
+  ...{ ',': 'comma', ';': 'semicolon', '\t': 'tab', '|': 'bar', ' ': 'blank' },
+}
+/** The dialect is decided when there is this much of the table, so that it does not depend on how a pipe cuts it. */
+const SAMPLE_BYTES = 256 * 1024
+/** Excel's line that declares the delimiter, and the line of types that Windows PowerShell writes. */
+const PREAMBLE = /^(?:"?sep=(.)"?|#TYPE [^\r\n]*)[,;]*(?:\r\n?|\n)/i
+
+/** The delimiter that a flag names: a character, `\t`, or a word such as `tab`. Throws InvalidArgumentError. */
+export function parseDelimiter(text: string): string {
+  const word =
+    { '\\t': 'tab', pipe: 'bar', space: 'blank' }[text.toLowerCase()] ?? text.toLowerCase()
+  const code = /^\\x([0-7][\da-f])$/.exec(word)?.[1]
+  const named = Object.keys(DELIMITER_NAMES).find((each) => DELIMITER_NAMES[each] === word)
+  const delimiter =
+    code === undefined ? (named ?? text) : String.fromCharCode(Number.parseInt(code, 16))
+  if (Buffer.byteLength(delimiter) === 1 && !'"\r\n'.includes(delimiter)) return delimiter
+  throw new InvalidArgumentError(
+    `"${text}" is not a delimiter: give one character of ASCII, such as ';', or tab`,
+  )
+}
+
+export function delimiterNameOf({ delimiter }: CsvSyntax): string {
+  const character = String.fromCharCode(delimiter)
+  return DELIMITER_NAMES[character] ?? JSON.stringify(character)
+}
+
+/**
+ * The dialect of the table that begins with these bytes; undefined if more of it is needed. Each possible delimiter is tried on the
+ * first rows, and the one that makes a regular table of them is taken. Throws InvalidLineError if two are equally good.
+ *
+ * @param usual the delimiter of a table in which none is found
+ */
+export function dialectOf(
+  bytes: Buffer,
+  isLast: boolean,
+  usual: string,
+  options: CsvOptions & {
+    readonly columns: ColumnChoice | undefined
+    readonly onNote: (text: string) => void
+  },
+): CsvDialect | undefined {
+  if (bytes.length < SAMPLE_BYTES && !isLast) return undefined
+  const text = bytes.toString('latin1', 0, SAMPLE_BYTES)
+  const endsAtReturn = /^[^\n]*\r[^\r\n]|^[^\n]*$/.test(text.replace(/"[^"]*"/g, 'x'))
+  const { start, declared } = afterPreamble(bytes, options.skipLines ?? 0, endsAtReturn)
+  if (start.position === bytes.length && !isLast) return undefined
+  const given = options.delimiter ?? declared
+  const chosen = [options.columns?.key, options.columns?.value].flatMap(
+    (name) => name?.toLowerCase() ?? [],
+  )
+  const hasTitles = options.skipLines === undefined && options.hasHeader !== false
+  const candidates = (given === undefined ? [...new Set([usual, ...DELIMITERS])] : [given]).map(
+    (delimiter) => {
+      const quoting = options.quoting ?? 'double'
+      const syntax = {
+        delimiter: delimiter.charCodeAt(0),
+        quoting,
+        endsAtReturn,
+        skipsBlanks: false,
+      }
+      const { rows, needsMore } = sampleOf(bytes, start, syntax, isLast)
+      const header = hasTitles ? findHeader(rows, chosen.length > 0 ? chosen : ['key', 'value']) : 0
+      return { syntax, rows: rows.slice(header), titles: rows.slice(0, header), start, needsMore }
+    },
+  )
+  if (candidates.every(({ needsMore }) => needsMore)) return undefined
+  const best = bestOf(candidates, options.onNote)
+  if (best === undefined || given !== undefined || !hasBlanksAfterDelimiters(best)) return best
+  options.onNote('the blanks after the delimiters are left out; --delimiter keeps them')
+  return { ...best, syntax: { ...best.syntax, skipsBlanks: true } }
+}
+
+function afterPreamble(
+  bytes: Buffer,
+  skipLines: number,
+  endsAtReturn: boolean,
+): { readonly start: CsvDialect['start']; readonly declared: string | undefined } {
+  let position = 0
+  let line = 1
+  for (; line <= skipLines && position < bytes.length; line++) {
+    position =
+      bytes.indexOf(endsAtReturn ? CARRIAGE_RETURN : LINE_FEED, position) + 1 || bytes.length
+  }
+  const [preamble, declared] =
+    PREAMBLE.exec(bytes.toString('latin1', position, position + 1024)) ?? []
+  if (preamble === undefined) return { start: { position, line }, declared }
+  return { start: { position: position + preamble.length, line: line + 1 }, declared }
+}
+
+/** Reasons to prefer one delimiter to another, the strongest first. The lower number is better. */
+const FAULTS: readonly ((dialect: CsvDialect) => number)[] = [
+  (dialect) => Number(misfitsOf(dialect) * 2 > dialect.rows.length),
+  // A wrong delimiter may take the real header for a title, and then finds itself in the data.
+  ({ titles }) => titles.length,
+  misfitsOf,
+  ({ rows }) => rows.reduce((sum, row) => sum + row.bareQuotes, 0),
+  // "Price, net" is a name, and a tab is hardly part of one.
+  (dialect) => Number(dialect.rows[0]?.cells.slice(1).some((name) => name.startsWith(' '))),
+  ({ syntax }) => Number(syntax.delimiter !== 0x09),
+]
+
+function bestOf(
+  candidates: readonly CsvDialect[],
+  onNote: (text: string) => void,
+): CsvDialect | undefined {
+  const widthOf = ({ rows }: CsvDialect): number => rows[0]?.cells.length ?? 0
+  let best = candidates.filter((dialect) => widthOf(dialect) > 1)
+  for (const faultsOf of FAULTS) {
+    const least = Math.min(...best.map(faultsOf))
+    best = best.filter((dialect) => faultsOf(dialect) === least)
+  }
+  const [first = candidates[0], second] = best.sort((a, b) => widthOf(b) - widthOf(a))
+  if (first === undefined || second === undefined) return first
+  const [name, other] = [delimiterNameOf(first.syntax), delimiterNameOf(second.syntax)]
+  const doubt = `the delimiter is in doubt: both the ${name} and the ${other} make a table`
+  if (widthOf(first) === widthOf(second)) {
+    throw new InvalidLineError(
+      first.rows[0]?.line ?? 1,
+      doubt,
+      undefined,
+      `give --delimiter ${name} or --delimiter ${other}`,
+    )
+  }
+  onNote(`${doubt}; the ${name} is taken, and --delimiter ${other} takes the other`)
+  return first
+}
+
+function misfitsOf({ rows }: CsvDialect): number {
+  const [header] = rows
+  return header === undefined ? 0 : rows.filter((row) => !fits(header, row)).length
+}
+
+/** People type `a, b, c`. The first row shows it, because a name does not begin with a blank. */
+function hasBlanksAfterDelimiters({ rows }: CsvDialect): boolean {
+  const later = rows.slice(0, 2).flatMap(({ cells, extent }) => cells.slice(1, extent))
+  return (
+    rows.length > 1 &&
+    later.length > 0 &&
+    later[0]?.startsWith(' ') === true &&
+    later.every((cell) => cell === '' || cell.startsWith(' '))
+  )
+}

@@ -1,0 +1,185 @@
+import { InvalidArgumentError } from '../../../errors.ts'
+import { MAX_COLUMNS } from '../limits.ts'
+import type { RowBuffer } from '../row-buffer.ts'
+import { CARRIAGE_RETURN, LINE_FEED } from '../text-reader.ts'
+import { Views } from '../views.ts'
+
+/** How a quote stands inside a quoted field: doubled as in RFC 4180, or after a backslash. With `none` every quote is text. */
+export const QUOTINGS = ['double', 'backslash', 'none'] as const
+
+export interface CsvSyntax {
+  /** A character of ASCII. */
+  readonly delimiter: number
+  readonly quoting: (typeof QUOTINGS)[number]
+  /** Blanks at the start of a field are not part of it. */
+  readonly skipsBlanks: boolean
+  /** A carriage return alone ends a line, as on old Macs. Otherwise it is text. */
+  readonly endsAtReturn: boolean
+}
+
+/** The bytes end before the row does. */
+export const INCOMPLETE = -1
+/** The quote at the start of a field is text, because the field goes on after the next one. */
+const NOT_QUOTED = -2
+
+const QUOTE = 0x22
+const BACKSLASH = 0x5c
+const BLANK = 0x20
+
+/**
+ * Finds the fields of one row of CSV, and only notes where they are. The libraries for CSV make a string of every field, and the
+ * quick ones cannot tell a null, which is an empty field, from an empty text, which is `""`.
+ */
+export class CsvFields {
+  count = 0
+  /** The line ends of the row, its own included. */
+  lines = 0
+  /** How many fields have a quote that is text. */
+  bareQuotes = 0
+  readonly #starts: number[] = []
+  readonly #ends: number[] = []
+  readonly #forms: ('plain' | 'quoted' | 'escaped')[] = []
+  readonly #syntax: CsvSyntax
+  readonly #buffer: RowBuffer
+  #views = new Views()
+
+  /** @param buffer takes the fields that have escapes */
+  constructor(syntax: CsvSyntax, buffer: RowBuffer) {
+    this.#syntax = syntax
+    this.#buffer = buffer
+  }
+
+  /**
+   * Scans the row that begins at `start`, and returns where the next one begins, or {@link INCOMPLETE}. Throws InvalidArgumentError.
+   *
+   * @param isLast no bytes follow these
+   */
+  scan(views: Views, start: number, isLast: boolean): number {
+    const { bytes } = (this.#views = views)
+    const { delimiter, quoting, skipsBlanks } = this.#syntax
+    this.count = this.lines = this.bareQuotes = 0
+    for (let at = start; this.count < MAX_COLUMNS; at++) {
+      if (skipsBlanks) while (bytes[at] === BLANK) at++
+      const isQuoted = at < bytes.length && bytes[at] === QUOTE && quoting !== 'none'
+      const end = isQuoted ? this.#quoted(at, isLast) : NOT_QUOTED
+      at = end === NOT_QUOTED ? this.#plain(at) : end
+      if (at === INCOMPLETE || (at === bytes.length && !isLast)) return INCOMPLETE
+      this.count++
+      if (at < bytes.length && bytes[at] === delimiter) continue
+      this.lines++
+      const next = this.#afterLineEnd(at)
+      return next === bytes.length && bytes[next - 1] !== LINE_FEED && !isLast ? INCOMPLETE : next
+    }
+    throw new InvalidArgumentError(`it has more than ${MAX_COLUMNS} columns, which is the limit`)
+  }
+
+  /** An empty field without quotes. */
+  isNull(field: number): boolean {
+    return this.#starts[field] === this.#ends[field] && this.#forms[field] === 'plain'
+  }
+
+  /** How many fields there are up to the last one that is not null. */
+  get extent(): number {
+    let extent = this.count
+    while (extent > 0 && this.isNull(extent - 1)) extent--
+    return extent
+  }
+
+  bytesOf(field: number): Uint8Array {
+    const start = this.#starts[field] ?? 0
+    const end = this.#ends[field] ?? 0
+    if (this.#forms[field] !== 'escaped') return this.#views.of(start, end)
+    const { bytes } = this.#views
+    const buffer = this.#buffer
+    const target = buffer.reserve(end - start)
+    const first = buffer.length
+    let to = first
+    for (let at = start; at < end; at++) target[to++] = bytes[this.#isEscape(at) ? ++at : at] ?? 0
+    buffer.length = to
+    return buffer.since(first)
+  }
+
+  /** Writes the field as a string of JSON, to another buffer than the one for escapes. */
+  writeJson(field: number, target: RowBuffer): void {
+    if (this.#forms[field] === 'escaped') target.jsonString(this.bytesOf(field))
+    else target.jsonString(this.#views.bytes, this.#starts[field], this.#ends[field])
+  }
+
+  /** Whether the byte at `at` of a quoted field only protects the next one. */
+  #isEscape(at: number): boolean {
+    const { bytes } = this.#views
+    if (bytes[at] === QUOTE) return bytes[at + 1] === QUOTE
+    if (bytes[at] !== BACKSLASH || this.#syntax.quoting !== 'backslash') return false
+    return bytes[at + 1] === QUOTE || bytes[at + 1] === BACKSLASH
+  }
+
+  #plain(start: number): number {
+    const { bytes } = this.#views
+    const { delimiter } = this.#syntax
+    let hasQuote = false
+    let at = start
+    for (; at < bytes.length; at++) {
+      const byte = bytes[at] ?? 0
+      if (byte === delimiter) break
+      if (byte > QUOTE) continue
+      if (byte === QUOTE) hasQuote = true
+      else if (byte <= CARRIAGE_RETURN && this.#afterLineEnd(at) > at) break
+    }
+    if (hasQuote) this.bareQuotes++
+    this.#set(start, at, 'plain')
+    return at
+  }
+
+  #quoted(start: number, isLast: boolean): number {
+    const { bytes } = this.#views
+    let isEscaped = false
+    let lines = 0
+    for (let at = start + 1; at < bytes.length; at++) {
+      const byte = bytes[at]
+      if (byte === LINE_FEED) lines++
+      if (byte !== QUOTE && byte !== BACKSLASH) continue
+      if (this.#isEscape(at)) {
+        isEscaped = true
+        at++
+      } else if (byte === QUOTE) {
+        const end = this.#afterClosingQuote(at)
+        if (end === NOT_QUOTED) return end
+        this.#set(start + 1, at, isEscaped ? 'escaped' : 'quoted')
+        this.lines += lines
+        return end
+      }
+    }
+    if (!isLast) return INCOMPLETE
+    throw new InvalidArgumentError('a field begins with a quote that is never closed', {
+      hint: '--quoting none takes all quotes for text',
+    })
+  }
+
+  #afterClosingQuote(quote: number): number {
+    const { bytes } = this.#views
+    const { delimiter, quoting } = this.#syntax
+    let at = quote + 1
+    while (at < bytes.length && bytes[at] === BLANK && delimiter !== BLANK) at++
+    if (at === bytes.length || bytes[at] === delimiter || this.#afterLineEnd(at) > at) return at
+    if (bytes[quote - 1] !== BACKSLASH || quoting !== 'double') return NOT_QUOTED
+    throw new InvalidArgumentError('a quote inside a quoted field has a backslash before it', {
+      hint: '--quoting backslash reads such fields, and --quoting none takes all quotes for text',
+    })
+  }
+
+  /** Where the next line begins if a line ends at `at`, otherwise `at`. Python on Windows ends lines with CR CR LF. */
+  #afterLineEnd(at: number): number {
+    const { bytes } = this.#views
+    let end = at
+    while (end < bytes.length && end < at + 2 && bytes[end] === CARRIAGE_RETURN) end++
+    if (end === bytes.length) return end
+    if (bytes[end] === LINE_FEED) return end + 1
+    return end > at && this.#syntax.endsAtReturn ? at + 1 : at
+  }
+
+  #set(start: number, end: number, form: 'plain' | 'quoted' | 'escaped'): void {
+    this.#starts[this.count] = start
+    this.#ends[this.count] = end
+    this.#forms[this.count] = form
+  }
+}

@@ -1,0 +1,212 @@
+import { InvalidArgumentError } from '../../../errors.ts'
+import { asBuffer } from '../encoding.ts'
+import { inMebibytes, MAX_NAMES_BYTES } from '../limits.ts'
+import { atLine, type ParsedRecord, quoted } from '../record.ts'
+import { type JsonMember, jsonMembersOf, RowBuffer } from '../row-buffer.ts'
+import type { CellKind, Row } from '../row.ts'
+import { Table, type TableOptions } from '../table.ts'
+import type { TextReader } from '../text-reader.ts'
+import { Views } from '../views.ts'
+import { type CsvDialect, type CsvOptions, delimiterNameOf, dialectOf } from './dialect.ts'
+import { CsvFields, INCOMPLETE } from './fields.ts'
+import { hasData, looksLikeData } from './header.ts'
+
+const CLOSE_OBJECT = 0x7d
+const BLANK = 0x20
+const HEADER_HINT =
+  '--skip-lines N passes over the lines above the names of the columns, and --no-header reads a table without names'
+
+/** Reads a table of text: CSV or TSV. */
+export class CsvReader implements TextReader {
+  position = 0
+  line = 1
+  readonly longRowHint = 'a quote may be left open; --quoting none takes all quotes for text'
+  readonly #options: CsvOptions & TableOptions
+  readonly #usualDelimiter: string
+  #rows: CsvRows | undefined
+
+  constructor(usualDelimiter: string, options: CsvOptions & TableOptions) {
+    this.#usualDelimiter = usualDelimiter
+    this.#options = options
+  }
+
+  *read(bytes: Buffer, isLast: boolean): Generator<ParsedRecord, void, void> {
+    const views = new Views(bytes)
+    this.position = 0
+    try {
+      const rows = (this.#rows ??= this.#begin(bytes, isLast))
+      while (rows !== undefined && this.position < bytes.length) {
+        const next = rows.fields.scan(views, this.position, isLast)
+        if (next === INCOMPLETE) return
+        const record = rows.take(this.line, views.bytes, this.position, next)
+        if (record !== undefined) yield record
+        this.position = next
+        this.line += rows.fields.lines
+      }
+    } catch (error) {
+      throw atLine(error, this.line)
+    }
+  }
+
+  /** Finds the dialect and goes to the first row of the table. */
+  #begin(bytes: Buffer, isLast: boolean): CsvRows | undefined {
+    const dialect = dialectOf(bytes, isLast, this.#usualDelimiter, this.#options)
+    if (dialect === undefined) return undefined
+    const { position, line } = dialect.rows[0] ?? dialect.start
+    this.position = position
+    this.line = line
+    if (dialect.titles.length > 0) {
+      const title = quoted(dialect.titles[0]?.cells.find((cell) => cell !== '') ?? '')
+      this.#options.onNote(
+        `line ${line} names the columns, and what stands above it (${title}) is left out; --skip-lines N decides where the table begins`,
+      )
+    }
+    return new CsvRows(dialect, this.#options)
+  }
+}
+
+/** The columns of a table. */
+interface Columns {
+  readonly table: Table
+  readonly members: readonly JsonMember[]
+  /** How many fields a row has. Empty ones after the last column do not count. */
+  readonly count: number
+  /** Columns before the last one that have neither a name nor data in the first rows. */
+  readonly empty: readonly number[]
+  /** The header as it is written, unless the table has none. */
+  readonly header: Buffer | undefined
+}
+
+/** Makes records of the rows that its `fields` have scanned. The first row names the columns. */
+class CsvRows implements Row {
+  readonly fields: CsvFields
+  readonly #dialect: CsvDialect
+  readonly #options: CsvOptions & TableOptions
+  readonly #unescaped = new RowBuffer()
+  readonly #json = new RowBuffer()
+  #columns: Columns | undefined
+  #isRepeatNoted = false
+
+  constructor(dialect: CsvDialect, options: CsvOptions & TableOptions) {
+    this.fields = new CsvFields(dialect.syntax, this.#unescaped)
+    this.#dialect = dialect
+    this.#options = options
+  }
+
+  /** The record of the row between `start` and `end`; undefined for the header and for a blank row. */
+  take(line: number, bytes: Buffer, start: number, end: number): ParsedRecord | undefined {
+    const { fields } = this
+    const { extent } = fields
+    this.#unescaped.length = this.#json.length = 0
+    if (extent === 0) return undefined
+    if (this.#columns === undefined) {
+      this.#columns = this.#columnsOf(line, bytes.subarray(start, end))
+      if (this.#columns.header !== undefined) return undefined
+    }
+    const { table, count, empty, header } = this.#columns
+    if (extent > count || fields.count < count) {
+      if (extent === 1 && fields.bytesOf(0).every((byte) => byte <= BLANK)) return undefined
+      throw this.#wrongCount(extent > count ? extent : fields.count, count)
+    }
+    for (const column of empty) {
+      if (fields.isNull(column) || fields.bytesOf(column).every((byte) => byte <= BLANK)) continue
+      throw new InvalidArgumentError(`column ${column + 1} has a field, but no name`, {
+        hint: 'give it a name in the header',
+      })
+    }
+    if (header?.length === end - start && header[0] === bytes[start] && count > 1)
+      this.#noteRepeat(line, header, bytes.subarray(start, end))
+    return table.recordOf(this)
+  }
+
+  #noteRepeat(line: number, header: Buffer, row: Buffer): void {
+    if (this.#isRepeatNoted || !header.equals(row)) return
+    this.#isRepeatNoted = true
+    this.#options.onNote(
+      `line ${line} repeats the names of the columns, and becomes a record like any other row`,
+    )
+  }
+
+  #wrongCount(found: number, count: number): InvalidArgumentError {
+    const delimiter = delimiterNameOf(this.#dialect.syntax)
+    const quotes = found > count ? `a field with a ${delimiter} in it needs quotes; ` : ''
+    return new InvalidArgumentError(
+      `it has ${found} ${found === 1 ? 'field' : 'fields'}, but the table has ${count} ${count === 1 ? 'column' : 'columns'} by line ${this.#dialect.rows[0]?.line ?? 1}`,
+      {
+        hint: `${quotes}--delimiter names another delimiter than the ${delimiter}, and --skip-lines N passes over a title`,
+      },
+    )
+  }
+
+  #columnsOf(line: number, row: Buffer): Columns {
+    const { hasHeader = true, names: given, onNote } = this.#options
+    const [first, ...below] = this.#dialect.rows
+    const { count } = this.fields
+    if (hasHeader && row.length > MAX_NAMES_BYTES) {
+      throw new InvalidArgumentError(
+        `the names of the columns have more than ${inMebibytes(MAX_NAMES_BYTES)}, which is the limit`,
+      )
+    }
+    const names = hasHeader
+      ? this.#names()
+      : (given ?? Array.from({ length: count }, (_, column) => String(column + 1)))
+    const seen = new Set<string>()
+    const twice = names.find((name) => name !== undefined && seen.size === seen.add(name).size)
+    if (twice !== undefined)
+      throw new InvalidArgumentError(`two columns are named ${quoted(twice)}`, {
+        hint: HEADER_HINT,
+      })
+    const recurs = (name: string, column: number): boolean =>
+      name !== '' && below.filter(({ cells }) => cells[column] === name).length * 4 > below.length
+    if (
+      hasHeader &&
+      (looksLikeData(first) || (!names.includes('value') && first?.cells.some(recurs) === true))
+    ) {
+      onNote(
+        `line ${line} is taken for the names of the columns, although it looks like data; --no-header or --columns reads it as a row`,
+      )
+    }
+    const table = new Table(names, this.#options)
+    table.noteDropped()
+    const used = names.findLastIndex((name) => name !== undefined) + 1
+    const empty = [...names.keys()].filter((column) => column < used && names[column] === undefined)
+    return {
+      table,
+      members: jsonMembersOf(names),
+      count: used,
+      empty,
+      header: hasHeader ? Buffer.from(row) : undefined,
+    }
+  }
+
+  /** The names in the header. An empty column has none. One with data but no name is named "", and further ones by their number. */
+  #names(): (string | undefined)[] {
+    const below = this.#dialect.rows.slice(1)
+    let unnamed = 0
+    return Array.from({ length: this.fields.count }, (_, column) => {
+      const name = asBuffer(this.fields.bytesOf(column)).toString().trim()
+      if (name !== '') return name
+      if (!hasData(below, column)) return undefined
+      return unnamed++ === 0 ? '' : `column${column + 1}`
+    })
+  }
+
+  kindOf(column: number): CellKind {
+    return this.fields.isNull(column) ? 'null' : 'text'
+  }
+
+  bytesOf(column: number): Uint8Array {
+    return this.fields.bytesOf(column)
+  }
+
+  json(): Uint8Array {
+    const json = this.#json
+    for (const { column, prefix } of this.#columns?.members ?? []) {
+      json.bytes(prefix)
+      if (this.fields.isNull(column)) json.ascii('null')
+      else this.fields.writeJson(column, json)
+    }
+    json.byte(CLOSE_OBJECT)
+    return json.since(0)
+  }
+}

@@ -1,0 +1,35 @@
+import { InvalidArgumentError } from '../../errors.ts'
+import type { Encoding } from '../read/record-json.ts'
+
+/** The same memory as a Buffer. */
+export function asBuffer(bytes: Uint8Array): Buffer {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+}
+
+/** The bytes that a text stands for, which is given as bytes itself. Throws as {@link decodeText}. */
+export function decodeBytes(text: Uint8Array, encoding: Encoding, what: string): Uint8Array {
+  return encoding === 'utf8' ? text : decodeText(asBuffer(text).toString('latin1'), encoding, what)
+}
+
+/** Bytes from text in `encoding`. Throws InvalidArgumentError, which begins with `what`. */
+export function decodeText(text: string, encoding: Encoding, what: string): Buffer {
+  const bytes = Buffer.from(text, encoding)
+  switch (encoding) {
+    case 'utf8':
+      // Half a surrogate pair has no UTF-8; Buffer.from would put U+FFFD in its place.
+      if (/[\uD800-\uDFFF]/u.test(text)) {
+        throw new InvalidArgumentError(`${what} has half a surrogate pair, which is not text`)
+      }
+      return bytes
+    case 'hex':
+      // Buffer.from stops at the first invalid digit.
+      if (bytes.length * 2 !== text.length) throw new InvalidArgumentError(`${what} is not hex`)
+      return bytes
+    case 'base64':
+      // Buffer.from skips what is not base64; only valid base64 survives the round trip.
+      if (bytes.toString('base64') !== text) {
+        throw new InvalidArgumentError(`${what} is not base64 (with its padding)`)
+      }
+      return bytes
+  }
+}

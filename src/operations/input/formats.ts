@@ -1,0 +1,122 @@
+import { InvalidArgumentError, InvalidInputError } from '../../errors.ts'
+import { ConsoleReader, isConsoleOutput } from './console-consumer.ts'
+import type { CsvOptions } from './csv/dialect.ts'
+import { CsvReader } from './csv/reader.ts'
+import type { Input } from './input.ts'
+import { JsonReader } from './json/reader.ts'
+import { LineReader, parseSeparator } from './lines.ts'
+import type { RecordGroups } from './record.ts'
+import type { TableOptions } from './table.ts'
+import { asUtf8, recordsIn } from './text-reader.ts'
+
+export const IMPORT_FORMATS = ['parquet', 'csv', 'tsv', 'json', 'ndjson', 'console'] as const
+
+export type ImportFormat = (typeof IMPORT_FORMATS)[number]
+
+export interface TextOptions extends TableOptions {
+  /** From `parseCharset`; it is found out by default. */
+  readonly charset: string | undefined
+  readonly csv?: CsvOptions | undefined
+}
+
+/** So many bytes at the start of an input show its format. */
+const FORMAT_BYTES = 512
+
+/** How files begin that are mistaken for tables, in bytes that are read as ISO 8859-1. */
+const OTHER_FILES = [
+  ['PK\x03\x04', 'a ZIP archive or a workbook', 'unpack it, or save the sheet as CSV'],
+  ['\xd0\xcf\x11\xe0', 'a workbook of Excel', 'save the sheet as CSV'],
+  ['\x28\xb5\x2f\xfd', 'compressed with zstd', 'unpack it with "zstd -d"'],
+  ['\xfd7zXZ\0', 'compressed with xz', 'unpack it with "xz -d"'],
+  ['BZh91AY', 'compressed with bzip2', 'unpack it with "bzip2 -d"'],
+  ['Obj\x01', 'a file of Avro', 'convert it to Parquet or JSON'],
+] as const
+
+/** How `kcat -J` begins. */
+const KCAT = /^\{"topic":"[^"]*","partition":\d+,"offset":\d+,"(?:tstype|broker)"/
+
+/** The format that a file's name ends with. */
+export function formatOfName(path: string): ImportFormat | undefined {
+  const extension = /\.(\w+)(?:\.gz)?$/i.exec(path)?.[1]?.toLowerCase() ?? ''
+  const name = { jsonl: 'ndjson', tab: 'tsv' }[extension] ?? extension
+  return IMPORT_FORMATS.find((format) => format === name && format !== 'console')
+}
+
+/**
+ * The format of an input, by what was given, by how it begins, or by its name. JSON is the format of all else.
+ *
+ * Throws InvalidInputError for a kind of file that is not read, and InvalidArgumentError for options of another format.
+ */
+export async function formatOf(
+  input: Input,
+  given: ImportFormat | undefined,
+  csv: CsvOptions = {},
+): Promise<ImportFormat> {
+  const start = (await input.start(FORMAT_BYTES)).subarray(0, FORMAT_BYTES)
+  const [, kind, hint] =
+    OTHER_FILES.find(([magic]) => start.toString('latin1').startsWith(magic)) ?? []
+  if (kind !== undefined)
+    throw new InvalidInputError(`${input.name} is ${kind}, which is not read`, {
+      file: input.name,
+      hint,
+    })
+  const hasCsvOptions = Object.values(csv).some((value) => value !== undefined)
+  const byContent = start.toString('latin1').startsWith('PAR1\x15') ? 'parquet' : undefined
+  const format =
+    given ?? byContent ?? formatOfName(input.name) ?? (hasCsvOptions ? 'csv' : undefined)
+  const isTable = format === 'csv' || format === 'tsv'
+  if (hasCsvOptions && !isTable) {
+    throw new InvalidArgumentError(
+      `the flags for delimiters, quotes and the header are for CSV and TSV, and this is ${format}`,
+    )
+  }
+  if (hasCsvOptions || (format !== undefined && !isTable)) return format ?? 'csv'
+  // In any charset the labels are ASCII, apart from a byte order mark and the NULs of UTF-16.
+  const ascii = start.filter((byte) => byte > 0 && byte < 0x80)
+  return isConsoleOutput(Buffer.from(ascii)) ? 'console' : (format ?? 'ndjson')
+}
+
+/** The records of an input in a format of text. */
+export async function* textRecords(
+  input: Input,
+  format: Exclude<ImportFormat, 'parquet'>,
+  options: TextOptions,
+): RecordGroups {
+  const start = (await input.start()).subarray(0, FORMAT_BYTES)
+  // These two tools print the bytes of a record as they are, even if they are not text.
+  const isBytes =
+    format === 'console' ? isConsoleOutput(start) : KCAT.test(start.toString('latin1'))
+  const chunks = isBytes && options.charset === undefined ? input.chunks() : asUtf8(input, options)
+  if (format === 'console') yield* recordsIn(chunks, new ConsoleReader(options))
+  else if (format === 'json' || format === 'ndjson')
+    yield* recordsIn(chunks, new JsonReader(options))
+  else
+    yield* recordsIn(
+      chunks,
+      new CsvReader(format === 'csv' ? ',' : '\t', { ...options, ...options.csv }),
+    )
+}
+
+/**
+ * A record for each line of an input.
+ *
+ * @param options.isText the lines are text and not bytes; a charset says so too
+ * @param options.separator as it is typed
+ */
+export async function* lineRecords(
+  input: Input,
+  options: Omit<TextOptions, 'columns'> & {
+    readonly isText: boolean
+    readonly separator: string | undefined
+  },
+): RecordGroups {
+  const format = formatOfName(input.name)
+  if (format !== undefined) {
+    const reader = format === 'ndjson' ? '--input ndjson' : '"kafkats import"'
+    options.onNote(`each line of ${input.name} becomes a value; ${reader} reads the records in it`)
+  }
+  const isText = options.isText || options.charset !== undefined
+  const separator = options.separator === undefined ? undefined : parseSeparator(options.separator)
+  const reader = new LineReader({ ...options, isText, separator })
+  yield* recordsIn(isText ? asUtf8(input, options) : input.chunks(), reader)
+}

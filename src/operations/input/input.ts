@@ -1,0 +1,123 @@
+import { closeSync, createReadStream, fstatSync, openSync } from 'node:fs'
+import { pipeline, Readable } from 'node:stream'
+import { createGunzip } from 'node:zlib'
+import { InvalidArgumentError, InvalidInputError } from '../../errors.ts'
+import { messageOf } from '../../platform/system-errors.ts'
+import { isGzip } from '../../text/text-file.ts'
+
+const CHUNK_BYTES = 256 * 1024
+const GZIP_FIRST_BYTE = 0x1f
+const GZIP_START_BYTES = 3
+
+/** The bytes of a file or of stdin, chunk by chunk. Gzip is recognised by its content and unpacked. */
+export class Input {
+  /** As given; `stdin` without a path. */
+  readonly name: string
+  /** Of a file, undefined for a pipe or a terminal. */
+  readonly sizeInBytes: number | undefined
+  readonly #stream: Readable
+  readonly #chunks: ReadAhead
+  #doneBytes = 0
+
+  constructor(name: string, stream: Readable, sizeInBytes?: number) {
+    this.name = name
+    this.sizeInBytes = sizeInBytes
+    this.#stream = stream
+    this.#chunks = new ReadAhead(unzipped(new ReadAhead(this.#counted()), name))
+  }
+
+  /**
+   * Opens FILE, or stdin without a path and for `-`. Call it before the partition is opened, so that a wrong name changes
+   * nothing. Throws InvalidArgumentError for a directory.
+   */
+  static open(path: string | undefined): Input {
+    if (isStdin(path)) return new Input('stdin', process.stdin, sizeOfFile(0))
+    const fd = openSync(path, 'r')
+    if (fstatSync(fd).isDirectory()) {
+      closeSync(fd)
+      throw new InvalidArgumentError(`${path} is a directory`, { hint: 'name a file in it' })
+    }
+    const stream = createReadStream(path, { fd, highWaterMark: CHUNK_BYTES })
+    return new Input(path, stream, sizeOfFile(fd))
+  }
+
+  /** How much of {@link sizeInBytes} has been read. */
+  get doneBytes(): number {
+    return this.#doneBytes
+  }
+
+  /** The first `count` bytes or more, fewer only if the input has no more. They are still part of {@link chunks}. */
+  start(count = 1): Promise<Buffer> {
+    return this.#chunks.start(count)
+  }
+
+  chunks(): AsyncIterable<Buffer> {
+    return this.#chunks
+  }
+
+  /** Stops reading. A pipe that stays open would keep the process alive. */
+  close(): void {
+    this.#stream.destroy()
+  }
+
+  async *#counted(): AsyncGenerator<Buffer, void, void> {
+    for await (const chunk of this.#stream as AsyncIterable<Buffer>) {
+      this.#doneBytes += chunk.length
+      yield chunk
+    }
+  }
+}
+
+export function isStdin(path: string | undefined): path is undefined | '-' {
+  return path === undefined || path === '-'
+}
+
+function sizeOfFile(fd: number): number | undefined {
+  try {
+    const stat = fstatSync(fd)
+    return stat.isFile() ? stat.size : undefined
+  } catch {
+    return undefined
+  }
+}
+
+async function* unzipped(source: ReadAhead, name: string): AsyncGenerator<Buffer, void, void> {
+  // A short first line of a pipe must not wait for more.
+  const mayBeGzip = (await source.start(1))[0] === GZIP_FIRST_BYTE
+  if (!mayBeGzip || !isGzip(await source.start(GZIP_START_BYTES))) return yield* source
+  const gunzip = createGunzip({ chunkSize: CHUNK_BYTES })
+  // The errors of both streams reach the reader of the last one.
+  pipeline(Readable.from(source, { objectMode: false }), gunzip, () => undefined)
+  try {
+    yield* gunzip as AsyncIterable<Buffer>
+  } catch (cause) {
+    const message = `${name} is compressed with gzip and cannot be unpacked: ${messageOf(cause)}`
+    throw new InvalidInputError(message, { file: name, cause })
+  }
+}
+
+/** Chunks whose beginning can be looked at before they are read. */
+class ReadAhead implements AsyncIterable<Buffer> {
+  readonly #source: AsyncGenerator<Buffer, void, void>
+  #ahead: Buffer[] = []
+
+  constructor(source: AsyncGenerator<Buffer, void, void>) {
+    this.#source = source
+  }
+
+  async start(count: number): Promise<Buffer> {
+    let length = this.#ahead.reduce((sum, chunk) => sum + chunk.length, 0)
+    while (length < count) {
+      const next = await this.#source.next()
+      if (next.done === true) break
+      this.#ahead.push(next.value)
+      length += next.value.length
+    }
+    return Buffer.concat(this.#ahead)
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<Buffer, void, void> {
+    yield* this.#ahead.splice(0)
+    yield* this.#source
+  }
+}

@@ -1,0 +1,278 @@
+import { InvalidArgumentError } from '../../../errors.ts'
+import { compactJson } from '../../../text/compact-json.ts'
+import { MAX_COLUMNS, MAX_JSON_DEPTH } from '../limits.ts'
+import type { RowBuffer } from '../row-buffer.ts'
+import type { CellKind } from '../row.ts'
+import { LINE_FEED } from '../text-reader.ts'
+import { Views } from '../views.ts'
+
+export const OPEN_OBJECT = 0x7b
+export const OPEN_LIST = 0x5b
+export const CLOSE_LIST = 0x5d
+export const COMMA = 0x2c
+const CLOSE_OBJECT = 0x7d
+const COLON = 0x3a
+const QUOTE = 0x22
+const BACKSLASH = 0x5c
+const BLANK = 0x20
+const ZERO = 0x30
+const NINE = 0x39
+const LETTER_N = 0x6e
+const LETTER_U = 0x75
+
+/** The bytes end before the JSON does. */
+export const INCOMPLETE = -1
+
+/** The byte that each letter after a backslash stands for; 0 for `u` and for what is no escape. */
+const UNESCAPED = new Uint8Array(256)
+for (const letter of '"\\/bfnrt') {
+  UNESCAPED[letter.charCodeAt(0)] = (JSON.parse(`"\\${letter}"`) as string).charCodeAt(0)
+}
+const UNICODE_ESCAPE_BYTES = 6
+const WORDS = ['null', 'true', 'false'].map((word) => Buffer.from(word))
+
+export function isBlank(byte: number | undefined): boolean {
+  return byte === BLANK || byte === LINE_FEED || byte === 0x0d || byte === 0x09
+}
+
+/** What the JSON is that begins with these bytes, for a message. */
+export function jsonKindOf([first = 0]: Uint8Array): string {
+  const kinds: Readonly<Record<string, string>> = {
+    ...{ '{': 'an object', '[': 'a list', '"': 'a string' },
+    ...{ t: 'a boolean', f: 'a boolean', n: 'null' },
+  }
+  return kinds[String.fromCharCode(first)] ?? 'a number'
+}
+
+/**
+ * Finds the members of one JSON object, or the items of a list, and checks that they are JSON. It only notes where they are. So
+ * numbers keep their digits, strings keep their bytes, and a large value takes nothing of the heap, unlike with `JSON.parse`.
+ */
+export class JsonItems {
+  count = 0
+  /** Line feeds inside the object or list. */
+  lineFeeds = 0
+  /** Where the name of each member begins and ends, with its quotes. */
+  readonly nameStarts: number[] = []
+  readonly nameEnds: number[] = []
+  readonly #starts: number[] = []
+  readonly #ends: number[] = []
+  readonly #hasEscapes: boolean[] = []
+  readonly #buffer: RowBuffer
+  #views = new Views()
+  #stringHasEscapes = false
+
+  /** @param buffer takes the strings that have escapes */
+  constructor(buffer: RowBuffer) {
+    this.#buffer = buffer
+  }
+
+  /**
+   * Scans the object or list that begins at `start`, and returns where it ends, or {@link INCOMPLETE}. Throws InvalidArgumentError
+   * for what is not JSON, and above the limits.
+   */
+  scan(views: Views, start: number): number {
+    const { bytes } = (this.#views = views)
+    const isObject = bytes[start] === OPEN_OBJECT
+    const close = isObject ? CLOSE_OBJECT : CLOSE_LIST
+    this.count = this.lineFeeds = 0
+    let at = this.#afterBlanks(start + 1)
+    if (bytes[at] === close) return at + 1
+    for (let item = 0; item < MAX_COLUMNS; item++) {
+      if (isObject) {
+        if (bytes[at] !== QUOTE) return this.#unexpected(at)
+        this.nameStarts[item] = at
+        at = this.#afterBlanks((this.nameEnds[item] = this.#afterString(at)))
+        if (bytes[at] !== COLON) return this.#unexpected(at)
+        at = this.#afterBlanks(at + 1)
+      }
+      this.#starts[item] = at
+      at = this.#afterBlanks((this.#ends[item] = this.#afterValue(at)))
+      this.#hasEscapes[item] = this.#stringHasEscapes
+      this.count++
+      if (bytes[at] === close) return at + 1
+      if (bytes[at] !== COMMA) return this.#unexpected(at)
+      at = this.#afterBlanks(at + 1)
+    }
+    throw new InvalidArgumentError(
+      `it has more than ${MAX_COLUMNS} fields or headers, which is the limit`,
+    )
+  }
+
+  kindOf(item: number): Exclude<CellKind, 'bytes'> {
+    const first = this.#views.bytes[this.#starts[item] ?? 0]
+    return first === QUOTE ? 'text' : first === LETTER_N ? 'null' : 'json'
+  }
+
+  /** The UTF-8 of a string, or the JSON of any other value as it is written. */
+  bytesOf(item: number): Uint8Array {
+    const start = this.#starts[item] ?? 0
+    const end = this.#ends[item] ?? 0
+    if (this.#views.bytes[start] !== QUOTE) return this.#views.of(start, end)
+    return this.#hasEscapes[item] === true
+      ? this.#unescaped(start + 1, end - 1)
+      : this.#views.of(start + 1, end - 1)
+  }
+
+  /** The UTF-8 of a member's name. */
+  nameOf(item: number): Uint8Array {
+    return this.#unescaped((this.nameStarts[item] ?? 0) + 1, (this.nameEnds[item] ?? 0) - 1)
+  }
+
+  #unescaped(start: number, end: number): Uint8Array {
+    const { bytes } = this.#views
+    const buffer = this.#buffer
+    const target = buffer.reserve(end - start)
+    const first = buffer.length
+    let to = first
+    for (let at = start; at < end;) {
+      const byte = bytes[at] ?? 0
+      if (byte !== BACKSLASH) {
+        target[to++] = byte
+        at++
+      } else if (bytes[at + 1] !== LETTER_U) {
+        target[to++] = UNESCAPED[bytes[at + 1] ?? 0] ?? 0
+        at += 2
+      } else {
+        const character = characterAt(bytes, at)
+        to += target.write(character, to)
+        at += character.length * UNICODE_ESCAPE_BYTES
+      }
+    }
+    buffer.length = to
+    return buffer.since(first)
+  }
+
+  // The methods below return the length of the bytes for what does not end before them.
+
+  #afterBlanks(start: number): number {
+    const { bytes } = this.#views
+    let at = start
+    for (; at < bytes.length && isBlank(bytes[at]); at++)
+      if (bytes[at] === LINE_FEED) this.lineFeeds++
+    return at
+  }
+
+  #afterValue(start: number): number {
+    const first = this.#views.bytes[start]
+    if (first === QUOTE) return this.#afterString(start)
+    return first === OPEN_OBJECT || first === OPEN_LIST
+      ? this.#afterNested(start)
+      : this.#afterScalar(start)
+  }
+
+  #afterString(start: number): number {
+    const { bytes } = this.#views
+    const { length } = bytes
+    this.#stringHasEscapes = false
+    for (let at = start + 1; at < length; at++) {
+      const byte = bytes[at] ?? 0
+      if (byte > QUOTE && byte !== BACKSLASH) continue
+      if (byte === QUOTE) return at + 1
+      if (byte < BLANK)
+        throw notJson(
+          byte === LINE_FEED || byte === 0x0d
+            ? 'a string has no closing quote'
+            : 'a string has a control character',
+        )
+      if (byte !== BACKSLASH || ++at === length) continue
+      this.#stringHasEscapes = true
+      if (UNESCAPED[bytes[at] ?? 0] !== 0) continue
+      if (at + 5 > length) break
+      if (bytes[at] !== LETTER_U || Number.isNaN(unitAt(bytes, at - 1)))
+        throw notJson('a backslash begins no escape')
+    }
+    return length
+  }
+
+  #afterNested(start: number): number {
+    const { bytes } = this.#views
+    let depth = 1
+    for (let at = start; at < bytes.length; at++) {
+      const byte = bytes[at]
+      if (byte === QUOTE) at = this.#afterString(at) - 1
+      else if (byte === LINE_FEED) this.lineFeeds++
+      else if (byte === OPEN_OBJECT || byte === OPEN_LIST) {
+        if (++depth <= MAX_JSON_DEPTH) continue
+        throw new InvalidArgumentError(
+          `its JSON is nested more than ${MAX_JSON_DEPTH} levels deep, which is the limit`,
+        )
+      } else if ((byte === CLOSE_OBJECT || byte === CLOSE_LIST) && --depth === 1) {
+        const isEmptyList = at === start + 1 && bytes[start] === OPEN_LIST && byte === CLOSE_LIST
+        return isEmptyList ? at + 1 : this.#checked(start, at + 1)
+      }
+    }
+    return bytes.length
+  }
+
+  #afterScalar(start: number): number {
+    const { bytes } = this.#views
+    let isInteger = true
+    for (let at = start; at < bytes.length; at++) {
+      const byte = bytes[at] ?? 0
+      if (byte >= ZERO && byte <= NINE) continue
+      if (byte !== COMMA && byte !== CLOSE_OBJECT && byte !== CLOSE_LIST && !isBlank(byte)) {
+        isInteger = false
+        continue
+      }
+      if (at === start) return this.#unexpected(at)
+      const isPlain = isInteger
+        ? bytes[start] !== ZERO || at === start + 1
+        : isWord(bytes, start, at)
+      return isPlain ? at : this.#checked(start, at)
+    }
+    return bytes.length
+  }
+
+  #checked(start: number, end: number): number {
+    const { bytes } = this.#views
+    if (compactJson(bytes.subarray(start, end)) !== undefined) return end
+    throw notJson(
+      `the value that begins with ${bytes.toString('utf8', start, Math.min(end, start + 20))} is invalid`,
+    )
+  }
+
+  #unexpected(at: number): number {
+    const { bytes } = this.#views
+    if (at >= bytes.length) return INCOMPLETE
+    throw unexpectedAt(bytes, at)
+  }
+}
+
+export function notJson(reason: string): InvalidArgumentError {
+  return new InvalidArgumentError(`this is not JSON: ${reason}`)
+}
+
+export function unexpectedAt(bytes: Buffer, at: number): InvalidArgumentError {
+  const [character] = bytes.toString('utf8', at, at + 4)
+  return notJson(`${JSON.stringify(character)} is not expected here`)
+}
+
+function isWord(bytes: Buffer, start: number, end: number): boolean {
+  for (const word of WORDS) {
+    let same = 0
+    while (same < word.length && bytes[start + same] === word[same]) same++
+    if (same === word.length) return start + same === end
+  }
+  return false
+}
+
+/** The UTF-16 unit of the escape `\uXXXX` at `at`; NaN if it is no such escape. */
+function unitAt(bytes: Buffer, at: number): number {
+  if (bytes[at] !== BACKSLASH || bytes[at + 1] !== LETTER_U) return NaN
+  let unit = 0
+  for (let i = at + 2; i < at + UNICODE_ESCAPE_BYTES; i++) {
+    unit = unit * 16 + Number.parseInt(String.fromCharCode(bytes[i] ?? 0), 16)
+  }
+  return unit
+}
+
+/** The character of the escape at `at`, or of the two escapes of a surrogate pair. */
+function characterAt(bytes: Buffer, at: number): string {
+  const unit = unitAt(bytes, at)
+  if (unit < 0xd800 || unit > 0xdfff) return String.fromCharCode(unit)
+  const second = unitAt(bytes, at + UNICODE_ESCAPE_BYTES)
+  if (unit < 0xdc00 && second >= 0xdc00 && second <= 0xdfff)
+    return String.fromCharCode(unit, second)
+  throw new InvalidArgumentError('a string has half a surrogate pair, which is not text')
+}

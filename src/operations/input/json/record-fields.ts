@@ -1,0 +1,140 @@
+import { InvalidArgumentError } from '../../../errors.ts'
+import type { Encoding } from '../../read/record-json.ts'
+import { asBuffer, decodeBytes, decodeText } from '../encoding.ts'
+import { type Headers, NO_HEADERS, quoted } from '../record.ts'
+import { RowBuffer } from '../row-buffer.ts'
+import { Views } from '../views.ts'
+import {
+  CLOSE_LIST,
+  INCOMPLETE,
+  isBlank,
+  JsonItems,
+  jsonKindOf,
+  OPEN_LIST,
+  OPEN_OBJECT,
+} from './items.ts'
+
+/** The parts of a record that are JSON inside a cell. They are read as bytes, because kcat prints headers that are not UTF-8. */
+
+const buffer = new RowBuffer()
+const list = new JsonItems(buffer)
+const header = new JsonItems(buffer)
+
+const HEADERS_HINT =
+  'give JSON such as [["key","value"]], [{"key":"key","value":"value"}] or {"key":"value"}'
+/** No name that is looked for is longer. */
+const MAX_NAME_BYTES = 8
+
+/** The bytes of `{"base64":"…"}`, which is how an export writes what is not UTF-8; undefined for any other JSON. */
+export function exactBytesOf(json: Uint8Array, what: string): Uint8Array | undefined {
+  const text = /^\{\s*"base64"\s*:\s*"([^"]*)"\s*\}$/.exec(asBuffer(json).toString('latin1'))?.[1]
+  return text === undefined ? undefined : decodeText(text.replaceAll('\\/', '/'), 'base64', what)
+}
+
+/**
+ * Headers in any of the shapes that programs write. They are valid until the next call. Throws InvalidArgumentError.
+ *
+ *   [["a","1"],["b",null]]        kafkats
+ *   [{"key":"a","value":"1"}]     rpk, Parquet
+ *   ["a","1","b",null]            kcat
+ *   {"a":"1","b":null}            a map
+ *
+ * @param encoding of the values
+ */
+export function parseHeaders(json: Uint8Array, encoding: Encoding): Headers {
+  if (json.length === 0 || (json.length === 2 && json[0] === OPEN_LIST && json[1] === CLOSE_LIST))
+    return NO_HEADERS
+  buffer.length = 0
+  const isMap = scanWhole(asBuffer(json))
+  const isFlat = !isMap && list.kindOf(0) === 'text' && list.count % 2 === 0
+  const headers: Headers[number][] = []
+  for (let item = 0; item < list.count; item++) {
+    const index = headers.length
+    if (isMap) headers.push({ key: list.nameOf(item), value: valueOf(list, item, encoding, index) })
+    else if (isFlat)
+      headers.push({ key: keyOf(list, item++, index), value: valueOf(list, item, encoding, index) })
+    else headers.push(headerAt(item, encoding))
+  }
+  return headers
+}
+
+/** Scans the headers into {@link list}, and returns whether they are an object. */
+function scanWhole(bytes: Buffer): boolean {
+  const start = bytes.findIndex((byte) => !isBlank(byte))
+  const fail = (cause?: unknown): InvalidArgumentError =>
+    new InvalidArgumentError(
+      `headers ${quoted(bytes.toString('utf8', 0, 100))} is not a list or an object of JSON`,
+      { cause, hint: HEADERS_HINT },
+    )
+  if (bytes[start] !== OPEN_LIST && bytes[start] !== OPEN_OBJECT) throw fail()
+  let end: number
+  try {
+    end = list.scan(new Views(bytes), start)
+  } catch (error) {
+    throw error instanceof InvalidArgumentError && error.message.includes('not JSON')
+      ? fail(error)
+      : error
+  }
+  if (end === INCOMPLETE || !bytes.subarray(end).every(isBlank)) throw fail()
+  return bytes[start] === OPEN_OBJECT
+}
+
+function headerAt(index: number, encoding: Encoding): Headers[number] {
+  const json = list.kindOf(index) === 'json' ? asBuffer(list.bytesOf(index)) : undefined
+  if (json?.[0] === OPEN_LIST || json?.[0] === OPEN_OBJECT) {
+    header.scan(new Views(json), 0)
+    const names =
+      json[0] === OPEN_LIST ? ['key', 'value', ''].slice(0, header.count) : namesOf(header)
+    const [key, value] = [names.indexOf('key'), names.indexOf('value')]
+    // rpk leaves out a value that is null.
+    if (
+      key !== -1 &&
+      (value === -1 ? json[0] === OPEN_OBJECT && names.length === 1 : names.length === 2)
+    ) {
+      return {
+        key: keyOf(header, key, index),
+        value: value === -1 ? null : valueOf(header, value, encoding, index),
+      }
+    }
+  }
+  throw new InvalidArgumentError(`headers[${index}] is not a [key, value] pair`, {
+    hint: HEADERS_HINT,
+  })
+}
+
+function namesOf(items: JsonItems): string[] {
+  return Array.from({ length: items.count }, (_, item) =>
+    asBuffer(items.nameOf(item)).toString('latin1', 0, MAX_NAME_BYTES).toLowerCase(),
+  )
+}
+
+function keyOf(items: JsonItems, item: number, index: number): Uint8Array {
+  const key = bytesOf(items, item, 'utf8', `the key of headers[${index}]`)
+  if (key === null) throw new InvalidArgumentError(`the key of headers[${index}] is null`)
+  return key
+}
+
+function valueOf(
+  items: JsonItems,
+  item: number,
+  encoding: Encoding,
+  index: number,
+): Uint8Array | null {
+  return bytesOf(items, item, encoding, `the value of headers[${index}]`)
+}
+
+function bytesOf(
+  items: JsonItems,
+  item: number,
+  encoding: Encoding,
+  what: string,
+): Uint8Array | null {
+  const kind = items.kindOf(item)
+  if (kind === 'null') return null
+  const bytes = items.bytesOf(item)
+  const exact = kind === 'text' ? decodeBytes(bytes, encoding, what) : exactBytesOf(bytes, what)
+  if (exact !== undefined) return exact
+  throw new InvalidArgumentError(
+    `${what} is ${jsonKindOf(bytes)}; give a string, null, or {"base64":"…"}`,
+  )
+}

@@ -1,0 +1,16 @@
+/** The limits of input. docs/export.md lists them. */
+
+const MIB = 1024 * 1024
+
+/** Of a line, a row of CSV or a JSON object. Rows stay bytes, so they take nothing of the heap. */
+export const MAX_ROW_BYTES = 256 * MIB
+export const MAX_COLUMNS = 100_000
+/** Of all names of a table's columns together, which become strings. */
+export const MAX_NAMES_BYTES = 16 * MIB
+export const MAX_JSON_DEPTH = 1000
+/** A page of Parquet is decompressed in one piece. */
+export const MAX_PAGE_BYTES = 1024 * MIB
+
+export function inMebibytes(bytes: number): string {
+  return `${bytes / MIB} MiB`
+}

@@ -1,0 +1,75 @@
+import type { SchemaTree } from 'hyparquet'
+import { isListLike, isMapLike } from 'hyparquet/src/schema.js'
+import { decodeVariantColumn } from 'hyparquet/src/variant.js'
+import type { ColumnCursor } from './column.ts'
+import { Entries, VARIANT_PARSERS } from './values.ts'
+
+/** A field of the schema, which may be a list, a map or a struct. */
+export interface Field {
+  /** Its value in the next row, or in the next item of the list that it is in. */
+  readonly take: () => unknown
+  /** The physical columns below it. */
+  readonly cursors: readonly ColumnCursor[]
+}
+
+/**
+ * Puts nested values together again from their physical columns. A value's definition level says how many of the optional and
+ * repeated fields above it are there, and its repetition level says which list it continues.
+ *
+ * Parquet: parquet-format, README.md ("Nested Encoding") and LogicalTypes.md
+ *
+ * @param path from the root of the schema to the field's parent
+ */
+export function fieldOf(
+  node: SchemaTree,
+  path: readonly SchemaTree[],
+  cursorOf: (path: SchemaTree[]) => ColumnCursor,
+): Field {
+  const own = [...path, node]
+  const repetition = node.element.repetition_type
+  if (node.children.length === 0 && repetition !== 'REPEATED') {
+    const cursor = cursorOf(own)
+    return { take: () => cursor.take(), cursors: [cursor] }
+  }
+  const children = node.children.map((child) => fieldOf(child, own, cursorOf))
+  const cursors =
+    children.length === 0 ? [cursorOf(own)] : children.flatMap((child) => child.cursors)
+  const [first] = cursors
+  const content = contentOf(node, path.at(-1), children) ?? (() => first?.take())
+  const kinds = own.slice(1).map(({ element }) => element.repetition_type)
+  const definitionLevel = kinds.filter((kind) => kind !== 'REQUIRED').length
+  const repetitionLevel = kinds.filter((kind) => kind === 'REPEATED').length
+  const take = (): unknown => {
+    if (repetition !== 'REQUIRED' && (first?.definitionLevel ?? 0) < definitionLevel) {
+      // Every column below has one entry for what is missing.
+      for (const cursor of cursors) cursor.take()
+      return repetition === 'REPEATED' ? [] : null
+    }
+    if (repetition !== 'REPEATED') return content()
+    const items = [content()]
+    while (first?.repetitionLevel === repetitionLevel) items.push(content())
+    return items
+  }
+  return { take, cursors }
+}
+
+/** Reads one occurrence of a group that is there; undefined for what is no group. */
+function contentOf(
+  node: SchemaTree,
+  parent: SchemaTree | undefined,
+  children: readonly Field[],
+): (() => unknown) | undefined {
+  const [first, second] = children
+  if (first === undefined) return undefined
+  const isInside = (test: (node: SchemaTree) => boolean): boolean =>
+    parent !== undefined && test(parent)
+  if (isMapLike(node)) return () => new Entries(first.take() as [unknown, unknown][])
+  if (isInside(isMapLike)) return () => [first.take(), second?.take()]
+  if (isInside(isListLike) || (node.element.converted_type === 'LIST' && second === undefined))
+    return first.take
+  const names = node.children.map(({ element }) => element.name)
+  const struct = (): unknown =>
+    Object.fromEntries(children.map((child, index) => [names[index] ?? '', child.take()]))
+  if (node.element.logical_type?.type !== 'VARIANT') return struct
+  return (): unknown => decodeVariantColumn(struct(), VARIANT_PARSERS)
+}

@@ -1,0 +1,99 @@
+import { grownBuffer } from '../../bytes/grown-buffer.ts'
+import { Views } from './views.ts'
+
+const QUOTE = 0x22
+const CAPACITY = 64 * 1024
+
+/** What JSON writes for each byte that it escapes. */
+const ESCAPES = Array.from({ length: 256 }, (_, byte) => {
+  const text = JSON.stringify(String.fromCharCode(byte)).slice(1, -1)
+  return text.length === 1 ? undefined : text
+})
+const IS_ESCAPED = Uint8Array.from(ESCAPES, (escape) => (escape === undefined ? 0 : 1))
+
+/** Memory for what a reader makes of one row, such as its JSON. It is used again for the next row. */
+export class RowBuffer {
+  /** Bytes written since the row began. Whoever writes into {@link reserve}'s buffer advances it. */
+  length = 0
+  #views = new Views(Buffer.allocUnsafeSlow(CAPACITY))
+
+  /** The buffer, with room for `count` more bytes after {@link length}. */
+  reserve(count: number): Buffer {
+    const { bytes } = this.#views
+    if (this.length + count <= bytes.length) return bytes
+    this.#views = new Views(grownBuffer(bytes, this.length, this.length + count))
+    return this.#views.bytes
+  }
+
+  /** What was written from `start` on. */
+  since(start: number): Uint8Array {
+    return this.#views.of(start, this.length)
+  }
+
+  byte(value: number): void {
+    this.reserve(1)[this.length++] = value
+  }
+
+  /** A short text of ASCII. */
+  ascii(text: string): void {
+    const target = this.reserve(text.length)
+    let at = this.length
+    for (let i = 0; i < text.length; i++) target[at++] = text.charCodeAt(i)
+    this.length = at
+  }
+
+  bytes(source: Uint8Array): void {
+    const target = this.reserve(source.length)
+    const at = this.length
+    // A call of `set` takes as long as a loop over some twenty bytes.
+    if (source.length > 20) target.set(source, at)
+    else for (let i = 0; i < source.length; i++) target[at + i] = source[i] ?? 0
+    this.length = at + source.length
+  }
+
+  /** UTF-8 as a string of JSON, with the escapes of `JSON.stringify`. Returns whether all of it is ASCII. */
+  jsonString(source: Uint8Array, start = 0, end = source.length): boolean {
+    let target = this.reserve(end - start + 2)
+    let at = this.length
+    let allBits = 0
+    target[at++] = QUOTE
+    for (let i = start; i < end; i++) {
+      const byte = source[i] ?? 0
+      allBits |= byte
+      if (IS_ESCAPED[byte] === 0) {
+        target[at++] = byte
+        continue
+      }
+      this.length = at
+      this.ascii(ESCAPES[byte] ?? '')
+      target = this.reserve(end - i)
+      at = this.length
+    }
+    target[at++] = QUOTE
+    this.length = at
+    return allBits < 0x80
+  }
+}
+
+/** A column in the JSON object of a row. */
+export interface JsonMember {
+  readonly column: number
+  /** All that stands before its value, such as `,"name":`. */
+  readonly prefix: Uint8Array
+}
+
+/**
+ * The members of the JSON object that a row becomes. Names that are integers come first, as in every object of JavaScript: records
+ * that were imported earlier have them so, and the same file must give the same bytes.
+ *
+ * @param names undefined for a column that is left out
+ */
+export function jsonMembersOf(names: readonly (string | undefined)[]): JsonMember[] {
+  const entries = names.flatMap((name, column) =>
+    name === undefined ? [] : [[name, column] as const],
+  )
+  return Object.entries(Object.fromEntries(entries)).map(([name, column], index) => ({
+    column,
+    prefix: Buffer.from(`${index === 0 ? '{' : ','}${JSON.stringify(name)}:`),
+  }))
+}

@@ -1,0 +1,22 @@
+/**
+ * What a cell holds:
+ *
+ *   null   nothing
+ *   text   UTF-8, which an encoding such as base64 may apply to
+ *   bytes  a key or value as it is
+ *   json   a number, a boolean, a list or an object, as JSON
+ */
+export type CellKind = 'null' | 'text' | 'bytes' | 'json'
+
+/** The current row of a table in any format. What it returns is valid until the reader goes on to the next row. */
+export interface Row {
+  kindOf(column: number): CellKind
+  /** The bytes of a cell that is not null. */
+  bytesOf(column: number): Uint8Array
+  /** A cell of the kind `json` as a key or value, if that differs from how it is written. */
+  jsonOf?(column: number): Uint8Array
+  /** All columns as one JSON object. */
+  json(): Uint8Array
+  /** Milliseconds since 1970, if the format has a type for times and the cell is of it. */
+  timeOf?(column: number): bigint | undefined
+}

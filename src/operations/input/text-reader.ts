@@ -1,0 +1,83 @@
+import { grownBuffer } from '../../bytes/grown-buffer.ts'
+import { CharsetError, Utf8Converter } from '../../text/charset.ts'
+import type { Input } from './input.ts'
+import { inMebibytes, MAX_ROW_BYTES } from './limits.ts'
+import { InvalidLineError, type ParsedRecord, type RecordGroups } from './record.ts'
+
+export const LINE_FEED = 0x0a
+export const CARRIAGE_RETURN = 0x0d
+
+/** An incomplete row of up to this size is parsed again with every chunk. */
+const SMALL_ROW_BYTES = 4096
+
+/** Parses a format of text. It never sees half a character, or a byte order mark. */
+export interface TextReader {
+  /**
+   * The records of the complete rows at the start of `bytes`. What it leaves is given to it again, with more after it.
+   *
+   * @param isLast nothing follows, so it must use all bytes or throw
+   */
+  read(bytes: Buffer, isLast: boolean): Generator<ParsedRecord, void, void>
+  /** Where the bytes begin that `read` has left. */
+  readonly position: number
+  /** The line at {@link position}, from 1. */
+  readonly line: number
+  /** What to say of a row that is too long. */
+  readonly longRowHint?: string
+}
+
+/** The chunks of an input as UTF-8. Throws CharsetError, which {@link recordsIn} completes with its line. */
+export async function* asUtf8(
+  input: Input,
+  options: { readonly charset?: string | undefined; readonly onNote: (text: string) => void },
+): AsyncGenerator<Buffer, void, void> {
+  const note = `${input.name} is not UTF-8, so it is read as Windows-1252; --charset names another charset`
+  const converter = new Utf8Converter({
+    charset: options.charset,
+    onWindows1252: () => options.onNote(note),
+  })
+  for await (const chunk of input.chunks()) yield* converter.push(chunk)
+  yield* converter.end()
+}
+
+/** Gives a reader the chunks of a text, in one buffer that is used again. Throws InvalidLineError for a row above the limit. */
+export async function* recordsIn(chunks: AsyncIterable<Buffer>, reader: TextReader): RecordGroups {
+  let buffer: Buffer = Buffer.alloc(0)
+  let length = 0
+  /** The bytes at the start of the buffer that the reader has left. */
+  let left = buffer
+  let leftHasLines = false
+  async function* read(isLast: boolean): RecordGroups {
+    yield reader.read(buffer.subarray(0, length), isLast)
+    buffer.copyWithin(0, reader.position, length)
+    length -= reader.position
+    left = buffer.subarray(0, length)
+    leftHasLines = left.includes(LINE_FEED)
+    if (length <= MAX_ROW_BYTES) return
+    const message = `it has more than ${inMebibytes(MAX_ROW_BYTES)}, the limit for a line or row`
+    throw new InvalidLineError(reader.line, message, undefined, reader.longRowHint)
+  }
+  try {
+    for await (const chunk of chunks) {
+      const needed = length + chunk.length
+      if (needed > buffer.length) buffer = grownBuffer(buffer, length, needed)
+      length += chunk.copy(buffer, length)
+      // A long row is parsed again only when it may have ended or has doubled, so that the time stays linear.
+      const mayHaveEnded = !leftHasLines && chunk.includes(LINE_FEED)
+      const isWorthIt = left.length <= SMALL_ROW_BYTES || length >= 2 * left.length || mayHaveEnded
+      if (isWorthIt || length > MAX_ROW_BYTES) yield* read(false)
+    }
+  } catch (error) {
+    if (!(error instanceof CharsetError)) throw error
+    yield* read(false)
+    const hint = '--charset names the charset of the whole input, such as --charset windows-1252'
+    throw new InvalidLineError(reader.line + lineFeedsIn(left), error.message, error, hint)
+  }
+  yield* read(true)
+}
+
+export function lineFeedsIn(bytes: Buffer): number {
+  let count = 0
+  for (let at = bytes.indexOf(LINE_FEED); at !== -1; at = bytes.indexOf(LINE_FEED, at + 1)) count++
+  return count
+}

@@ -1,0 +1,59 @@
+import { InvalidArgumentError } from '../../errors.ts'
+import { parseDateTime } from '../../text/date-time.ts'
+import { asBuffer } from './encoding.ts'
+import { quoted } from './record.ts'
+import type { Row } from './row.ts'
+
+const ZERO = 0x30
+/** A number of up to so many digits is exact as a double. */
+const EXACT_DIGITS = 15
+/** No time is longer. */
+const MAX_TIME_BYTES = 100
+
+/** The milliseconds since 1970 that a cell holds, as a number or as a date; undefined if it is empty. Throws InvalidArgumentError. */
+export function timestampOf(row: Row, column: number): bigint | undefined {
+  const kind = row.kindOf(column)
+  if (kind === 'null') return undefined
+  const typed = row.timeOf?.(column)
+  if (typed !== undefined) return typed
+  const bytes = row.bytesOf(column)
+  const ms = digitsOf(bytes)
+  if (ms !== undefined) return BigInt(ms)
+  const text = asBuffer(bytes).toString('utf8', 0, MAX_TIME_BYTES).trim()
+  // A spreadsheet rounds the numbers that it shows with an exponent, but JSON does not.
+  if (kind === 'json' && /e/i.test(text) && Number.isSafeInteger(Number(text)))
+    return BigInt(Number(text))
+  return parseTimestamp(text)
+}
+
+function digitsOf(bytes: Uint8Array): number | undefined {
+  if (bytes.length === 0 || bytes.length > EXACT_DIGITS) return undefined
+  let value = 0
+  for (let i = 0; i < bytes.length; i++) {
+    const digit = (bytes[i] ?? 0) - ZERO
+    if (digit < 0 || digit > 9) return undefined
+    value = value * 10 + digit
+  }
+  return value
+}
+
+function parseTimestamp(text: string): bigint | undefined {
+  const ms = parseDateTime(text)
+  if (ms !== undefined) return BigInt(ms)
+  // pandas writes NaT for a missing time, and adds .0 to the integers of a column with gaps.
+  if (text === '' || text === 'NaT') return undefined
+  const digits = /^(-?\d+)(?:\.0+)?$/.exec(text)?.[1]
+  if (digits !== undefined && BigInt.asIntN(64, BigInt(digits)) === BigInt(digits))
+    return BigInt(digits)
+  throw new InvalidArgumentError(`timestamp ${quoted(text)} is not a time`, { hint: hintFor(text) })
+}
+
+function hintFor(text: string): string {
+  const forms =
+    'milliseconds since 1970, or a date with the year first, such as 2026-01-31 12:00:00+01:00'
+  if (/^\d\d?[./-]\d\d?[./-]\d\d/.test(text))
+    return `the order of day and month is in doubt; give ${forms}`
+  if (/^\d[.,]\d+E\+\d+$/i.test(text))
+    return 'a spreadsheet has rounded the number; format the column as text before you save it'
+  return `give ${forms}`
+}

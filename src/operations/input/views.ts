@@ -1,0 +1,19 @@
+/**
+ * Makes views of the parts of a buffer. `subarray` asks the buffer for its memory each time, which takes longer than to copy a
+ * record.
+ */
+export class Views {
+  readonly bytes: Buffer
+  readonly #memory: ArrayBufferLike
+  readonly #offset: number
+
+  constructor(bytes: Buffer = Buffer.alloc(0)) {
+    this.bytes = bytes
+    this.#memory = bytes.buffer
+    this.#offset = bytes.byteOffset
+  }
+
+  of(start: number, end: number): Uint8Array {
+    return new Uint8Array(this.#memory, this.#offset + start, end - start)
+  }
+}
