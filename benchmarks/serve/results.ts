@@ -22,10 +22,10 @@ export const FIGURES = {
   'group-join': { what: '500 consumers divide 1,000 partitions', unit: 's' },
   'group-cpu': { what: 'CPU of the broker, 500 consumers', unit: 'CPU ms/s' },
   'group-p99': { what: 'heartbeats of 500 consumers, 99th percentile', unit: 'ms' },
-  'start-empty': { what: 'start on an empty folder', unit: 'ms' },
+  'start-empty': { what: 'start on an empty directory', unit: 'ms' },
   'start-clean': { what: 'start after a clean stop, with data', unit: 'ms' },
   'start-killed': { what: 'start after kill -9, with data', unit: 'ms' },
-  'memory-idle': { what: 'resident after the start on an empty folder', unit: 'MB' },
+  'memory-idle': { what: 'resident after the start on an empty directory', unit: 'MB' },
   'memory-load': { what: 'resident after the load', unit: 'MB' },
   'memory-peak': { what: 'largest resident set under load', unit: 'MB' },
 } as const

@@ -1,9 +1,10 @@
 import { once } from 'node:events'
-import { openSync, closeSync, readdirSync, writeFileSync } from 'node:fs'
+import { openSync, closeSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, expect, it } from 'vitest'
 import { SendfileThread } from '../../../src/storage/transfer/sendfile-thread.ts'
 import { Sendfile } from '../../../src/storage/transfer/sendfile.ts'
+import { openDescriptors, openedSince } from '../../support/descriptors.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { fdOf, socketPair } from '../../support/server/socket-pair.ts'
 
@@ -26,15 +27,13 @@ function openFile(): number {
   return fd
 }
 
-const descriptors = (): number => readdirSync('/proc/self/fd').length
-
 // Elsewhere there is no such thread, and transfers copy.
 const onLinux = Sendfile.load() === undefined ? it.todo : it
 
 onLinux('one that dies at work ends its jobs and frees their descriptors', async () => {
   const { socket } = await socketPair()
   const fd = openFile()
-  const before = descriptors()
+  const before = openDescriptors()
   const thread = SendfileThread.start(
     entry(`${PORT} parentPort.postMessage({ kind: 'ready' })
            parentPort.on('message', () => { throw new Error('no luck') })`),
@@ -46,7 +45,7 @@ onLinux('one that dies at work ends its jobs and frees their descriptors', async
   }
   expect(thread?.isOver).toBe(true)
   expect(thread?.send(fdOf(socket), [])).toBeUndefined()
-  expect(descriptors()).toBe(before)
+  expect(openedSince(before)).toEqual([])
 })
 
 onLinux.each([
@@ -65,12 +64,12 @@ onLinux('refuses descriptors that are closed, or that a call would wait for', as
   expect(await thread?.ready).toBe(true)
   const { socket } = await socketPair()
   const fd = openFile()
-  const before = descriptors()
+  const before = openDescriptors()
   expect(thread?.send(99_999, [{ fd, position: 0, length: 1 }])).toBeUndefined()
   expect(thread?.send(fdOf(socket), [{ fd: 99_999, position: 0, length: 1 }])).toBeUndefined()
   // A file is always blocking.
   expect(thread?.send(fd, [{ fd, position: 0, length: 1 }])).toBeUndefined()
-  expect(descriptors()).toBe(before)
+  expect(openedSince(before)).toEqual([])
 })
 
 onLinux('ends in the middle of its work, while it sleeps for a reader', async () => {
@@ -86,7 +85,7 @@ onLinux('ends in the middle of its work, while it sleeps for a reader', async ()
 })
 
 onLinux('one that cannot be started keeps no descriptor', () => {
-  const before = descriptors()
+  const before = openDescriptors()
   expect(SendfileThread.start(new URL('https://example.invalid'))).toBeUndefined()
-  expect(descriptors()).toBe(before)
+  expect(openedSince(before)).toEqual([])
 })

@@ -1,14 +1,6 @@
 import { createHash, randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import {
-  closeSync,
-  openSync,
-  readdirSync,
-  readlinkSync,
-  truncateSync,
-  writeFileSync,
-  writeSync,
-} from 'node:fs'
+import { closeSync, openSync, truncateSync, writeFileSync, writeSync } from 'node:fs'
 import { stat } from 'node:fs/promises'
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 import { join } from 'node:path'
@@ -25,6 +17,7 @@ import {
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import type { OpenFile } from '../../../src/storage/files/file-system.ts'
 import { canSendfile, transfer } from '../../../src/storage/transfer/transfer.ts'
+import { openDescriptors } from '../../support/descriptors.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 
 const MIB = 1024 * 1024
@@ -87,17 +80,6 @@ async function take(peer: Socket, bytes: number): Promise<Buffer> {
 
 function digest(bytes: Uint8Array): string {
   return createHash('sha1').update(bytes).digest('hex')
-}
-
-/** Each with what it stands for. The one that lists them is closed by then. */
-function openDescriptors(): string[] {
-  return readdirSync('/proc/self/fd').flatMap((fd) => {
-    try {
-      return [`${fd} ${readlinkSync(`/proc/self/fd/${fd}`)}`]
-    } catch {
-      return []
-    }
-  })
 }
 
 async function errorOf(work: Promise<unknown>): Promise<unknown> {
