@@ -1,6 +1,6 @@
 import { ERROR_CODES, errorName, type ErrorName } from '../../error-codes.ts'
 import type { CoordinatorRecord } from '../../protocol/coordinator-record.ts'
-import type { AppendResult } from '../replicas/replica-manager.ts'
+import type { AppendResult } from '../replicas/replica-appender.ts'
 
 /** Errors of an append by a coordinator as its clients learn them. Kafka: TransactionStateManager.appendTransactionToLog */
 const ERRORS: Readonly<Partial<Record<ErrorName, ErrorName>>> = {

@@ -43,7 +43,7 @@ export function describeProducersHandler({ metadata, replicas }: BrokerServices)
     if (error !== undefined) return error
     const partition = replicas.partition(topic, partitionIndex)
     if (typeof partition === 'string') return apiError(partition)
-    if (!replicas.walks.hasProducers(partition.log)) return apiError('NOT_LEADER_OR_FOLLOWER')
+    if (!replicas.scans.hasProducers(partition.log)) return apiError('NOT_LEADER_OR_FOLLOWER')
     return partition.log.producerState
   }
   return serveApi({

@@ -15,7 +15,7 @@ import type { RequestContext } from '../network/request-context.ts'
 import { endpointsOf } from '../nodes.ts'
 import { type Fetch, recordsBytes } from '../replicas/fetch-reader.ts'
 import type { FetchContext, FetchOutcome, FetchTarget } from '../replicas/fetch-session.ts'
-import type { ReadResult } from '../replicas/replica-manager.ts'
+import type { ReadResult } from '../replicas/replica-reader.ts'
 import { MANY_ELEMENTS } from '../scheduling/request-cost.ts'
 import type { BrokerServices } from '../services.ts'
 

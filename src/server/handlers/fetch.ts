@@ -18,7 +18,7 @@ import {
   readFetch,
 } from '../replicas/fetch-reader.ts'
 import type { FetchContext, FetchTarget } from '../replicas/fetch-session.ts'
-import { failedRead, type ReadResult } from '../replicas/replica-manager.ts'
+import { failedRead, type ReadResult } from '../replicas/replica-reader.ts'
 import { STEADY_CLOCK } from '../scheduling/clock.ts'
 import { queueIfSlow, waitLanesOf } from '../scheduling/fetch-lanes.ts'
 import { MANY_ELEMENTS } from '../scheduling/request-cost.ts'

@@ -20,7 +20,7 @@ import { Semaphore } from '../../concurrency/semaphore.ts'
 import type { BrokerServices } from '../services.ts'
 import { loadProducers } from '../replicas/background-scans.ts'
 import type { Partition } from '../replicas/partition.ts'
-import { checkLeaderEpoch } from '../replicas/replica-manager.ts'
+import { checkLeaderEpoch } from '../replicas/replica-reader.ts'
 import { int32Key } from '../../collections/safe-key.ts'
 
 /** First version that allows each special target. */

@@ -10,7 +10,7 @@ import {
 } from '../../protocol/messages/offset-for-leader-epoch-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { BrokerServices } from '../services.ts'
-import { checkLeaderEpoch, endOffsetForEpoch } from '../replicas/replica-manager.ts'
+import { checkLeaderEpoch, endOffsetForEpoch } from '../replicas/replica-reader.ts'
 import { mapStepByStep } from '../../concurrency/steps.ts'
 
 /** Kafka: core/server/ReplicaManager.scala, lastOffsetForLeaderEpoch */

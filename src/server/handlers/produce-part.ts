@@ -1,4 +1,4 @@
-import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
+import type { ErrorName } from '../../error-codes.ts'
 import type {
   PartitionProduceData,
   ProduceRequest,
@@ -7,7 +7,7 @@ import type {
 import type { VerificationGuard } from '../../storage/index.ts'
 import type { Partition } from '../replicas/partition.ts'
 import type { ProducedBatch } from '../replicas/produce-records.ts'
-import type { AppendResult } from '../replicas/replica-manager.ts'
+import type { AppendResult } from '../replicas/replica-appender.ts'
 
 /** One partition of a produce request. Each phase of the handler fills in more of it. */
 export interface ProducePart {
@@ -42,14 +42,4 @@ export function partsOf({ topicData }: ProduceRequest): readonly ProducePart[] {
     }
   }
   return parts
-}
-
-/** The result for a batch that was rejected before it reached the log. */
-export function rejected(error: ErrorName): AppendResult {
-  return {
-    errorCode: ERROR_CODES[error],
-    baseOffset: -1n,
-    logAppendTimeMs: -1n,
-    logStartOffset: -1n,
-  }
 }

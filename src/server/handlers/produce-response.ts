@@ -9,10 +9,10 @@ import { CLOSE_CONNECTION, NO_RESPONSE, type Reply } from '../network/reply.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { endpointsOf } from '../nodes.ts'
 import type { Partition } from '../replicas/partition.ts'
-import type { AppendResult } from '../replicas/replica-manager.ts'
+import { type AppendResult, rejected } from '../replicas/replica-appender.ts'
 import { FEW_ELEMENTS } from '../scheduling/request-cost.ts'
 import type { BrokerServices } from '../services.ts'
-import { type ProducePart, rejected } from './produce-part.ts'
+import type { ProducePart } from './produce-part.ts'
 
 /** From this version on, NOT_LEADER_OR_FOLLOWER comes with the current leader (KIP-951). */
 const LEADER_VERSION = 10

@@ -3,9 +3,9 @@ import type { ErrorName } from '../../error-codes.ts'
 import type { ProduceRequest } from '../../protocol/messages/produce-request.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { WAITING_PARTITION_BYTES } from '../replicas/delayed-outcomes.ts'
-import type { AppendResult } from '../replicas/replica-manager.ts'
+import { type AppendResult, rejected } from '../replicas/replica-appender.ts'
 import type { TransactionVerification } from '../transactions/verification.ts'
-import { type ProducePart, rejected } from './produce-part.ts'
+import type { ProducePart } from './produce-part.ts'
 
 /** From this version on, clients know TRANSACTION_ABORTABLE. */
 const ABORTABLE_VERSION = 11

@@ -1,165 +1,98 @@
 import type { Socket } from 'node:net'
+import type { Lane } from '../../concurrency/scheduler.ts'
 import { APIS } from '../../protocol/api-keys.ts'
+import type { Allocation } from '../memory/request-memory-pool.ts'
 import type { Clock } from '../scheduling/clock.ts'
-import { FrameAssembler } from './frame-assembler.ts'
-import { FrameDeadline } from './frame-deadline.ts'
-import { LoginDeadline } from './login-deadline.ts'
-import {
-  type Allocation,
-  type RequestMemoryPool,
-  RequestRefusedError,
-} from '../memory/request-memory-pool.ts'
-import { RequestHistory } from '../scheduling/request-history.ts'
-import { laneOfGrown, type ResponseBudget, type UnsentResponse } from '../memory/response-budget.ts'
-import {
-  keptBytesOf,
-  lengthOf,
-  Pace,
-  type ResponseTail,
-  transferParts,
-  transferTail,
-  writeBytes,
-} from './response.ts'
-import { readSocket } from './socket-reader.ts'
-import { EncryptedStream } from './tls/encrypted-stream.ts'
-import { type Lane, SCHEDULER } from '../../concurrency/scheduler.ts'
-import type { ResponsePart } from './whole-response.ts'
 import { LANES } from '../scheduling/lanes.ts'
+import { RequestHistory } from '../scheduling/request-history.ts'
 import { RequestSchedule } from '../scheduling/request-schedule.ts'
+import { ConnectionTimeouts } from './connection-timeouts.ts'
+import { type ReceiverOptions, RequestReceiver } from './request-receiver.ts'
+import { type EncodedResponse, ResponseSender, type SenderOptions } from './response-sender.ts'
+import { lengthOf } from './response.ts'
 
-/** The outcome of a request: a response, none (acks 0), or the end of the connection. */
-export type Answer =
-  | {
-      /** The frame, with its size; without a tail all of it. */
-      readonly parts: readonly ResponsePart[]
-      readonly tail?: ResponseTail | undefined
-      /** Called once, when the parts are sent or never will be. */
-      readonly release?: (() => void) | undefined
-      /** The connection ends after this answer. */
-      readonly thenClose?: boolean | undefined
-    }
-  | 'none'
-  | 'close'
+/** The outcome of a request: a response, no response (acks=0), or closing the connection. */
+export type Answer = EncodedResponse | 'none' | 'close'
 
-/** Answers the requests of one connection, one at a time. A rejection ends the connection. */
+/** Handles one request. If it throws or rejects, the connection is closed. */
 export type RequestHandler = (frame: Buffer, connection: Connection) => Answer | Promise<Answer>
 
-export interface ConnectionLimits {
-  readonly maxFrameBytes: number
-  /** A connection without a request for this time is closed, unless one is in progress. */
-  readonly idleMs: number
-  /** A connection that is inside a frame or a response and moves no byte for this time is closed. */
-  readonly stalledMs: number
-}
-
-export interface ConnectionOptions {
+export interface ConnectionOptions extends ReceiverOptions, SenderOptions {
   readonly id: number
-  readonly budget: RequestMemoryPool
-  /** The budget until {@link Connection.authenticated}; a large frame without room in it ends the connection. */
-  readonly unauthenticatedBudget?: RequestMemoryPool | undefined
-  readonly limits: ConnectionLimits
-  readonly responses: ResponseBudget
-  /** How much may be read that the budget has not admitted: the start of a frame, or the next requests. */
-  readonly readAheadBytes: () => number
   readonly handler: RequestHandler
-  /** Called with each failure that ended the connection, for the log. */
+  /** Called with the error that closed the connection, so that it can be logged. */
   readonly onFailure?: ((error: unknown, connection: Connection) => void) | undefined
 }
 
-/** Of what is read ahead. */
-const MAX_CHUNKS = 16
-/** A piece of a response with TLS is so many times what may be read ahead. */
-const TLS_PIECE_READS = 8
-/** Of an admitted frame, with one call of the system. */
-const READ_BYTES = 262_144
-/** About the time of such a call. */
-const READ_MS = 0.1
-/** Enough for a login, which nobody can keep out by taking the memory. Every connection may read so much ahead anyway. */
-const LOGIN_FRAME_BYTES = 2048
-/** How long a request waits while its socket is not read, and nobody would see the client leave. */
-const UNSEEN_MS = 3000
-/** How long a request waits for other clients after its own has closed its side: a join could keep its place for minutes. */
-const ABANDONED_MS = 10_000
-/** How long a client may take to close its side and to read the last answer. */
-const END_MS = 1000
-/** Why signals are aborted: one for all, because an error of its own with its stack takes most of the time in which a client is let go. */
+/** How long a client has to read the last response and close its side, once the broker has closed its own. */
+const LINGER_MS = 1000
+/** The reason of every abort. Creating an error with a stack for each would be most of the cost of closing a connection. */
 const GONE = new DOMException('the client has gone', 'AbortError')
 
 /**
- * One client. Requests are handled one at a time, the next only after the response of the one before was sent, so
- * responses are in the order of the requests; meanwhile the socket is not read, and TCP slows the client down. A frame
- * is read only after the budget has admitted it.
+ * One client's connection. As in Kafka, its requests are handled one at a time, each after the
+ * response to the one before has been sent. That keeps responses, and appends, in order.
  *
- * Kafka: core/network/SocketServer.scala (Processor, mute and unmute), common/network/KafkaChannel.java
+ * `RequestReceiver` reads the frames, `ResponseSender` writes the responses, and
+ * `ConnectionTimeouts` decides when the client has taken too long.
+ *
+ * Kafka: core/network/SocketServer.scala (Processor), common/network/KafkaChannel.java
  */
 export class Connection {
   readonly id: number
   readonly socket: Socket
-  #schedule = new RequestSchedule(LANES.reading)
-  readonly #assembler: FrameAssembler
+  readonly history = new RequestHistory()
   readonly #options: ConnectionOptions
-  #budget: RequestMemoryPool
-  #busy = false
-  #isTaking = false
-  /** The next request waits for a turn. */
-  #isWaiting = false
-  /** The rest of the frame is read in a later turn. */
-  #isReadDeferred = false
-  /** The next request has waited, and is handled now. */
-  #isDue = false
-  /** Ends the time for which no request is taken; undefined if they are. */
+  readonly #timeouts: ConnectionTimeouts
+  readonly #receiver: RequestReceiver
+  readonly #sender: ResponseSender
+  readonly #closed = new AbortController()
+  #leaving = new AbortController()
+
+  /**
+   * - `finishing`: the request in progress is still answered, but no other is started.
+   * - `lingering`: the broker has closed its side, and waits for the client to close its own.
+   */
+  #state: 'open' | 'finishing' | 'lingering' | 'closed' = 'open'
+  /** The client has closed its side. Requests that it has sent completely are still served. */
+  #hasClientEnded = false
+  /** Set while a quota or a limit keeps the connection from starting requests. */
   #cancelMute: (() => void) | undefined
-  #isCorked = false
-  #unsent: UnsentResponse | undefined
-  #ended = false
-  #closed = false
-  /** Set by {@link closeWhenAnswered}: the request in progress is answered, and no other is taken. */
-  #closing = false
-  /** The last answer was sent; what still arrives is dropped. */
-  #isEnding = false
-  /** The frame that is being received, if it did not arrive in one piece. */
-  #incoming: Allocation | undefined
-  readonly #deadline = new FrameDeadline()
-  readonly #login = new LoginDeadline()
-  /** The frame of the request in progress. */
-  #held: Allocation | undefined
-  /** Its handler has that frame. Then it counts, and so does the connection, even after a close. */
+  /** {@link #startRequests} is running further up the stack. */
+  #isStarting = false
+
+  /**
+   * - `queued`: the next frame is complete and waits in its lane.
+   * - `admitted`: its turn has come.
+   * - `busy`: it is being handled, or its response is being sent.
+   */
+  #request: 'none' | 'queued' | 'admitted' | 'busy' = 'none'
+  #apiKey = 0
+  #schedule = new RequestSchedule(LANES.reading)
+  /** The memory that the request in progress holds in the pool. */
+  #allocation: Allocation | undefined
+  /** A handler is working on the request. Until it stops, even a closed connection counts against the limits. */
   #isInUse = false
   #onUnused: (() => void) | undefined
   readonly #onRelease: (() => void)[] = []
-  #lastProgress = performance.now()
-  #sentBefore = 0
-  readonly history = new RequestHistory()
-  /** Of the request in progress. */
-  #apiKey = 0
-  readonly #pace = new Pace()
-  readonly #aborted = new AbortController()
-  #left = new AbortController()
 
-  /** @param accepted nothing was read from it; {@link socket} takes its place */
+  /** @param accepted a socket from which nothing has been read; {@link socket} replaces it */
   constructor(accepted: Socket, options: ConnectionOptions) {
     this.id = options.id
     this.#options = options
-    this.#budget = options.unauthenticatedBudget ?? options.budget
-    this.#assembler = new FrameAssembler(options.limits.maxFrameBytes)
-    const socket = readSocket(accepted, {
-      room: () => this.#room(),
-      onChunk: (chunk) => this.#received(chunk),
-      onFilled: (bytes) => this.#received(bytes),
+    this.#timeouts = new ConnectionTimeouts(options.limits)
+    this.#receiver = new RequestReceiver(accepted, options, {
+      history: this.history,
+      timeouts: this.#timeouts,
+      isOccupied: () => this.isBusy || this.#request === 'queued' || this.#isMuted,
+      onBytes: () => this.#startRequests(),
     })
-    this.socket = socket
-    socket.setNoDelay(true)
-    socket.on('end', () => {
-      LANES.closing.run(() => {
-        if (this.history.isGivenUp(this.#assembler.apiKeys())) return this.close()
-        this.#ended = true
-        this.#lastProgress = performance.now()
-        this.#left.abort(GONE)
-        this.#next()
-      })
-    })
-    socket.on('error', () => this.close())
-    socket.on('close', () => this.#onClose())
+    this.socket = this.#receiver.socket
+    this.#sender = new ResponseSender(this, options)
+    this.socket.setNoDelay(true)
+    this.socket.on('end', () => LANES.closing.run(() => this.#onClientEnd()))
+    this.socket.on('error', () => this.close())
+    this.socket.on('close', () => this.#onClose())
   }
 
   /** The schedule of the request in progress. */
@@ -172,6 +105,122 @@ export class Connection {
     return this.#schedule.lane
   }
 
+  /** Whether a request is being handled or its response is being sent. */
+  get isBusy(): boolean {
+    return this.#request === 'busy'
+  }
+
+  get isClosed(): boolean {
+    return this.#state === 'closed'
+  }
+
+  /** Aborted soon after the connection is closed, so that work for it can stop. */
+  get signal(): AbortSignal {
+    return this.#closed.signal
+  }
+
+  /**
+   * Aborted when a delayed request should be answered now, because its client has probably gone.
+   * That is so if the client has closed its side. It may be so if pipelined requests have filled the
+   * read-ahead for some seconds, since a close would be hidden behind them.
+   */
+  get leaving(): AbortSignal {
+    return this.#leaving.signal
+  }
+
+  /** The client has authenticated. Its frames may now have `maxFrameBytes`, and use the main memory pool. */
+  authenticated(maxFrameBytes: number): void {
+    this.#receiver.authenticated(maxFrameBytes)
+  }
+
+  /** Closes the connection at once. A response that is being sent stays incomplete. */
+  close(): void {
+    // Responses to earlier requests still go out.
+    this.#sender.uncork()
+    this.socket.destroy()
+    this.#onClose()
+  }
+
+  /** Closes the connection after the response to the request in progress, or now if there is none. */
+  closeWhenAnswered(): void {
+    if (this.#state === 'open') this.#state = 'finishing'
+    if (!this.isBusy) this.#linger()
+  }
+
+  /**
+   * Returns the request's frame to the memory pool before its response is ready. A handler calls
+   * this before a long wait, and must not read the frame, or buffers of the request, afterwards.
+   * @param keptBytes the memory that the request still needs, which counts in place of the frame
+   */
+  releaseFrame(keptBytes = 0): void {
+    while (this.#onRelease.length > 0) this.#onRelease.pop()?.()
+    this.history.frameReleased()
+    this.#allocation?.release()
+    this.#allocation =
+      keptBytes > 0 && !this.isClosed ? this.#receiver.pool.hold(keptBytes) : undefined
+    this.#isInUse = false
+    this.#onUnused?.()
+    this.#onUnused = undefined
+  }
+
+  /** A request that had released its frame is being worked on again. It counts until it is answered, even if the connection closes. */
+  markInUse(): void {
+    this.#isInUse = true
+  }
+
+  /** Counts a finished response against the response budget while it waits for replication. */
+  withhold(answer: Answer): void {
+    if (typeof answer !== 'string' && !this.isClosed) this.#sender.withhold(answer, this.#apiKey)
+  }
+
+  /** Calls back when the frame of the request in progress is released, unless the request fails. */
+  onRelease(callback: () => void): void {
+    this.#onRelease.push(callback)
+  }
+
+  /** Calls back once neither a handler nor a lane holds a request of this closed connection. */
+  whenUnused(callback: () => void): void {
+    if (this.#isInUse || this.#request === 'queued') this.#onUnused = callback
+    else callback()
+  }
+
+  /** Starts no further request for `ms`. This is how quotas throttle a client, as in Kafka. */
+  mute(ms: number, clock: Pick<Clock, 'after'>): void {
+    if (this.isClosed) return
+    this.#cancelMute?.()
+    this.#cancelMute = clock.after(ms, () => {
+      this.#cancelMute = undefined
+      this.#timeouts.restart()
+      this.#startRequests()
+      this.#receiver.readOrPause()
+    })
+  }
+
+  /** Applies the timeouts. The listener calls it once a second. @param now as `performance.now()` */
+  sweep(now: number): void {
+    const receiver = this.#receiver
+    const { isBusy } = this
+    const isQueued = this.#request === 'queued'
+    const hasEnded = this.#hasClientEnded
+    // A producer with acks=0 may close its side right after sending, and its records must still be appended.
+    const isStuck = hasEnded && this.lane.isPaused && this.#apiKey !== APIS.Produce.key
+    if (this.#sender.hasProgressed() || (isQueued && !isStuck) || receiver.isHeldBack)
+      this.#timeouts.restart(now)
+    const verdict = this.#timeouts.check(now, {
+      isBusy,
+      isSending: this.#sender.isSending,
+      // A muted client is not stalling, unless it has left: then its requests are not kept for ever.
+      isReceiving: !isBusy && (hasEnded || !this.#isMuted) && receiver.frames.bytes > 0,
+      isQueued: isQueued || receiver.isHeldBack,
+      isAbandoned: isStuck || (hasEnded && isBusy && !this.#isInUse),
+      isPaused: this.socket.isPaused(),
+      isUnauthenticated: receiver.isUnauthenticated,
+      isFrameLate: !isQueued && receiver.isFrameLate(now),
+    })
+    if (verdict === 'close') this.close()
+    else if (verdict === 'hurry' && !hasEnded) this.#hurry(now)
+  }
+
   /** @deprecated Use `schedule.releasePermit`. */
   leavePlace(): void {
     this.#schedule.releasePermit()
@@ -179,433 +228,144 @@ export class Connection {
 
   /** @deprecated Use {@link authenticated}. */
   set maxFrameBytes(bytes: number) {
-    this.#assembler.maxFrameBytes = bytes
-  }
-
-  get isBusy(): boolean {
-    return this.#busy
-  }
-
-  get isClosed(): boolean {
-    return this.#closed
-  }
-
-  /** Aborted soon after the connection is closed, so that its pending work can stop. */
-  get signal(): AbortSignal {
-    return this.#aborted.signal
-  }
-
-  /**
-   * Aborted when the client has closed its side. Most have left then, and TCP does not tell: an answer that is waited for is worth
-   * no more waiting. Also if further requests have filled what is read ahead for some seconds, because a close would be behind them.
-   */
-  get leaving(): AbortSignal {
-    return this.#left.signal
-  }
-
-  /** The client has authenticated: its frames may have `maxFrameBytes`, and it shares the budget of all others. */
-  authenticated(maxFrameBytes: number): void {
-    this.#assembler.maxFrameBytes = maxFrameBytes
-    this.#budget = this.#options.budget
-  }
-
-  /** Ends it at once; a response that is being sent stays incomplete. */
-  close(): void {
-    // Earlier answers are sent first.
-    this.#uncork()
-    this.socket.destroy()
-    this.#onClose()
-  }
-
-  /** Ends it after the response of the request in progress, at once if there is none. */
-  closeWhenAnswered(): void {
-    this.#closing = true
-    if (!this.#busy) this.#end()
-  }
-
-  /**
-   * The frame of the request in progress is no longer needed, although its answer may take long.
-   * @param keptBytes memory that the request still needs until it is answered
-   */
-  releaseFrame(keptBytes = 0): void {
-    while (this.#onRelease.length > 0) this.#onRelease.pop()?.()
-    this.history.frameReleased()
-    this.#held?.release()
-    this.#held = keptBytes > 0 && !this.#closed ? this.#budget.hold(keptBytes) : undefined
-    this.#isInUse = false
-    this.#onUnused?.()
-    this.#onUnused = undefined
-  }
-
-  /** Its request has waited, and now queues in a lane: it counts until it is answered, even after a close. */
-  markInUse(): void {
-    this.#isInUse = true
-  }
-
-  /** The answer to the request in progress is made, and has to wait. Until it is given, it counts as a response that is not sent. */
-  withhold(answer: Answer): void {
-    if (typeof answer !== 'string' && !this.#closed) this.#countUnsent(answer, () => undefined)
-  }
-
-  /** Calls back with {@link releaseFrame} of the request in progress, unless that fails. */
-  onRelease(callback: () => void): void {
-    this.#onRelease.push(callback)
-  }
-
-  /** Calls back once no handler has a frame of this closed connection, and no lane keeps it. */
-  whenUnused(callback: () => void): void {
-    if (this.#isInUse || this.#isWaiting) this.#onUnused = callback
-    else callback()
-  }
-
-  /** After the request in progress no other is taken for so long. */
-  mute(ms: number, clock: Pick<Clock, 'after'>): void {
-    if (this.#closed) return
-    this.#cancelMute?.()
-    this.#cancelMute = clock.after(ms, () => {
-      this.#cancelMute = undefined
-      // It is not the client's fault that the broker did not read.
-      this.#lastProgress = performance.now()
-      if (!this.#busy) this.#next()
-      this.#readOrPause()
-    })
-  }
-
-  get #isUnauthenticated(): boolean {
-    return this.#budget === this.#options.unauthenticatedBudget
+    this.#receiver.frames.maxFrameBytes = bytes
   }
 
   get #isMuted(): boolean {
     return this.#cancelMute !== undefined
   }
 
-  /** Called periodically: closes a connection that is idle, stalled or too slow. @param now as `performance.now()` */
-  sweep(now: number): void {
-    const { idleMs, stalledMs } = this.#options.limits
-    const sent = this.socket.bytesWritten - this.socket.writableLength
-    if (sent !== this.#sentBefore) {
-      this.#sentBefore = sent
-      this.#lastProgress = now
-    }
-    // A producer without acknowledgements may leave at once, and its records still count.
-    const isStuck = this.#ended && this.lane.isPaused && this.#apiKey !== APIS.Produce.key
-    // It is not the client's fault that the broker does not read.
-    if ((this.#isWaiting && !isStuck) || this.#isHeldBack) this.#lastProgress = now
-    const still = now - this.#lastProgress
-    const isSending = this.#unsent !== undefined
-    // What a throttled client has sent before it left is not taken any later.
-    const isReceiving = !this.#busy && (this.#ended || !this.#isMuted) && this.#assembler.bytes > 0
-    const isAbandoned = (isStuck || (this.#ended && this.#busy && !this.#isInUse)) && !isSending
-    const waitsForBroker = this.#isWaiting || this.#isHeldBack || (this.#busy && !isSending)
-    if (this.#isUnauthenticated && this.#login.hasPassed(now, waitsForBroker)) this.close()
-    else if ((isSending || isReceiving) && still > stalledMs) this.close()
-    else if (!this.#busy && !isSending && still > idleMs) this.close()
-    else if (this.#isTooSlow(now) || (isAbandoned && still > ABANDONED_MS)) this.close()
-    else if (this.#busy && !isSending && this.socket.isPaused() && still > UNSEEN_MS)
-      this.#hurry(now)
-  }
-
-  /** Ends the waiting of the request in progress, and of no later one. */
+  /** Ends the wait of the request in progress. Later requests get a new signal, and may wait again. */
   #hurry(now: number): void {
-    if (this.#ended) return
-    const left = this.#left
-    this.#left = new AbortController()
-    this.#lastProgress = now
-    left.abort(GONE)
+    const leaving = this.#leaving
+    this.#leaving = new AbortController()
+    this.#timeouts.restart(now)
+    leaving.abort(GONE)
   }
 
-  #isTooSlow(now: number): boolean {
-    if (this.#incoming?.state !== 'admitted' || this.#isWaiting || this.#isReadDeferred)
-      return false
-    // Strangers never wait for memory: they are refused.
-    if (!this.#isUnauthenticated && this.#budget.waitingCount === 0) return false
-    return this.#deadline.hasPassed(now, EncryptedStream.holdsBack(this.socket))
-  }
-
-  /** The rest of the frame waits for memory, or for a turn. */
-  get #isHeldBack(): boolean {
-    return this.#isReadDeferred || this.#incoming?.state === 'waiting'
-  }
-
-  /** A short rest of a frame is read together with what follows it. */
-  #room(): Buffer | number {
-    const ahead = this.#options.readAheadBytes()
-    const frame = this.#incoming
-    if (frame?.state !== 'admitted' || frame.bytes - this.#assembler.bytes < ahead) return ahead
-    // To set memory aside takes time, too, and hundreds of frames may begin at the same moment.
-    if (this.#isReadDeferred && !this.#assembler.hasRoom) return ahead
-    return this.#assembler.room().subarray(0, READ_BYTES)
-  }
-
-  /** @param read a chunk, or how many bytes were read into the frame */
-  #received(read: Buffer | number): void {
-    if (this.#closed) return
-    if (this.#isEnding) {
-      this.#readInTurn()
-      this.#readOrPause()
-      return
-    }
-    this.#lastProgress = performance.now()
-    this.#deadline.received(typeof read === 'number' ? read : read.length, this.#lastProgress)
-    if (typeof read === 'number') this.#assembler.filled(read)
-    else {
-      this.#assembler.push(read)
-      if (this.#incoming?.state === 'admitted') this.#assembler.room()
-    }
-    if (!this.#busy) this.#next()
-    this.#readOrPause()
-  }
-
-  /** Thousands of sockets may have the rests of their frames at the same moment, or continue to send after their last answers. */
-  #readInTurn(): void {
-    if (this.#isReadDeferred || LANES.reading.canContinue()) return
-    this.#isReadDeferred = true
-    LANES.reading.defer(() => {
-      SCHEDULER.charge(READ_MS)
-      this.#isReadDeferred = false
-      this.#readOrPause()
-    })
-  }
-
-  #readOrPause(): void {
-    const { bytes, chunkCount } = this.#assembler
-    const isOccupied = this.#busy || this.#isWaiting || this.#isMuted
-    const aheadBytes = bytes - (this.#incoming?.bytes ?? 0)
-    const isFull = aheadBytes >= this.#options.readAheadBytes() || chunkCount >= MAX_CHUNKS
-    const shouldPause = (isOccupied && isFull) || this.#isHeldBack
-    if (this.#closed || shouldPause === this.socket.isPaused()) return
-    if (shouldPause) {
-      this.socket.pause()
-    } else {
-      this.#lastProgress = performance.now()
-      this.socket.resume()
-    }
-  }
-
-  /** Handles requests as long as they are answered synchronously; an asynchronous answer comes back here. */
-  #next(): void {
-    // A synchronous answer calls this again: the loop below continues then, so that the stack does not grow.
-    if (this.#isTaking) return
-    this.#isTaking = true
-    // Requests that arrived together are answered together: a write to the socket costs more than appending a small batch.
-    this.#isCorked = true
-    this.socket.cork()
+  /** Serves the requests that have arrived for as long as they finish synchronously, and sends their responses in one write. */
+  #startRequests(): void {
+    // A synchronous response leads back here. The loop below goes on then, so the stack does not grow.
+    if (this.#isStarting || this.isBusy) return
+    this.#isStarting = true
+    this.#sender.cork()
     try {
-      this.#takeRequests()
+      while (this.#hasNextRequest() && this.#isAdmitted()) this.#handleNext()
+    } catch (error) {
+      this.#fail(error)
     } finally {
-      this.#isTaking = false
-      this.#uncork()
+      this.#isStarting = false
+      this.#sender.uncork()
     }
   }
 
-  #uncork(): void {
-    if (!this.#isCorked) return
-    this.#isCorked = false
-    this.socket.uncork()
-  }
-
-  #takeRequests(): void {
-    while (!this.#busy && !this.#closed && !this.#isWaiting) {
-      if (this.#closing) {
-        this.#end()
-        return
-      }
-      if (this.#isMuted) {
-        if (this.#ended && this.#assembler.bytes === 0) this.#end()
-        return
-      }
-      try {
-        const { isComplete, frameBytes = 0 } = this.#assembler
-        if (!isComplete) {
-          this.#awaitFrame()
-          return
-        }
-        if (!this.#mayRun(frameBytes)) return
-        const frame = this.#assembler.take()
-        this.#held = this.#incoming ?? this.#budget.hold(frame.length)
-        this.#incoming = undefined
-        this.#busy = this.#isInUse = true
-        if (this.#isUnauthenticated) this.#login.countRequest()
-        this.history.frameTaken(this.#apiKey)
-        this.#handle(frame)
-      } catch (error) {
-        this.#fail(error)
-        return
-      }
-    }
-  }
-
-  /** Whether the next request may be handled in this turn of the event loop; if not, it is handled in a later one. */
-  #mayRun(bytes: number): boolean {
-    this.#apiKey = this.#assembler.apiKey
-    this.#schedule = new RequestSchedule(this.history.laneOf(this.#apiKey, bytes))
-    if (this.#isDue || this.lane.canStart()) {
-      this.#isDue = false
-      return true
-    }
-    this.#isWaiting = true
-    // Node makes a signal at its first use, which is too slow for thousands in one turn.
-    const signal = this.lane.isPaused ? this.signal : undefined
-    this.lane.admit(() => {
-      this.#isWaiting = false
-      if (this.#closed) return this.releaseFrame()
-      this.#isDue = true
-      this.#next()
-      this.#isDue = false
-      this.#readOrPause()
-    }, signal)
+  /** Whether a complete frame is there and the connection may start it. If none ever will be, it closes the broker's side. */
+  #hasNextRequest(): boolean {
+    if (this.isBusy || this.#request === 'queued' || this.isClosed) return false
+    const { frames } = this.#receiver
+    if (this.#state !== 'open') this.#linger()
+    else if (this.#isMuted) {
+      if (this.#hasClientEnded && frames.bytes === 0) this.#linger()
+    } else if (frames.isComplete) return true
+    else if (this.#hasClientEnded) this.#linger()
+    else this.#receiver.awaitFrame()
     return false
   }
 
-  /** The frame is incomplete: reads on, or waits for memory. */
-  #awaitFrame(): void {
-    // A client that closed its half still gets the answers to what it sent, then the connection ends.
-    if (this.#ended) {
-      this.#end()
-      return
-    }
-    this.#admitIncoming()
-    if (this.#incoming?.state === 'admitted') this.#readInTurn()
-    this.#readOrPause()
+  /** Chooses the lane of the next request. If the request cannot start in this turn, it queues there. */
+  #isAdmitted(): boolean {
+    const { apiKey, frameBytes = 0 } = this.#receiver.frames
+    const lane = this.history.laneOf(apiKey, frameBytes)
+    this.#apiKey = apiKey
+    this.#schedule = new RequestSchedule(lane)
+    if (this.#request === 'admitted' || lane.canStart()) return true
+    this.#request = 'queued'
+    // Node creates a signal on first use, which is slow. Only a paused lane keeps a request long enough to need one.
+    lane.admit(this.#onAdmitted, lane.isPaused ? this.signal : undefined)
+    return false
   }
 
-  /** Asks the budget for the frame that has begun to arrive. */
-  #admitIncoming(): void {
-    const bytes = this.#assembler.frameBytes
-    if (bytes === undefined || this.#incoming !== undefined) return
-    const since = performance.now()
-    const onAdmitted = (): void => {
-      this.#deadline.begin(performance.now(), since)
-      this.#readInTurn()
-      this.#readOrPause()
-    }
-    const { apiKey } = this.#assembler
-    const frame =
-      this.#isUnauthenticated && bytes <= LOGIN_FRAME_BYTES
-        ? this.#budget.hold(bytes)
-        : this.#budget.admit(bytes, onAdmitted, apiKey, this.history.standingOf(apiKey))
-    if (frame.state === 'refused') throw new RequestRefusedError(bytes)
-    this.#incoming = frame
-    this.#deadline.begin(since)
+  readonly #onAdmitted = (): void => {
+    this.#request = this.isClosed ? 'none' : 'admitted'
+    if (this.isClosed) return this.releaseFrame()
+    this.#startRequests()
+    // If the request could not start after all, it has to queue again.
+    if (this.#request === 'admitted') this.#request = 'none'
+    this.#receiver.readOrPause()
   }
 
-  #handle(frame: Buffer): void {
-    let answer: Answer | Promise<Answer>
-    try {
-      answer = this.#options.handler(frame, this)
-    } catch (error) {
-      this.#fail(error)
-      return
-    }
-    if (answer instanceof Promise) {
-      answer.then(
-        (settled) => this.#answer(settled),
-        (error: unknown) => this.#fail(error),
-      )
-    } else {
-      this.#answer(answer)
-    }
+  #handleNext(): void {
+    const { frame, allocation } = this.#receiver.take()
+    this.#allocation = allocation
+    this.#request = 'busy'
+    this.#isInUse = true
+    if (this.#receiver.isUnauthenticated) this.#timeouts.login.countRequest()
+    this.history.frameTaken(this.#apiKey)
+    const answer = this.#options.handler(frame, this)
+    if (answer instanceof Promise) answer.then(this.#respond, this.#fail)
+    else this.#respond(answer)
   }
 
-  #answer(answer: Answer): void {
+  readonly #respond = (answer: Answer): void => {
     this.releaseFrame()
-    this.#dropUnsent()
+    this.#sender.forget()
     this.history.answered(this.#apiKey, typeof answer === 'string' ? 0 : lengthOf(answer.parts))
     if (answer === 'close') return this.close()
-    if (answer === 'none') return this.#done(false)
-    const finish = (): void => {
-      this.#dropUnsent()
-      answer.release?.()
-      this.#done(answer.thenClose === true)
-    }
-    const sent = this.#closed ? undefined : this.#send(answer.parts, answer.tail)
-    if (sent === undefined) {
-      finish()
-      return
-    }
-    this.#countUnsent(answer, () => this.#pace.startedAt)
-    sent.then(finish, (error: unknown) => {
-      answer.release?.()
-      // The length was sent, so no other response can follow.
-      this.#fail(error)
-    })
+    if (answer === 'none') return this.#finishRequest()
+    const sent = this.isClosed ? undefined : this.#sender.send(answer, this.#apiKey)
+    if (sent === undefined) return this.#finishRequest(answer)
+    sent.then(
+      () => this.#finishRequest(answer),
+      (error: unknown) => {
+        answer.release?.()
+        // The size of the frame has been sent, so no other response can follow an incomplete one.
+        this.#fail(error)
+      },
+    )
   }
 
-  #done(close: boolean): void {
-    this.#busy = false
-    this.#lastProgress = performance.now()
-    if (close) this.#end()
-    else this.#next()
+  #finishRequest(response?: EncodedResponse): void {
+    this.#sender.forget()
+    response?.release?.()
+    this.#request = 'none'
+    this.#timeouts.restart()
+    if (response?.thenClose === true) this.#linger()
+    else this.#startRequests()
   }
 
-  /** @returns undefined if the socket has taken everything already */
-  #send(parts: readonly ResponsePart[], tail?: ResponseTail): Promise<unknown> | undefined {
-    const { socket, signal } = this
-    // TLS keeps the memory of a connection's largest write, so a crowd gets small pieces.
-    if ('encrypted' in socket)
-      this.#pace.maxBytes = TLS_PIECE_READS * this.#options.readAheadBytes()
-    // A large answer goes in pieces, as a file does: of one write nobody sees whether the client takes it.
-    const isShort = tail === undefined && lengthOf(parts) <= this.#pace.pieceBytes
-    if (isShort && parts.every((part) => part instanceof Uint8Array)) {
-      const written = writeBytes(socket, parts, signal)
-      if (written !== undefined) this.#pace.begin()
-      return written
-    }
-    this.#uncork()
-    const onProgress = (): void => {
-      this.#lastProgress = performance.now()
-    }
-    const options = { signal, pace: this.#pace, onProgress }
-    const sent = transferParts(socket, parts, options)
-    return tail === undefined ? sent : sent.then(() => transferTail(socket, tail, options))
-  }
-
-  #end(): void {
-    if (this.#isEnding || this.#closed) return
-    this.#closing = true
-    this.#isEnding = true
-    this.#assembler.drop()
-    this.#dropIncoming()
-    this.socket.end()
-    // A client that never closes its side, or never stops sending, would keep the socket.
-    this.socket.resume()
-    setTimeout(() => this.close(), END_MS).unref()
-  }
-
-  #fail(error: unknown): void {
-    if (!this.#closed) this.#options.onFailure?.(error, this)
-    // Some work on a request that has failed may go on.
+  readonly #fail = (error: unknown): void => {
+    if (!this.isClosed) this.#options.onFailure?.(error, this)
+    // Work on a failed request may still be going on, so its frame is left to the garbage collector.
     this.#onRelease.length = 0
     this.releaseFrame()
     this.close()
   }
 
-  #dropIncoming(): void {
-    this.#incoming?.release()
-    this.#incoming = undefined
+  #onClientEnd(): void {
+    if (this.history.isGivenUp(this.#receiver.frames.apiKeys())) return this.close()
+    this.#hasClientEnded = true
+    this.#timeouts.restart()
+    this.#leaving.abort(GONE)
+    this.#startRequests()
   }
 
-  #countUnsent(answer: Exclude<Answer, string>, unreadSince: () => number | undefined): void {
-    const bytes = keptBytesOf(answer.parts, answer.tail)
-    const longLane = laneOfGrown(this.#apiKey, bytes)
-    const close = (): void => LANES.closing.run(() => this.close())
-    this.#unsent = { bytes, lane: this.lane, longLane, unreadSince, close }
-    this.#options.responses.add(this.#unsent)
-  }
-
-  #dropUnsent(): void {
-    if (this.#unsent !== undefined) this.#options.responses.remove(this.#unsent)
-    this.#unsent = undefined
+  /** Closes the broker's side. Destroying the socket at once could lose the last response. */
+  #linger(): void {
+    if (this.#state === 'lingering' || this.isClosed) return
+    this.#state = 'lingering'
+    this.#receiver.stop('discarding')
+    this.socket.end()
+    this.socket.resume()
+    setTimeout(() => this.close(), LINGER_MS).unref()
   }
 
   #onClose(): void {
-    if (this.#closed) return
-    this.#closed = true
+    if (this.isClosed) return
+    this.#state = 'closed'
     this.#cancelMute?.()
     if (!this.#isInUse) this.releaseFrame()
-    this.#dropIncoming()
-    this.#assembler.drop()
-    this.#dropUnsent()
-    LANES.closing.run(() => this.#aborted.abort(GONE))
+    this.#receiver.stop('closed')
+    this.#sender.forget()
+    LANES.closing.run(() => this.#closed.abort(GONE))
   }
 }

@@ -22,7 +22,7 @@ interface Handle {
   readStop(): number
 }
 
-const rush = new ReadThrottle()
+const throttle = new ReadThrottle()
 
 /** All sockets read their chunks into it, and they are copied at once. */
 const shared = Buffer.allocUnsafeSlow(CHUNK_BYTES)
@@ -50,7 +50,7 @@ export function readSocket(accepted: Socket, receiver: Receiver): Socket {
       return chunk
     },
     callback: (bytes: number, target: Uint8Array): boolean => {
-      rush.noteRead(rushed)
+      throttle.noteRead(throttled)
       if (target === chunk) receiver.onChunk(copyOf(bytes))
       else receiver.onFilled(bytes)
       return true
@@ -59,14 +59,14 @@ export function readSocket(accepted: Socket, receiver: Receiver): Socket {
   inner._handle = null
   const socket = new ClientSocket({ handle, onread, allowHalfOpen: true } as SocketConstructorOpts)
   const isRead = (): boolean => handle.reading && !socket.destroyed && !socket.readableEnded
-  const rushed: ThrottledSocket = {
+  const throttled: ThrottledSocket = {
     readAtMs: -Infinity,
     hold: () => void (isRead() && handle.readStop()),
     release: () => void (isRead() && handle.readStart()),
   }
-  rush.add(rushed)
+  throttle.add(throttled)
   socket.once('close', () => {
-    rush.delete(rushed)
+    throttle.delete(throttled)
     // The server counts its connections by the sockets that it made.
     accepted.destroy()
   })

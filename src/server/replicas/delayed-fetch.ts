@@ -1,7 +1,8 @@
 import { mapStepByStep, type Steps } from '../../concurrency/steps.ts'
 import { currentPart, type Fetch, FetchReader, recordsBytes } from './fetch-reader.ts'
 import type { DelayedOperation } from './purgatory.ts'
-import type { ReadResult, ReplicaManager } from './replica-manager.ts'
+import type { ReplicaManager } from './replica-manager.ts'
+import type { ReadResult } from './replica-reader.ts'
 
 /**
  * A fetch that found too few bytes, and waits until there are enough or its time has passed.

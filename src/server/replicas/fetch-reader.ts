@@ -4,7 +4,8 @@ import type { Isolation } from '../../storage/index.ts'
 import type { FetchTarget } from './fetch-session.ts'
 import type { FollowerPosition } from './followers.ts'
 import type { Partition } from './partition.ts'
-import { failedRead, type ReadResult, type ReplicaManager } from './replica-manager.ts'
+import type { ReplicaManager } from './replica-manager.ts'
+import { failedRead, type ReadResult } from './replica-reader.ts'
 
 /** The longest time spent on reading again the partitions that changed while a fetch was read. */
 const REREAD_MS = 10

@@ -4,7 +4,8 @@ import { expect, it, vi } from 'vitest'
 import { BatchBuilder, buildEndTransactionMarker } from '../../../src/records/batch-builder.ts'
 import { DelayedFetch } from '../../../src/server/replicas/delayed-fetch.ts'
 import { readFetch, type FetchPart } from '../../../src/server/replicas/fetch-reader.ts'
-import type { ReadResult, ReplicaManager } from '../../../src/server/replicas/replica-manager.ts'
+import type { ReplicaManager } from '../../../src/server/replicas/replica-manager.ts'
+import type { ReadResult } from '../../../src/server/replicas/replica-reader.ts'
 import type { Partition } from '../../../src/server/replicas/partition.ts'
 import { callJson } from '../../support/protocol/json-requests.ts'
 import { connected, served } from '../../support/server/served.ts'
@@ -206,7 +207,7 @@ it('the last step of a fetch asks no log for its last stable offset', async () =
 
 it('looks only once at a log whose producers are being replayed', async () => {
   const { replicas, parts } = await servedParts(PARTITIONS)
-  const looks = vi.spyOn(replicas.walks, 'hasProducers').mockReturnValue(false)
+  const looks = vi.spyOn(replicas.scans, 'hasProducers').mockReturnValue(false)
   const limits = { minBytes: 1, maxBytes: 1e6, isolation: 'read_uncommitted' } as const
   expect(runToCompletion(readFetch(replicas, { parts, ...limits })).isComplete).toBe(true)
   expect(looks).toHaveBeenCalledTimes(PARTITIONS)

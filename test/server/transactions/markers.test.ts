@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { SYSTEM_CLOCK } from '../../../src/server/scheduling/clock.ts'
-import type { AppendResult } from '../../../src/server/replicas/replica-manager.ts'
+import type { AppendResult } from '../../../src/server/replicas/replica-appender.ts'
 import { TransactionMarkers } from '../../../src/server/transactions/markers.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 import { served } from '../../support/server/served.ts'
@@ -12,7 +12,7 @@ it('a marker counts after the flush that flush.messages asks for, and the caller
   const markers = new TransactionMarkers({ replicas, groups, clock: new ManualClock() })
   const partitions = Object.keys(topics).map((topic) => ({ topic, partition: 0 }))
   const log = logs.logs.get('flushed-0')?.log ?? expect.fail('no log')
-  const changed = vi.spyOn(replicas, 'changed')
+  const changed = vi.spyOn(replicas.fetches, 'check')
   await markers.prepare(partitions)
   const marker = {
     producerId: 7n,
@@ -24,7 +24,7 @@ it('a marker counts after the flush that flush.messages asks for, and the caller
   expect([log.logEndOffset, log.recoveryPoint, log.highWatermark]).toEqual([1n, 0n, 0n])
   expect(await written).toEqual(['NONE', 'NONE'])
   expect([log.recoveryPoint, log.highWatermark]).toEqual([1n, 1n])
-  expect(changed.mock.calls.map(([{ topic }]) => topic)).toEqual(['plain', 'flushed'])
+  expect(changed.mock.calls).toEqual([['plain-0'], ['flushed-0']])
 })
 
 it('a marker does not pass a batch that another thread writes, which readers of the file may have seen', async () => {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { FrameDeadline } from '../../../src/server/network/frame-deadline.ts'
+import { FrameDeadline } from '../../../src/server/network/connection-timeouts.ts'
 
 it.each([
   ['nothing', 0, 0, 11],

@@ -1,0 +1,122 @@
+/** When a connection is closed for being idle, stalled or slow. All times are those of `performance.now()`. */
+
+/** After a request has waited this long with its socket unread, its wait is ended: a client that left would go unnoticed. */
+const UNWATCHED_MS = 3000
+/** How long a request may still wait after its client has closed its side. A JoinGroup would otherwise stay for minutes. */
+const ABANDONED_MS = 10_000
+
+export interface ConnectionLimits {
+  /** `socket.request.max.bytes`, or less until the client has authenticated. */
+  readonly maxFrameBytes: number
+  /** `connections.max.idle.ms`: a connection with no request in progress is closed after this time. */
+  readonly idleMs: number
+  /** A connection that moves no byte for this long in the middle of a request or response is closed. */
+  readonly stalledMs: number
+}
+
+/** What a connection is doing when its timeouts are checked. */
+export interface Activity {
+  /** A request is being handled, or its response is being sent. */
+  readonly isBusy: boolean
+  readonly isSending: boolean
+  /** Part of a request has arrived, and it is up to the client to send the rest. */
+  readonly isReceiving: boolean
+  /** The next request waits for memory or for its turn, which is not the client's fault. */
+  readonly isQueued: boolean
+  /** The client has closed its side, and its request waits for something that may take minutes. */
+  readonly isAbandoned: boolean
+  /** The socket is not being read, because enough has been read ahead. */
+  readonly isPaused: boolean
+  readonly isUnauthenticated: boolean
+  /** An admitted frame is arriving too slowly while its memory is needed: see {@link FrameDeadline}. */
+  readonly isFrameLate: boolean
+}
+
+/** The timeouts of one connection. It has no timer: the listener checks all connections once a second. */
+export class ConnectionTimeouts {
+  readonly frame = new FrameDeadline()
+  readonly login = new LoginDeadline()
+  readonly #limits: ConnectionLimits
+  #lastProgressMs = performance.now()
+
+  constructor(limits: ConnectionLimits) {
+    this.#limits = limits
+  }
+
+  /** Restarts the timeouts, because bytes have moved or because the broker itself has caused a delay. */
+  restart(now = performance.now()): void {
+    this.#lastProgressMs = now
+  }
+
+  /** @returns `close` to close the connection, `hurry` to end the wait of its request, or undefined */
+  check(now: number, activity: Activity): 'close' | 'hurry' | undefined {
+    const { isBusy, isSending } = activity
+    const isHandling = isBusy && !isSending
+    const stillMs = now - this.#lastProgressMs
+    if (activity.isUnauthenticated && this.login.hasPassed(now, activity.isQueued || isHandling))
+      return 'close'
+    if ((isSending || activity.isReceiving) && stillMs > this.#limits.stalledMs) return 'close'
+    if (!isBusy && !isSending && stillMs > this.#limits.idleMs) return 'close'
+    if (activity.isFrameLate) return 'close'
+    if (activity.isAbandoned && !isSending && stillMs > ABANDONED_MS) return 'close'
+    return isHandling && activity.isPaused && stillMs > UNWATCHED_MS ? 'hurry' : undefined
+  }
+}
+
+/** The slowest rate at which an admitted frame may arrive: 8 KB/s. */
+const MIN_BYTES_PER_MS = 8
+/** How far a frame may fall behind that rate. */
+const GRACE_MS = 10_000
+/** The grace of a frame that has waited for admission. It is short, because the client has had time to fill the socket. */
+const MIN_GRACE_MS = 1000
+/** The limit for a whole frame. With default settings no client waits longer for a response. */
+const MAX_FRAME_MS = 60_000
+
+/**
+ * The deadline of a frame that holds request memory while it arrives. Without it, a few slow
+ * senders could keep that memory from everybody else. Bytes that arrive early earn no extra time.
+ */
+export class FrameDeadline {
+  #nextBytesAt = 0
+  #endAt = 0
+
+  /** Starts the deadline of an admitted frame. @param since when the frame began to wait for admission */
+  begin(now: number, since = now): void {
+    this.#nextBytesAt = Math.max(since + GRACE_MS, now + MIN_GRACE_MS)
+    this.#endAt = now + MAX_FRAME_MS
+  }
+
+  received(bytes: number, now: number): void {
+    this.#nextBytesAt = Math.min(now + GRACE_MS, this.#nextBytesAt + bytes / MIN_BYTES_PER_MS)
+  }
+
+  /** @param hasArrived whether the broker has bytes of this connection that it has not decrypted yet */
+  hasPassed(now: number, hasArrived = false): boolean {
+    return now > this.#endAt || (now > this.#nextBytesAt && !hasArrived)
+  }
+}
+
+const LOGIN_MS = 30_000
+/** Checks are a second apart. A longer gap means that the broker stood still, and counts only this much. */
+const MAX_STEP_MS = 2000
+/** A login takes at most five requests. A client that keeps sending more is no longer excused while it waits. */
+const MAX_EXCUSED_REQUESTS = 10
+
+/** The time that a client has to authenticate. Time in which it waits for the broker does not count. */
+export class LoginDeadline {
+  #usedMs = 0
+  #requests = 0
+  #checkedAt: number | undefined
+
+  countRequest(): void {
+    this.#requests++
+  }
+
+  /** Adds the time since the last call, so it must be called periodically. */
+  hasPassed(now: number, waitsForBroker: boolean): boolean {
+    const isExcused = waitsForBroker && this.#requests <= MAX_EXCUSED_REQUESTS
+    if (!isExcused) this.#usedMs += Math.min(now - (this.#checkedAt ?? now), MAX_STEP_MS)
+    this.#checkedAt = now
+    return this.#usedMs > LOGIN_MS
+  }
+}
