@@ -1,52 +1,43 @@
 // Not the global one, which a test beside the broker may replace.
 import { setImmediate } from 'node:timers'
+import { FairQueue } from '../../collections/queues.ts'
 
-/** Node has four threads for files, and logins need one of them. */
+/** Node has four threads for file operations, and password checks need one of them. */
 const JOBS_AT_ONCE = 3
-/** All clients depend on them. The first is the root itself. */
+/** The topics that every client depends on. The empty name stands for the log directory itself. */
 const SHARED = ['', '__consumer_offsets', '__transaction_state']
 
-/** What starts the jobs that wait, by topic. The first topic is next. */
-type Waiting = Map<string, (() => void)[]>
-
 /**
- * The jobs of a log directory that wait for the disk in other threads. Few run at once, which bounds their descriptors, and topics take
- * turns: thousands of partitions of one do not keep another waiting. Every second turn is for the root and the coordinators, if they wait.
+ * Queues the syncs of one log directory, which wait for the disk in other threads. Only a few run
+ * at once, which bounds their file descriptors. Topics take turns, so that thousands of partitions
+ * of one do not delay another, and the {@link SHARED} ones get every second turn.
  */
 export class FlushQueue {
-  readonly #shared: Waiting = new Map()
-  readonly #others: Waiting = new Map()
+  readonly #shared = new FairQueue<string, () => void>()
+  readonly #others = new FairQueue<string, () => void>()
   #wasShared = false
   #runningCount = 0
 
-  /** Does `job` when it is its turn. It must not wait for another job. */
+  /** Runs `job` when its turn has come. It must not wait for another job of this queue. */
   async run(topic: string, job: () => Promise<void>): Promise<void> {
     if (this.#runningCount < JOBS_AT_ONCE) this.#runningCount++
     else {
       const waiting = SHARED.includes(topic) ? this.#shared : this.#others
-      const starts = waiting.get(topic) ?? []
-      waiting.set(topic, starts)
-      await new Promise<void>((start) => starts.push(start))
+      await new Promise<void>((start) => waiting.push(topic, start))
     }
     try {
       await job()
     } finally {
-      // Jobs that find nothing to wait for must not add up in one turn of the event loop.
+      // The next job starts in a later turn, so that jobs that finish at once cannot add up to a
+      // long one.
       setImmediate(() => this.#startNext())
     }
   }
 
   #startNext(): void {
-    this.#wasShared = this.#others.size === 0 || (this.#shared.size > 0 && !this.#wasShared)
-    const waiting = this.#wasShared ? this.#shared : this.#others
-    const [next] = waiting
-    if (next === undefined) {
-      this.#runningCount--
-      return
-    }
-    const [topic, starts] = next
-    starts.shift()?.()
-    waiting.delete(topic)
-    if (starts.length > 0) waiting.set(topic, starts)
+    this.#wasShared = this.#others.isEmpty || (!this.#shared.isEmpty && !this.#wasShared)
+    const start = (this.#wasShared ? this.#shared : this.#others).shift()
+    if (start === undefined) this.#runningCount--
+    else start()
   }
 }
