@@ -1,8 +1,8 @@
 // Not the global one, which a test beside the broker may replace.
 import { nextTick } from 'node:process'
 
-/** Calls back in the same turn of the event loop, when all promises that are settled have had their effects. */
+/** Calls back in the same turn of the event loop, once all pending promise callbacks have run. */
 export function afterPromises(work: () => void): void {
-  // Node runs a tick that a promise has asked for when no promise is left.
+  // A tick that is requested from a promise callback runs only when no promise callback is left.
   void Promise.resolve(work).then(nextTick)
 }

@@ -2,48 +2,60 @@ import { setImmediate } from 'node:timers'
 import { Queue } from '../collections/queues.ts'
 import { afterPromises } from './after-promises.ts'
 
-/** How long work goes on before sockets and timers get a turn of the event loop. */
+/** How long work may run before sockets and timers get a turn of the event loop. */
 export const TIME_SLICE_MS = 2
-/** A lane begins nothing while so many wait to go on: each keeps its memory until it is done. */
+/**
+ * A lane starts no new work while this many started items wait to continue. Each of them holds
+ * memory until it is done, so this bounds the memory of a flood of requests.
+ */
 const MAX_BEGUN = 4
-/** After a turn that was so much too long, the loop looks at its sockets before work goes on: the next step may be as long. */
+/**
+ * After a turn that overran by this much, sockets are polled once more before work continues,
+ * because the next step may be as long.
+ */
 const OVERRUN_MS = 10
 
-/** It must not throw. */
+/** A piece of queued work. It must not throw. */
 export type Work = () => void
 
 interface LaneOptions {
-  /** In the place of {@link MAX_BEGUN}. */
+  /** Overrides {@link MAX_BEGUN}. */
   readonly maxBegun?: number
-  /** Of the time that another lane gets, while both have work; 1 by default. */
+  /** The lane's weight when several lanes have work. The default is 1. */
   readonly share?: number
 }
 
-/** What {@link Scheduler} needs of the event loop. */
+/** What the scheduler needs from the event loop. Tests supply their own. */
 export interface EventLoop {
-  /** In ms. */
+  /** A monotonic clock in milliseconds. */
   readonly now: () => number
-  /** Calls back when the loop has looked at its sockets. */
+  /** Calls back in the next turn, after the loop has polled its sockets. */
   readonly nextTurn: (work: Work) => void
-  /** Calls back in the same turn, when all promises that are settled have had their effects. */
+  /** Calls back in the same turn, once all pending promise callbacks have run. */
   readonly afterPromises: (work: Work) => void
 }
 
 /**
- * Shares the event loop between kinds of work, each in a {@link Lane}. Work is done at once while the turn has time. After
- * {@link TIME_SLICE_MS} it waits, and lanes get equal times: so a crowd delays its own kind, and nobody else.
+ * Shares the event loop fairly between kinds of work, each of which has a {@link Lane}.
+ *
+ * A turn is one iteration of the event loop. Work runs at once during the first {@link
+ * TIME_SLICE_MS} of a turn, so an idle broker queues nothing. After that it waits in its lane. In
+ * the following turns the scheduler always runs the lane that has had the least time, so a flood of
+ * one kind of work delays only that kind.
+ *
+ * Nothing is preempted. Long work has to come in steps: see `steps.ts` and `run-steps.ts`.
  */
 export class Scheduler {
   readonly #loop: EventLoop
   readonly #lanes = new Map<string | number, Lane>()
-  /** Lanes that have work to do. */
+  /** The lanes that may have work to run. */
   readonly #ready = new Set<Lane>()
-  /** Of this turn; undefined before its first work. */
+  /** When the current time slice ends. It is undefined until the turn's first work. */
   #endMs: number | undefined
-  /** {@link Lane.usedMs} of the last lane that was chosen. */
+  /** The {@link Lane.usedMs} of the lane that ran last. A lane that wakes up starts from here. */
   #levelMs = 0
-  /** See {@link charge}. */
-  #spentMs = 0
+  /** The time that {@link charge} has added to the clock. */
+  #chargedMs = 0
   #isScheduled = false
   #isAccepting = false
   #hasOverrun = false
@@ -54,8 +66,9 @@ export class Scheduler {
   }
 
   /**
-   * A lane stays for ever, so there must be few kinds.
-   * @param options the same for each call with this kind
+   * Returns the lane of a kind of work, and creates it on first use. Lanes are never removed, so
+   * the kinds must be few.
+   * @param options must be the same in every call for one kind
    */
   lane(kind: string | number, options?: LaneOptions): Lane {
     let lane = this.#lanes.get(kind)
@@ -63,7 +76,7 @@ export class Scheduler {
     return lane
   }
 
-  /** Whether this turn has time left. The first call begins it. */
+  /** Whether the current time slice has time left. The first call in a turn starts the slice. */
   hasTime(): boolean {
     const now = this.#now()
     this.#endMs ??= now + TIME_SLICE_MS
@@ -71,7 +84,11 @@ export class Scheduler {
     return now < this.#endMs
   }
 
-  /** Does work that finds requests of all kinds. They enter their own lanes: else a crowd of one kind would fill the lane of this work. */
+  /**
+   * Runs work that uncovers requests, such as decrypting a read. Those requests queue in their own
+   * lanes instead of starting at once. Otherwise their time would be charged to the lane of this
+   * work, which all kinds of requests pass through.
+   */
   handOver(work: Work): void {
     this.#isHandingOver = true
     try {
@@ -81,7 +98,7 @@ export class Scheduler {
     }
   }
 
-  /** Whether some lane may have work to do. */
+  /** Whether any lane may have work waiting. */
   get hasWaiting(): boolean {
     return this.#ready.size > 0
   }
@@ -90,17 +107,23 @@ export class Scheduler {
     return this.#isHandingOver
   }
 
-  /** Counts time that the current work will cause later, outside of any lane. */
+  /**
+   * Charges the running lane for time that its work will cause outside the scheduler, such as a
+   * socket read.
+   */
   charge(ms: number): void {
-    this.#spentMs += ms
+    this.#chargedMs += ms
   }
 
-  /** Node accepts one connection each time that it looks at its sockets: waiting work lets it look again while the turn has time. */
+  /**
+   * Reports an accepted connection. Node accepts only one each time it polls, so queued work lets
+   * it poll again while the slice has time.
+   */
   accepted(): void {
     this.#isAccepting = this.hasTime()
   }
 
-  /** For lanes: one may have work to do. It has saved no time while it had none. */
+  /** A lane calls this when it may have work. It gets no credit for the time in which it was idle. */
   wake(lane: Lane): void {
     lane.usedMs = Math.max(lane.usedMs, this.#levelMs)
     this.#ready.add(lane)
@@ -108,7 +131,7 @@ export class Scheduler {
   }
 
   #now(): number {
-    return this.#loop.now() + this.#spentMs
+    return this.#loop.now() + this.#chargedMs
   }
 
   #schedule(): void {
@@ -131,7 +154,7 @@ export class Scheduler {
   #runNext(): void {
     const lane = this.#ready.size > 0 && this.hasTime() ? this.#leastServed() : undefined
     if (lane === undefined) {
-      // The sockets that are looked at next have a turn of their own.
+      // The requests that the next poll finds get a fresh time slice.
       this.#endMs = undefined
       this.#isScheduled = false
       if (this.#ready.size > 0) this.#schedule()
@@ -156,18 +179,22 @@ export class Scheduler {
   }
 }
 
-/** Work of one kind, in the order of its arrival. Only a few are under way at a time; who waits for anything but a turn does not count. */
+/**
+ * A first-in, first-out queue for one kind of work. New work is admitted with {@link admit}, and
+ * started work gives way with {@link defer}. Only a few items may be started and deferred at a
+ * time. Work that waits for something else, such as the disk, does not count.
+ */
 export class Lane {
-  /** For {@link Scheduler}: the time that it has had. */
+  /** The time that this lane has run, divided by its share. The scheduler maintains it. */
   usedMs = 0
   readonly share: number
   readonly #scheduler: Scheduler
   readonly #maxBegun: number
   readonly #new = new Queue<Work>()
-  readonly #again = new Queue<Work>()
+  readonly #readmitted = new Queue<Work>()
   readonly #begun = new Queue<Work>()
   #lastWasNew = false
-  #stops = 0
+  #pauses = 0
   #large: Lane | undefined
 
   constructor(scheduler: Scheduler, { maxBegun = MAX_BEGUN, share = 1 }: LaneOptions = {}) {
@@ -176,28 +203,32 @@ export class Lane {
     this.#maxBegun = maxBegun
   }
 
-  /** For those of its requests that turn out to have many elements. What stops them leaves the others alone. */
+  /**
+   * A second lane for those requests that turn out to have many elements. Pausing it leaves the
+   * small ones running.
+   */
   get large(): Lane {
     return (this.#large ??= new Lane(this.#scheduler))
   }
 
-  /** Whether new work may be done now; otherwise it has to {@link admit}. */
+  /** Whether new work may run now. If not, the caller must queue it with {@link admit}. */
   canStart(): boolean {
     return !this.isHeld && !this.#scheduler.isHandingOver && this.#scheduler.hasTime()
   }
 
   get isPaused(): boolean {
-    return this.#stops > 0
+    return this.#pauses > 0
   }
 
-  /** Whether new work would wait for more than time. */
+  /** Whether new work would have to queue even if the time slice had time left. */
   get isHeld(): boolean {
     return this.#new.size > 0 || !this.#isOpen
   }
 
   /**
-   * Begins new work when it is its turn.
-   * @param signal its abort calls `work` at once, which then only cleans up: the lane may stand still for minutes
+   * Queues new work.
+   * @param signal if it aborts, `work` is called at once and should only clean up. A lane can stay
+   *   paused for minutes.
    */
   admit(work: Work, signal?: AbortSignal): void {
     if (signal?.aborted === true) return work()
@@ -214,70 +245,76 @@ export class Lane {
     this.#scheduler.wake(this)
   }
 
-  /** {@link admit} for work that has begun, and so is not held by a {@link pause}: that may wait for its end. */
+  /**
+   * Queues work that has already started behind other such work. Unlike {@link admit}, it runs
+   * while the lane is paused, because the pause may last until this work ends.
+   */
   readmit(work: Work): void {
-    this.#again.push(work)
+    this.#readmitted.push(work)
     this.#scheduler.wake(this)
   }
 
-  /** Goes on with work that has begun when it is its turn. */
+  /** Queues the continuation of started work. */
   defer(work: Work): void {
     this.#begun.push(work)
     this.#scheduler.wake(this)
   }
 
-  /** Whether work that has begun may go on now; otherwise it has to {@link defer}. */
+  /** Whether started work may continue now. If not, the caller must queue it with {@link defer}. */
   canContinue(): boolean {
     return this.#begun.size === 0 && this.#scheduler.hasTime()
   }
 
-  /** Goes on at once if it may, else as {@link defer}. */
+  /** Continues started work at once if it can, and otherwise defers it. */
   run(work: Work): void {
     if (this.canContinue()) work()
     else this.defer(work)
   }
 
-  /** {@link run}, but it waits if other lanes do. For work that comes again in each turn: what is done at once does not count for this lane. */
+  /**
+   * Like {@link run}, but it also defers whenever any lane has work waiting. Work that runs at once
+   * is not charged to its lane, so work that recurs in every turn would otherwise exceed its share.
+   */
   runFairly(work: Work): void {
     if (this.#scheduler.hasWaiting) this.defer(work)
     else this.run(work)
   }
 
-  /** Nothing new begins until the returned function is called, once. */
+  /** Starts no new work until the returned function is called, which must happen exactly once. */
   pause(): () => void {
-    this.#stops++
+    this.#pauses++
     return () => {
-      this.#stops--
+      this.#pauses--
       this.#scheduler.wake(this)
     }
   }
 
-  /** For {@link Scheduler}: there is work for {@link runNext}. */
+  /** Tells the scheduler whether {@link runNext} has work to run. */
   get isReady(): boolean {
-    return this.#begun.size > 0 || this.#entering !== undefined
+    return this.#begun.size > 0 || this.#admissible !== undefined
   }
 
-  /** For {@link Scheduler}. New work and begun work alternate. */
+  /** Runs one item for the scheduler. New and started work alternate. */
   runNext(): void {
-    const isNewsTurn = !this.#lastWasNew || this.#begun.size === 0
-    const entering = isNewsTurn ? this.#entering : undefined
-    this.#lastWasNew = entering !== undefined
-    const work = (entering ?? this.#begun).shift()
+    const prefersNew = !this.#lastWasNew || this.#begun.size === 0
+    const admissible = prefersNew ? this.#admissible : undefined
+    this.#lastWasNew = admissible !== undefined
+    const work = (admissible ?? this.#begun).shift()
     work?.()
   }
 
-  /** The queue whose first may enter now. */
-  get #entering(): Queue<Work> | undefined {
-    if (this.#again.size > 0 && this.#begun.size < this.#maxBegun) return this.#again
+  /** The queue whose first item may be admitted now. */
+  get #admissible(): Queue<Work> | undefined {
+    if (this.#readmitted.size > 0 && this.#begun.size < this.#maxBegun) return this.#readmitted
     return this.#new.size > 0 && this.#isOpen ? this.#new : undefined
   }
 
   get #isOpen(): boolean {
-    return this.#stops === 0 && this.#begun.size < this.#maxBegun
+    return this.#pauses === 0 && this.#begun.size < this.#maxBegun
   }
 }
 
-/** Those of this thread's event loop, which all listeners and brokers share. */
+/** The scheduler of this thread's event loop. All listeners and brokers in the thread share it. */
 export const SCHEDULER = new Scheduler({
   now: () => performance.now(),
   nextTurn: (work) => void setImmediate(work),

@@ -1,24 +1,25 @@
 import type { Steps } from './steps.ts'
 
-/** Admits one piece of work at a time, or a few, in the order in which they came. */
+/** A counting semaphore, which grants its permits in the order of the requests. By default it has one. */
 export class Semaphore {
-  readonly #places: number
+  readonly #permits: number
   readonly #waiting: (() => void)[] = []
   #heldCount = 0
 
-  constructor(places = 1) {
-    this.#places = places
+  constructor(permits = 1) {
+    this.#permits = permits
   }
 
-  /** Who comes now has to wait. */
+  /** Whether {@link acquire} would have to wait. */
   get isFull(): boolean {
-    return this.#heldCount >= this.#places
+    return this.#heldCount >= this.#permits
   }
 
   /**
-   * Resolves when the caller has a place, which it must {@link release}.
-   * @param isUrgent it passes those that wait
-   * @param signal its abort ends a wait, with its reason and without a place
+   * Resolves when the caller holds a permit, which it must {@link release}.
+   * @param isUrgent puts the caller ahead of those that are waiting
+   * @param signal if it aborts during the wait, the promise rejects with its reason and no permit
+   *   is held
    */
   acquire(isUrgent = false, signal?: AbortSignal): Promise<void> {
     if (this.isFull) return this.#wait(isUrgent, signal)
@@ -48,7 +49,10 @@ export class Semaphore {
     else next()
   };
 
-  /** Does `steps` with a place; without a pause if one is free. They must be done to their end. */
+  /**
+   * Runs `steps` with a permit, and without a pause if one is free. The caller must run them to
+   * their end.
+   */
   *hold<Result>(steps: Steps<Result>, isUrgent = false): Steps<Result> {
     const hasToWait = this.isFull
     const taken = this.acquire(isUrgent)

@@ -1,7 +1,13 @@
 import { strict as assert } from 'node:assert'
 import { mergeSort } from '../collections/merge-sort.ts'
 
-/** Work in short steps, between which others may have a turn. What it yields is to be waited for before the next step, and never rejects. */
+/**
+ * Long work, written as a generator. Each `yield` is a point at which other work may run, so
+ * anything may have changed after it. A yielded promise is waited for before the next step, and
+ * must never reject: use {@link awaitInSteps} for one that can.
+ *
+ * The broker runs steps in time slices with `runSteps`. Commands use {@link runToCompletion}.
+ */
 export type Steps<Result> = Generator<void | Promise<void>, Result, void>
 
 /** Whether a function that may return either a result or the steps towards it has returned steps. */
@@ -9,10 +15,10 @@ export function isSteps<Result>(value: Result | Steps<Result>): value is Steps<R
   return typeof value === 'object' && value !== null && Symbol.iterator in value && 'next' in value
 }
 
-/** What is decompressed, copied or written in one step: some milliseconds. */
+/** How many bytes one step may decompress, copy or write. That takes a few milliseconds. */
 export const BYTES_PER_STEP = 4 * 1024 * 1024
 
-/** Does what is done in steps without a pause between them. None of them may have to be waited for. */
+/** Runs all steps without a pause. None of them may yield a promise. */
 export function runToCompletion<Result>(steps: Steps<Result>): Result {
   for (;;) {
     const step = steps.next()
@@ -42,7 +48,7 @@ function* noSteps<Result>(result: Result): Steps<Result> {
   return result
 }
 
-/** Waits for a promise between two steps. Throws what it rejects with. */
+/** The `await` of steps: returns the promise's value, or throws its error. */
 export function* awaitInSteps<Result>(promise: Promise<Result>): Steps<Result> {
   let outcome: { readonly result: Result } | { readonly error: unknown } | undefined
   yield promise.then(
@@ -58,12 +64,12 @@ export function* awaitInSteps<Result>(promise: Promise<Result>): Steps<Result> {
   return outcome.result
 }
 
-/** Of items that take microseconds each. */
+/** How many cheap items, of a few microseconds each, are handled in one step. */
 const ITEMS_PER_STEP = 200
-/** Of work that is disturbed again and again. */
+/** How often {@link retryIfChanged} starts the work before it gives up. */
 const MAX_ATTEMPTS = 3
 
-/** Does something small for each item. Few items take no pause. */
+/** Does a little work for each item. A short list takes a single step. */
 export function* eachInSteps<Item>(items: Iterable<Item>, work: (item: Item) => void): Steps<void> {
   let count = 0
   for (const item of items) {
@@ -106,7 +112,10 @@ export function* filterInSteps<Item>(
   return wanted
 }
 
-/** Judges each item once, so each is on one side even if the judgement changes in a pause. */
+/**
+ * Partitions the items. Each is tested once, so it lands on exactly one side even if the test
+ * changes between steps.
+ */
 export function* splitInSteps<Item>(
   items: Iterable<Item>,
   isWanted: (item: Item) => boolean,
@@ -116,16 +125,21 @@ export function* splitInSteps<Item>(
   return sides
 }
 
-/** In the order of `Array.sort`. Names that differ only at their ends take long to compare. */
+/**
+ * Sorts as `Array.sort` does. It needs steps because long names with a common prefix are slow to
+ * compare.
+ */
 export function sortInSteps(names: readonly string[]): Steps<string[]> {
   return mergeSort(names, (a, b) => (a < b ? -1 : Number(a > b)))
 }
 
 /**
- * Does work as if it had no pauses: it begins again if what it depends on has changed in one of them.
- * @param stateOf what it depends on, as values that are compared by identity
- * @param work changes nothing before its last step
- * @param atLast ends it after three attempts; by default the work is done without a pause
+ * Runs work as if it were atomic: if the state that it depends on changes between two steps, it
+ * starts again.
+ * @param stateOf returns that state, as values that are compared by identity
+ * @param work must change nothing before its last step
+ * @param atLast gives the result after three failed attempts. By default it runs the work without
+ *   pauses.
  */
 export function* retryIfChanged<Result>(
   stateOf: () => readonly unknown[],
@@ -144,12 +158,12 @@ export function* retryIfChanged<Result>(
   return atLast()
 }
 
-/** Does it for all. One that fails does not stop the others; the first failure is thrown when all had their turn. */
+/** Does the work for every item, even if some fail. The first failure is thrown at the end. */
 export function forAll<T>(items: Iterable<T>, work: (item: T) => unknown): void {
   runToCompletion(forAllInSteps(items, (item) => void work(item)))
 }
 
-/** The same for work that comes in steps. */
+/** {@link forAll} for work that comes in steps. */
 export function* forAllInSteps<T>(
   items: Iterable<T>,
   work: (item: T) => Iterable<void | Promise<void>> | undefined,

@@ -13,7 +13,10 @@ import type { BrokerServices } from '../services.ts'
 
 const STATE_VERSION = 4
 const TYPE_VERSION = 5
-/** No state or type has a name so long, and some letters take long to lower. */
+/**
+ * Filters are shortened to this length before they are lowercased. No valid name is longer, and
+ * some Unicode text is slow to lowercase.
+ */
 const FILTER_LENGTH = 32
 
 const lowered = (name: string): string => name.slice(0, FILTER_LENGTH).toLowerCase()

@@ -1,6 +1,9 @@
 import type { ErrorName } from '../../error-codes.ts'
 
-/** First version of AddPartitionsToTxn, AddOffsetsToTxn and EndTxn in which a fenced producer is called that. */
+/**
+ * From this version on, these APIs return PRODUCER_FENCED. Earlier versions return
+ * INVALID_PRODUCER_EPOCH.
+ */
 const FENCED_VERSION = 2
 
 /** The name by which a version of these apis knows an error. */

@@ -3,18 +3,19 @@ import type { Log, BatchWorkers } from '../../storage/index.ts'
 
 type Thread = Pick<BatchWorkers, 'prepare'>
 
-/** About what an append keeps while it waits, beside its batch. */
+/** About how much memory a waiting append takes besides its batch. */
 const APPEND_BYTES = 4096
-/** A log's share while the budget is more than half full. */
+/** What one log may hold while the budget is more than half full. */
 const SHARE_BYTES = 16 * APPEND_BYTES
-/** One for all: a crowd may get a million. */
+/** All rejections share this error, because creating a stack trace for each would be slow. */
 const REFUSAL = new BrokerRefusedError('too many batches wait for the disk', {
   kafkaError: 'REQUEST_TIMED_OUT',
 })
 
 /**
- * The memory of clients' appends that wait for the disk, beside the frames that `RequestBudget` counts. The logs for which most wait
- * refuse first, and one for which none waits takes any batch that does not grow.
+ * Limits the memory of producers' appends that wait for the disk, apart from their frames, which
+ * `RequestMemoryPool` counts. As it fills, the logs with the most waiting appends reject first,
+ * with an error that producers retry. A log with none still takes any batch that has not grown.
  */
 export class AppendBudget {
   readonly #limitBytes: number
@@ -25,7 +26,10 @@ export class AppendBudget {
     this.#limitBytes = limitBytes
   }
 
-  /** Undefined if there is room for one more append. @param grownBytes how much larger its batch is than it was sent */
+  /**
+   * Returns the error for one more append to `log`, or undefined if there is room.
+   * @param grownBytes by how much recompression has enlarged the batch
+   */
   refusalOf(log: Log, grownBytes = 0): Error | undefined {
     if (this.#bytes < this.#limitBytes / 2) return undefined
     const ownBytes = this.#byLog.get(log) ?? 0
@@ -43,7 +47,10 @@ export class AppendBudget {
     return append
   }
 
-  /** {@link hold} from the moment that the thread has prepared the batch, which may be a thousand times larger then. Rejects if there is no room. */
+  /**
+   * Like {@link hold}, but from the moment a worker has prepared the batch, which may have grown a
+   * thousandfold. It rejects if there is no room for that.
+   */
   holdPrepared<Result>(
     log: Log,
     thread: Thread,

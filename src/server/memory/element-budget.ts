@@ -2,27 +2,34 @@ import type { Lane } from '../../concurrency/scheduler.ts'
 
 const MAX_ELEMENTS = 200_000
 
-/** The decoded elements of an api's wide requests that are not answered yet. */
+/**
+ * Limits the elements that the large requests of one API hold decoded while they wait for their
+ * replies. An element takes far more memory as an object than in its frame, so `RequestMemoryPool`
+ * does not cover this.
+ */
 export class ElementBudget {
-  /** Each lets a lane begin requests again. */
-  readonly #stops = new Set<() => void>()
+  /** One function for each pause of a lane, which ends that pause. */
+  readonly #resumes = new Set<() => void>()
   #elements = 0
 
   get isExceeded(): boolean {
     return this.#elements > MAX_ELEMENTS
   }
 
-  /** Counts a request until its reply is there. One that passes the limit stops its lane until then, or until there is room. */
+  /**
+   * Counts a request until its reply is there. A request that exceeds the limit pauses its lane,
+   * until its own reply is there or others have made room.
+   */
   hold<Reply>(reply: Promise<Reply>, elements: number, lane: Lane): Promise<Reply> {
     this.#elements += elements
     const own = this.isExceeded ? lane.pause() : undefined
-    if (own !== undefined) this.#stops.add(own)
+    if (own !== undefined) this.#resumes.add(own)
     return reply.finally(() => {
       this.#elements -= elements
-      for (const goOn of this.#stops) {
-        if (this.isExceeded && goOn !== own) continue
-        this.#stops.delete(goOn)
-        goOn()
+      for (const resume of this.#resumes) {
+        if (this.isExceeded && resume !== own) continue
+        this.#resumes.delete(resume)
+        resume()
       }
     })
   }

@@ -1,20 +1,23 @@
 import { KafkatsError } from '../../errors.ts'
 
-/** Memory for one frame, from the moment that its size is known until its request is answered. */
+/** The memory for one frame, from the moment its size is known until its request is answered. */
 export interface Allocation {
   readonly bytes: number
-  /** `waiting` becomes `admitted`; `refused` is final. */
+  /** A `waiting` allocation becomes `admitted` later. A `refused` one never does. */
   readonly state: 'admitted' | 'waiting' | 'refused'
-  /** Returns the memory, or gives up waiting. Called once. */
+  /** Returns the memory to the pool, or gives up waiting for it. It must be called exactly once. */
   release(): void
 }
 
-/** Of a connection in an api: it sends its first frame, a later one, or one after a frame that kept its memory for long. */
+/**
+ * A connection's record with one API: `new` for its first request, `slow` if a recent request held
+ * its memory for long, and otherwise `known`.
+ */
 export type Standing = 'new' | 'known' | 'slow'
 
 class Frame implements Allocation {
   readonly bytes: number
-  /** Only of a frame that may have its api's reserve. */
+  /** The key of the API reserve that the frame may use. Undefined if it is too large for one. */
   apiKey: number | undefined
   state: 'admitted' | 'waiting' | 'refused' = 'refused'
   /** Called when a waiting frame is admitted. */
@@ -32,52 +35,63 @@ class Frame implements Allocation {
   }
 }
 
-/** Frames above a size leave a part of the memory to smaller ones, however many they are. */
+/** Frames above each size must leave that part of the shared memory free for smaller ones. */
 const LEFT_FREE = [
   { aboveBytes: 2 * 1024 * 1024, part: 1 / 4 },
   { aboveBytes: 65_536, part: 1 / 8 },
 ] as const
-/** So many apis have a small reserve at a time, each of this part of the limit. */
+/** How many APIs can have a reserve at a time. Each is {@link API_RESERVE_PART} of the limit. */
 const API_RESERVES = 8
 const API_RESERVE_PART = 1 / 128
-/** A connection's first frame of an api counts as one of three more: Produce, Fetch, or any other. So newcomers never have all reserves. */
+/**
+ * New connections share three reserve keys, for Produce, Fetch and all other APIs. So they can
+ * never take all reserves.
+ */
 const FIRST_KEYS = 0x10000
-/** And so do the frames of all slow connections. */
+/** Slow connections share one reserve key. */
 const SLOW_KEY = FIRST_KEYS + 3
 
 /**
- * How many bytes of requests the broker holds at once, over all connections. A frame that does not arrive in one piece is
- * admitted as a whole, so every admitted frame can be completed; if there is no room, its connection waits without being
- * read, and TCP slows its client down.
+ * Limits the bytes of requests that the broker holds at once, over all connections
+ * (`queued.max.request.bytes`). A frame is admitted as a whole, so every admitted frame can be
+ * completed. Until it is admitted its socket is not read, and TCP slows its client down. Whoever
+ * gets an {@link Allocation} must release it.
  *
- * A frame may take at most half of what is free. Large frames that arrive slowly therefore cannot keep smaller ones
- * out. The oldest frame that does not fit gets the reserve, which holds one frame at a time, of any size.
+ * The memory has three parts:
+ * - The shared part. A frame may take at most half of what is free there, so large frames that
+ *   arrive slowly cannot keep smaller ones out.
+ * - One reserve for the oldest frame that does not fit, whatever its size. So every frame is
+ *   admitted in the end.
+ * - A few small reserves, each for one frame of one API. Without them, producers that wait for
+ *   replicas could hold all the memory that the followers' fetches need.
  *
- * Requests of one api may keep all of that for long, as producers do that wait for the fetch of a follower. So each api gets a
- * small reserve for one more frame.
- *
- * Kafka: queued.max.request.bytes; network/Processor mutes the selector while its memory pool is empty
+ * Kafka: common/memory/SimpleMemoryPool.java. Its selector stops reading all sockets while the pool
+ * is empty.
  */
 export class RequestMemoryPool {
   readonly #sharedBytes: number
   readonly #maxWaiting: number
   readonly #apiReserveBytes: number
   #bytes = 0
-  /** The part of `#bytes` that is in no reserve. */
+  /** The part of `#bytes` that is not in a reserve. */
   #inShared = 0
   #reserve: Frame | undefined
-  /** In the order of arrival. */
+  /** The frames that wait for admission, oldest first. */
   readonly #waiting = new Set<Frame>()
   readonly #apiReserves = new Map<number, Frame>()
-  /** Without empty sets. The api that has waited longest for a reserve comes first. */
+  /**
+   * The waiting frames that fit an API reserve. The API that has waited longest comes first, and no
+   * set is empty.
+   */
   readonly #waitingByApi = new Map<number, Set<Frame>>()
-  /** No waiting frame is smaller. */
+  /** A lower bound on the size of the waiting frames. */
   #leastWaitingBytes = Infinity
 
   /**
-   * @param limitBytes of which `reserveBytes`, at most half, are the reserve; a frame that is larger than the reserve exceeds
-   * the limit
-   * @param options.maxWaiting waiting frames; further ones are refused
+   * @param limitBytes the size of all parts together. A frame that is larger than the reserve can
+   *   exceed it.
+   * @param options.reserveBytes the size of the reserve, which is at most half of the limit
+   * @param options.maxWaiting how many frames may wait. Further ones are refused.
    */
   constructor(
     limitBytes: number,
@@ -93,7 +107,7 @@ export class RequestMemoryPool {
     this.#maxWaiting = options.maxWaiting ?? Infinity
   }
 
-  /** Bytes of all admitted frames. */
+  /** The bytes of all admitted frames. */
   get bytes(): number {
     return this.#bytes
   }
@@ -103,10 +117,10 @@ export class RequestMemoryPool {
   }
 
   /**
-   * Admits a frame before it has arrived.
-   * @param onAdmitted called if it has to wait first, when it is admitted
-   * @param ownKey of its api
-   * @param standing only known connections share the reserve of their api
+   * Asks for the memory of a frame that has not arrived yet.
+   * @param onAdmitted called when the frame is admitted, but only if it had to wait
+   * @param ownKey the frame's API key
+   * @param standing only a `known` connection may use the reserve of its API
    */
   admit(
     bytes: number,
@@ -133,7 +147,7 @@ export class RequestMemoryPool {
     return frame
   }
 
-  /** Counts bytes that are in memory already. */
+  /** Counts bytes that are in memory already. It always succeeds, even above the limit. */
   hold(bytes: number): Allocation {
     const frame = new Frame(bytes, this.#release, () => undefined)
     this.#admitted(frame)
@@ -204,7 +218,7 @@ export class RequestMemoryPool {
     else this.#inShared -= frame.bytes
     let leastBytes = Infinity
     for (const waiting of this.#waiting) {
-      // Thousands may wait, and every request ends here.
+      // Every request ends here, so the loop must not visit thousands of frames that cannot fit.
       if (this.#reserve !== undefined && !this.#fits(this.#leastWaitingBytes)) return
       if (this.#take(waiting)) {
         this.#endWaiting(waiting)
@@ -215,7 +229,7 @@ export class RequestMemoryPool {
   }
 }
 
-/** There is no memory for a frame, and it may not wait: its connection is closed without an answer. */
+/** There is no memory for a frame and it may not wait, so its connection is closed without a response. */
 export class RequestRefusedError extends KafkatsError {
   constructor(bytes: number) {
     super('KAFKATS_INVALID_REQUEST', `no memory for a request of ${bytes} bytes`, {

@@ -4,36 +4,44 @@ import { requestLane } from '../scheduling/lanes.ts'
 
 /** A response that its socket has not taken at once. */
 export interface UnsentResponse {
-  /** The memory that it takes; records that are sent from files take none. */
+  /** The memory that the response takes. Records that are sent from files take none. */
   readonly bytes: number
-  /** Of its request. */
+  /** The lane of its request, which is paused if its responses take too much. */
   readonly lane: Pick<Lane, 'pause'>
-  /** Takes the blame instead, while that keeps the memory within {@link MAX_EXCESS}. */
+  /** A lane to pause instead, as long as all responses stay within {@link MAX_EXCESS}. */
   readonly longLane?: Pick<Lane, 'pause'> | undefined
-  /** Since when it waits for the client to read, as `performance.now()`; undefined while it waits for the broker. */
+  /**
+   * Since when the response has waited for its client to read, as `performance.now()`. Undefined
+   * while it waits for the broker.
+   */
   readonly unreadSince: () => number | undefined
   readonly close: () => void
 }
 
-/** A smaller response takes about as much memory as its connection. */
+/** Smaller responses are not counted. They take about as much memory as their connection. */
 const SMALL_BYTES = 16_384
-/** While the budget is exceeded, a client has this time to take the next piece. */
+/** While the budget is exceeded, a client has this long to read the next piece of its response. */
 const UNREAD_MS = 1000
-/** A lane whose responses take less of the limit is not to blame. */
+/** A lane whose responses take less than this part of the limit is never paused. */
 const SMALL_SHARE = 1 / 8
-/** Times the limit. */
+/**
+ * The multiple of the limit from which a response counts against its own lane, whatever its
+ * `longLane`.
+ */
 const MAX_EXCESS = 3
 
 interface LaneResponses {
   readonly responses: Set<UnsentResponse>
   bytes: number
-  /** Set while the lane is stopped. */
-  goOn?: (() => void) | undefined
+  /** Ends the pause of the lane. It is set while the lane is paused. */
+  resume?: (() => void) | undefined
 }
 
 /**
- * How much memory responses take while they are sent. Above the limit the lanes that take much of it begin no request, and their
- * clients that do not read are closed, those with the largest responses first. Kafka has no such limit.
+ * Limits the memory of responses that wait for their clients to read them
+ * (`kafkats.max.queued.response.bytes`). Above the limit, the lanes that hold much of it start no
+ * requests, and their clients that have stopped reading are disconnected, largest response first.
+ * Kafka has no such limit.
  */
 export class ResponseBudget {
   readonly #limitBytes: number
@@ -54,7 +62,7 @@ export class ResponseBudget {
     this.#count(own, this.#counted(response))
   }
 
-  /** It was sent, or never will be. */
+  /** Stops counting a response that has been sent, or never will be. */
   remove(response: UnsentResponse): void {
     for (const lane of [response.lane, response.longLane]) {
       const own = lane && this.#lanes.get(lane)
@@ -62,10 +70,14 @@ export class ResponseBudget {
     }
   }
 
-  /** Called periodically. It makes room for half of the limit. @param now as `performance.now()` */
+  /**
+   * Disconnects stalled readers of paused lanes until half of the limit is free. The listener calls
+   * it once a second.
+   * @param now as `performance.now()`
+   */
   sweep(now: number): void {
     const unread = [...this.#lanes.values()]
-      .flatMap(({ goOn, responses }) => (goOn === undefined ? [] : [...responses]))
+      .flatMap(({ resume, responses }) => (resume === undefined ? [] : [...responses]))
       .filter(({ unreadSince }) => now - (unreadSince() ?? now) > UNREAD_MS)
     for (const response of unread.sort((a, b) => b.bytes - a.bytes)) {
       if (this.#bytes <= this.#limitBytes / 2) return
@@ -79,21 +91,28 @@ export class ResponseBudget {
     this.#bytes += bytes
     for (const [lane, own] of this.#lanes) {
       if (this.#bytes > this.#limitBytes && own.bytes > this.#limitBytes * SMALL_SHARE) {
-        own.goOn ??= lane.pause()
+        own.resume ??= lane.pause()
       } else {
-        own.goOn?.()
-        own.goOn = undefined
+        own.resume?.()
+        own.resume = undefined
       }
     }
   }
 
-  /** A slow client alone gets a response of any size. */
+  /**
+   * No response counts for more than half of the limit, so one slow client can get a response of
+   * any size.
+   */
   #counted({ bytes }: UnsentResponse): number {
     return Math.min(bytes, this.#limitBytes / 2)
   }
 }
 
-/** A group may grow while a short join or sync waits. Its later requests come by this lane. Undefined for other apis. */
+/**
+ * Returns the `longLane` of a JoinGroup or SyncGroup response, and undefined for other APIs. A
+ * group can grow while such a request waits, so its response may be far larger than its lane
+ * suggests. Pausing that lane would hold up all small groups.
+ */
 export function laneOfGrown(apiKey: number, bytes: number): Lane | undefined {
   const mayGrow = apiKey === APIS.JoinGroup.key || apiKey === APIS.SyncGroup.key
   return mayGrow ? requestLane(apiKey, bytes) : undefined

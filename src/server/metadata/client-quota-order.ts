@@ -33,7 +33,10 @@ export function* listedQuotas(quotas: readonly ClientQuota[], count: number): St
   return yield* mapInSteps(places, (i) => quotas[i] as ClientQuota)
 }
 
-/** One of them. Kafka: image/ClientQuotaDelta.java */
+/**
+ * Orders one quota's entity types and values as Kafka's hash maps list them. Kafka:
+ * image/ClientQuotaDelta.java
+ */
 export function listedQuota({ entity, values }: ClientQuota): ClientQuota {
   return {
     entity: new Map(sizedHashMapOrder([...entity], hashOfKey)),

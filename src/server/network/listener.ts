@@ -30,9 +30,12 @@ export interface ListenerOptions {
   /** How many connections each address has; shared by listeners to which the limit applies together. */
   readonly perAddress?: Map<string, number> | undefined
   readonly budget: RequestMemoryPool
-  /** Of all responses that wait for their readers. */
+  /** The limit on the memory of all responses that wait for their clients to read them. */
   readonly maxResponseBytes: number
-  /** The share of clients that have not authenticated; undefined if they need not. */
+  /**
+   * The memory pool of clients that have not authenticated. Undefined if the listener needs no
+   * authentication.
+   */
   readonly unauthenticatedBudget?: RequestMemoryPool | undefined
   readonly handler: RequestHandler
   readonly onFailure?: ((error: unknown, connection: Connection) => void) | undefined
@@ -42,15 +45,15 @@ export interface ListenerOptions {
   readonly onListenerFailure?: ((error: unknown) => void) | undefined
 }
 
-/** Between two reports of connections above a limit. */
+/** The least time between two log messages about connections above a limit. */
 const NOTE_MS = 60_000
 const SWEEP_MS = 1000
 const SWEPT_AT_ONCE = 200
 /** Connections that wait to be accepted, as far as the system allows it. It resets those for which there is no room. */
 const BACKLOG = 4096
-/** What all connections read before the budget has admitted it, */
+/** How many bytes all connections together may read ahead, without admission to the memory pool. */
 const READ_AHEAD_BYTES = 4 * 1024 * 1024
-/** unless each would get less than this. */
+/** Each connection may read at least this much ahead, however many there are. */
 const MIN_READ_AHEAD_BYTES = 2048
 
 /**
@@ -148,7 +151,8 @@ export class Listener {
   #admit(socket: Socket): (() => void) | undefined {
     const { maxConnections, maxConnectionsPerAddress } = this.#options
     const address = socket.remoteAddress
-    // It has left already. Access control lists can deny an address, so one without an address is not served.
+    // Without an address the client has already left. It is not served, because an ACL might deny
+    // its address.
     if (address === undefined) return void socket.destroy()
     const fromThere = this.#perAddress.get(address) ?? 0
     const all = this.#connections.size + this.#handshaking.size
@@ -179,7 +183,7 @@ export class Listener {
     const release = this.#admit(socket)
     if (release === undefined) return false
     const peer = peerOf(socket)
-    // One that was reset may still wait to be closed.
+    // An earlier socket of the same peer may have been reset and not yet closed.
     this.#handshaking.get(peer)?.socket.destroy()
     this.#handshaking.get(peer)?.forget()
     const forget = (): void => {
@@ -206,7 +210,7 @@ export class Listener {
       handler,
       onFailure,
     })
-    // Asked once, the new socket knows its address for ever.
+    // Reading the address here makes the new socket cache it, so it is still known after a close.
     if (connection.socket.remoteAddress === undefined) connection.close()
     this.#connections.add(connection)
     const forget = (): void => {

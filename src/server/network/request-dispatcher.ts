@@ -12,19 +12,24 @@ import type { ClientSession, RequestContext } from './request-context.ts'
 import { keptName } from '../long-names.ts'
 import { ALL_RIGHTS, type Authorizer } from '../security/authorizer.ts'
 
-/** Checks requests before the handlers: unauthenticated clients are rejected. */
+/** Stands before the handlers, and rejects the requests of clients that have not authenticated. */
 export interface RequestGate {
-  /** Answers a frame that is not a request; undefined for a request. */
+  /**
+   * Answers a raw SASL token, which old clients send without a request header. Returns undefined
+   * for a request.
+   */
   token(frame: Buffer, connection: Connection, session: ClientSession): Promise<Answer> | undefined
-  /** A rejection ends the connection. */
+  /** Lets a request pass, or returns a promise that rejects and so closes the connection. */
   admit(context: RequestContext): 'pass' | Promise<never>
 }
 
 /**
- * From a frame to its handler: header, version, body. A frame that does not parse, and apis and versions that are not
- * served, end the connection without an answer; only ApiVersions answers unknown versions.
+ * Reads a request's header, builds its context and passes it to the handler of its API. As in
+ * Kafka, a malformed frame or an unsupported API or version closes the connection without a
+ * response. Only ApiVersions answers a version that it does not know.
  *
- * Kafka: core/network/SocketServer.scala (Processor.processCompletedReceives), core/server/KafkaApis.scala
+ * Kafka: core/network/SocketServer.scala (Processor.processCompletedReceives),
+ * core/server/KafkaApis.scala
  */
 export class RequestDispatcher {
   readonly #handlers: ReadonlyMap<number, ApiHandler>
@@ -39,7 +44,7 @@ export class RequestDispatcher {
     options: {
       readonly gate?: RequestGate | undefined
       readonly interceptors?: Interceptors | undefined
-      /** Without it everybody may do everything. */
+      /** Without an authorizer, every client may do everything. */
       readonly authorizer?: Authorizer | undefined
     } = {},
   ) {
@@ -49,7 +54,7 @@ export class RequestDispatcher {
     this.#authorizer = options.authorizer
   }
 
-  /** How many requests of each api came since the start. */
+  /** The number of requests since the start, by the name of their API. */
   get requests(): ReadonlyMap<string, number> {
     return this.#requests
   }
@@ -96,6 +101,7 @@ export class RequestDispatcher {
     if (this.#interceptors?.concern(api.key) === true) {
       return this.#interceptors.handle({ frame, context, correlationId }, handler)
     }
+    // Large frames would pile up until the next garbage collection, so they are freed by hand.
     connection.onRelease(() => {
       if (handler.keepsNoBytes === true || !reader.hasLentBytes) freeBuffer(frame)
     })
@@ -112,7 +118,10 @@ export class RequestDispatcher {
   }
 }
 
-/** A client that is newer than the broker learns the supported version, and asks again on the same connection. */
+/**
+ * Tells a client that is newer than the broker which versions it can use. It then asks again on the
+ * same connection.
+ */
 function unknownVersion({ api, versions }: ApiHandler, correlationId: number): Answer {
   const { chunks } = writeResponse(
     API_VERSIONS_RESPONSE,

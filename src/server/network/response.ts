@@ -8,27 +8,30 @@ const FIRST_PIECE_BYTES = 256 * 1024
 const LAST_PIECE_BYTES = 4 * 1024 * 1024
 /** A reader that takes a piece within this time gets a larger one next. */
 const QUICK_MS = 250
-/** Each range of a file takes a call of the system. */
+/** The most parts in one piece. Each range of a file takes a system call. */
 const PIECE_PARTS = 128
-/** Shorter ranges are copied. */
+/** Ranges of files from this size on are sent with `sendfile`. Shorter ones are copied. */
 const SENDFILE_RANGE_BYTES = 65_536
-/** All responses share them when the buffers of `whole-response.ts` are taken. */
+/** The bytes that all responses share for copying, once the buffers of `whole-response.ts` are taken. */
 const COPIED_BYTES = 8 * 1024 * 1024
 const SMALLEST_COPY_BYTES = 4096
-/** Of one response: each may have to be opened first. */
+/** The most files that one response holds open. Each may have to be opened first. */
 const MAX_HELD_FILES = 200
-/** About the memory that a part takes beside its bytes. */
+/** About how much memory a part takes besides its bytes. */
 const PART_BYTES = 100
-/** Of a socket. Node counts only their bytes, but each short one may keep 8 KiB of its pool of buffers alive. */
+/**
+ * The most responses queued on one socket. Node counts only their bytes, but each short one can
+ * keep 8 KiB of its buffer pool alive.
+ */
 const MAX_QUEUED_ANSWERS = 8
 
-/** Since the socket's queue was last seen empty. */
+/** The responses written to each socket since its queue was last seen empty. */
 const queuedAnswers = new WeakMap<Socket, number>()
-/** Responses that are being sent in pieces. */
+/** How many responses are being sent in pieces. */
 let senders = 0
 /** sendfile needs a descriptor of its own for the socket and for each file. These are half of the process's reserve. */
 let freeDescriptors = 64
-/** With the number of responses that hold each. */
+/** The files that responses hold open, each with the number of its holders. */
 const heldFiles = new Map<OpenFile, number>()
 let maxHeldFiles: number | undefined
 
@@ -63,13 +66,16 @@ function writeAndWait(socket: Socket, bytes: Buffer, signal: AbortSignal): Promi
   })
 }
 
-/** How much a reader gets at a time: little at first, and more while it is quick. */
+/** Sizes the pieces of a response: small at first, and larger while the client reads quickly. */
 export class Pace {
   #pieceBytes = FIRST_PIECE_BYTES
-  /** Since when a piece waits for the reader, as `performance.now()`; undefined if none does. */
+  /**
+   * Since when a piece has waited for the client, as `performance.now()`. Undefined if none is
+   * waiting.
+   */
   startedAt: number | undefined
 
-  /** Whatever the reader takes. */
+  /** An upper limit on the size of a piece, however quickly the client reads. */
   maxBytes = Infinity
 
   get pieceBytes(): number {
@@ -80,7 +86,10 @@ export class Pace {
     this.startedAt = performance.now()
   }
 
-  /** A piece was taken. Less than a whole piece does not show that the reader takes more. */
+  /**
+   * Notes that the client has read a piece. A piece below the full size does not show that it could
+   * take more.
+   */
   next(bytes: number): void {
     const now = performance.now()
     const next = nextPieceBytes(this.#pieceBytes, now - (this.startedAt ?? now))
@@ -97,7 +106,7 @@ interface TransferOptions {
 
 /** The end of a long response, which is encoded while it is sent. */
 export interface ResponseTail {
-  /** Of all pieces. */
+  /** The bytes of all pieces together. */
   readonly length: number
   readonly pieces: Iterable<readonly ResponsePart[]>
 }
@@ -134,7 +143,8 @@ export async function transferParts(
 ): Promise<void> {
   const { signal, pace, onProgress } = options
   const bytes = lengthOf(parts)
-  // Its request may have come by a lane of short ones.
+  // A long response takes turns from its first piece on, because its request may have come through
+  // a lane of short ones.
   const waits = bytes >= FIRST_PIECE_BYTES && !LANES.sending.canContinue()
   pace.startedAt = waits ? undefined : performance.now()
   const isShort = !waits && bytes <= pace.pieceBytes && parts.length <= PIECE_PARTS

@@ -2,20 +2,23 @@ import { Socket, type SocketConstructorOpts } from 'node:net'
 import { ReadThrottle, type ThrottledSocket } from '../scheduling/read-throttle.ts'
 import { LANES } from '../scheduling/lanes.ts'
 
-/** The most that is read before it is known what it belongs to. */
+/** The most bytes that are read at once before it is known which frame they belong to. */
 export const CHUNK_BYTES = 65_536
 
-/** Who gets the bytes of a socket. */
+/** The consumer of a socket's bytes. */
 export interface Receiver {
-  /** Asked after each read: memory to read into next, or how many bytes the next chunk may have. */
+  /**
+   * Called after each read. Returns the buffer for the next one, or the largest size of the next
+   * chunk.
+   */
   readonly room: () => Buffer | number
-  /** The receiver may keep it. */
+  /** Delivers a chunk, which the receiver may keep. */
   readonly onChunk: (chunk: Buffer) => void
-  /** So many bytes were read into the start of its {@link room}. */
+  /** Reports that `bytes` were read into the start of the buffer from {@link room}. */
   readonly onFilled: (bytes: number) => void
 }
 
-/** What Node has below a socket. `reading` is what the socket wants. */
+/** Node's internal handle of a socket. `reading` says whether the socket wants to be read. */
 interface Handle {
   readonly reading: boolean
   readStart(): number
@@ -24,15 +27,16 @@ interface Handle {
 
 const throttle = new ReadThrottle()
 
-/** All sockets read their chunks into it, and they are copied at once. */
+/** All sockets read their chunks into this buffer, from which they are copied at once. */
 const shared = Buffer.allocUnsafeSlow(CHUNK_BYTES)
 
 /**
- * Reads an accepted socket as its receiver wants it. Node's streams read 64 KiB at a time, and once more after a pause: a
- * gigabyte for 10,000 connections. Its option `onread` does neither, but servers do not pass it on, so the connection moves to
- * a socket that has it. With TLS, and on a runtime that is built otherwise, chunks come as the stream gives them.
+ * Reads an accepted socket exactly as its receiver asks. Node's streams read 64 KiB at a time, and
+ * once more after a pause, which is a gigabyte for 10,000 connections. The option `onread` avoids
+ * both, but a server cannot pass it, so the handle is moved to a new socket that has it. With TLS,
+ * or on a runtime without such handles, chunks come as the stream delivers them.
  *
- * @param accepted nothing was read from it
+ * @param accepted a socket from which nothing has been read
  * @returns the socket to use from now on
  */
 export function readSocket(accepted: Socket, receiver: Receiver): Socket {
@@ -67,13 +71,16 @@ export function readSocket(accepted: Socket, receiver: Receiver): Socket {
   throttle.add(throttled)
   socket.once('close', () => {
     throttle.delete(throttled)
-    // The server counts its connections by the sockets that it made.
+    // The server counts its connections by the sockets that it created.
     accepted.destroy()
   })
   return socket.resume()
 }
 
-/** Thousands may be reset at the same moment. Node reads no more after a failure, so closing can wait for its turn. */
+/**
+ * Thousands of connections can be reset at once. Node reads no more after an error, so closing them
+ * can wait for its turn.
+ */
 class ClientSocket extends Socket {
   override destroy(error?: NodeJS.ErrnoException): this {
     if (error?.syscall !== 'read') return super.destroy(error)

@@ -1,4 +1,7 @@
-/** What a client's batch may cost, and whether the event loop or another thread checks it. */
+/**
+ * The limits on a client's batch, and whether it is "quick": cheap enough to validate on the event
+ * loop instead of in a worker thread.
+ */
 import { COMPRESSION_TYPES } from '../../records/compression.ts'
 import {
   COMPRESSION_MASK,
@@ -12,29 +15,38 @@ import { COMPRESSED_PER_STEP, type LogAppend, type LogConfig } from '../../stora
 
 export type BatchLimits = Pick<LogAppend, 'bounds' | 'maxDecompressedBytes'>
 
-/** A batch above it that has to be unpacked or compressed is left to another thread; below it that depends on what it unpacks to. */
+/**
+ * A larger batch goes to a worker if it has to be decompressed or compressed. For a smaller one,
+ * its decompressed size decides.
+ */
 const QUICK_BYTES = 64 * 1024
-/** Any batch above it: each two bytes may be a header. */
+/**
+ * A larger batch goes to a worker in any case, because every two of its bytes may be a header to
+ * check.
+ */
 const QUICK_COPIED_BYTES = 4 * 1024 * 1024
 const QUICK_DECOMPRESSED_BYTES = 1024 * 1024
-/** Times its size, which has chosen its lane. */
+/** The highest compression ratio of a quick batch. Its lane was chosen by its compressed size. */
 const QUICK_RATIO = 256
-/** A batch of more records, too: to check one takes up to 0.7 µs, and to write it anew 2 µs. */
+/** Checking a record takes up to 0.7 µs, and rewriting it 2 µs. */
 const QUICK_RECORDS = 4000
-/** And one of more headers: each takes 30 ns, and a batch that is refused is walked three times. */
+/** Checking a header takes 30 ns, and an invalid batch is scanned three times. */
 const QUICK_HEADERS = 200_000
-/** Above it a compression takes long however few its bytes are. */
+/** Above this level zstd is slow even for a few bytes. */
 const QUICK_ZSTD_LEVEL = 12
 
 const HEADERS = 10_000
 const KEY_BYTES = 8 * 1024 * 1024
 
-/** For another thread. @param batchBytes `kafkats.max.batch.bytes` */
+/** The limits in a worker thread. @param batchBytes `kafkats.max.batch.bytes` */
 export function slowLimits(batchBytes: number): BatchLimits {
   return { bounds: { headers: HEADERS, keyBytes: KEY_BYTES, batchBytes, rebuiltItems: 1_000_000 } }
 }
 
-/** For the event loop. A batch that turns out to need more throws DecompressedTooLargeError. */
+/**
+ * The limits on the event loop. A batch that exceeds them throws DecompressedTooLargeError, and
+ * goes to a worker.
+ */
 export function quickLimits(records: Buffer, batchBytes: number): BatchLimits {
   return {
     bounds: {
@@ -51,13 +63,16 @@ export function quickLimits(records: Buffer, batchBytes: number): BatchLimits {
   }
 }
 
-/** An incomplete batch of any length may follow the first. The log only looks at its header. */
+/** Cuts off an incomplete second batch behind its header, which is all that the log looks at. */
 export function withoutLongRest(records: Buffer): Buffer {
   const end = records.readInt32BE(SIZE_POSITION) + LOG_OVERHEAD_BYTES + RECORD_BATCH_OVERHEAD
   return records.length > end ? records.subarray(0, end) : records
 }
 
-/** Whether its header lets the event loop try it. One that is too large is refused for that alone, which is quick. */
+/**
+ * Whether the batch's header suggests that it is quick. A batch above the size limit is, because
+ * rejecting it costs nothing.
+ */
 export function looksQuick(records: Buffer, config: LogConfig, batchBytes: number): boolean {
   const { compressionType, maxMessageBytes } = config
   const bytes = records.readInt32BE(SIZE_POSITION) + LOG_OVERHEAD_BYTES

@@ -9,19 +9,28 @@ import { partitionKey, type Partition } from './partition.ts'
 import type { DelayedOperation } from './purgatory.ts'
 import { LANES } from '../scheduling/lanes.ts'
 
-/** About the memory that a partition takes while it waits for its replicas. */
+/** About how much memory a request takes for each partition while it waits for replicas. */
 export const WAITING_PARTITION_BYTES = 1024
 
-/** What is waited for at one partition. `now` is the partition at that moment, or why this node does not serve it. */
+/**
+ * What a request waits for in one partition. `now` is the partition at that moment, or the reason
+ * why this broker no longer serves it.
+ */
 export interface AwaitedOutcome<T> {
   readonly partition: Partition
-  /** Undefined as long as it has to wait. An outcome stays: the partition may be led by another node a moment later. */
+  /**
+   * Returns undefined while the wait goes on. The first outcome is final, even if the leader
+   * changes afterwards.
+   */
   readonly outcome: (now: Partition | ErrorName) => T | undefined
-  /** In place of an outcome when the time is over. */
+  /** Gives the outcome if the time runs out first. */
   readonly timedOut: (now: Partition | ErrorName) => T
 }
 
-/** Resolves when all partitions have an outcome, or after `timeoutMs`; in their order. */
+/**
+ * Resolves with one outcome for each partition, in their order, when all have one or `timeoutMs`
+ * have passed.
+ */
 export function whenAllHaveOutcomes<T>(
   replicas: ReplicaManager,
   awaited: readonly AwaitedOutcome<T>[],
@@ -34,13 +43,13 @@ export function whenAllHaveOutcomes<T>(
       replicas.fetches.tryCompleteElseWatch(operation, timeoutMs, options)
     })
   if (awaited.length <= MANY_ELEMENTS) return watch(awaited)
-  // Each piece listens.
+  // A large request waits as several operations, each of which listens to the signal.
   if (options.hurry !== undefined) setMaxListeners(0, options.hurry)
   const watchInSteps = function* (): Steps<Promise<readonly T[]>> {
     const pieces: Promise<readonly T[]>[] = []
     for (let from = 0; from < awaited.length; from += MANY_ELEMENTS) {
       const piece = watch(awaited.slice(from, from + MANY_ELEMENTS))
-      piece.catch(() => undefined) // thrown when it is waited for, some turns later
+      piece.catch(() => undefined) // The failure is thrown below, some turns later.
       pieces.push(piece)
       yield
     }
@@ -56,7 +65,7 @@ class DelayedOutcomes<T> implements DelayedOperation {
   readonly #complete: (outcomes: readonly T[]) => void
   readonly fail: (error: unknown) => void
   readonly #outcomes: (T | undefined)[]
-  /** Where in `#awaited` the partitions without an outcome are, by their keys. */
+  /** The indexes in `#awaited` of the partitions that have no outcome yet, by their keys. */
   readonly #open = new Map<string, number[]>()
 
   constructor(

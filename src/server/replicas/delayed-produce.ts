@@ -3,18 +3,19 @@ import { whenAllHaveOutcomes } from './delayed-outcomes.ts'
 import type { ReplicaManager } from './replica-manager.ts'
 import type { Partition } from './partition.ts'
 
-/** What was appended to a partition, up to `endOffset` (excluded). */
+/** An append to a partition, which ends before `endOffset`. */
 export interface ReplicatedAppend {
   readonly partition: Partition
   readonly endOffset: bigint
 }
 
 /**
- * Waits until all in-sync replicas have what was appended. After the time the records stay in the log, and may still be replicated.
+ * Waits until all in-sync replicas have the appended records. After a timeout the records stay in
+ * the log, and may still be replicated.
  *
  * Kafka: core/server/DelayedProduce.scala
- * @param hurry its abort ends the time
- * @returns an error for each of `appends`, `NONE` for one that is replicated
+ * @param hurry if it aborts, the wait times out early
+ * @returns an error for each of `appends`, which is `NONE` if it has been replicated
  */
 export function whenReplicated(
   replicas: ReplicaManager,
@@ -26,7 +27,8 @@ export function whenReplicated(
     partition,
     outcome: (now: Partition | ErrorName): ErrorName | undefined => {
       if (typeof now === 'string') return now
-      // Led again after another leader, or created again, the log may hold other records at these offsets.
+      // If another broker has led meanwhile, or the topic was recreated, these offsets may hold
+      // other records.
       const isSame = now.leaderEpoch === partition.leaderEpoch && now.topicId === partition.topicId
       if (!isSame) return 'NOT_LEADER_OR_FOLLOWER'
       return now.followers === undefined ? 'NONE' : now.followers.replicationOf(endOffset)

@@ -5,28 +5,44 @@ import { type BrokerLogs, type Log, parsePartitionFolder } from '../../storage/i
 import { isInternalTopic } from './partition.ts'
 import type { ProducedBatch } from './produce-records.ts'
 
-/** A producer takes a quarter of it in each of its partitions. */
-const HEAP_BYTES_A_PRODUCER = 2000
-/** Their table grows in one step, and their snapshot is one write. */
+/**
+ * One producer's state in one partition is allowed for this many bytes of heap. It takes about a
+ * quarter of them.
+ */
+const HEAP_BYTES_PER_PRODUCER = 2000
+/** A partition's table of producers grows in one step, and its snapshot is one write. */
 const MAX_PER_PARTITION = 350_000
-/** A coordinator cannot wait for a new segment, so the snapshot of its partition is also encoded in one step. */
+/**
+ * Coordinators append synchronously, so a roll of their partitions also encodes the snapshot in one
+ * step.
+ */
 const MAX_PER_COORDINATOR = 50_000
-/** A fetch of committed records lists in one step all that were open at its offset and aborted. */
+/** A read_committed fetch lists, in one step, every aborted transaction that was open at its offset. */
 const MAX_OPEN_TRANSACTIONS = 10_000
-/** To count them takes a look at every log. */
+/** The producers of all logs are counted at most this often, because that visits every log. */
 const COUNT_MS = 1000
-/** Clients wait so long for an answer, so batches that they sent before they knew of a refusal have come by then. */
+/**
+ * The default `request.timeout.ms`. Batches that were in flight behind a rejected one have arrived
+ * by then.
+ */
 const IN_FLIGHT_MS = 30_000
 const REFUSED_KEPT = 16
 
-/** Of producers that a log does not know. */
+/** The recently rejected batches of producers that a log does not know yet. */
 interface Refusals {
   readonly lastAt: number
-  /** The lowest of each; undefined if there were more than {@link REFUSED_KEPT}. */
+  /**
+   * The lowest rejected sequence of each producer, or undefined if there were more than {@link
+   * REFUSED_KEPT}.
+   */
   readonly sequences: ReadonlyMap<bigint, number> | undefined
 }
 
-/** A partition keeps each producer id for a day, and clients may make up any number. Kafka runs out of memory then (KIP-936). */
+/**
+ * Limits the state of idempotent producers. A partition remembers each producer id for a day, and a
+ * client that creates a producer for each record soon has millions. Kafka runs out of memory then
+ * (KIP-936).
+ */
 export class ProducerLimit {
   readonly #logs: Pick<BrokerLogs, 'opened'>
   readonly #most: number
@@ -34,16 +50,16 @@ export class ProducerLimit {
   #countedAt = -Infinity
   readonly #refusals = new WeakMap<Log, Refusals>()
 
-  /** @param most of all partitions together; those that come within a second may exceed it */
+  /** @param most the limit for all partitions together. The producers of one second may exceed it. */
   constructor(
     logs: Pick<BrokerLogs, 'opened'>,
-    most = getHeapStatistics().heap_size_limit / HEAP_BYTES_A_PRODUCER,
+    most = getHeapStatistics().heap_size_limit / HEAP_BYTES_PER_PRODUCER,
   ) {
     this.#logs = logs
     this.#most = most
   }
 
-  /** Why a client's batch has to be sent again; undefined if the log may take it. */
+  /** Returns the retriable error for a client's batch, or undefined if the log may take it. */
   refusalOf(log: Log, batch: ProducedBatch): ErrorName | undefined {
     const { producerId, isTransactional, baseSequence } = batch
     if (!this.admits(log, producerId, isTransactional)) {
@@ -54,13 +70,15 @@ export class ProducerLimit {
     if (recent === undefined || !isNew(log, producerId)) return undefined
     const highest =
       recent.sequences === undefined ? 0 : (recent.sequences.get(producerId) ?? Infinity)
-    // Every client retries it.
+    // Every client retries this error.
     return baseSequence > highest ? 'NOT_ENOUGH_REPLICAS' : undefined
   }
 
   /**
-   * A batch was refused for a limit, and will be sent again. A log takes any sequence from a producer that it does not know, so its
-   * later batches are refused for a while. If such producers are many, all of them must begin with 0.
+   * Notes that a limit has rejected a batch, which its producer will send again. A log accepts any
+   * first sequence from an unknown producer, so the producer's next batch could overtake it. Its
+   * later batches are therefore rejected for a while. If there are too many such producers to
+   * track, every unknown producer must start at sequence 0.
    */
   refused(log: Log, { producerId, baseSequence }: ProducedBatch): void {
     if (!isNew(log, producerId)) return
@@ -82,9 +100,9 @@ export class ProducerLimit {
   }
 
   /**
-   * Whether the log knows the producer, or there is room for it.
-   * @param producerId −1 for none
-   * @param isTransactional the same for its transaction
+   * Whether the log knows the producer already or has room for it.
+   * @param producerId −1 for a producer that is not idempotent
+   * @param isTransactional whether there must also be room for its transaction
    */
   admits(log: Log, producerId: bigint, isTransactional = false): boolean {
     if (producerId < 0n) return true
@@ -100,7 +118,7 @@ export class ProducerLimit {
       this.#countedAt = now
       this.#count = 0
       for (const { log: each, writeFailure } of this.#logs.opened.values()) {
-        // One that is only read would be replayed for it.
+        // Counting the producers of a read-only log would have to replay it.
         if (writeFailure !== undefined) continue
         this.#count += each.producerState.size + each.producerState.verificationCount
       }

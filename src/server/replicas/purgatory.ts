@@ -1,18 +1,18 @@
 import { type Lane, TIME_SLICE_MS } from '../../concurrency/scheduler.ts'
 import { LANES } from '../scheduling/lanes.ts'
 
-/** A request that waits for an event, or for its time to pass. */
+/** A request that waits until an event completes it or its time has passed. */
 export interface DelayedOperation {
-  /** What it waits for, such as `orders-0`. */
+  /** The keys of the events that it waits for, such as `orders-0`. */
   readonly keys: readonly string[]
   /**
-   * Completes the operation if possible, and then returns true; it is not called again.
-   * @param key whose event it is; undefined for the first attempt
+   * Completes the operation if it can. Once it has returned true, it is not called again.
+   * @param key the key of the event, or undefined for the attempt before the wait
    */
   tryComplete(key?: string): boolean
-  /** Its time has passed: answers with what is available. */
+  /** Completes the operation with whatever is available, because its time has passed. */
   expire(): void
-  /** One of the two above has thrown: answers with that error, and must not throw. */
+  /** Ends the operation with the error that one of the methods above has thrown. It must not throw. */
   fail(error: unknown): void
 }
 
@@ -29,23 +29,28 @@ export interface WaitLanes {
 interface Waiting {
   readonly operation: DelayedOperation
   readonly timer: NodeJS.Timeout
-  /** Of its next event. */
+  /** The lane of its next attempt. */
   lane: Pick<Lane, 'run'>
   readonly laterLane: Pick<Lane, 'run'>
-  /** The keys of events that it was not tried for yet. */
+  /** The keys that have had an event since the operation was last tried for them. */
   events: Set<string> | undefined
-  /** Stops listening to the signals. */
+  /** Removes its listeners from the abort signals. */
   readonly forget: () => void
 }
 
 /**
- * Requests that cannot be answered yet, by what they wait for. {@link check} reports an event; the operations that it
- * completes run after the caller has returned, never inside an append.
+ * Holds the requests that cannot be answered yet, by the keys that they wait for. {@link check}
+ * reports an event. The operations that it may complete are tried after its caller has returned, so
+ * never in the middle of an append.
  *
- * Kafka: server/purgatory/DelayedOperationPurgatory.java (there with locks and a wheel; here one thread and its timers)
+ * Kafka: server/purgatory/DelayedOperationPurgatory.java. That has locks and a timing wheel, where
+ * one thread and Node's timers suffice here.
  */
 export class Purgatory {
-  /** Without those that have not been tried for the key's last event: a run of appends looks at a crowd once. */
+  /**
+   * The operations that watch each key. An event removes them until they have been tried, so that a
+   * burst of appends wakes each only once.
+   */
   readonly #byKey = new Map<string, Set<Waiting>>()
   readonly #waiting = new Set<Waiting>()
   #checks: Set<string> | undefined
@@ -53,12 +58,12 @@ export class Purgatory {
   #isStopped = false
   readonly #lane: Pick<Lane, 'run'>
 
-  /** @param lane thousands may wait for the same event, or until the same moment */
+  /** @param lane the lane of the operations that name none of their own */
   constructor(lane: Pick<Lane, 'run'> = LANES.purgatory) {
     this.#lane = lane
   }
 
-  /** Of all operations together, which is what their memory depends on. */
+  /** The number of keys of all operations together, which is what their memory depends on. */
   get keyCount(): number {
     return this.#keyCount
   }
@@ -68,9 +73,10 @@ export class Purgatory {
   }
 
   /**
-   * Completes the operation now if it can be, else keeps it until an event completes it or `delayMs` have passed.
-   * @param options.signal its abort drops the operation
-   * @param options.hurry its abort ends the delay
+   * Completes the operation now if it can. Otherwise it keeps the operation until an event
+   * completes it or `delayMs` have passed.
+   * @param options.signal if it aborts, the operation is dropped without being completed
+   * @param options.hurry if it aborts, the operation expires early
    */
   tryCompleteElseWatch(
     operation: DelayedOperation,
@@ -112,7 +118,7 @@ export class Purgatory {
     else watchers.add(waiting)
   }
 
-  /** Reports an event of `key`: operations that wait for it are tried as soon as the caller has returned. */
+  /** Reports an event. The operations that wait for `key` are tried once the caller has returned. */
   check(key: string): void {
     if (!this.#byKey.has(key)) return
     if (this.#checks === undefined) {
@@ -122,7 +128,7 @@ export class Purgatory {
     this.#checks.add(key)
   }
 
-  /** Expires all operations at once, also those that come later; for a stop. */
+  /** Expires every operation, and from now on every new one. The broker calls this when it shuts down. */
   expireAll(): void {
     this.#isStopped = true
     for (const waiting of [...this.#waiting]) this.#try(waiting, () => this.#expire(waiting))
@@ -148,15 +154,15 @@ export class Purgatory {
   }
 
   /**
-   * Tries it for the events so far, in several turns if that takes long.
-   * @param then called after `left` events at the latest, however many come meanwhile
+   * Tries an operation for each of its pending events, in several turns if that takes long.
+   * @param then called after at most `left` events, however many more arrive meanwhile
    */
   #try(waiting: Waiting, then?: () => void, left = waiting.events?.size ?? 0): void {
     const { operation, events, lane } = waiting
     waiting.lane = waiting.laterLane
     const endMs = performance.now() + TIME_SLICE_MS
     for (const key of events ?? []) {
-      // The completion of another may have completed this one, too.
+      // Completing another operation may have completed this one too.
       if (!this.#waiting.has(waiting)) return
       if (then !== undefined && left-- === 0) break
       events?.delete(key)
@@ -182,7 +188,10 @@ export class Purgatory {
   }
 }
 
-/** @returns whether the operation has ended; a failure ends the operation, never the process */
+/**
+ * Runs one of an operation's methods. An error fails the operation, not the process. @returns
+ * whether it has ended
+ */
 function attempt(operation: DelayedOperation, step: () => unknown): boolean {
   try {
     return step() !== false

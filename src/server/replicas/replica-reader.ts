@@ -108,4 +108,3 @@ export function checkLeaderEpoch(known: number, leaderEpoch: number): ErrorName 
   if (known < 0 || known === leaderEpoch) return undefined
   return known < leaderEpoch ? 'FENCED_LEADER_EPOCH' : 'UNKNOWN_LEADER_EPOCH'
 }
-

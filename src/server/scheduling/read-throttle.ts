@@ -1,31 +1,31 @@
 import { setImmediate } from 'node:timers'
 
-/** The event loop asks the system for 1024 ready sockets at a time, and at once for more if it has got so many. */
+/** libuv polls for 1,024 ready sockets at a time, and polls again at once if it gets that many. */
 const SOCKETS_PER_TURN = 1000
-/** So many are read again from each later turn on. */
+/** How many held sockets are released in each later turn. */
 const RELEASED_PER_TURN = 250
-/** A client that has sent something within this time is at work, and is not held. */
-const AT_WORK_MS = 50
+/** A socket that was read this recently belongs to an active client, and is never held. */
+const ACTIVE_MS = 50
 
 /** A socket as {@link ReadThrottle} sees it. */
 export interface ThrottledSocket {
-  /** For {@link ReadThrottle}: when it was last read. */
+  /** When the socket was last read. The throttle maintains it. */
   readAtMs: number
-  /** It is not read until `release`, unless its owner asks for that. */
+  /** Stops reading the socket until `release` is called, or until its owner resumes it. */
   readonly hold: () => void
   readonly release: () => void
 }
 
 /**
- * Spreads the reads of thousands of sockets that are ready together over several turns. Node would read them all before anything else,
- * some 15 µs each.
+ * Spreads the reads over several turns when thousands of sockets become ready together. Node would
+ * read them all, at about 15 µs each, before it does anything else.
  */
 export class ReadThrottle {
   readonly #now: () => number
   readonly #free = new Set<ThrottledSocket>()
-  /** In the order of their release. */
+  /** The sockets that are not being read, in the order in which they will be released. */
   readonly #held = new Set<ThrottledSocket>()
-  /** Undefined before the first read of a turn. */
+  /** When the first read of this turn happened, if there was one. */
   #turnMs: number | undefined
   #count = 0
 
@@ -50,7 +50,7 @@ export class ReadThrottle {
     socket.readAtMs = now
     if (!isFirst || ++this.#count !== SOCKETS_PER_TURN) return
     for (const each of this.#free) {
-      if (each.readAtMs >= turnMs - AT_WORK_MS) continue
+      if (each.readAtMs >= turnMs - ACTIVE_MS) continue
       this.#free.delete(each)
       this.#held.add(each)
       each.hold()

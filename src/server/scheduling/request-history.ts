@@ -3,47 +3,55 @@ import type { Standing } from '../memory/request-memory-pool.ts'
 import type { Lane } from '../../concurrency/scheduler.ts'
 import { requestLane } from './lanes.ts'
 
+/** A produce request that holds its frame for longer marks its connection as slow. */
 const SLOW_FRAME_MS = 1000
-/** A quick request in between does not end it. */
+/** How long a connection then counts as slow, even if later requests are quick. */
 const SLOW_STANDING_MS = 10_000
 
-/** A client that closes its side sooner after a request may only have nothing more to send. */
+/** A client that closes its side sooner than this after a request may just have nothing more to send. */
 const PATIENCE_MS = 1000
-/** The keys of apis that are only sent for their answers, which may be long. */
-const QUESTIONS: ReadonlySet<number> = new Set(
+/** The keys of the APIs that change nothing and may have long responses. */
+const QUERIES: ReadonlySet<number> = new Set(
   Object.values(APIS)
     .filter(({ name }) => /^(Metadata|OffsetFetch|List)|Describe/.test(name))
     .map(({ key }) => key),
 )
 
-/** What the earlier requests of a connection say about the cost of its next one. */
+/** Predicts the cost of a connection's next request from its earlier ones. */
 export class RequestHistory {
-  /** The size of its responses of each api, by key, which halves with each short one; an unknown key ends the connection. */
+  /**
+   * The recent size of the responses of each API. It follows a larger response at once, and halves
+   * with each smaller one. An unknown API key closes the connection, so the map stays small.
+   */
   readonly #responseBytes = new Map<number, number>()
-  /** Undefined unless the handler of Produce has a frame. */
+  /** Since when a produce request has held its frame, if one does. */
   #producesSince: number | undefined
-  /** Undefined unless one of the {@link QUESTIONS} waits for its answer. */
-  #asksSince: number | undefined
+  /** Since when one of the {@link QUERIES} has waited for its response, if one does. */
+  #querySince: number | undefined
   #impliedBytes = 0
   #slowUntil = -Infinity
 
   /**
-   * Whether a client that closes its side now has given up on its request. Its retries would pile up behind it.
-   * @param nextKeys of the frames that were not taken; writes among them still count
+   * Whether a client that closes its side now has timed out on a query. The broker then drops the
+   * query, because the client's retries would otherwise pile up behind it.
+   * @param nextKeys the API keys of the pipelined frames. If any of them may write, nothing is
+   *   dropped.
    */
   isGivenUp(nextKeys: readonly number[]): boolean {
-    const waitedMs = performance.now() - (this.#asksSince ?? Infinity)
-    return waitedMs > PATIENCE_MS && nextKeys.every((key) => QUESTIONS.has(key))
+    const waitedMs = performance.now() - (this.#querySince ?? Infinity)
+    return waitedMs > PATIENCE_MS && nextKeys.every((key) => QUERIES.has(key))
   }
 
-  /** Of the next request, which has arrived. */
+  /** Chooses the lane of a request whose frame has arrived. */
   laneOf(apiKey: number, frameBytes: number): Lane {
-    if (QUESTIONS.has(apiKey)) this.#asksSince ??= performance.now()
-    // A consumer that catches up asks as one does that has nothing to read.
+    if (QUERIES.has(apiKey)) this.#querySince ??= performance.now()
+    // The fetch of a consumer that is catching up looks like that of an idle one. Only its last
+    // response tells them apart.
     const before = this.#responseBytes.get(apiKey)
     return requestLane(apiKey, Math.max(frameBytes, before ?? 0), before === undefined)
   }
 
+  /** Tells the request memory pool which reserve the next frame may use. */
   standingOf(apiKey: number): Standing {
     if (apiKey === APIS.Produce.key && performance.now() < this.#slowUntil) return 'slow'
     return this.#responseBytes.has(apiKey) ? 'known' : 'new'
@@ -53,7 +61,7 @@ export class RequestHistory {
     if (apiKey === APIS.Produce.key) this.#producesSince = performance.now()
   }
 
-  /** Only the first call for a frame counts. */
+  /** Notes that the request no longer holds its frame. Only the first call for a frame counts. */
   frameReleased(): void {
     if (this.#producesSince === undefined) return
     const now = performance.now()
@@ -61,7 +69,7 @@ export class RequestHistory {
     this.#producesSince = undefined
   }
 
-  /** The request in progress counts as one with a response of this size at least. */
+  /** Makes the response to the request in progress count as at least `bytes` long. */
   implies(bytes: number): void {
     this.#impliedBytes = bytes
   }
@@ -70,6 +78,6 @@ export class RequestHistory {
     const before = this.#responseBytes.get(apiKey) ?? 0
     this.#responseBytes.set(apiKey, Math.max(bytes, this.#impliedBytes, before >>> 1))
     this.#impliedBytes = 0
-    this.#asksSince = undefined
+    this.#querySince = undefined
   }
 }

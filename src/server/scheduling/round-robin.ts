@@ -1,12 +1,15 @@
 import { FairQueue } from '../../collections/queues.ts'
 import type { Work } from '../../concurrency/scheduler.ts'
 
-/** Work that takes one place in a lane. Its owners have that place in turns, so the crowd of one does not stand before the others. */
+/**
+ * Lets several owners share one place in a lane by taking turns, so that the backlog of one does
+ * not delay the others.
+ */
 export class RoundRobin {
   readonly #queueUp: (work: Work) => void
   readonly #waiting = new FairQueue<object, Work>()
 
-  /** @param queueUp takes a place in the lane, and calls back later */
+  /** @param queueUp queues work in the lane. It must never call back synchronously. */
   constructor(queueUp: (work: Work) => void) {
     this.#queueUp = queueUp
   }

@@ -1,11 +1,14 @@
 const SLOW_MS = 1
-/** A slow read adds so much to the score of its log, and another takes one away. */
+/** A slow read adds this much to the score of its log, and a fast read subtracts 1. */
 const SLOW_SCORE = 10
-/** A pause of the process makes any read slow, but seldom three of one log. */
+/** It takes three slow reads to mark a log, because a garbage collection can make any one read slow. */
 const SLOW_FROM = 2.5 * SLOW_SCORE
 const MAX_SCORE = 5 * SLOW_SCORE
 
-/** Logs whose reads take long: for a sparse index, many aborted transactions, or the disk. A request does not show that. */
+/**
+ * Remembers which logs have been slow to read, because of the disk, a sparse index or many aborted
+ * transactions. Nothing in a fetch request shows that.
+ */
 export class SlowReads {
   readonly #scores = new WeakMap<object, number>()
 

@@ -24,7 +24,10 @@ export interface ScramVerifier {
 
 /** Clients of Kafka refuse fewer. */
 export const MIN_SCRAM_ITERATIONS = 4096
-/** The server computes them, too. */
+/**
+ * Upper limit on PBKDF2 iterations. The broker derives keys itself, so a higher count would cost it
+ * CPU time.
+ */
 export const MAX_SCRAM_ITERATIONS = 1_000_000
 export const SALT_BYTES = 16
 const NONCE_BYTES = 18

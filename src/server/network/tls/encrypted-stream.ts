@@ -11,7 +11,10 @@ import { LANES } from '../../scheduling/lanes.ts'
 const FEW_RECORDS = 5
 /** A read of less is a small request, which does not wait behind those of producers. */
 const SHORT_BYTES = 1024
-/** A crowd that wakes after so long does not stand before clients at work. Idle consumers ask twice in this time. */
+/**
+ * After this much silence, a connection's next short read is decrypted in a separate lane, so that
+ * many clients waking together do not delay active ones. Idle consumers fetch twice in this time.
+ */
 const QUIET_MS = 1000
 /** After a client's `close_notify` TLS drops all that follows, without an error. */
 const MAX_HANDSHAKE_BYTES = 4 * MAX_HELLO_BYTES
