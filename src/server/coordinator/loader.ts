@@ -1,27 +1,127 @@
 import type { Steps } from '../../concurrency/steps.ts'
+import type { CoordinatorLogReader } from './log-reader.ts'
 
-/** Records that a coordinator reads at a time: 5 to 10 ms, and four times as long in code that has not run before. */
-export const RECORDS_PER_SLICE = 500
-/** Partitions that it begins to read at a time, even empty ones: their logs may have to be opened and recovered. */
-export const PARTITIONS_PER_SLICE = 8
-/** Enough for the 50 partitions of a new topic. A client can create it with 10,000. */
+/** How many records one slice replays. That takes 5 to 10 ms, or four times as long before the code is warm. */
+const RECORDS_PER_SLICE = 500
+/** How many partitions one slice starts to read. Even an empty one may have to be opened and recovered. */
+const PARTITIONS_PER_SLICE = 8
+/** How many slices a request for all groups or transactions may load. It is enough for the 50 partitions of a new topic. */
 const SLICES_PER_REQUEST = 8
-/** As many small records take as long to read as a KiB of a large one. */
-const RECORDS_PER_KIB = 16
 
-/** How many records one counts for when a coordinator reads its log in slices: it may list thousands of partitions. */
-export function weightOf({
-  key,
-  value,
-}: {
-  readonly key: Buffer | null
-  readonly value: Buffer | null
-}): number {
-  return 1 + RECORDS_PER_KIB * Math.floor(((key?.length ?? 0) + (value?.length ?? 0)) / 1024)
+/** One partition of a coordinator's topic, as far as it has been loaded. */
+export interface PartitionLoad<State> {
+  readonly reader: CoordinatorLogReader
+  /** What the coordinator keeps for the partition. */
+  readonly state: State
+  status: 'loading' | 'loaded' | 'failed'
+}
+
+/** What differs between the coordinators of groups and of transactions. */
+export interface LoadPolicy<State> {
+  readonly partitionCount: () => number
+  readonly serves: (partition: number) => boolean
+  /** Whether another partition may start loading now. By default it always may. */
+  readonly mayBegin?: () => boolean
+  /** Sets up the replay of a partition, which must pass the weight of each record to `count`. */
+  readonly begin: (
+    partition: number,
+    count: (weight: number) => void,
+  ) => Pick<PartitionLoad<State>, 'reader' | 'state'>
+  readonly onLoaded: (partition: number, state: State) => void
+  /** Decides what an error of the reader means: `loaded` keeps the records before it. */
+  readonly onError: (partition: number, state: State, error: unknown) => 'loaded' | 'failed'
 }
 
 /**
- * Loads the rest of a coordinator's topic if that is little, a slice in each step.
+ * Replays the partitions of a coordinator's topic into memory, a slice at a time. A partition gets
+ * its first slice when a request needs it, which is all that a small one takes. The coordinator
+ * loads the rest in the background with {@link loadNext}.
+ *
+ * Kafka: coordinator/common/runtime/CoordinatorLoader.java
+ */
+export class CoordinatorLoader<State> {
+  readonly #policy: LoadPolicy<State>
+  /** In the order in which they started, so that those that clients have asked for come first. */
+  readonly #loads = new Map<number, PartitionLoad<State>>()
+  /** The weight of all records replayed so far. */
+  #replayed = 0
+
+  constructor(policy: LoadPolicy<State>) {
+    this.#policy = policy
+  }
+
+  /** The partitions whose loading has started, by their numbers. */
+  get loads(): ReadonlyMap<number, Readonly<PartitionLoad<State>>> {
+    return this.#loads
+  }
+
+  /** Returns the status of a partition for a request. Only the first request reads, because hundreds of clients may be retrying. */
+  demand(partition: number): PartitionLoad<State>['status'] {
+    return this.#loads.get(partition)?.status ?? this.#load(partition, RECORDS_PER_SLICE)
+  }
+
+  /** Loads one slice of the first partition that is not finished. @returns false if there is none */
+  loadNext(): boolean {
+    const { partitionCount, serves } = this.#policy
+    for (const partition of [...this.#loads.keys(), ...Array(partitionCount()).keys()]) {
+      const status = this.#loads.get(partition)?.status ?? 'loading'
+      if (status !== 'loading' || !serves(partition)) continue
+      this.#load(partition, RECORDS_PER_SLICE)
+      this.#loads.get(partition)?.reader.unpack()
+      return true
+    }
+    return false
+  }
+
+  /** Loads one slice, which may span several small partitions. @returns whether all are finished */
+  loadSlice(): boolean {
+    const end = this.#replayed + RECORDS_PER_SLICE
+    const most = this.#loads.size + PARTITIONS_PER_SLICE
+    for (const partition of this.#served()) {
+      const status = this.#load(partition, end - this.#replayed)
+      if (status === 'loading' || this.#loads.size >= most) return false
+    }
+    return true
+  }
+
+  /** Loads all partitions without a pause, however long that takes. */
+  loadAll(): void {
+    for (const partition of this.#served()) this.#load(partition, Infinity)
+  }
+
+  /** Forgets a partition's load, so that it starts again when it is needed. */
+  unload(partition: number): void {
+    this.#loads.delete(partition)
+  }
+
+  *#served(): Generator<number, void, void> {
+    const { partitionCount, serves } = this.#policy
+    for (let partition = 0; partition < partitionCount(); partition++) {
+      if (serves(partition)) yield partition
+    }
+  }
+
+  #load(partition: number, records: number): PartitionLoad<State>['status'] {
+    const policy = this.#policy
+    let load = this.#loads.get(partition)
+    if (load === undefined) {
+      if (policy.mayBegin?.() === false) return 'loading'
+      const begun = policy.begin(partition, (weight) => (this.#replayed += weight))
+      this.#loads.set(partition, (load = { ...begun, status: 'loading' }))
+    }
+    if (load.status !== 'loading') return load.status
+    try {
+      if (load.reader.read(records)) load.status = 'loaded'
+    } catch (error) {
+      load.status = policy.onError(partition, load.state, error)
+    }
+    if (load.status === 'loaded') policy.onLoaded(partition, load.state)
+    return load.status
+  }
+}
+
+/**
+ * Loads the rest of a coordinator's topic for a request, if that takes only a few slices.
  * @param loadSlice returns whether all is loaded
  * @returns whether all is loaded in the last step
  */

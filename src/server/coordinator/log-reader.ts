@@ -3,7 +3,20 @@ import { batchAt, offsetAfter } from '../../records/batches.ts'
 import type { LogRecord } from '../../records/record.ts'
 import { withUnpacked, type BatchCodecs } from '../../storage/index.ts'
 import type { Steps } from '../../concurrency/steps.ts'
-import { weightOf } from './loader.ts'
+
+/** One KiB of a large record takes about as long to replay as this many small records. */
+const RECORDS_PER_KIB = 16
+
+/** How many small records a record counts for in a slice. One record may list thousands of partitions. */
+export function weightOf({
+  key,
+  value,
+}: {
+  readonly key: Buffer | null
+  readonly value: Buffer | null
+}): number {
+  return 1 + RECORDS_PER_KIB * Math.floor(((key?.length ?? 0) + (value?.length ?? 0)) / 1024)
+}
 
 /** A partition of a coordinator's topic, and what to do with its batches. Batches and records are valid during a call only. */
 export interface Replay {

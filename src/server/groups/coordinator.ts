@@ -11,7 +11,7 @@ import {
   runToCompletion,
   type Steps,
 } from '../../concurrency/steps.ts'
-import { ClassicGroup, CONSUMER_PROTOCOL_TYPE } from './classic-group.ts'
+import { CONSUMER_PROTOCOL_TYPE } from './classic-group.ts'
 import { ClassicMembers } from './consumer/classic-members.ts'
 import {
   ConsumerMembership,
@@ -31,19 +31,12 @@ import {
   type DescribedGroup,
   type ListedGroup,
 } from './description.ts'
-import {
-  refusedJoin,
-  refusedSync,
-  type GroupAssignments,
-  type JoinAnswer,
-  type LeaveAnswer,
-  type SyncAnswer,
-} from './answers.ts'
+import { refusedSync, type JoinAnswer, type LeaveAnswer, type SyncAnswer } from './answers.ts'
 import { guarded, RestartableTimer, SYSTEM_CLOCK, type Clock } from '../scheduling/clock.ts'
 import { type Leaving, leavingAtOnce } from './leaving.ts'
 import { loadIfSmall } from '../coordinator/loader.ts'
-import { GroupLog, OFFSETS_TOPIC, TOO_LARGE } from './log.ts'
-import { hasLongName, GroupMembership, type JoinRequest, type SyncRequest } from './membership.ts'
+import { GroupLog, OFFSETS_TOPIC } from './log.ts'
+import { GroupMembership, type JoinRequest, type SyncRequest } from './membership.ts'
 import {
   GroupOffsets,
   type CommitRequest,
@@ -51,18 +44,20 @@ import {
   type OffsetQuery,
   type TransactionalCommitRequest,
 } from './offsets.ts'
-import { sizeOfProtocols } from './member.ts'
-import { groupRecord } from './records.ts'
-import { hasFalseLength } from './subscribed-topics.ts'
 import { GroupTable, type Group } from './table.ts'
-import { isLargeGroup } from './width.ts'
+import { GroupJoins } from './joins.ts'
+import { expireOffsets } from './offset-deletion.ts'
 
-/** A member's protocols together: more would not fit the group's record. */
-export const MAX_METADATA_BYTES = 1_048_576
 /** The protocols and assignments of all members together. */
 const MAX_PROTOCOL_BYTES = 268_435_456
 /** What is said with all committed offsets together. */
 const MAX_METADATA_CHARS = 67_108_864
+
+/** A group is large above either of these. The bytes are those of about 200 topics. */
+const LARGE_BYTES = 128 * 1024
+const LARGE_PARTITIONS = 1000
+/** A member or a topic costs about as much as this many partitions. */
+const WEIGHT = 4
 
 const ANYBODY = { memberId: null, memberEpoch: -1 }
 
@@ -91,10 +86,9 @@ export interface GroupCoordinatorOptions {
 export class GroupCoordinator {
   readonly #config: BrokerConfig
   readonly #readOnly: boolean
-  readonly #maxProtocolBytes: number
-  readonly #clock: Clock
   readonly #table: GroupTable
   readonly #membership: GroupMembership
+  readonly #joins: GroupJoins
   readonly #offsets: GroupOffsets
   readonly #deleted: DeletedTopics
   readonly #consumers: ConsumerMembership
@@ -111,9 +105,8 @@ export class GroupCoordinator {
     const { config, onFailure = () => undefined } = options
     const clock = guarded(options.clock ?? SYSTEM_CLOCK, onFailure)
     this.#config = config
-    this.#clock = clock
     this.#readOnly = options.readOnly
-    this.#maxProtocolBytes = options.maxProtocolBytes ?? MAX_PROTOCOL_BYTES
+    const maxProtocolBytes = options.maxProtocolBytes ?? MAX_PROTOCOL_BYTES
     this.#image = options.image
     this.#membership = new GroupMembership({
       clock,
@@ -121,7 +114,7 @@ export class GroupCoordinator {
         initialRebalanceDelayMs: config.number('group.initial.rebalance.delay.ms'),
         maxGroupSize: config.number('group.max.size'),
       },
-      write: (group, assignments) => this.#write(group, assignments),
+      write: (group, assignments) => this.#joins.write(group, assignments),
     })
     this.#table = new GroupTable({
       log: new GroupLog({ ...options, clock }),
@@ -141,7 +134,7 @@ export class GroupCoordinator {
     })
     const { image, metadataOffset = () => 0n } = options
     this.#patterns = new PatternResolver({
-      maxProtocolBytes: this.#maxProtocolBytes,
+      maxProtocolBytes,
       table: this.#table,
       clock,
       image,
@@ -155,13 +148,17 @@ export class GroupCoordinator {
       image,
       settings: consumerGroupSettings(config, image),
       patterns: this.#patterns,
-      maxProtocolBytes: this.#maxProtocolBytes,
+      maxProtocolBytes,
       onConverted: (group, conversion) => {
         if (conversion === 'upgrade') this.#membership.dismiss(group, 'REBALANCE_IN_PROGRESS')
         else this.#membership.takeOver(group, conversion === 'downgrade')
       },
     })
     this.#classicMembers = new ClassicMembers(this.#consumers)
+    this.#joins = new GroupJoins({
+      ...{ table: this.#table, config, image, maxProtocolBytes, membership: this.#membership },
+      ...{ consumers: this.#consumers, classicMembers: this.#classicMembers },
+    })
     this.#deleted = new DeletedTopics(this.#table, image)
     this.#offsets = new GroupOffsets({
       deleted: this.#deleted,
@@ -171,7 +168,6 @@ export class GroupCoordinator {
         metadataMaxChars: config.number('offset.metadata.max.bytes'),
         allMetadataMaxChars: options.maxMetadataChars ?? MAX_METADATA_CHARS,
         maxOffsets: config.number('kafkats.max.committed.offsets'),
-        retentionMs: config.number('offsets.retention.minutes') * 60_000,
       },
       onCommit: (group, memberId) => {
         const member = group.members.get(memberId)
@@ -191,25 +187,21 @@ export class GroupCoordinator {
     this.#deleted.resume(deletedTopics)
     this.#loadRest()
     // A mount shows a backup as it is, however old.
-    if (!this.#readOnly) this.#scheduleExpiry()
+    if (this.#readOnly) return
+    this.#expiry.every(this.#config.number('offsets.retention.check.interval.ms'), () => {
+      if (this.#nextExpiry.isRunning || !this.#table.loadSlice()) return
+      const steps = this.#expirySteps()
+      const step = (): boolean => steps.next().done !== true
+      if (step()) this.#nextExpiry.repeat(step)
+    })
   }
 
   #loadRest(): void {
-    this.#loader.start(0, () => {
-      if (this.#table.loadNext()) this.#loadRest()
-    })
+    this.#loader.repeat(() => this.#table.loadNext())
   }
 
-  #scheduleExpiry(): void {
-    this.#expiry.start(this.#config.number('offsets.retention.check.interval.ms'), () => {
-      this.#scheduleExpiry()
-      if (this.#nextExpiry.isRunning || !this.#table.loadSlice()) return
-      const steps = this.#offsets.expire()
-      const next = (): void => {
-        if (steps.next().done !== true) this.#nextExpiry.start(0, next)
-      }
-      next()
-    })
+  #expirySteps(): Generator<void, void, void> {
+    return expireOffsets(this.#table, this.#config.number('offsets.retention.minutes') * 60_000)
   }
 
   /** Waiting and later requests are answered with COORDINATOR_NOT_AVAILABLE. */
@@ -226,79 +218,9 @@ export class GroupCoordinator {
     }
   }
 
-  /** Only a join of a consumer group has pauses. Its steps must be taken to their end, as those of a heartbeat. */
-  *join(request: JoinRequest, answer: (answer: JoinAnswer) => void): Steps<void> {
-    const join = (): Steps<void> => this.#join(request, answer)
-    if (this.#table.find(request.groupId)?.type !== 'consumer') return runToCompletion(join())
-    try {
-      yield* this.#consumers.inOrder(request, join)
-    } catch (error) {
-      if (!(error instanceof GroupRefusal)) throw error
-      answer(refusedJoin(error.code, request.memberId))
-    }
-  }
-
-  *#join(request: JoinRequest, answer: (answer: JoinAnswer) => void): Steps<void> {
-    const { groupId, memberId, sessionTimeoutMs } = request
-    const refuse = (error: ErrorName): void => answer(refusedJoin(error, memberId))
-    if (this.#table.isClosed) return refuse('COORDINATOR_NOT_AVAILABLE')
-    if (groupId === '') return refuse('INVALID_GROUP_ID')
-    const isTimeoutValid =
-      sessionTimeoutMs >= this.#config.number('group.min.session.timeout.ms') &&
-      sessionTimeoutMs <= this.#config.number('group.max.session.timeout.ms')
-    if (!isTimeoutValid) return refuse('INVALID_SESSION_TIMEOUT')
-    const refusal = this.#table.refusal(groupId)
-    if (refusal !== undefined) return refuse(refusal)
-    const known = this.#table.find(groupId)
-    if (known === undefined && memberId !== '') return refuse('UNKNOWN_MEMBER_ID')
-    const bytes = sizeOfProtocols(request.protocols)
-    if (bytes > MAX_METADATA_BYTES || hasLongName(request)) return refuse('UNKNOWN_SERVER_ERROR')
-    const isConsumer = request.protocolType === CONSUMER_PROTOCOL_TYPE
-    if (isConsumer && request.protocols.some(({ metadata }) => hasFalseLength(metadata)))
-      return refuse('UNKNOWN_SERVER_ERROR')
-    const classic = known?.type === 'classic' ? known : undefined
-    const before = classic?.findJoining(request)
-    const addedBytes = bytes - ((before && classic?.freedBytes(before, request.protocols)) ?? 0)
-    if (!this.#hasRoomFor(known, addedBytes)) return refuse('GROUP_MAX_SIZE_REACHED')
-    if (memberId === '' && before === undefined && !this.#table.makeRoomForMember(groupId))
-      return refuse('GROUP_MAX_SIZE_REACHED')
-    if (known?.type === 'consumer' && known.members.size > 0) {
-      try {
-        answer(yield* this.#classicMembers.join(known, request))
-      } catch (error) {
-        if (!(error instanceof GroupRefusal)) throw error
-        answer(refusedJoin(error.code, ''))
-      }
-      return
-    }
-    // An empty consumer group gives way to a classic one.
-    if (known?.type === 'consumer' && memberId !== '') return refuse('UNKNOWN_MEMBER_ID')
-    const group = this.#classicGroup(groupId, known)
-    if (typeof group === 'string') return refuse(group)
-    this.#table.occupy(group)
-    this.#membership.join(group, request, answer)
-  }
-
-  #hasRoomFor(group: Group | undefined, addedBytes: number): boolean {
-    const neededBytes = addedBytes - (group?.type === 'classic' ? group.spareBytes : 0)
-    return neededBytes <= 0 || this.#table.protocolBytes + neededBytes <= this.#maxProtocolBytes
-  }
-
-  /** The group that a first member joins. A new one is written first, with what takes away the group that had its name. */
-  #classicGroup(groupId: string, known: Group | undefined): ClassicGroup | ErrorName {
-    if (!this.#table.others.givesWay(groupId, this.#image())) return 'INCONSISTENT_GROUP_PROTOCOL'
-    const tombstones = this.#table.others.tombstonesOf(groupId)
-    if (known?.type === 'classic' && tombstones.length === 0) return known
-    if (known === undefined && !this.#table.hasRoom(groupId)) return 'GROUP_MAX_SIZE_REACHED'
-    const before = known?.type === 'consumer' ? this.#table.groupTombstonesOf(groupId) : tombstones
-    const group = known?.type === 'classic' ? known : new ClassicGroup(groupId, this.#clock)
-    return unlessRefused<ClassicGroup | ErrorName>(
-      () => {
-        this.#table.replace(group, before)
-        return group
-      },
-      (error) => error,
-    )
+  /** See {@link GroupJoins.join}. */
+  join(request: JoinRequest, answer: (answer: JoinAnswer) => void): Steps<void> {
+    return this.#joins.join(request, answer)
   }
 
   /**
@@ -462,8 +384,8 @@ export class GroupCoordinator {
     return (group?.protocolBytes ?? 0) + (group?.type === 'classic' ? group.nameChars : 0)
   }
 
-  /** {@link isLargeGroup} */
-  isWide(groupId: string, added: readonly string[] = []): boolean {
+  /** See {@link isLargeGroup}. */
+  isLarge(groupId: string, added: readonly string[] = []): boolean {
     return isLargeGroup(this.#table.find(groupId), added, this.#image())
   }
 
@@ -523,7 +445,7 @@ export class GroupCoordinator {
 
   /** Removes expired offsets; a timer does the same. */
   expireOffsets(): void {
-    runToCompletion(this.#offsets.expire())
+    runToCompletion(this.#expirySteps())
   }
 
   /** Undefined if there is no such group, `consumer` for a group of the consumer protocol. */
@@ -578,27 +500,30 @@ export class GroupCoordinator {
     if (group.state !== 'Empty') return 'NON_EMPTY_GROUP'
     return yield* this.#table.delete(groupId)
   }
+}
 
-  #write(group: ClassicGroup, assignments: GroupAssignments): ErrorName | undefined {
-    const { log } = this.#table
-    const partition = log.partitionFor(group.groupId)
-    const mostBytes = log.maxBatchBytes(partition)
-    let recordBytes = 0
-    let addedBytes = 0
-    for (const [memberId, member] of group.members) {
-      const assignedBytes = assignments.get(memberId)?.length ?? 0
-      recordBytes += assignedBytes + member.metadata(group.protocolName).length
-      for (const id of [memberId, member.groupInstanceId ?? '', member.clientId]) {
-        recordBytes += Buffer.byteLength(id)
-      }
-      // Hundreds of megabytes are not copied into a record only to be refused.
-      if (recordBytes > mostBytes) return TOO_LARGE
-      addedBytes += assignedBytes - member.assignment.length
-    }
-    if (!this.#hasRoomFor(group, addedBytes)) return TOO_LARGE
-    const appended = log.append(partition, [groupRecord(group, assignments)])
-    if (typeof appended === 'string') return appended
-    group.markRecorded(assignments)
-    return undefined
+/**
+ * Whether even a short request for a group may take long, because the group has many members,
+ * topics or partitions.
+ * @param added the topics that the request would subscribe it to
+ */
+function isLargeGroup(
+  group: Group | undefined,
+  added: readonly string[],
+  { topics }: MetadataImage,
+): boolean {
+  if ((group?.protocolBytes ?? 0) > LARGE_BYTES) return true
+  const lists: Iterable<string>[] = [added]
+  if (group?.type === 'consumer') {
+    lists.push(group.topicNames.keys())
+    for (const matched of group.patterns.values()) lists.push(matched.topics)
   }
+  let left = LARGE_PARTITIONS - WEIGHT * (group?.members.size ?? 0)
+  for (const names of lists) {
+    for (const name of names) {
+      left -= WEIGHT + (topics.get(name)?.partitions.length ?? 0)
+      if (left < 0) return true
+    }
+  }
+  return left < 0
 }

@@ -140,7 +140,7 @@ export class DeletedTopics {
         else if (table.log.isLedHere(partition)) yield
         else this.#markCleared(partition, upTo)
       }
-      if (readings.size > 0) yield* this.#buryAll(readings)
+      if (readings.size > 0) yield* this.#removeAll(readings)
       for (const [partition, reading] of readings) {
         if (table.finishedReading(partition) === reading) this.#markCleared(partition, upTo)
       }
@@ -152,7 +152,7 @@ export class DeletedTopics {
   }
 
   /** @param partitions loses those that take no tombstones */
-  *#buryAll(partitions: Map<number, unknown>): Pass {
+  *#removeAll(partitions: Map<number, unknown>): Pass {
     let some: OffsetKey[] = []
     let looked = 0
     for (const key of this.#table.offsets.keysOfTopics(this.#numbers)) {

@@ -6,14 +6,13 @@ import { BatchBuilder } from '../../records/batch-builder.ts'
 import { readEndTransactionMarker } from '../../records/control-record.ts'
 import type { LogRecord } from '../../records/record.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
-import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import { coordinatorAppendError, coordinatorError } from '../coordinator/append.ts'
-import type { PartitionAppends } from '../replicas/replica-manager.ts'
-import type { Clock } from '../scheduling/clock.ts'
-import type { VerificationGuard } from '../../storage/index.ts'
+import type { Isolation, VerificationGuard } from '../../storage/index.ts'
 import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
-import { CoordinatorLogReader, type Replay } from '../coordinator/log-reader.ts'
+import type { CoordinatorLogReader } from '../coordinator/log-reader.ts'
 import { coordinatorPartition } from '../coordinator/partition.ts'
+import { CoordinatorLog, type CoordinatorLogOptions } from '../coordinator/log.ts'
+import type { Partition } from '../replicas/partition.ts'
 
 export const OFFSETS_TOPIC = '__consumer_offsets'
 
@@ -62,25 +61,16 @@ export type GroupAppend = { readonly baseOffset: bigint } | ErrorName
  *
  * Kafka: coordinator/common/runtime/CoordinatorRuntime.java, core/coordinator/group/CoordinatorLoaderImpl.scala
  */
-export class GroupLog {
-  readonly #replicas: PartitionAppends
-  readonly #image: () => MetadataImage
-  readonly #clock: Clock
-  /** A mount: changes are kept in memory only. */
+export class GroupLog extends CoordinatorLog {
+  /** A read-only broker keeps changes in memory only. */
   readonly #readOnly: boolean
   readonly #config: BrokerConfig
 
-  constructor(options: {
-    readonly replicas: PartitionAppends
-    readonly image: () => MetadataImage
-    readonly clock: Clock
-    readonly readOnly: boolean
-    readonly config: BrokerConfig
-  }) {
+  constructor(
+    options: CoordinatorLogOptions & { readonly readOnly: boolean; readonly config: BrokerConfig },
+  ) {
+    super(OFFSETS_TOPIC, options)
     this.#config = options.config
-    this.#replicas = options.replicas
-    this.#image = options.image
-    this.#clock = options.clock
     this.#readOnly = options.readOnly
   }
 
@@ -88,30 +78,29 @@ export class GroupLog {
     return this.#readOnly
   }
 
-  /** While there is no topic, what it will have. */
-  get partitionCount(): number {
-    const topic = this.#image().topics.get(OFFSETS_TOPIC)
-    return topic?.partitions.length ?? this.#config.number('offsets.topic.num.partitions')
+  /** Until the topic exists, this is the number that it will be created with. */
+  override get partitionCount(): number {
+    return super.partitionCount || this.#config.number('offsets.topic.num.partitions')
   }
 
   partitionFor(groupId: string): number {
     return coordinatorPartition(groupId, this.partitionCount)
   }
 
-  /** The partition can be written to, or nothing needs to be. */
-  serves(partition: number): boolean {
-    return this.#readOnly || typeof this.#replicas.partition(OFFSETS_TOPIC, partition) !== 'string'
+  /** A read-only broker serves every partition, because it writes to none. */
+  override serves(partition: number): boolean {
+    return this.#readOnly || super.serves(partition)
   }
 
   /** Also while it is offline. */
   isLedHere(partition: number): boolean {
-    const target = this.#replicas.partition(OFFSETS_TOPIC, partition)
+    const target = this.target(partition)
     return typeof target !== 'string' || target === 'KAFKA_STORAGE_ERROR'
   }
 
   /** A mount has a limit too: it makes the records that it does not append. */
   maxBatchBytes(partition: number): number {
-    const target = this.#replicas.partition(OFFSETS_TOPIC, partition)
+    const target = this.target(partition)
     return this.#readOnly || typeof target === 'string'
       ? MAX_RECORD_BYTES
       : Math.min(target.log.config.maxMessageBytes, MAX_RECORD_BYTES)
@@ -142,11 +131,11 @@ export class GroupLog {
     producer?: { readonly producerId: bigint; readonly producerEpoch: number },
   ): Steps<GroupBatch> {
     if (this.#readOnly || items.length === 0) return undefined
-    const target = this.#replicas.partition(OFFSETS_TOPIC, partition)
+    const target = this.target(partition)
     if (typeof target === 'string') return coordinatorError(target)
     const { maxMessageBytes } = target.log.config
     const mostBytes = items.length > 1 ? Math.min(maxMessageBytes, MAX_BYTES) : maxMessageBytes
-    const timestamp = BigInt(this.#clock.now())
+    const timestamp = BigInt(this.clock.now())
     const builder = new BatchBuilder({
       // A transaction's batches all begin at 0: the log does not check a coordinator's sequences.
       baseSequence: 0,
@@ -175,9 +164,9 @@ export class GroupLog {
     guard: VerificationGuard | true = true,
   ): GroupAppend {
     if (typeof batch !== 'object') return batch ?? { baseOffset: -1n }
-    const target = this.#replicas.partition(OFFSETS_TOPIC, partition)
+    const target = this.target(partition)
     if (typeof target === 'string') return coordinatorError(target)
-    const appended = this.#replicas.append(target, batch.bytes, {
+    const appended = this.replicas.append(target, batch.bytes, {
       origin: 'coordinator',
       trustsRecords: true,
       ignoresRecordSize: batch.isLoneTombstone,
@@ -195,13 +184,7 @@ export class GroupLog {
     onEvent: (event: GroupEvent) => void,
     onDamage: (error: unknown) => void,
   ): CoordinatorLogReader {
-    const replay: Replay = {
-      batches: (startOffset) => {
-        const target = this.#replicas.partition(OFFSETS_TOPIC, partition)
-        if (typeof target === 'string') return undefined
-        const isolation = target.followers === undefined ? 'read_uncommitted' : 'log_end'
-        return target.log.batches({ startOffset, isolation, missesNothing: true })
-      },
+    return this.readerOf(partition, isolationOf, {
       onBatch: ({ count }) => {
         if (count === 0) onEvent({ kind: 'empty batch' })
         return count !== 0
@@ -214,9 +197,12 @@ export class GroupLog {
           onDamage(error)
         }
       },
-    }
-    return new CoordinatorLogReader(replay, () => this.#replicas.codecs)
+    })
   }
+}
+
+function isolationOf({ followers }: Partition): Isolation {
+  return followers === undefined ? 'read_uncommitted' : 'log_end'
 }
 
 function eventOf(batch: Batch, logRecord: LogRecord): GroupEvent | undefined {

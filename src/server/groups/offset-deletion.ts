@@ -1,16 +1,19 @@
 import type { OffsetKey } from '../../internal-topics/groups/offset-store.ts'
 import { appendInBatches } from '../coordinator/append.ts'
 import { offsetTombstone } from './records.ts'
-import type { GroupTable } from './table.ts'
+import type { Group, GroupTable } from './table.ts'
+import { runToCompletion } from '../../concurrency/steps.ts'
 
 /** Offsets that are looked at, or taken away, in one step. */
 export const OFFSETS_AT_ONCE = 1000
 const BATCH_BYTES = 262_144
 
 /**
- * Takes offsets of a partition of `__consumer_offsets` away, as far as their tombstones can be written.
- * @param isDoomed asked in the step that writes: an offset may be committed anew in a pause
- * @returns false if the partition has refused some
+ * Deletes offsets whose groups belong to one partition of `__consumer_offsets`, as far as their
+ * tombstones can be written.
+ * @param isDoomed asked in the step that writes, because an offset may be committed again between
+ *   steps
+ * @returns false if the partition has rejected some
  */
 export function writeOffsetTombstones(
   table: GroupTable,
@@ -28,4 +31,95 @@ export function writeOffsetTombstones(
       return true
     },
   })
+}
+
+/** Deletes the offsets that have expired, and the groups that are left with nothing. Each group takes at least one step. */
+export function* expireOffsets(
+  table: GroupTable,
+  retentionMs: number,
+): Generator<void, void, void> {
+  const { offsets } = table
+  for (const group of table.all()) {
+    yield
+    const { groupId } = group
+    // A share or streams group only looks empty here.
+    if (table.others.has(groupId)) continue
+    yield* offsets.settleInSteps(groupId)
+    yield* expireOf(table, retentionMs, group)
+    yield* offsets.settleInSteps(groupId)
+    // It may be gone since the first step.
+    if (table.find(groupId) !== group || group.state !== 'Empty') continue
+    if (offsets.ofGroup(groupId).size > 0 || offsets.hasPending(groupId)) continue
+    runToCompletion(table.delete(groupId))
+  }
+}
+
+function* expireOf(
+  table: GroupTable,
+  retentionMs: number,
+  group: Group,
+): Generator<void, void, void> {
+  const some: OffsetKey[] = []
+  for (const key of table.offsets.eachOf(group.groupId)) {
+    if (some.push(key) < OFFSETS_AT_ONCE) continue
+    yield* expireAmong(table, retentionMs, group, some.splice(0))
+    yield
+  }
+  yield* expireAmong(table, retentionMs, group, some)
+}
+
+function* expireAmong(
+  table: GroupTable,
+  retentionMs: number,
+  group: Group,
+  keys: readonly OffsetKey[],
+): Generator<void, void, void> {
+  const { groupId } = group
+  let isSubscribed = subscriptionOf(group)
+  const isExpired = (key: OffsetKey): boolean =>
+    hasExpired(table, retentionMs, group, key, isSubscribed)
+  const steps = writeOffsetTombstones(table, table.log.partitionFor(groupId), keys, isExpired)
+  while (table.find(groupId) === group && steps.next().done !== true) {
+    yield
+    isSubscribed = subscriptionOf(group)
+  }
+}
+
+/** Kafka: ClassicGroup.offsetExpirationCondition, OffsetMetadataManager.cleanupExpiredOffsets */
+function hasExpired(
+  table: GroupTable,
+  retentionMs: number,
+  group: Group,
+  key: OffsetKey,
+  isSubscribed: (topic: string) => boolean,
+): boolean {
+  const { offsets } = table
+  const committed = offsets.get(key)
+  if (committed === undefined || offsets.isPending(key)) return false
+  if (isSubscribed(key.topic)) return false
+  let since = committed.commitTimestamp
+  if (group.type === 'classic' && group.protocolType !== null) {
+    if (group.state === 'Empty') {
+      if (group.stateTimestamp !== -1n) since = group.stateTimestamp
+    } else if (group.state !== 'Stable' || group.subscribedTopics === undefined) {
+      return false
+    }
+  }
+  const now = BigInt(table.clock.now())
+  if (committed.expireTimestamp !== -1n) return now >= committed.expireTimestamp
+  return now - since >= BigInt(retentionMs)
+}
+
+/**
+ * Returns a test of whether the group subscribes to a topic. It remembers the last answer, because
+ * a pattern may match thousands of topics and the offsets of one topic come together.
+ */
+export function subscriptionOf(group: Group): (topic: string) => boolean {
+  let last: string | undefined
+  let isSubscribed = false
+  return (topic) => {
+    if (topic !== last) isSubscribed = group.isSubscribedTo(topic)
+    last = topic
+    return isSubscribed
+  }
 }

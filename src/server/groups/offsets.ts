@@ -1,6 +1,6 @@
 import type { ErrorName } from '../../error-codes.ts'
 import type { ClassicGroup } from './classic-group.ts'
-import { writeOffsetTombstones, OFFSETS_AT_ONCE } from './offset-deletion.ts'
+import { OFFSETS_AT_ONCE, subscriptionOf } from './offset-deletion.ts'
 import type { DeletedTopics } from './deleted-topics.ts'
 import {
   checkCommit,
@@ -8,7 +8,8 @@ import {
   checkTransactionalCommit,
   type Committer,
 } from './offset-checks.ts'
-import { MAKE_ROOM, type Group, type GroupTable } from './table.ts'
+import type { Group, GroupTable } from './table.ts'
+import { MAKE_ROOM } from './usage.ts'
 import { offsetRecord, offsetTombstone } from './records.ts'
 import type {
   CommittedOffset,
@@ -17,7 +18,7 @@ import type {
 } from '../../internal-topics/groups/offset-store.ts'
 import { ZERO_UUID } from '../../bytes/uuid.ts'
 import type { VerificationGuard } from '../../storage/index.ts'
-import { mapInSteps, runToCompletion, type Steps } from '../../concurrency/steps.ts'
+import { mapInSteps, type Steps } from '../../concurrency/steps.ts'
 import type { GroupBatch } from './log.ts'
 
 /** Of a request for all offsets of a group. The others are read in later steps. */
@@ -98,7 +99,6 @@ export interface OffsetSettings {
   /** Of all offsets together. */
   readonly allMetadataMaxChars: number
   readonly maxOffsets: number
-  readonly retentionMs: number
 }
 
 /**
@@ -284,7 +284,7 @@ export class GroupOffsets {
       return added > 0 && (freeChars -= added) < 0 ? 'OFFSET_METADATA_TOO_LARGE' : 'NONE'
     })
     if (freeOffsets < 0) {
-      table.warnOnce(
+      table.usage.warnOnce(
         `groups have committed ${maxOffsets} offsets, and new ones are refused`,
         `${MAKE_ROOM}, or raise kafkats.max.committed.offsets`,
       )
@@ -377,65 +377,6 @@ export class GroupOffsets {
     for (const key of gone) offsets.remove(key)
     return errors
   }
-
-  /** Takes away what has not been wanted for long, and groups that nothing is left of: a step for each group or more. */
-  *expire(): Generator<void, void, void> {
-    const { offsets } = this.#table
-    for (const group of this.#table.all()) {
-      yield
-      const { groupId } = group
-      // It only looks empty here.
-      if (this.#table.others.has(groupId)) continue
-      yield* offsets.settleInSteps(groupId)
-      yield* this.#expireOf(group)
-      yield* offsets.settleInSteps(groupId)
-      // It may be gone since the first step.
-      if (this.#table.find(groupId) !== group || group.state !== 'Empty') continue
-      if (offsets.ofGroup(groupId).size > 0 || offsets.hasPending(groupId)) continue
-      runToCompletion(this.#table.delete(groupId))
-    }
-  }
-
-  *#expireOf(group: Group): Generator<void, void, void> {
-    const some: OffsetKey[] = []
-    for (const key of this.#table.offsets.eachOf(group.groupId)) {
-      if (some.push(key) < OFFSETS_AT_ONCE) continue
-      yield* this.#expireAmong(group, some.splice(0))
-      yield
-    }
-    yield* this.#expireAmong(group, some)
-  }
-
-  *#expireAmong(group: Group, keys: readonly OffsetKey[]): Generator<void, void, void> {
-    const table = this.#table
-    const { groupId } = group
-    let isSubscribed = subscriptionOf(group)
-    const isExpired = (key: OffsetKey): boolean => this.#isExpired(group, key, isSubscribed)
-    const steps = writeOffsetTombstones(table, table.log.partitionFor(groupId), keys, isExpired)
-    while (table.find(groupId) === group && steps.next().done !== true) {
-      yield
-      isSubscribed = subscriptionOf(group)
-    }
-  }
-
-  /** Kafka: ClassicGroup.offsetExpirationCondition, OffsetMetadataManager.cleanupExpiredOffsets */
-  #isExpired(group: Group, key: OffsetKey, isSubscribed: (topic: string) => boolean): boolean {
-    const { offsets } = this.#table
-    const committed = offsets.get(key)
-    if (committed === undefined || offsets.isPending(key)) return false
-    if (isSubscribed(key.topic)) return false
-    let since = committed.commitTimestamp
-    if (group.type === 'classic' && group.protocolType !== null) {
-      if (group.state === 'Empty') {
-        if (group.stateTimestamp !== -1n) since = group.stateTimestamp
-      } else if (group.state !== 'Stable' || group.subscribedTopics === undefined) {
-        return false
-      }
-    }
-    const now = BigInt(this.#table.clock.now())
-    if (committed.expireTimestamp !== -1n) return now >= committed.expireTimestamp
-    return now - since >= BigInt(this.#settings.retentionMs)
-  }
 }
 
 function keyOf(group: string, { topic, partition }: OffsetToCommit): OffsetKey {
@@ -455,17 +396,6 @@ function valueOf(
     expireTimestamp,
     topicId,
     recordOffset,
-  }
-}
-
-/** Whether a group subscribes to a topic now. That may be one of thousands that an expression matches, and its offsets mostly come together. */
-function subscriptionOf(group: Group): (topic: string) => boolean {
-  let last: string | undefined
-  let isSubscribed = false
-  return (topic) => {
-    if (topic !== last) isSubscribed = group.isSubscribedTo(topic)
-    last = topic
-    return isSubscribed
   }
 }
 

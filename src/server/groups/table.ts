@@ -4,27 +4,25 @@ import type { GroupRecord } from '../../protocol/messages/group-records.ts'
 import type { ErrorName } from '../../error-codes.ts'
 import { ClassicGroup } from './classic-group.ts'
 import type { Clock } from '../scheduling/clock.ts'
-import { ConsumerGroup } from './consumer/group.ts'
+import type { ConsumerGroup } from './consumer/group.ts'
 import { consumerGroupTombstones } from './consumer/records.ts'
 import { GroupRefusal } from './consumer/refusal.ts'
 import { TOO_LARGE, type GroupBatch, type GroupEvent, type GroupLog } from './log.ts'
 import {
   assignmentsOf,
-  committedOffset,
   GROUP_VERSION,
   groupRecord,
   groupTombstone,
-  loadGroup,
   offsetTombstone,
 } from './records.ts'
 import { OffsetStore, type OffsetTransaction } from '../../internal-topics/groups/offset-store.ts'
 import { isTransientFailure } from '../../storage/index.ts'
 import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
-import { isLongName, MAX_NAME_LENGTH } from '../long-names.ts'
-import { PARTITIONS_PER_SLICE, RECORDS_PER_SLICE, weightOf } from '../coordinator/loader.ts'
-import { hasSparePlace, GroupUsage } from './usage.ts'
+import { CoordinatorLoader } from '../coordinator/loader.ts'
+import { weightOf } from '../coordinator/log-reader.ts'
+import { type GroupLimits, GroupUsage } from './usage.ts'
 import { OtherGroups } from './other-groups.ts'
-import type { CoordinatorLogReader } from '../coordinator/log-reader.ts'
+import { replayEvent, replayGroup, type ReplayTarget } from './replay.ts'
 
 /** A group of either protocol. */
 export type Group = ClassicGroup | ConsumerGroup
@@ -33,26 +31,13 @@ export type Group = ClassicGroup | ConsumerGroup
 const CONSUMER_VERSION = 0
 
 /** Groups that are forgotten at a time. */
-const GROUPS_A_SLICE = 2000
+const GROUPS_PER_SLICE = 2000
 
 /** Loaded groups are resumed until they have so many members together. */
-const MEMBERS_A_SLICE = 500
+const MEMBERS_PER_SLICE = 500
 
 /** After the disk has refused to give records. */
 const READ_AGAIN_MS = 5000
-
-/** Of all groups together. */
-const MAX_ID_CHARS = 33_554_432
-
-export const MAKE_ROOM = 'delete some with their offsets, or lower offsets.retention.minutes'
-
-/** How far a partition has been read. */
-interface Loading {
-  readonly reader: CoordinatorLogReader
-  isDone: boolean
-  /** Groups that have members. */
-  readonly found: Set<string>
-}
 
 /**
  * All groups and their offsets. A partition of `__consumer_offsets` is loaded when it is first used. A large one is
@@ -68,50 +53,60 @@ export class GroupTable {
   readonly offsets = new OffsetStore()
   readonly others = new OtherGroups()
   readonly clock: Clock
+  readonly usage: GroupUsage
   readonly #groups = new ChurnedMap<string, Group>()
-  readonly #occupied = new GroupUsage()
   /** Loaded groups for which `onLoaded` is still to be called. */
   readonly #unresumed = new Set<Group>()
-  readonly #partitions = new Map<number, Loading>()
+  /** While a partition loads, its state is the ids of its groups that have members. */
+  readonly #loader: CoordinatorLoader<Set<string>>
+  readonly #state: ReplayTarget
   /** Partitions that are not served until they may be read again. */
   readonly #unreadable = new Set<number>()
   /** Of unloaded partitions, and not forgotten yet. No partition begins to be read before they are. */
   #leftovers: Group[] = []
-  readonly #maxGroups: number
-  readonly #maxMembers: number
   readonly #onLoaded: (group: Group) => void
-  readonly #expirePending: (group: ClassicGroup, memberId: string) => void
   readonly #onWaiting: () => void
   readonly #onFailure: (error: unknown) => void
-  readonly #metLimits = new Set<string>()
-  /** Events of the log so far, by their weight. */
-  #replayed = 0
-  #idChars = 0
   #isClosed = false
 
-  constructor(options: {
-    readonly log: GroupLog
-    readonly clock: Clock
-    readonly maxGroups: number
-    /** In all groups together. */
-    readonly maxMembers: number
-    /** Takes back an id with which nobody has joined. */
-    readonly expirePending: (group: ClassicGroup, memberId: string) => void
-    /** Called for each loaded group that has members, at the latest when it is asked for. */
-    readonly onLoaded: (group: Group) => void
-    /** Called when there is work for {@link loadNext}. */
-    readonly onWaiting: () => void
-    /** Told of records that could not be read, and of limits that clients have met. */
-    readonly onFailure: (error: unknown) => void
-  }) {
+  constructor(
+    options: GroupLimits & {
+      readonly log: GroupLog
+      readonly clock: Clock
+      /** Called for each loaded group that has members, at the latest when it is asked for. */
+      readonly onLoaded: (group: Group) => void
+      /** Called when there is work for {@link loadNext}. */
+      readonly onWaiting: () => void
+    },
+  ) {
     this.log = options.log
     this.clock = options.clock
-    this.#maxGroups = options.maxGroups
-    this.#maxMembers = options.maxMembers
+    this.usage = new GroupUsage(options)
     this.#onLoaded = options.onLoaded
-    this.#expirePending = options.expirePending
     this.#onWaiting = options.onWaiting
     this.#onFailure = options.onFailure
+    this.#state = {
+      ...{ offsets: this.offsets, others: this.others, clock: this.clock },
+      get: (groupId) => this.#groups.get(groupId),
+      add: (group) => this.#add(group),
+      remove: (groupId) => this.remove(groupId),
+      endTransaction: (transaction, outcome) => this.#endTransaction(transaction, outcome),
+    }
+    this.#loader = new CoordinatorLoader({
+      partitionCount: () => this.log.partitionCount,
+      serves: (partition) => this.#serves(partition),
+      mayBegin: () => this.#forgetLeftovers(),
+      begin: (partition, count) => {
+        const found = new Set<string>()
+        const onEvent = (event: GroupEvent): void => {
+          count(event.kind === 'record' ? weightOf(event.raw) : 1)
+          replayEvent(this.#state, partition, event, found)
+        }
+        return { reader: this.log.reader(partition, onEvent, this.#onFailure), state: found }
+      },
+      onLoaded: (_, found) => this.#loaded(found),
+      onError: (partition, _, error) => this.#loadFailed(partition, error),
+    })
   }
 
   /** No group is served any more. */
@@ -127,11 +122,9 @@ export class GroupTable {
   refusal(groupId: string): ErrorName | undefined {
     if (this.#isClosed) return 'COORDINATOR_NOT_AVAILABLE'
     const partition = this.log.partitionFor(groupId)
-    // Only the first request reads: hundreds of clients may ask again and again.
-    const isRead =
-      this.#partitions.get(partition)?.isDone ?? this.#load(partition, RECORDS_PER_SLICE)
-    if (!this.#serves(partition)) return 'NOT_COORDINATOR'
-    if (isRead) {
+    const status = this.#serves(partition) ? this.#loader.demand(partition) : 'failed'
+    if (status === 'failed') return 'NOT_COORDINATOR'
+    if (status === 'loaded') {
       this.#resume(this.#groups.get(groupId))
       return undefined
     }
@@ -150,7 +143,7 @@ export class GroupTable {
   }
 
   #isLeftover({ idHash }: Group): boolean {
-    return this.#leftovers.length > 0 && !this.#partitions.has(idHash % this.log.partitionCount)
+    return this.#leftovers.length > 0 && !this.#loader.loads.has(idHash % this.log.partitionCount)
   }
 
   /** What changes with a group, but not with its offsets. */
@@ -162,65 +155,9 @@ export class GroupTable {
       : [group, group.state, group.generation, group.revision]
   }
 
-  /** Whether a group can be added. If not, stderr says so. */
-  hasRoom(groupId: string): boolean {
-    if (isLongName(groupId)) {
-      const limit = `a group whose id has more than ${MAX_NAME_LENGTH} characters is refused`
-      this.warnOnce(limit, 'give its consumers a shorter group.id')
-      return false
-    }
-    if (this.#idChars >= MAX_ID_CHARS) {
-      this.warnOnce(`the ids of groups have ${MAX_ID_CHARS} characters, and new ones are refused`)
-      return false
-    }
-    if (this.#groups.size < this.#maxGroups) return true
-    this.warnOnce(
-      `groups have reached their limit of ${this.#maxGroups}, and new ones are refused`,
-      `${MAKE_ROOM}, or raise kafkats.max.groups`,
-    )
-    return false
-  }
-
-  /** Clients are only told an error code: says it once where the operator looks. */
-  warnOnce(limit: string, hint = MAKE_ROOM): void {
-    if (this.#metLimits.has(limit)) return
-    this.#metLimits.add(limit)
-    this.#onFailure(new Error(`${limit}; ${hint}`))
-  }
-
-  /** A member is about to join: the group's members count from now on. */
-  occupy(group: Group): void {
-    this.#occupied.add(group)
-  }
-
-  /**
-   * Whether a member can be added to a group. Ids that were asked for and never used do not keep other groups out: the group with
-   * the most loses its oldest, whose client would ask again. If there is no room, stderr says so.
-   */
-  makeRoomForMember(groupId: string): boolean {
-    if (hasSparePlace(this.find(groupId))) return true
-    if (this.#occupied.memberCount < this.#maxMembers) return true
-    const most = this.#occupied.findMostPending()
-    if (most !== undefined && most.groupId !== groupId) {
-      const [oldest = ''] = most.pendingMembers.keys()
-      this.#expirePending(most, oldest)
-      return true
-    }
-    this.warnOnce(
-      `groups have ${this.#maxMembers} members, and new ones are refused`,
-      'stop some consumers, or lower group.max.session.timeout.ms, or raise kafkats.max.group.members',
-    )
-    return false
-  }
-
-  /** What all members say of their protocols and subscriptions. */
-  get protocolBytes(): number {
-    return this.#occupied.protocolBytes
-  }
-
   /** @returns undefined if there are too many groups already */
   create(groupId: string): ClassicGroup | undefined {
-    if (!this.hasRoom(groupId)) return undefined
+    if (!this.usage.hasRoom(groupId)) return undefined
     const group = new ClassicGroup(groupId, this.clock)
     this.#add(group)
     return group
@@ -230,27 +167,20 @@ export class GroupTable {
   #add(group: Group): void {
     this.#release(group.groupId)
     this.#groups.set(group.groupId, group)
-    this.#idChars += group.groupId.length
+    this.usage.created(group)
   }
 
   /** Every group; loads the partitions that are not loaded yet, however long that takes. */
   all(): Group[] {
-    for (let partition = 0; partition < this.log.partitionCount; partition++) {
-      this.#load(partition, Infinity)
-    }
+    this.#loader.loadAll()
     return [...this.#groups.values()].filter((group) => !this.#isLeftover(group))
   }
 
   /** Loads a slice of what is left, from several partitions if they are small. @returns whether all are loaded */
   loadSlice(): boolean {
-    const end = this.#replayed + RECORDS_PER_SLICE
-    const most = this.#partitions.size + PARTITIONS_PER_SLICE
-    for (let partition = 0; partition < this.log.partitionCount; partition++) {
-      if (this.#load(partition, end - this.#replayed) && this.#partitions.size < most) continue
-      this.#onWaiting()
-      return false
-    }
-    return true
+    if (this.#loader.loadSlice()) return true
+    this.#onWaiting()
+    return false
   }
 
   /** Those that are in memory. */
@@ -261,32 +191,23 @@ export class GroupTable {
   /** Settles ended transactions and reads on, first what clients have asked for. @returns false when all is done */
   loadNext(): boolean {
     if (this.offsets.settleNext() || !this.#forgetLeftovers() || !this.#resumeSome()) return true
-    for (const partition of [
-      ...this.#partitions.keys(),
-      ...Array(this.log.partitionCount).keys(),
-    ]) {
-      if (this.#partitions.get(partition)?.isDone === true || !this.#serves(partition)) continue
-      this.#load(partition, RECORDS_PER_SLICE)
-      this.#partitions.get(partition)?.reader.unpack()
-      return true
-    }
-    return false
+    return this.#loader.loadNext()
   }
 
   /** Those that {@link unload} has something to forget of. Their topic may be gone, and its size with it. */
   get begunPartitions(): readonly number[] {
-    return [...this.#partitions.keys(), ...this.#unreadable]
+    return [...this.#loader.loads.keys(), ...this.#unreadable]
   }
 
   /** Whether {@link loadNext} waits for another thread. */
   get isUnpacking(): boolean {
-    return [...this.#partitions.values()].some(({ reader }) => reader.isUnpacking)
+    return [...this.#loader.loads.values()].some(({ reader }) => reader.isUnpacking)
   }
 
   /** Undefined unless the partition is read to its end; another object each time that it is read. */
   finishedReading(partition: number): object | undefined {
-    const loading = this.#partitions.get(partition)
-    return loading?.isDone === true ? loading : undefined
+    const loading = this.#loader.loads.get(partition)
+    return loading?.status === 'loaded' ? loading : undefined
   }
 
   /** Its tombstones have been written: forgets the group and what a share or streams group has left, not its offsets. */
@@ -297,13 +218,13 @@ export class GroupTable {
 
   /** Forgets what a partition holds. It is read again when one of its groups is asked for. @returns its groups */
   unload(partition: number): readonly Group[] {
-    this.#partitions.delete(partition)
+    this.#loader.unload(partition)
     this.#unreadable.delete(partition)
     const { partitionCount } = this.log
     const groups = [...this.#groups.values()].filter(
       ({ idHash }) => idHash % partitionCount === partition,
     )
-    for (const group of groups) this.#occupied.delete(group)
+    for (const group of groups) this.usage.delete(group)
     this.#leftovers = this.#leftovers.concat(groups)
     if (!this.#forgetLeftovers()) this.#onWaiting()
     return groups
@@ -311,7 +232,7 @@ export class GroupTable {
 
   /** Forgets some. @returns whether none is left */
   #forgetLeftovers(): boolean {
-    for (const group of this.#leftovers.splice(-GROUPS_A_SLICE)) {
+    for (const group of this.#leftovers.splice(-GROUPS_PER_SLICE)) {
       if (this.#groups.get(group.groupId) !== group) continue
       this.offsets.removeGroup(group.groupId)
       this.forget(group.groupId)
@@ -339,9 +260,8 @@ export class GroupTable {
     const group = this.#groups.get(groupId)
     if (group === undefined) return
     group.stopTimers()
-    this.#occupied.delete(group)
+    this.usage.removed(group)
     this.#unresumed.delete(group)
-    this.#idChars -= groupId.length
   }
 
   /** Takes a group and its offsets away, in the last step. Neither may change before that. */
@@ -389,9 +309,9 @@ export class GroupTable {
     const partition = this.log.partitionFor(groupId)
     const appended = this.log.appendBatch(partition, batch)
     if (typeof appended === 'string') throw new GroupRefusal(appended, '')
-    for (const record of records) this.#replayGroup(record)
+    for (const record of records) replayGroup(this.#state, record)
     const group = this.#groups.get(groupId)
-    if (group !== undefined) this.occupy(group)
+    if (group !== undefined) this.usage.add(group)
   }
 
   /**
@@ -407,49 +327,24 @@ export class GroupTable {
     if (typeof appended === 'string') throw new GroupRefusal(appended, '')
     this.forget(groupId)
     this.#add(group)
-    this.occupy(group)
+    this.usage.add(group)
   }
 
-  /** @returns whether the partition has been read to its end; one that is offline is read when it is back */
-  #load(partition: number, records: number): boolean {
-    let loading = this.#partitions.get(partition)
-    if (loading?.isDone !== true && !this.#serves(partition)) return true
-    if (loading === undefined) {
-      if (!this.#forgetLeftovers()) return false
-      const found = new Set<string>()
-      const onEvent = (event: GroupEvent): void => this.#replay(partition, event, found)
-      const reader = this.log.reader(partition, onEvent, this.#onFailure)
-      loading = { reader, isDone: false, found }
-      this.#partitions.set(partition, loading)
-    }
-    if (loading.isDone) return true
-    const { found, reader } = loading
-    try {
-      if (!reader.read(records)) return false
-    } catch (error) {
-      this.#onFailure(error)
-      const isDamaged = !isTransientFailure(error)
-      if (!isDamaged || !this.log.isReadOnly) {
-        this.#refuse(partition, isDamaged)
-        return true
-      }
-      // A mount shows what is left of a backup: the records before the damage count.
-    }
-    loading.isDone = true
+  /** @param found the ids of the partition's groups that have members */
+  #loaded(found: Set<string>): void {
     for (const groupId of found) {
       const group = this.#groups.get(groupId)
       if (group === undefined) continue
-      this.occupy(group)
+      this.usage.add(group)
       this.#unresumed.add(group)
     }
     if (found.size > 0 && !this.#resumeSome()) this.#onWaiting()
     found.clear()
-    return true
   }
 
   /** @returns whether none is left */
   #resumeSome(): boolean {
-    let left = MEMBERS_A_SLICE
+    let left = MEMBERS_PER_SLICE
     for (const group of this.#unresumed) {
       if (left <= 0) return false
       left -= group.members.size
@@ -463,107 +358,32 @@ export class GroupTable {
     if (!this.#isLeftover(group)) this.#onLoaded(group)
   }
 
-  /** Its groups would get offsets that are too old, or none, and their consumers would read again or skip. */
-  #refuse(partition: number, isDamaged: boolean): void {
+  /** A partition that was not read to its end is not served: its consumers would get old offsets or none, and repeat or skip records. */
+  #loadFailed(partition: number, error: unknown): 'loaded' | 'failed' {
+    this.#onFailure(error)
+    const isDamaged = !isTransientFailure(error)
+    // A read-only broker shows what is left of a backup, so the records before the damage count.
+    if (isDamaged && this.log.isReadOnly) return 'loaded'
     this.unload(partition)
     this.#unreadable.add(partition)
-    // Damage stays until the log is opened again, or gets another leader.
-    if (isDamaged) return
-    this.clock.after(READ_AGAIN_MS, () => {
-      this.#unreadable.delete(partition)
-      this.#onWaiting()
-    })
+    // Damage lasts until the log is reopened or gets another leader. An I/O error may pass.
+    if (!isDamaged) {
+      this.clock.after(READ_AGAIN_MS, () => {
+        this.#unreadable.delete(partition)
+        this.#onWaiting()
+      })
+    }
+    return 'failed'
   }
 
   /** A partition that is not loaded to its end reads the marker when it gets there. */
   transactionEnded(partition: number, producerId: bigint, outcome: 'COMMIT' | 'ABORT'): void {
-    if (this.#partitions.get(partition)?.isDone !== true) return
+    if (this.finishedReading(partition) === undefined) return
     this.#endTransaction({ producerId, coordinatorPartition: partition }, outcome)
   }
 
   #endTransaction(transaction: OffsetTransaction, outcome: 'COMMIT' | 'ABORT'): void {
     if (this.offsets.endTransactionLazily(transaction, outcome)) this.#onWaiting()
-  }
-
-  #replay(coordinatorPartition: number, event: GroupEvent, found: Set<string>): void {
-    this.#replayed += event.kind === 'record' ? weightOf(event.raw) : 1
-    if (event.kind === 'empty batch') return
-    if (event.kind === 'marker') {
-      const { producerId, outcome } = event
-      this.#endTransaction({ producerId, coordinatorPartition }, outcome)
-      return
-    }
-    const { record, offset, producerId } = event
-    if (record.type !== 'LegacyOffsetCommit' && record.type !== 'OffsetCommit') {
-      const groupId = this.#replayGroup(record)
-      if ((this.#groups.get(groupId)?.members.size ?? 0) > 0) found.add(groupId)
-      else found.delete(groupId)
-      return
-    }
-    const { key, value } = record
-    if (value === null) {
-      this.offsets.remove(key)
-      return
-    }
-    const known = this.#groups.get(key.group)
-    if (known === undefined) this.#add(new ClassicGroup(key.group, this.clock))
-    const committed = committedOffset(value, offset)
-    if (producerId === undefined) this.offsets.commit(key, committed)
-    else {
-      // Each transaction would keep the copy of its record.
-      const shared = { ...key, group: known?.groupId ?? key.group }
-      this.offsets.commitInTransaction({ producerId, coordinatorPartition }, shared, committed)
-    }
-  }
-
-  /** @returns the id of the record's group */
-  #replayGroup(record: GroupRecord): string {
-    switch (record.type) {
-      case 'LegacyOffsetCommit':
-      case 'OffsetCommit':
-        return record.key.group
-      case 'GroupMetadata': {
-        const { group: groupId } = record.key
-        if (record.value === null) this.remove(groupId)
-        else this.#add(loadGroup(groupId, record.value, this.clock))
-        return groupId
-      }
-      case 'ConsumerGroupMetadata':
-      case 'ConsumerGroupPartitionMetadata':
-      case 'ConsumerGroupMemberMetadata':
-      case 'ConsumerGroupTargetAssignmentMetadata':
-      case 'ConsumerGroupTargetAssignmentMember':
-      case 'ConsumerGroupCurrentMemberAssignment':
-      case 'ConsumerGroupRegularExpression':
-        this.#replayConsumerGroup(record)
-        return record.key.groupId
-      default:
-        this.#replayOther(record)
-        return record.key.groupId
-    }
-  }
-
-  #replayConsumerGroup(record: Extract<GroupRecord, { key: { groupId: string } }>): void {
-    const { groupId } = record.key
-    let group = this.#groups.get(groupId)
-    if (group?.type !== 'consumer') {
-      if (record.value === null) return
-      this.remove(groupId)
-      group = new ConsumerGroup(groupId)
-      this.#add(group)
-    }
-    if (!group.replay(record)) this.remove(groupId)
-  }
-
-  #replayOther(record: Extract<GroupRecord, { key: { groupId: string } }>): void {
-    const { groupId } = record.key
-    const group = this.#groups.get(groupId)
-    if (this.others.replay(record)) {
-      const isBare = group?.type === 'classic' && group.protocolType === null
-      if (isBare && this.offsets.eachOf(groupId).next().done === true) this.remove(groupId)
-    } else if (group === undefined && record.value !== null) {
-      this.#add(new ClassicGroup(groupId, this.clock))
-    }
   }
 }
 

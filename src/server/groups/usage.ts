@@ -1,12 +1,31 @@
 import { ChurnedMap } from '../../collections/churned-map.ts'
 import type { ClassicGroup } from './classic-group.ts'
 import type { ConsumerGroup } from './consumer/group.ts'
+import { isLongName, MAX_NAME_LENGTH } from '../long-names.ts'
 
 type Group = ClassicGroup | ConsumerGroup
 
+/** The limit for the ids of all groups together. */
+const MAX_ID_CHARS = 33_554_432
+
+export const MAKE_ROOM = 'delete some with their offsets, or lower offsets.retention.minutes'
+
+export interface GroupLimits {
+  readonly maxGroups: number
+  /** The limit for the members of all groups together. */
+  readonly maxMembers: number
+  /** Takes back a member id with which nobody has joined. */
+  readonly expirePending: (group: ClassicGroup, memberId: string) => void
+  /** Told of limits that clients have reached. */
+  readonly onFailure: (error: unknown) => void
+}
+
 /**
- * What groups take of the limits that they share. A classic group is not written when it shrinks, and a start would load it as
- * it was: it counts with the larger of what it has and what its last record has. Only that group can use the difference.
+ * Counts groups, members and their bytes against the limits that all groups share.
+ *
+ * A classic group is not written when it shrinks, so a restart would load it at its earlier size.
+ * It therefore counts with the larger of its present size and that of its last record, and only
+ * that group can use the difference.
  */
 export class GroupUsage {
   /** What each has added to the sums. Most groups only keep offsets, and are not here. */
@@ -18,7 +37,76 @@ export class GroupUsage {
   readonly #onChange = (group: Group): void => void this.#changed.add(group)
   #places = 0
   #bytes = 0
+  #groupCount = 0
+  #idChars = 0
+  readonly #metLimits = new Set<string>()
+  readonly #options: GroupLimits
 
+  constructor(options: GroupLimits) {
+    this.#options = options
+  }
+
+  /** Counts a group that has come into memory. Its members count only after {@link add}. */
+  created({ groupId }: Group): void {
+    this.#groupCount++
+    this.#idChars += groupId.length
+  }
+
+  /** Stops counting a group that has left memory. */
+  removed(group: Group): void {
+    this.delete(group)
+    this.#groupCount--
+    this.#idChars -= group.groupId.length
+  }
+
+  /** Whether there is room for a new group. If not, the operator is warned. */
+  hasRoom(groupId: string): boolean {
+    if (isLongName(groupId)) {
+      const limit = `a group whose id has more than ${MAX_NAME_LENGTH} characters is refused`
+      this.warnOnce(limit, 'give its consumers a shorter group.id')
+      return false
+    }
+    if (this.#idChars >= MAX_ID_CHARS) {
+      this.warnOnce(`the ids of groups have ${MAX_ID_CHARS} characters, and new ones are refused`)
+      return false
+    }
+    if (this.#groupCount < this.#options.maxGroups) return true
+    this.warnOnce(
+      `groups have reached their limit of ${this.#options.maxGroups}, and new ones are refused`,
+      `${MAKE_ROOM}, or raise kafkats.max.groups`,
+    )
+    return false
+  }
+
+  /** Logs that a limit has been reached, once for each limit. Clients get only an error code. */
+  warnOnce(limit: string, hint = MAKE_ROOM): void {
+    if (this.#metLimits.has(limit)) return
+    this.#metLimits.add(limit)
+    this.#options.onFailure(new Error(`${limit}; ${hint}`))
+  }
+
+  /**
+   * Whether there is room for one more member in a group. Member ids that were handed out and never
+   * used must not keep other groups out, so the group with the most loses its oldest, whose client
+   * would ask again. If there is no room, the operator is warned.
+   */
+  makeRoomForMember(groupId: string, group: Group | undefined): boolean {
+    if (hasSparePlace(group)) return true
+    if (this.memberCount < this.#options.maxMembers) return true
+    const most = this.#findMostPending()
+    if (most !== undefined && most.groupId !== groupId) {
+      const [oldest = ''] = most.pendingMembers.keys()
+      this.#options.expirePending(most, oldest)
+      return true
+    }
+    this.warnOnce(
+      `groups have ${this.#options.maxMembers} members, and new ones are refused`,
+      'stop some consumers, or lower group.max.session.timeout.ms, or raise kafkats.max.group.members',
+    )
+    return false
+  }
+
+  /** Counts the group's members from now on. */
   add(group: Group): void {
     group.onChange = this.#onChange
     this.#changed.add(group)
@@ -62,7 +150,7 @@ export class GroupUsage {
   }
 
   /** The group with the most unused ids, among those that would count for less without one. */
-  findMostPending(): ClassicGroup | undefined {
+  #findMostPending(): ClassicGroup | undefined {
     let most: ClassicGroup | undefined
     this.#countChanged()
     for (const group of this.#withPending) {
@@ -73,7 +161,7 @@ export class GroupUsage {
 }
 
 /** Whether the group would count the same with one more member. */
-export function hasSparePlace(group: Group | undefined): boolean {
+function hasSparePlace(group: Group | undefined): boolean {
   return group !== undefined && memberCount(group) < placesOf(group)
 }
 

@@ -23,7 +23,7 @@ export function addOffsetsToTxnHandler(services: BrokerServices): ApiHandler {
     request: ADD_OFFSETS_TO_TXN_REQUEST,
     response: ADD_OFFSETS_TO_TXN_RESPONSE,
     writes: true,
-    cost: { takesLong: ({ transactionalId }) => transactions.isWide(transactionalId) },
+    cost: { takesLong: ({ transactionalId }) => transactions.isLarge(transactionalId) },
     handle: (request, { apiVersion, rights }) => {
       const { transactionalId, producerId, producerEpoch, groupId } = request
       const refused = (error: ErrorName): AddOffsetsToTxnResponse => {

@@ -86,7 +86,7 @@ export function addPartitionsToTxnHandler({ metadata, transactions }: BrokerServ
     cost: {
       namesPartitions: true,
       takesLong: (request, apiVersion) =>
-        apiVersion < BATCH_VERSION && transactions.isWide(request.v3AndBelowTransactionalId),
+        apiVersion < BATCH_VERSION && transactions.isLarge(request.v3AndBelowTransactionalId),
     },
     *handle(request, context) {
       if (context.apiVersion >= BATCH_VERSION) {

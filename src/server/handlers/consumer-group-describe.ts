@@ -80,7 +80,7 @@ export function consumerGroupDescribeHandler({ groups, metadata }: BrokerService
     request: CONSUMER_GROUP_DESCRIBE_REQUEST,
     response: CONSUMER_GROUP_DESCRIBE_RESPONSE,
     cost: {
-      listsAll: ({ groupIds }) => groupIds.length > 1 || groupIds.some((id) => groups.isWide(id)),
+      listsAll: ({ groupIds }) => groupIds.length > 1 || groupIds.some((id) => groups.isLarge(id)),
     },
     handle: ({ groupIds, includeAuthorizedOperations }, { apiVersion, rights }) => {
       function* all(): Steps<ConsumerGroupDescribeResponse> {

@@ -29,7 +29,7 @@ export function consumerGroupHeartbeatHandler({ groups }: BrokerServices): ApiHa
       responseBytes: ({ memberEpoch }) => (memberEpoch > 0 ? 0 : CHANGE_BYTES),
       takesLong: ({ groupId, subscribedTopicNames }) =>
         (subscribedTopicNames ?? []).length <= FEW_ELEMENTS &&
-        groups.isWide(groupId, subscribedTopicNames ?? []),
+        groups.isLarge(groupId, subscribedTopicNames ?? []),
     },
     *handle(request, { apiVersion, clientId, connection, rights }) {
       const maySee = visibilityFor(rights)

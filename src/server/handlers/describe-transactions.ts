@@ -55,7 +55,7 @@ export function describeTransactionsHandler({ transactions }: BrokerServices): A
     response: DESCRIBE_TRANSACTIONS_RESPONSE,
     cost: {
       listsAll: ({ transactionalIds: ids }) =>
-        ids.length > FEW_IDS || ids.some((id) => transactions.isWide(id)),
+        ids.length > FEW_IDS || ids.some((id) => transactions.isLarge(id)),
     },
     handle: ({ transactionalIds }, { rights }) => describeAll(transactionalIds, rights),
   })

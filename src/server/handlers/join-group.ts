@@ -13,7 +13,7 @@ import { clientHost } from '../groups/client-host.ts'
 import { type JoinAnswer, refusedJoin } from '../groups/answers.ts'
 import type { Steps } from '../../concurrency/steps.ts'
 import type { Connection } from '../network/connection.ts'
-import { MAX_METADATA_BYTES } from '../groups/coordinator.ts'
+import { MAX_METADATA_BYTES } from '../groups/joins.ts'
 import { sizeOfProtocols } from '../groups/member.ts'
 import type { RequestSchedule } from '../scheduling/request-schedule.ts'
 

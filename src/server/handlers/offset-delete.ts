@@ -19,7 +19,7 @@ export function offsetDeleteHandler({ groups, metadata }: BrokerServices): ApiHa
     api: APIS.OffsetDelete,
     request: OFFSET_DELETE_REQUEST,
     response: OFFSET_DELETE_RESPONSE,
-    cost: { namesPartitions: true, takesLong: ({ groupId }) => groups.isWide(groupId) },
+    cost: { namesPartitions: true, takesLong: ({ groupId }) => groups.isLarge(groupId) },
     handle: (request, { rights }) => answer(request, rights),
   })
 

@@ -53,7 +53,7 @@ export function produceHandler(broker: BrokerServices): ApiHandler {
       namesPartitions: true,
       keepsNoBytes: true,
       takesLong: ({ transactionalId: id }, apiVersion) =>
-        apiVersion >= EPOCH_BUMP_VERSION && id !== null && services.transactions.isWide(id),
+        apiVersion >= EPOCH_BUMP_VERSION && id !== null && services.transactions.isLarge(id),
     },
     handle: (request, context) => handleProduce(services, request, context),
   })

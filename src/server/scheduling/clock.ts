@@ -82,6 +82,21 @@ export class RestartableTimer {
     )
   }
 
+  /** Runs a task periodically until the timer is stopped, even if the task throws. */
+  every(intervalMs: number, run: () => void): void {
+    this.start(intervalMs, () => {
+      this.every(intervalMs, run)
+      run()
+    })
+  }
+
+  /** Runs `step` in one later turn after the other, until it returns false or the timer is stopped. */
+  repeat(step: () => boolean): void {
+    this.start(0, () => {
+      if (step()) this.repeat(step)
+    })
+  }
+
   stop(): void {
     this.#cancel?.()
     this.#cancel = undefined

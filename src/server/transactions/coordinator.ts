@@ -142,26 +142,23 @@ export class TransactionCoordinator {
   start(): void {
     this.#loadRest()
     if (this.#readOnly) return
-    this.#every(
+    const abortMs = this.#config.number(
       'transaction.abort.timed.out.transaction.cleanup.interval.ms',
-      this.#timeouts,
-      () => {
-        // A partition that could not be opened, or read, may be there by now.
-        this.#table.forgetRefusals()
-        this.#loadRest()
-        this.abortTimedOut()
-      },
     )
-    this.#every('transaction.remove.expired.transaction.cleanup.interval.ms', this.#expiry, () =>
-      this.removeExpired(),
+    this.#timeouts.every(abortMs, () => {
+      // A partition that could not be opened or read may work by now.
+      this.#table.forgetRefusals()
+      this.#loadRest()
+      this.abortTimedOut()
+    })
+    const expiryMs = this.#config.number(
+      'transaction.remove.expired.transaction.cleanup.interval.ms',
     )
+    this.#expiry.every(expiryMs, () => this.removeExpired())
   }
 
   #loadRest(): void {
-    if (this.#table.isClosed) return
-    this.#loader.start(0, () => {
-      if (this.#table.loadNext()) this.#loadRest()
-    })
+    if (!this.#table.isClosed) this.#loader.repeat(() => this.#table.loadNext())
   }
 
   /** A partition of `__transaction_state` has another leader, or leader epoch: its ids are read anew by the broker that leads it. */
@@ -173,19 +170,6 @@ export class TransactionCoordinator {
   /** Where the records of an id belong: a partition of `__transaction_state`. @returns undefined if the topic does not exist */
   partitionFor(transactionalId: string): number | undefined {
     return this.#table.log.partitionFor(transactionalId)
-  }
-
-  #every(
-    interval:
-      | 'transaction.abort.timed.out.transaction.cleanup.interval.ms'
-      | 'transaction.remove.expired.transaction.cleanup.interval.ms',
-    timer: RestartableTimer,
-    run: () => void,
-  ): void {
-    timer.start(this.#config.number(interval), () => {
-      this.#every(interval, timer, run)
-      run()
-    })
   }
 
   /** Nothing is served any more, and nothing written. */
@@ -374,7 +358,7 @@ export class TransactionCoordinator {
   }
 
   /** Whether it takes long to add a partition to its transaction. */
-  isWide(transactionalId: string): boolean {
+  isLarge(transactionalId: string): boolean {
     const known = this.#table.get(this.partitionFor(transactionalId) ?? -1, transactionalId)
     if (known === undefined) return false
     return known.partitions.size > FEW_TOPICS || partitionCount(known.partitions) > FEW_PARTITIONS

@@ -1,15 +1,12 @@
 import type { ErrorName } from '../../error-codes.ts'
 import type { CoordinatorRecord } from '../../protocol/coordinator-record.ts'
 import { BatchBuilder } from '../../records/batch-builder.ts'
-import type { Clock } from '../scheduling/clock.ts'
 import { coordinatorPartition } from '../coordinator/partition.ts'
-import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import { appendInBatches, coordinatorAppendError, coordinatorError } from '../coordinator/append.ts'
-import type { PartitionAppends } from '../replicas/replica-manager.ts'
-import { weightOf } from '../coordinator/loader.ts'
-import { CoordinatorLogReader, type Replay } from '../coordinator/log-reader.ts'
+import { type CoordinatorLogReader, weightOf } from '../coordinator/log-reader.ts'
 import { readTransaction, transactionTombstone, type ReadTransaction } from './records.ts'
 import type { Transaction } from './transaction.ts'
+import { CoordinatorLog, type CoordinatorLogOptions } from '../coordinator/log.ts'
 
 export const TRANSACTIONS_TOPIC = '__transaction_state'
 
@@ -24,24 +21,9 @@ const TOMBSTONE_BATCH_BYTES = 65_536
  *
  * Kafka: coordinator/transaction/TransactionStateManager.scala, TransactionLog.scala
  */
-export class TransactionLog {
-  readonly #replicas: PartitionAppends
-  readonly #image: () => MetadataImage
-  readonly #clock: Clock
-
-  constructor(options: {
-    readonly replicas: PartitionAppends
-    readonly image: () => MetadataImage
-    readonly clock: Clock
-  }) {
-    this.#replicas = options.replicas
-    this.#image = options.image
-    this.#clock = options.clock
-  }
-
-  /** 0 until the topic is created, which the first FindCoordinator for a transactional id does. */
-  get partitionCount(): number {
-    return this.#image().topics.get(TRANSACTIONS_TOPIC)?.partitions.length ?? 0
+export class TransactionLog extends CoordinatorLog {
+  constructor(options: CoordinatorLogOptions) {
+    super(TRANSACTIONS_TOPIC, options)
   }
 
   /** @returns undefined if the topic does not exist */
@@ -50,20 +32,15 @@ export class TransactionLog {
     return count === 0 ? undefined : coordinatorPartition(transactionalId, count)
   }
 
-  /** The partition can be read and written here. */
-  serves(partition: number): boolean {
-    return typeof this.#replicas.partition(TRANSACTIONS_TOPIC, partition) !== 'string'
-  }
-
   /** The epoch that markers carry, so that a log can fence a coordinator that was replaced. */
   coordinatorEpoch(partition: number): number {
-    const target = this.#replicas.partition(TRANSACTIONS_TOPIC, partition)
+    const target = this.target(partition)
     return typeof target === 'string' ? -1 : target.leaderEpoch
   }
 
   /** Infinite if nothing is appended to the partition here. */
   #maxBatchBytes(partition: number): number {
-    const target = this.#replicas.partition(TRANSACTIONS_TOPIC, partition)
+    const target = this.target(partition)
     return typeof target === 'string' ? Infinity : target.log.config.maxMessageBytes
   }
 
@@ -109,16 +86,16 @@ export class TransactionLog {
     records: readonly CoordinatorRecord[],
     spareBytes = 0,
   ): ErrorName | undefined {
-    const target = this.#replicas.partition(TRANSACTIONS_TOPIC, partition)
+    const target = this.target(partition)
     if (typeof target === 'string') return coordinatorError(target)
-    const timestamp = BigInt(this.#clock.now())
+    const timestamp = BigInt(this.clock.now())
     const builder = new BatchBuilder()
     for (const record of records) builder.append(timestamp, record)
     const batch = builder.build()
     if (batch === undefined) return 'UNKNOWN_SERVER_ERROR'
     if (batch.length + spareBytes > target.log.config.maxMessageBytes)
       return coordinatorError('MESSAGE_TOO_LARGE')
-    return coordinatorAppendError(this.#replicas.append(target, batch, { origin: 'coordinator' }))
+    return coordinatorAppendError(this.replicas.append(target, batch, { origin: 'coordinator' }))
   }
 
   /**
@@ -131,12 +108,7 @@ export class TransactionLog {
     partition: number,
     onRecord: (read: ReadTransaction | undefined, weight: number) => void,
   ): CoordinatorLogReader {
-    const replay: Replay = {
-      batches: (startOffset) => {
-        const target = this.#replicas.partition(TRANSACTIONS_TOPIC, partition)
-        if (typeof target === 'string') return undefined
-        return target.log.batches({ startOffset, isolation: 'log_end', missesNothing: true })
-      },
+    return this.readerOf(partition, () => 'log_end', {
       onBatch: (batch) => {
         batch.ensureValid()
         const hasRecords = !batch.isControl && batch.count !== 0
@@ -147,7 +119,6 @@ export class TransactionLog {
         if (key === null || key.length < 2 || key.readInt16BE(0) !== TRANSACTION_KEY) return
         onRecord(readTransaction({ key, value }), weightOf({ key, value }))
       },
-    }
-    return new CoordinatorLogReader(replay, () => this.#replicas.codecs)
+    })
   }
 }

@@ -1,15 +1,12 @@
 import type { ErrorName } from '../../error-codes.ts'
-import { loadIfSmall, PARTITIONS_PER_SLICE, RECORDS_PER_SLICE } from '../coordinator/loader.ts'
-import type { CoordinatorLogReader } from '../coordinator/log-reader.ts'
+import { CoordinatorLoader, loadIfSmall } from '../coordinator/loader.ts'
 import { isTransientFailure } from '../../storage/index.ts'
 import type { Steps } from '../../concurrency/steps.ts'
 import type { TransactionLog } from './log.ts'
 import { sizeOfTransaction, type Transaction } from './transaction.ts'
 
-/** One partition of `__transaction_state`, as far as it has been read. */
-interface LoadedPartition {
-  readonly reader: CoordinatorLogReader
-  status: 'loading' | 'loaded' | 'failed'
+/** The transactional ids of one partition of `__transaction_state`. */
+interface PartitionState {
   readonly transactions: Map<string, Transaction>
   /** See {@link sizeOfTransaction}. */
   bytes: number
@@ -23,14 +20,10 @@ interface LoadedPartition {
  */
 export class TransactionTable {
   readonly log: TransactionLog
-  readonly #partitions = new Map<number, LoadedPartition>()
-  /** Those that have failed because the disk gave no records. */
+  readonly #loader: CoordinatorLoader<PartitionState>
+  /** The partitions that failed to load because of an I/O error, which may not last. */
   readonly #refused = new Set<number>()
-  readonly #onLoaded: (partition: number, transactions: readonly Transaction[]) => void
   readonly #onWaiting: () => void
-  readonly #onFailure: (error: unknown) => void
-  /** Records of the log so far, by their weight. */
-  #read = 0
   #isClosed = false
 
   constructor(options: {
@@ -43,9 +36,28 @@ export class TransactionTable {
     readonly onFailure: (error: unknown) => void
   }) {
     this.log = options.log
-    this.#onLoaded = options.onLoaded
     this.#onWaiting = options.onWaiting
-    this.#onFailure = options.onFailure
+    this.#loader = new CoordinatorLoader<PartitionState>({
+      partitionCount: () => this.log.partitionCount,
+      serves: (partition) => this.log.serves(partition),
+      begin: (partition, count) => ({
+        state: { transactions: new Map(), bytes: 0 },
+        reader: this.log.reader(partition, (read, weight) => {
+          count(weight)
+          if (read !== undefined) this.#put(partition, read.transactionalId, read.transaction)
+        }),
+      }),
+      onLoaded: (partition, { transactions }) =>
+        options.onLoaded(partition, [...transactions.values()]),
+      // A coordinator that does not know the newest state of an id could commit what was aborted.
+      onError: (partition, state, error) => {
+        if (isTransientFailure(error)) this.#refused.add(partition)
+        state.transactions.clear()
+        state.bytes = 0
+        options.onFailure(error)
+        return 'failed'
+      },
+    })
   }
 
   get isClosed(): boolean {
@@ -59,14 +71,14 @@ export class TransactionTable {
   /** Transactional ids in memory. */
   get size(): number {
     let size = 0
-    for (const { transactions } of this.#partitions.values()) size += transactions.size
+    for (const { state } of this.#loader.loads.values()) size += state.transactions.size
     return size
   }
 
   /** Of all ids with their partitions. */
   get bytes(): number {
     let sum = 0
-    for (const { bytes } of this.#partitions.values()) sum += bytes
+    for (const { state } of this.#loader.loads.values()) sum += state.bytes
     return sum
   }
 
@@ -76,20 +88,16 @@ export class TransactionTable {
     const partition = this.log.partitionFor(transactionalId)
     if (partition === undefined) return 'COORDINATOR_NOT_AVAILABLE'
     if (!this.log.serves(partition)) return 'NOT_COORDINATOR'
-    // Only the first request reads: hundreds of clients may ask again and again.
-    const found = this.#partitions.get(partition) ?? this.#load(partition, RECORDS_PER_SLICE)
-    if (found.status === 'loading') this.#onWaiting()
-    return this.#refusal(found) ?? partition
-  }
-
-  #refusal({ status }: LoadedPartition): ErrorName | undefined {
-    if (status === 'loaded') return undefined
-    return status === 'failed' ? 'KAFKA_STORAGE_ERROR' : 'COORDINATOR_LOAD_IN_PROGRESS'
+    const status = this.#loader.demand(partition)
+    if (status === 'loaded') return partition
+    if (status === 'failed') return 'KAFKA_STORAGE_ERROR'
+    this.#onWaiting()
+    return 'COORDINATOR_LOAD_IN_PROGRESS'
   }
 
   /** @param partition from {@link place} */
   get(partition: number, transactionalId: string): Transaction | undefined {
-    return this.#partitions.get(partition)?.transactions.get(transactionalId)
+    return this.#loader.loads.get(partition)?.state?.transactions.get(transactionalId)
   }
 
   /** The new state has been written. */
@@ -103,7 +111,7 @@ export class TransactionTable {
   }
 
   #put(partition: number, transactionalId: string, transaction: Transaction | undefined): void {
-    const loaded = this.#partitions.get(partition)
+    const loaded = this.#loader.loads.get(partition)?.state
     if (loaded === undefined) return
     const { transactions } = loaded
     loaded.bytes +=
@@ -114,48 +122,28 @@ export class TransactionTable {
 
   /** Ids of the partitions that have been read, with the number of their partition. */
   *loaded(): Generator<readonly [partition: number, transaction: Transaction], void, void> {
-    for (const [partition, { status, transactions }] of this.#partitions) {
+    for (const [partition, { status, state }] of this.#loader.loads) {
       if (status !== 'loaded') continue
-      for (const transaction of transactions.values()) yield [partition, transaction]
+      for (const transaction of state.transactions.values()) yield [partition, transaction]
     }
   }
 
   /** Why not every id can be listed; what is left to read is read if it is little. */
   *listRefusal(): Steps<ErrorName | undefined> {
-    const isLoaded = yield* loadIfSmall(() => this.#isClosed || this.#loadSlice())
+    const isLoaded = yield* loadIfSmall(() => this.#isClosed || this.#loader.loadSlice())
     if (this.#isClosed) return 'COORDINATOR_NOT_AVAILABLE'
     return isLoaded ? undefined : 'COORDINATOR_LOAD_IN_PROGRESS'
   }
 
-  /** @returns whether all partitions are loaded */
-  #loadSlice(): boolean {
-    const end = this.#read + RECORDS_PER_SLICE
-    const most = this.#partitions.size + PARTITIONS_PER_SLICE
-    for (const partition of this.#served()) {
-      const { status } = this.#load(partition, end - this.#read)
-      if (status === 'loading' || this.#partitions.size >= most) return false
-    }
-    return true
-  }
-
   /** Reads the next slice of what has not been read, first what clients have asked for. @returns false when there is nothing left */
   loadNext(): boolean {
-    for (const partition of [
-      ...this.#partitions.keys(),
-      ...Array(this.log.partitionCount).keys(),
-    ]) {
-      if ((this.#partitions.get(partition)?.status ?? 'loading') !== 'loading') continue
-      if (!this.log.serves(partition)) continue
-      this.#load(partition, RECORDS_PER_SLICE).reader.unpack()
-      return true
-    }
-    return false
+    return this.#loader.loadNext()
   }
 
   /** Forgets what a partition holds. It is read again when it is asked for. @returns its transactional ids */
   unload(partition: number): readonly string[] {
-    const ids = [...(this.#partitions.get(partition)?.transactions.keys() ?? [])]
-    this.#partitions.delete(partition)
+    const ids = [...(this.#loader.loads.get(partition)?.state?.transactions.keys() ?? [])]
+    this.#loader.unload(partition)
     this.#refused.delete(partition)
     return ids
   }
@@ -163,38 +151,5 @@ export class TransactionTable {
   /** What the disk has refused is read again. */
   forgetRefusals(): void {
     for (const partition of this.#refused) this.unload(partition)
-  }
-
-  *#served(): Generator<number, void, void> {
-    for (let partition = 0; partition < this.log.partitionCount; partition++) {
-      if (this.log.serves(partition)) yield partition
-    }
-  }
-
-  #load(partition: number, records: number): LoadedPartition {
-    let loading = this.#partitions.get(partition)
-    if (loading === undefined) {
-      const reader = this.log.reader(partition, (read, weight) => {
-        this.#read += weight
-        if (read !== undefined) this.#put(partition, read.transactionalId, read.transaction)
-      })
-      loading = { reader, status: 'loading', transactions: new Map(), bytes: 0 }
-      this.#partitions.set(partition, loading)
-    }
-    if (loading.status !== 'loading') return loading
-    const { transactions, reader } = loading
-    try {
-      if (!reader.read(records)) return loading
-    } catch (error) {
-      loading.status = 'failed'
-      if (isTransientFailure(error)) this.#refused.add(partition)
-      transactions.clear()
-      loading.bytes = 0
-      this.#onFailure(error)
-      return loading
-    }
-    loading.status = 'loaded'
-    this.#onLoaded(partition, [...transactions.values()])
-    return loading
   }
 }

@@ -1,7 +1,6 @@
 import fc from 'fast-check'
 import { expect, it, vi } from 'vitest'
 import { GroupRefusal } from '../../../src/server/groups/consumer/refusal.ts'
-import { GroupUsage } from '../../../src/server/groups/usage.ts'
 import { GroupTable } from '../../../src/server/groups/table.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 
@@ -30,13 +29,12 @@ const ACTS: readonly Act[] = [
 it('the running sums of members and bytes are those of all groups', () => {
   const step = fc.tuple(fc.constantFrom(...ACTS), fc.constantFrom('a', 'b', 'c'), fc.nat(3))
   const property = fc.property(fc.array(step, { minLength: 30, maxLength: 60 }), (steps) => {
-    using occupy = vi.spyOn(GroupTable.prototype, 'occupy')
-    using add = vi.spyOn(GroupUsage.prototype, 'add')
+    using find = vi.spyOn(GroupTable.prototype, 'find')
     const groups = new GroupHarness()
     try {
       groups.stable('first')
-      const table = occupy.mock.contexts[0] as GroupTable
-      const sums = add.mock.contexts[0] as GroupUsage
+      const table = find.mock.contexts[0] as GroupTable
+      const sums = table.usage
       for (const [act, groupId, n] of steps) {
         try {
           act(groups, groupId, n)

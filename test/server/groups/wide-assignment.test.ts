@@ -41,11 +41,11 @@ it('a group is wide before it has got its many partitions', () => {
   onTestFinished(() => groups.close())
   const { coordinator } = groups
   groups.heartbeat('g', 'm', 0, JOINING)
-  expect(coordinator.isWide('g')).toBe(false)
+  expect(coordinator.isLarge('g')).toBe(false)
   groups.createTopic(TOPIC, randomUuid(), 1000)
   expect([
-    coordinator.isWide('g'),
-    coordinator.isWide('new'),
-    coordinator.isWide('new', [TOPIC]),
+    coordinator.isLarge('g'),
+    coordinator.isLarge('new'),
+    coordinator.isLarge('new', [TOPIC]),
   ]).toEqual([true, false, true])
 })

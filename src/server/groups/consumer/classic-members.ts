@@ -101,7 +101,7 @@ export class ClassicMembers {
     const batch = yield* table.encode(group.groupId, records)
     // Other groups may have taken the room meanwhile.
     this.#membership.checkSize(group, memberId)
-    if (table.protocolBytes + sizeOfProtocols(protocols) > maxProtocolBytes) {
+    if (table.usage.protocolBytes + sizeOfProtocols(protocols) > maxProtocolBytes) {
       throw new GroupRefusal('GROUP_MAX_SIZE_REACHED', 'The members of all groups say too much.')
     }
     const holder = group.staticMember(instanceId)

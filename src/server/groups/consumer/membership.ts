@@ -268,11 +268,11 @@ export class ConsumerMembership {
     const isMore =
       names?.some((name) => !known.has(name)) === true ||
       (pattern !== null && pattern !== '' && pattern !== topicPattern)
-    if (isMore && table.protocolBytes + sizeOfNames(names ?? []) > maxProtocolBytes) {
+    if (isMore && table.usage.protocolBytes + sizeOfNames(names ?? []) > maxProtocolBytes) {
       const reason = 'The members of all groups subscribe to too many topics.'
       throw new GroupRefusal('GROUP_MAX_SIZE_REACHED', reason)
     }
-    if (table.find(groupId) === undefined && !table.hasRoom(groupId)) {
+    if (table.find(groupId) === undefined && !table.usage.hasRoom(groupId)) {
       throw new GroupRefusal('GROUP_MAX_SIZE_REACHED', 'There are too many groups.')
     }
     this.checkSize(group, memberId)
@@ -281,9 +281,9 @@ export class ConsumerMembership {
   /** A group also grows without a new name. @throws GroupRefusal if there is no room: the member keeps what it has, and asks again */
   #checkGrowth(group: ConsumerGroup, before: ConsumerMember): void {
     const { table, maxProtocolBytes } = this.options
-    if (table.protocolBytes <= maxProtocolBytes) return
+    if (table.usage.protocolBytes <= maxProtocolBytes) return
     const limit = 'the members of all groups have too many partitions, and get no more'
-    table.warnOnce(limit, 'stop some consumers')
+    table.usage.warnOnce(limit, 'stop some consumers')
     const isMember = table.find(group.groupId) === group && group.members.has(before.memberId)
     if (isMember) this.restartSession(group, before)
     throw new GroupRefusal('COORDINATOR_LOAD_IN_PROGRESS', 'Groups have too many partitions.')
@@ -294,7 +294,10 @@ export class ConsumerMembership {
     const { settings, table } = this.options
     if (memberId !== '' && group.members.has(memberId)) return
     const most = settings.maxSize()
-    if (group.members.size >= most || !table.makeRoomForMember(group.groupId)) {
+    if (
+      group.members.size >= most ||
+      !table.usage.makeRoomForMember(group.groupId, table.find(group.groupId))
+    ) {
       throw new GroupRefusal(
         'GROUP_MAX_SIZE_REACHED',
         `The consumer group has reached its maximum capacity of ${most} members.`,

@@ -149,7 +149,7 @@ export class PatternResolver {
     if (patterns.reduce((sum, { length }) => sum + length, 0) > MAX_PATTERN_CHARS) {
       const limit =
         'the regular expressions of a group are too long together, and match no new topics'
-      this.#table.warnOnce(limit, 'give its consumers the same one')
+      this.#table.usage.warnOnce(limit, 'give its consumers the same one')
       return
     }
     const found = { version: this.#metadataOffset(), timestamp: BigInt(this.#clock.now()) }
@@ -164,7 +164,7 @@ export class PatternResolver {
       .then(async (answers) => {
         if (answers.some((answer) => 'fault' in answer && answer.fault === TOO_MANY_MATCHES)) {
           const limit = 'the regular expressions of a group match too many topics together'
-          this.#table.warnOnce(
+          this.#table.usage.warnOnce(
             `${limit}, and some match no new ones`,
             'give its consumers the same one, or one that matches fewer',
           )
@@ -201,11 +201,11 @@ export class PatternResolver {
     for (const [pattern, { topics }] of resolved) {
       addedBytes += sizeOfNames(topics) - sizeOfNames(matchedBy(group, pattern))
     }
-    if (addedBytes <= 0 || this.#table.protocolBytes + addedBytes <= this.#maxProtocolBytes) {
+    if (addedBytes <= 0 || this.#table.usage.protocolBytes + addedBytes <= this.#maxProtocolBytes) {
       return true
     }
     const limit = 'groups subscribe to too many topics, and regular expressions match no new ones'
-    this.#table.warnOnce(limit, 'stop some consumers')
+    this.#table.usage.warnOnce(limit, 'stop some consumers')
     return false
   }
 

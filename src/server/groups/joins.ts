@@ -1,0 +1,152 @@
+import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
+import type { ErrorName } from '../../error-codes.ts'
+import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
+import type { BrokerConfig } from '../config/broker-config.ts'
+import { type GroupAssignments, type JoinAnswer, refusedJoin } from './answers.ts'
+import { ClassicGroup, CONSUMER_PROTOCOL_TYPE } from './classic-group.ts'
+import type { ClassicMembers } from './consumer/classic-members.ts'
+import type { ConsumerMembership } from './consumer/membership.ts'
+import { GroupRefusal, unlessRefused } from './consumer/refusal.ts'
+import { TOO_LARGE } from './log.ts'
+import { sizeOfProtocols } from './member.ts'
+import { type GroupMembership, hasLongName, type JoinRequest } from './membership.ts'
+import { groupRecord } from './records.ts'
+import { hasFalseLength } from './subscribed-topics.ts'
+import type { Group, GroupTable } from './table.ts'
+
+/** The limit for one member's protocols together. More would not fit the group's record. */
+export const MAX_METADATA_BYTES = 1_048_576
+
+interface JoinOptions {
+  readonly table: GroupTable
+  readonly config: BrokerConfig
+  readonly image: () => MetadataImage
+  /** The limit for the protocols and assignments of all members together. */
+  readonly maxProtocolBytes: number
+  readonly membership: GroupMembership
+  readonly consumers: ConsumerMembership
+  readonly classicMembers: ClassicMembers
+}
+
+/**
+ * Checks a JoinGroup request against the limits, and routes it to a classic group or to a consumer
+ * group that still accepts classic members.
+ *
+ * Kafka: coordinator/group/GroupMetadataManager.java, classicGroupJoin
+ */
+export class GroupJoins {
+  readonly #table: GroupTable
+  readonly #options: JoinOptions
+
+  constructor(options: JoinOptions) {
+    this.#table = options.table
+    this.#options = options
+  }
+
+  /** Only a join of a consumer group has pauses. Its steps must be taken to their end, as those of a heartbeat. */
+  *join(request: JoinRequest, answer: (answer: JoinAnswer) => void): Steps<void> {
+    const join = (): Steps<void> => this.#join(request, answer)
+    if (this.#table.find(request.groupId)?.type !== 'consumer') return runToCompletion(join())
+    try {
+      yield* this.#options.consumers.inOrder(request, join)
+    } catch (error) {
+      if (!(error instanceof GroupRefusal)) throw error
+      answer(refusedJoin(error.code, request.memberId))
+    }
+  }
+
+  *#join(request: JoinRequest, answer: (answer: JoinAnswer) => void): Steps<void> {
+    const { groupId, memberId, sessionTimeoutMs } = request
+    const refuse = (error: ErrorName): void => answer(refusedJoin(error, memberId))
+    if (this.#table.isClosed) return refuse('COORDINATOR_NOT_AVAILABLE')
+    if (groupId === '') return refuse('INVALID_GROUP_ID')
+    const isTimeoutValid =
+      sessionTimeoutMs >= this.#options.config.number('group.min.session.timeout.ms') &&
+      sessionTimeoutMs <= this.#options.config.number('group.max.session.timeout.ms')
+    if (!isTimeoutValid) return refuse('INVALID_SESSION_TIMEOUT')
+    const refusal = this.#table.refusal(groupId)
+    if (refusal !== undefined) return refuse(refusal)
+    const known = this.#table.find(groupId)
+    if (known === undefined && memberId !== '') return refuse('UNKNOWN_MEMBER_ID')
+    const bytes = sizeOfProtocols(request.protocols)
+    if (bytes > MAX_METADATA_BYTES || hasLongName(request)) return refuse('UNKNOWN_SERVER_ERROR')
+    const isConsumer = request.protocolType === CONSUMER_PROTOCOL_TYPE
+    if (isConsumer && request.protocols.some(({ metadata }) => hasFalseLength(metadata)))
+      return refuse('UNKNOWN_SERVER_ERROR')
+    const classic = known?.type === 'classic' ? known : undefined
+    const before = classic?.findJoining(request)
+    const addedBytes = bytes - ((before && classic?.freedBytes(before, request.protocols)) ?? 0)
+    if (!this.#hasRoomFor(known, addedBytes)) return refuse('GROUP_MAX_SIZE_REACHED')
+    if (
+      memberId === '' &&
+      before === undefined &&
+      !this.#table.usage.makeRoomForMember(groupId, known)
+    )
+      return refuse('GROUP_MAX_SIZE_REACHED')
+    if (known?.type === 'consumer' && known.members.size > 0) {
+      try {
+        answer(yield* this.#options.classicMembers.join(known, request))
+      } catch (error) {
+        if (!(error instanceof GroupRefusal)) throw error
+        answer(refusedJoin(error.code, ''))
+      }
+      return
+    }
+    // An empty consumer group gives way to a classic one.
+    if (known?.type === 'consumer' && memberId !== '') return refuse('UNKNOWN_MEMBER_ID')
+    const group = this.#classicGroup(groupId, known)
+    if (typeof group === 'string') return refuse(group)
+    this.#table.usage.add(group)
+    this.#options.membership.join(group, request, answer)
+  }
+
+  #hasRoomFor(group: Group | undefined, addedBytes: number): boolean {
+    const neededBytes = addedBytes - (group?.type === 'classic' ? group.spareBytes : 0)
+    return (
+      neededBytes <= 0 ||
+      this.#table.usage.protocolBytes + neededBytes <= this.#options.maxProtocolBytes
+    )
+  }
+
+  /** The group that a first member joins. A new one is written first, with what takes away the group that had its name. */
+  #classicGroup(groupId: string, known: Group | undefined): ClassicGroup | ErrorName {
+    if (!this.#table.others.givesWay(groupId, this.#options.image()))
+      return 'INCONSISTENT_GROUP_PROTOCOL'
+    const tombstones = this.#table.others.tombstonesOf(groupId)
+    if (known?.type === 'classic' && tombstones.length === 0) return known
+    if (known === undefined && !this.#table.usage.hasRoom(groupId)) return 'GROUP_MAX_SIZE_REACHED'
+    const before = known?.type === 'consumer' ? this.#table.groupTombstonesOf(groupId) : tombstones
+    const group = known?.type === 'classic' ? known : new ClassicGroup(groupId, this.#table.clock)
+    return unlessRefused<ClassicGroup | ErrorName>(
+      () => {
+        this.#table.replace(group, before)
+        return group
+      },
+      (error) => error,
+    )
+  }
+
+  /** Writes a classic group's record with new assignments, if they fit the limits. @returns the error otherwise */
+  write(group: ClassicGroup, assignments: GroupAssignments): ErrorName | undefined {
+    const { log } = this.#table
+    const partition = log.partitionFor(group.groupId)
+    const mostBytes = log.maxBatchBytes(partition)
+    let recordBytes = 0
+    let addedBytes = 0
+    for (const [memberId, member] of group.members) {
+      const assignedBytes = assignments.get(memberId)?.length ?? 0
+      recordBytes += assignedBytes + member.metadata(group.protocolName).length
+      for (const id of [memberId, member.groupInstanceId ?? '', member.clientId]) {
+        recordBytes += Buffer.byteLength(id)
+      }
+      // Hundreds of megabytes are not copied into a record only to be refused.
+      if (recordBytes > mostBytes) return TOO_LARGE
+      addedBytes += assignedBytes - member.assignment.length
+    }
+    if (!this.#hasRoomFor(group, addedBytes)) return TOO_LARGE
+    const appended = log.append(partition, [groupRecord(group, assignments)])
+    if (typeof appended === 'string') return appended
+    group.markRecorded(assignments)
+    return undefined
+  }
+}

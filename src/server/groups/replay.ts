@@ -1,0 +1,115 @@
+import type { OffsetStore, OffsetTransaction } from '../../internal-topics/groups/offset-store.ts'
+import type { GroupRecord } from '../../protocol/messages/group-records.ts'
+import type { Clock } from '../scheduling/clock.ts'
+import { ClassicGroup } from './classic-group.ts'
+import { ConsumerGroup } from './consumer/group.ts'
+import type { GroupEvent } from './log.ts'
+import type { OtherGroups } from './other-groups.ts'
+import { committedOffset, loadGroup } from './records.ts'
+
+/** The groups and offsets in memory, which records change. Kafka: GroupMetadataManager.replay, OffsetMetadataManager.replay */
+export interface ReplayTarget {
+  readonly offsets: OffsetStore
+  readonly others: OtherGroups
+  readonly clock: Clock
+  readonly get: (groupId: string) => ClassicGroup | ConsumerGroup | undefined
+  /** Adds a group, in place of any that has its id. */
+  readonly add: (group: ClassicGroup | ConsumerGroup) => void
+  readonly remove: (groupId: string) => void
+  readonly endTransaction: (transaction: OffsetTransaction, outcome: 'COMMIT' | 'ABORT') => void
+}
+
+/**
+ * Applies one event of a partition of `__consumer_offsets`.
+ * @param found collects the ids of the groups that have members
+ */
+export function replayEvent(
+  state: ReplayTarget,
+  coordinatorPartition: number,
+  event: GroupEvent,
+  found: Set<string>,
+): void {
+  if (event.kind === 'empty batch') return
+  if (event.kind === 'marker') {
+    const { producerId, outcome } = event
+    state.endTransaction({ producerId, coordinatorPartition }, outcome)
+    return
+  }
+  const { record, offset, producerId } = event
+  if (record.type !== 'LegacyOffsetCommit' && record.type !== 'OffsetCommit') {
+    const groupId = replayGroup(state, record)
+    if ((state.get(groupId)?.members.size ?? 0) > 0) found.add(groupId)
+    else found.delete(groupId)
+    return
+  }
+  const { key, value } = record
+  if (value === null) {
+    state.offsets.remove(key)
+    return
+  }
+  const known = state.get(key.group)
+  if (known === undefined) state.add(new ClassicGroup(key.group, state.clock))
+  const committed = committedOffset(value, offset)
+  if (producerId === undefined) state.offsets.commit(key, committed)
+  else {
+    // Each transaction would keep the copy of its record.
+    const shared = { ...key, group: known?.groupId ?? key.group }
+    state.offsets.commitInTransaction({ producerId, coordinatorPartition }, shared, committed)
+  }
+}
+
+/** Applies a record other than an offset. @returns the id of its group */
+export function replayGroup(state: ReplayTarget, record: GroupRecord): string {
+  switch (record.type) {
+    case 'LegacyOffsetCommit':
+    case 'OffsetCommit':
+      return record.key.group
+    case 'GroupMetadata': {
+      const { group: groupId } = record.key
+      if (record.value === null) state.remove(groupId)
+      else state.add(loadGroup(groupId, record.value, state.clock))
+      return groupId
+    }
+    case 'ConsumerGroupMetadata':
+    case 'ConsumerGroupPartitionMetadata':
+    case 'ConsumerGroupMemberMetadata':
+    case 'ConsumerGroupTargetAssignmentMetadata':
+    case 'ConsumerGroupTargetAssignmentMember':
+    case 'ConsumerGroupCurrentMemberAssignment':
+    case 'ConsumerGroupRegularExpression':
+      replayConsumerGroup(state, record)
+      return record.key.groupId
+    default:
+      replayOther(state, record)
+      return record.key.groupId
+  }
+}
+
+function replayConsumerGroup(
+  state: ReplayTarget,
+  record: Extract<GroupRecord, { key: { groupId: string } }>,
+): void {
+  const { groupId } = record.key
+  let group = state.get(groupId)
+  if (group?.type !== 'consumer') {
+    if (record.value === null) return
+    state.remove(groupId)
+    group = new ConsumerGroup(groupId)
+    state.add(group)
+  }
+  if (!group.replay(record)) state.remove(groupId)
+}
+
+function replayOther(
+  state: ReplayTarget,
+  record: Extract<GroupRecord, { key: { groupId: string } }>,
+): void {
+  const { groupId } = record.key
+  const group = state.get(groupId)
+  if (state.others.replay(record)) {
+    const isBare = group?.type === 'classic' && group.protocolType === null
+    if (isBare && state.offsets.eachOf(groupId).next().done === true) state.remove(groupId)
+  } else if (group === undefined && record.value !== null) {
+    state.add(new ClassicGroup(groupId, state.clock))
+  }
+}
