@@ -1,59 +1,55 @@
-import { strict as assert } from 'node:assert'
+import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ERROR_CODES } from '../../src/error-codes.ts'
-import { INIT_PRODUCER_ID_REQUEST } from '../../src/protocol/messages/init-producer-id-request.ts'
-import {
-  OFFSET_COMMIT_REQUEST,
-  type OffsetCommitRequest,
-} from '../../src/protocol/messages/offset-commit-request.ts'
-import { ZERO_UUID } from '../../src/protocol/reader.ts'
-import { ProtocolWriter } from '../../src/protocol/writer.ts'
-import { type Attack, connectAll, createTopics, createWide, range } from './attacks.ts'
-import { AttackClient, frameOf } from './client.ts'
+import { AttackClient } from './client.ts'
 import {
   ADD_PARTITIONS_TO_TXN,
-  ALTER_USER_SCRAM_CREDENTIALS,
   CONSUMER_GROUP_HEARTBEAT,
-  DELETE_GROUPS,
-  DESCRIBE_USER_SCRAM_CREDENTIALS,
   END_TXN,
   FIND_COORDINATOR,
   INIT_PRODUCER_ID,
   JOIN_GROUP,
-  LIST_GROUPS,
   LIST_TRANSACTIONS,
   OFFSET_COMMIT,
   OFFSET_FETCH,
-  TXN_OFFSET_COMMIT,
+  SYNC_GROUP,
 } from './exchanges.ts'
+import type { Attack } from './scenario.ts'
+import {
+  begin,
+  connectToCoordinators,
+  heartbeat,
+  NEW_PRODUCER,
+  offsetsOf,
+  OUTSIDER,
+  staticJoin,
+} from './support/coordinators.ts'
+import { connectAll } from './support/crowds.ts'
+import { alter, createTopics, createWide, msOf, range } from './support/requests.ts'
 
-const PARTITIONS = 10_000
-/** Who commits without being a member. */
-export const OUTSIDER = { generationIdOrMemberEpoch: -1, memberId: '', groupInstanceId: null }
-export const NEW_PRODUCER = {
-  ...{ transactionTimeoutMs: 60_000, producerId: -1n, producerEpoch: -1 },
-  ...{ enable2Pc: false, keepPreparedTxn: false },
+/** Asks again as long as the coordinator reads its log. */
+async function whenLoaded(
+  port: number,
+  ask: (client: AttackClient) => Promise<{ readonly errorCode?: number | undefined } | undefined>,
+): Promise<string> {
+  const client = await AttackClient.connect(port)
+  for (let count = 1; ; count++) {
+    const errorCode = (await ask(client))?.errorCode
+    if (errorCode !== ERROR_CODES.COORDINATOR_LOAD_IN_PROGRESS)
+      return `error code ${errorCode} for request ${count}`
+  }
 }
-export const ALL_TRANSACTIONS = {
+
+/** The first partition of `wide`, again and again. */
+function repeatedOffsets(count: number): ReturnType<typeof offsetsOf> {
+  return offsetsOf(range(count).map(() => 0))
+}
+
+const PARTITIONS = 3000
+
+const ALL_TRANSACTIONS = {
   ...{ stateFilters: [], producerIdFilters: [] },
   ...{ durationFilter: -1n, transactionalIdPattern: null },
-}
-const OFFSET = { committedOffset: 7n, committedLeaderEpoch: -1, committedMetadata: '' }
-const ALL_OFFSETS = offsetsOf(range(PARTITIONS))
-
-/** Of the topic `wide`, as a commit has them. */
-export function offsetsOf(partitions: readonly number[]): OffsetCommitRequest['topics'] {
-  const offsets = partitions.map((partitionIndex) => ({ ...OFFSET, partitionIndex }))
-  return [{ name: 'wide', topicId: ZERO_UUID, partitions: offsets }]
-}
-
-/** A client whose broker has both coordinators. */
-export async function connectToCoordinators(port: number): Promise<AttackClient> {
-  const client = await AttackClient.connect(port)
-  for (const keyType of [0, 1]) {
-    await client.call(FIND_COORDINATOR, 4, { key: '', keyType, coordinatorKeys: ['g'] })
-  }
-  return client
 }
 
 /** An attack by one client on a broker that has both coordinators and the topic `wide`. */
@@ -76,33 +72,6 @@ function assertAccepted(
   count: number,
 ): void {
   assert.equal(answers?.filter(({ errorCode }) => errorCode === ERROR_CODES.NONE).length, count)
-}
-
-/** Members join a consumer group one after the other; then the first, which has all partitions, receives its share. */
-async function joinInTurn(
-  client: AttackClient,
-  members: number,
-  partitions: number,
-): Promise<void> {
-  const joining = {
-    ...{ groupId: 'g', memberEpoch: 0, instanceId: null, rackId: null, serverAssignor: null },
-    ...{ rebalanceTimeoutMs: 60_000, topicPartitions: [] },
-    ...{ subscribedTopicNames: ['wide'], subscribedTopicRegex: null },
-  }
-  for (const member of range(members)) {
-    const answer = await client.call(CONSUMER_GROUP_HEARTBEAT, 1, {
-      ...joining,
-      memberId: `member-${member}`,
-    })
-    assert.equal(answer?.memberEpoch, member + 1)
-  }
-  const first = await client.call(CONSUMER_GROUP_HEARTBEAT, 1, {
-    ...joining,
-    memberId: 'member-0',
-    memberEpoch: 1,
-    topicPartitions: null,
-  })
-  assert.equal(first?.assignment?.topicPartitions[0]?.partitions.length, partitions / members)
 }
 
 /** Runs a transaction, and waits until it is complete. */
@@ -130,95 +99,164 @@ async function inTransaction(
   }
 }
 
-async function committedCount(client: AttackClient, groupId: string): Promise<number> {
-  const answer = await client.call(OFFSET_FETCH, 7, {
-    groupId,
-    topics: null,
-    groups: [],
-    requireStable: true,
-  })
-  assert.equal(answer?.errorCode, ERROR_CODES.NONE)
-  const all = answer.topics.flatMap(({ partitions }) => partitions)
-  return all.filter(({ committedOffset }) => committedOffset === OFFSET.committedOffset).length
+function errorCodes(answers: readonly ({ readonly errorCode: number } | undefined)[] = []): string {
+  return `error codes ${[...new Set(answers.map((answer) => answer?.errorCode))].join(', ')}`
 }
 
-/** Sends requests a hundred at a time, and does not look at the answers. */
-export async function sendMany(
-  client: AttackClient,
-  count: number,
-  frame: (i: number) => Buffer,
-): Promise<void> {
-  for (let from = 0; from < count; from += 100) {
-    client.socket.write(Buffer.concat(range(100).map((i) => frame(from + i))))
-    for (let i = 0; i < 100; i++) await client.receive()
+/** A client whose broker coordinates groups. */
+async function connectMember(port: number): Promise<AttackClient> {
+  const client = await AttackClient.connect(port)
+  await client.call(FIND_COORDINATOR, 4, { key: '', keyType: 0, coordinatorKeys: ['g'] })
+  return client
+}
+
+async function join(port: number, namesOf: (member: number) => readonly string[]): Promise<string> {
+  const client = await connectMember(port)
+  const startedAt = performance.now()
+  const codes = new Set<number | undefined>()
+  for (const member of range(100)) {
+    const answer = await client.call(CONSUMER_GROUP_HEARTBEAT, 0, {
+      ...{ groupId: 'g', memberId: '', memberEpoch: 0, instanceId: null, rackId: null },
+      ...{ rebalanceTimeoutMs: 60_000, serverAssignor: null, topicPartitions: [] },
+      ...{ subscribedTopicNames: namesOf(member), subscribedTopicRegex: null },
+    })
+    codes.add(answer?.errorCode)
   }
+  client.close()
+  const ms = (performance.now() - startedAt) / 100
+  return `${ms.toFixed(0)} ms a join; error codes ${[...codes].join(', ')}`
 }
 
-/** Attacks on the coordinators of groups and transactions, and on what administrators ask for. */
-export const ATTACKS_ON_COORDINATORS: readonly Attack[] = [
-  {
-    name: '50 members of a consumer group with a topic of 10,000 partitions',
-    run: withTopic(PARTITIONS, (client) => joinInTurn(client, 50, PARTITIONS)),
-  },
-  {
-    name: '1000 members of a consumer group with a partition each',
-    run: withTopic(1000, (client) => joinInTurn(client, 1000, 1000)),
-  },
-  {
-    name: '200 members of a classic group with the same 9000 topics',
-    run: withTopic(1, async (_, port) => {
-      const subscription = new ProtocolWriter().int16(0).int32(9000)
-      for (const i of range(9000)) subscription.string(`topic-${i}`)
-      const protocols = [{ name: 'range', metadata: subscription.int32(-1).view() }]
-      const joining = {
-        ...{
-          groupId: 'g',
-          groupInstanceId: null,
-          protocolType: 'consumer',
-          protocols,
-          reason: null,
-        },
-        ...{ sessionTimeoutMs: 45_000, rebalanceTimeoutMs: 60_000 },
+/** Members of a classic group that start at the same moment, as after a deployment: all join, and get their assignments. */
+async function restartTogether(port: number, count: number): Promise<string> {
+  const clients = await Promise.all(range(count).map(() => connectMember(port)))
+  const startedAt = performance.now()
+  const protocols = [{ name: 'range', metadata: Buffer.alloc(100) }]
+  const who = { groupId: 'deployed', groupInstanceId: null, protocolType: 'consumer' }
+  /** The generation that has all of them. */
+  let whole: number | undefined
+  await Promise.all(
+    clients.map(async (client) => {
+      let memberId = ''
+      for (;;) {
+        const joined = await client.call(JOIN_GROUP, 9, {
+          ...{ ...who, memberId, protocols, reason: null },
+          ...{ sessionTimeoutMs: 45_000, rebalanceTimeoutMs: 300_000 },
+        })
+        if (joined === undefined) throw new Error('a member was disconnected')
+        memberId = joined.memberId
+        if (joined.errorCode !== 0) continue
+        const { generationId = -1, protocolName, members } = joined
+        if (members.length === count) whole = generationId
+        const assignments = members.map((member) => ({
+          ...{ memberId: member.memberId, assignment: Buffer.alloc(200) },
+        }))
+        const synced = await client.call(SYNC_GROUP, 5, {
+          ...{ ...who, memberId, generationId, protocolName, assignments },
+        })
+        // Who fell silent in an earlier one would keep the others waiting until its session is over.
+        if (synced?.errorCode === 0 && generationId === whole) break
       }
-      const clients = await connectAll(port, 200)
-      const memberIds: string[] = []
-      for (const client of clients) {
-        memberIds.push(
-          (await client.call(JOIN_GROUP, 9, { ...joining, memberId: '' }))?.memberId ?? '',
-        )
-      }
-      const join = async (i: number): Promise<number | undefined> =>
-        (await clients[i]?.call(JOIN_GROUP, 9, { ...joining, memberId: memberIds[i] ?? '' }))
-          ?.members.length
-      assert.equal(await join(0), 1)
-      // The second generation waits for all that have an id, and for its leader.
-      const others = range(199).map((i) => join(i + 1))
-      let members = await join(0)
-      while (members === 1) members = await join(0)
-      assert.equal(members, 200)
-      await Promise.all(others)
-      for (const client of clients) client.close()
     }),
+  )
+  for (const client of clients) client.close()
+  return `all have their assignments after ${(performance.now() - startedAt).toFixed(0)} ms`
+}
+
+/** Producers that have died in open transactions, each of a hundred partitions. */
+async function timeOutTogether(port: number, count: number): Promise<string> {
+  await createTopics(port, ['transactional'], 1000)
+  const client = await AttackClient.connect(port)
+  await client.call(FIND_COORDINATOR, 4, { key: '', keyType: 1, coordinatorKeys: ['id-0'] })
+  for (const i of range(count)) {
+    const transactionalId = `id-${i}`
+    const begin = {
+      ...{ transactionalId, transactionTimeoutMs: 5000, producerId: -1n, producerEpoch: -1 },
+      ...{ enable2Pc: false, keepPreparedTxn: false },
+    }
+    const producer = await client.call(INIT_PRODUCER_ID, 4, begin)
+    const partitions = range(100).map((partition) => (partition + i) % 1000)
+    await client.call(ADD_PARTITIONS_TO_TXN, 3, {
+      transactions: [],
+      v3AndBelowTransactionalId: transactionalId,
+      v3AndBelowProducerId: producer?.producerId ?? -1n,
+      v3AndBelowProducerEpoch: producer?.producerEpoch ?? -1,
+      v3AndBelowTopics: [{ name: 'transactional', partitions }],
+    })
+  }
+  const open = { stateFilters: ['Ongoing'], producerIdFilters: [], durationFilter: -1n }
+  const startedAt = performance.now()
+  for (;;) {
+    const listed = await client.call(LIST_TRANSACTIONS, 2, {
+      ...open,
+      transactionalIdPattern: null,
+    })
+    if (listed?.transactionStates.length === 0) break
+    await sleep(100)
+  }
+  client.close()
+  return `all aborted after ${(performance.now() - startedAt).toFixed(0)} ms`
+}
+
+const PATIENCE_MS = 500
+
+/** Begins a transaction with so many partitions of `t`. @returns commits it */
+async function open(
+  client: AttackClient,
+  id: string,
+  partitions: number,
+): Promise<() => Promise<number | undefined>> {
+  let producer = await begin(client, 600_000, id)
+  while (producer.errorCode !== 0) producer = await begin(client, 600_000, id)
+  await client.call(ADD_PARTITIONS_TO_TXN, 3, {
+    transactions: [],
+    v3AndBelowTransactionalId: id,
+    v3AndBelowProducerId: producer.producerId,
+    v3AndBelowProducerEpoch: producer.producerEpoch,
+    v3AndBelowTopics: [{ name: 't', partitions: range(partitions) }],
+  })
+  return async () => (await client.call(END_TXN, 3, { ...producer, committed: true }))?.errorCode
+}
+
+export const COORDINATOR_ATTACKS: readonly Attack[] = [
+  {
+    name: 'large-group',
+    guard: 'the lanes of first requests',
+    load: '2000 members of a classic group that start together',
+    run: (port) => restartTogether(port, 2000),
   },
   {
-    name: 'a transaction that commits 200,000 offsets',
-    run: withTopic(PARTITIONS, async (client) => {
-      await inTransaction(client, async (producer) => {
-        for (const i of range(20)) {
-          const answer = await client.call(TXN_OFFSET_COMMIT, 5, {
-            ...producer,
-            ...OUTSIDER,
-            groupId: `g-${i}`,
-            topics: ALL_OFFSETS,
-          })
-          assertAccepted(answer?.topics[0]?.partitions, PARTITIONS)
+    name: 'subscriptions',
+    guard: 'the limit of members times topics',
+    load: '100 members of a consumer group with 9000 topics of their own each',
+    run: (port) => join(port, (member) => range(9000).map((i) => `none-${member}-${i}`)),
+  },
+  {
+    name: 'costly-patterns',
+    guard: 'the thread that matches topic patterns',
+    load: '25 clients with costly expressions, beside one with a plain one',
+    run: async (port) => {
+      const honest = await connectToCoordinators(port)
+      const end = performance.now() + 4000
+      const attacks = (await connectAll(port, 25)).map(async (client, i) => {
+        for (let k = 0; performance.now() < end; k++) {
+          const subscribedTopicRegex = `${k}${'\\pL{1000}'.repeat(1700)}`
+          await heartbeat(client, { groupId: `a${i}`, subscribedTopicRegex })
         }
       })
-      assert.equal(await committedCount(client, 'g-19'), PARTITIONS)
-    }),
+      const answers = []
+      for (let k = 0; performance.now() < end; k++) {
+        await sleep(300)
+        answers.push(await heartbeat(honest, { groupId: `h${k}`, subscribedTopicRegex: 'li.*' }))
+      }
+      await Promise.all(attacks)
+      return `the plain one: ${errorCodes(answers)}`
+    },
   },
   {
-    name: 'a transaction of 10,000 partitions',
+    name: 'markers',
+    guard: 'the lane markers',
+    load: 'a transaction of 3000 partitions',
     run: withTopic(PARTITIONS, (client) =>
       inTransaction(client, async (producer) => {
         const answer = await client.call(ADD_PARTITIONS_TO_TXN, 3, {
@@ -237,91 +275,56 @@ export const ATTACKS_ON_COORDINATORS: readonly Attack[] = [
     ),
   },
   {
-    name: 'OffsetCommit, OffsetFetch and DeleteGroups of a group with 10,000 offsets',
-    run: withTopic(PARTITIONS, async (client) => {
-      const answer = await client.call(OFFSET_COMMIT, 8, {
+    name: 'timeouts',
+    guard: 'the lane timers',
+    load: '300 transactions with 100 partitions each that time out together',
+    run: (port) => timeOutTogether(port, 300),
+  },
+  {
+    name: 'refused-markers',
+    guard: 'the lane markerRetries',
+    load: '500 transactions whose markers a topic refuses, and a new classic group',
+    run: async (port) => {
+      await createTopics(port, ['t'], 100)
+      const client = await connectToCoordinators(port)
+      const join = (groupId: string): Promise<number> =>
+        msOf(() => client.call(JOIN_GROUP, 5, { ...staticJoin(0), groupId }))
+      const before = await join('a')
+      const ends = []
+      for (const i of range(500)) ends.push(await open(client, `${i}`, 100))
+      await alter(client, 't', { 'max.message.bytes': '0' })
+      for (const end of ends) await end()
+      const ms = await join('b')
+      const outcome = `a join took ${ms} ms, ${before} before`
+      assert.ok(ms < before + PATIENCE_MS, outcome)
+      return outcome
+    },
+  },
+  {
+    name: 'loading',
+    guard: "reading a coordinator's log in steps",
+    load: 'commits of 19,500 offsets each, read after a kill',
+    beforeKill: async (port) => {
+      await createWide(port, 1)
+      // That of `id` is the last, so the start has not read it when the measuring begins.
+      await createTopics(port, ['__consumer_offsets'], 3356)
+      const client = await connectToCoordinators(port)
+      const commit = {
         ...OUTSIDER,
-        groupId: 'g',
+        groupId: 'id',
         retentionTimeMs: -1n,
-        topics: ALL_OFFSETS,
-      })
-      assertAccepted(answer?.topics[0]?.partitions, PARTITIONS)
-      assert.equal(await committedCount(client, 'g'), PARTITIONS)
-      assertAccepted((await client.call(DELETE_GROUPS, 2, { groupsNames: ['g'] }))?.results, 1)
-      assert.equal(await committedCount(client, 'g'), 0)
-    }),
-  },
-  { name: 'ListGroups of 100,000 groups', run: listingGroups(100_000, 1) },
-  { name: 'ListGroups of 199,000 groups by 20 clients', run: listingGroups(199_000, 20) },
-  {
-    name: 'ListTransactions of 100,000 transactional ids',
-    run: withTopic(1, async (client) => {
-      await sendMany(client, 100_000, (i) =>
-        frameOf(INIT_PRODUCER_ID_REQUEST, 4, { ...NEW_PRODUCER, transactionalId: `id-${i}` }),
-      )
-      const listed = await client.call(LIST_TRANSACTIONS, 2, ALL_TRANSACTIONS)
-      assert.equal(listed?.transactionStates.length, 100_000)
-    }),
-  },
-  {
-    name: 'CreateTopics of one topic with 10,000 partitions',
-    run: withTopic(1, async (client, port) => {
-      await createTopics(port, ['new'], PARTITIONS)
-      const topics = [
-        {
-          name: 'new',
-          topicId: ZERO_UUID,
-          partitions: [{ ...OFFSET, partitionIndex: PARTITIONS - 1 }],
-        },
-      ]
-      const answer = await client.call(OFFSET_COMMIT, 8, {
-        ...OUTSIDER,
-        groupId: 'g',
-        retentionTimeMs: -1n,
-        topics,
-      })
-      assertAccepted(answer?.topics[0]?.partitions, 1)
-    }),
-  },
-  {
-    name: 'DescribeUserScramCredentials of 45,000 users',
-    run: withTopic(1, async (client) => {
-      const secret = { salt: Buffer.alloc(16, 1), saltedPassword: Buffer.alloc(32, 2) }
-      for (const part of range(5)) {
-        const upsertions = range(9000).map((i) => ({
-          name: `user-${part}-${i}`,
-          mechanism: 1,
-          iterations: 4096,
-          ...secret,
-        }))
-        await client.call(ALTER_USER_SCRAM_CREDENTIALS, 0, { deletions: [], upsertions })
+        topics: repeatedOffsets(19_500),
       }
-      assertAccepted(
-        (await client.call(DESCRIBE_USER_SCRAM_CREDENTIALS, 0, { users: null }))?.results,
-        45_000,
-      )
-    }),
+      for (let i = 0; i < 3; i++) await client.call(OFFSET_COMMIT, 8, commit)
+    },
+    run: (port) =>
+      whenLoaded(port, (client) =>
+        client.call(OFFSET_FETCH, 7, {
+          groupId: 'id',
+          groups: [],
+          topics: null,
+          requireStable: false,
+        }),
+      ),
   },
 ]
-
-function listingGroups(groupCount: number, clientCount: number): Attack['run'] {
-  return withTopic(1, async (client, port) => {
-    const topics = [
-      { name: 'wide', topicId: ZERO_UUID, partitions: [{ ...OFFSET, partitionIndex: 0 }] },
-    ]
-    await sendMany(client, groupCount, (i) =>
-      frameOf(OFFSET_COMMIT_REQUEST, 8, {
-        ...OUTSIDER,
-        groupId: `g-${i}`,
-        retentionTimeMs: -1n,
-        topics,
-      }),
-    )
-    await Promise.all(
-      (await connectAll(port, clientCount)).map(async (each) => {
-        const listed = await each.call(LIST_GROUPS, 5, { statesFilter: [], typesFilter: [] })
-        assert.equal(listed?.groups.length, groupCount)
-      }),
-    )
-  })
-}

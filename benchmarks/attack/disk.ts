@@ -1,134 +1,141 @@
 import { strict as assert } from 'node:assert'
-import { spawn } from 'node:child_process'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { METADATA_REQUEST } from '../../src/protocol/messages/metadata-request.ts'
+import { ERROR_CODES } from '../../src/error-codes.ts'
+import type { EndTxnResponse } from '../../src/protocol/messages/end-txn-response.ts'
 import { ZERO_UUID } from '../../src/protocol/reader.ts'
-import { BatchBuilder } from '../../src/records/batch-builder.ts'
-import {
-  type Attack,
-  batch,
-  connectAll,
-  createTopics,
-  fetchOf,
-  produceTo,
-  range,
-} from './attacks.ts'
+import { BatchBuilder, type BatchBuilderOptions } from '../../src/records/batch-builder.ts'
 import { AttackClient, frameOf } from './client.ts'
-import { connectToCoordinators, offsetsOf, OUTSIDER } from './coordinators.ts'
 import {
   DELETE_TOPICS,
+  END_TXN,
   FETCH,
   INCREMENTAL_ALTER_CONFIGS,
-  OFFSET_COMMIT,
+  INIT_PRODUCER_ID,
   PRODUCE,
 } from './exchanges.ts'
+import type { Attack } from './scenario.ts'
+import { connectToCoordinators, NEW_PRODUCER } from './support/coordinators.ts'
+import { batch, createTopics, fetchOf, fill, produceTo, range } from './support/requests.ts'
 
-const BUSY_MS = 10_000
+/** A few turns of the cleaner. */
+const COMPACTION_MS = 3000
 
-/** Repeats `work` while another program writes to the broker's disk and syncs. @returns how often it was done */
-async function onBusyDisk(work: (round: number) => Promise<unknown>): Promise<number> {
-  const dir = mkdtempSync(join(tmpdir(), 'kafkats-busy-'))
-  const writing = 'while :; do dd if=/dev/zero of=busy bs=1M count=256 conv=fsync; done'
-  const writer = spawn('timeout', [`${BUSY_MS / 1000}`, 'sh', '-c', writing], {
-    cwd: dir,
-    stdio: 'ignore',
-  })
-  try {
-    let round = 0
-    while (writer.exitCode === null) await work(round++)
-    return round
-  } finally {
-    writer.kill()
-    rmSync(dir, { recursive: true, force: true, maxRetries: 3 })
+async function deleteTopics(port: number, topicNames: readonly string[]): Promise<string> {
+  const client = await AttackClient.connect(port)
+  const startedAt = performance.now()
+  await client.call(DELETE_TOPICS, 5, { topics: [], topicNames, timeoutMs: 60_000 })
+  client.close()
+  return `deleted in ${(performance.now() - startedAt).toFixed(0)} ms`
+}
+
+async function withTopic(port: number): Promise<AttackClient> {
+  await createTopics(port, ['light', 't'])
+  return AttackClient.connect(port)
+}
+
+async function alter(
+  client: AttackClient,
+  resource: { readonly resourceType: number; readonly resourceName: string },
+  name: string,
+  value: string,
+): Promise<void> {
+  const resources = [{ ...resource, configs: [{ name, configOperation: 0, value }] }]
+  await client.call(INCREMENTAL_ALTER_CONFIGS, 1, { resources, validateOnly: false })
+}
+
+async function sameBatches(port: number): Promise<void> {
+  const client = await withTopic(port)
+  const request = produceTo([{ name: 't', records: batch(500) }])
+  const frame = frameOf(PRODUCE.request, 9, { ...request, acks: 0 })
+  client.socket.write(Buffer.concat(Array(100_000).fill(frame)))
+  await client.call(PRODUCE, 9, request)
+}
+
+/** Begins a segment of `t`, and removes some of its files. */
+async function rollAndRemove(port: number, root: string, files: RegExp): Promise<void> {
+  const client = await AttackClient.connect(port)
+  await alter(client, { resourceType: 2, resourceName: 't' }, 'segment.bytes', '1048576')
+  const builder = new BatchBuilder()
+  builder.append(1n, { key: null, value: null })
+  await client.call(PRODUCE, 9, produceTo([{ name: 't', records: builder.build() ?? null }]))
+  const dir = join(root, 't-0')
+  for (const name of readdirSync(dir)) if (files.test(name)) rmSync(join(dir, name))
+}
+
+/** Asks until the partition has a leader. */
+function firstFetch(isolationLevel: number, fetchOffset = 0n): Attack['run'] {
+  return async (port) => {
+    const client = await AttackClient.connect(port)
+    const startedAt = performance.now()
+    for (;;) {
+      const answer = await client.call(FETCH, 12, {
+        ...fetchOf('t', [0], { fetchOffset }),
+        isolationLevel,
+      })
+      const { errorCode, lastStableOffset } = answer?.responses[0]?.partitions[0] ?? {}
+      if (errorCode === ERROR_CODES.NONE)
+        return `stable up to ${lastStableOffset} after ${(performance.now() - startedAt).toFixed(0)} ms`
+      assert.equal(errorCode, ERROR_CODES.NOT_LEADER_OR_FOLLOWER)
+      await sleep(10)
+    }
   }
 }
 
-/** Attacks that make the broker wait for its disk. */
-export const ATTACKS_ON_THE_DISK: readonly Attack[] = [
+const KEY = Buffer.from('k')
+
+function batchOf(
+  values: readonly Buffer[],
+  options: BatchBuilderOptions & { readonly key?: Buffer; readonly timestamp?: number } = {},
+): Buffer {
+  const { key = KEY, timestamp = Date.now() } = options
+  const builder = new BatchBuilder(options)
+  for (const value of values) builder.append(BigInt(timestamp), { key, value })
+  return builder.build() ?? assert.fail('no batch')
+}
+
+/** A client of the topic `t`, whose partitions take records. */
+async function withConfiguredTopic(
+  port: number,
+  configs: Readonly<Record<string, string>>,
+  partitions = 1,
+): Promise<AttackClient> {
+  await createTopics(port, ['t'], partitions, configs)
+  await fill(port, 't', partitions, 1)
+  return connectToCoordinators(port)
+}
+
+export const DISK_ATTACKS: readonly Attack[] = [
   {
-    name: 'topics that are created on a busy disk',
-    run: async (port) => `${await onBusyDisk((i) => createTopics(port, [`topic-${i}`]))} topics`,
-  },
-  {
-    name: 'commits of 4 KB to 200 partitions on a busy disk, by 20 groups',
+    name: 'compaction',
+    guard: 'the lane background',
+    load: 'compaction of 50 MB',
     run: async (port) => {
-      await createTopics(port, ['read'], 200)
-      const client = await connectToCoordinators(port)
-      const offset = {
-        committedOffset: 7n,
-        committedLeaderEpoch: -1,
-        committedMetadata: 'x'.repeat(4000),
-      }
-      const partitions = range(200).map((partitionIndex) => ({ ...offset, partitionIndex }))
-      const count = await onBusyDisk((i) =>
-        client.call(OFFSET_COMMIT, 8, {
-          // The first group fills segments.
-          groupId: `group-${i % 2 === 0 ? 0 : i % 20}`,
-          ...{
-            generationIdOrMemberEpoch: -1,
-            memberId: '',
-            groupInstanceId: null,
-            retentionTimeMs: -1n,
-          },
-          topics: [{ name: 'read', topicId: ZERO_UUID, partitions }],
-        }),
-      )
-      return `${count} commits`
-    },
-  },
-  {
-    name: '300 clients that each ask for the auto-creation of 9000 topics',
-    run: async (port) => {
-      const clients = await connectAll(port, 300)
-      for (const [i, { socket }] of clients.entries()) {
-        const topics = range(9000).map((k) => ({ name: `t-${i}-${k}`, topicId: ZERO_UUID }))
-        socket.write(
-          frameOf(METADATA_REQUEST, 12, {
-            ...{ topics, allowAutoTopicCreation: true },
-            ...{
-              includeClusterAuthorizedOperations: false,
-              includeTopicAuthorizedOperations: false,
-            },
-          }),
-        )
-      }
-      await sleep(BUSY_MS)
-      return `${BUSY_MS / 1000} s`
-    },
-  },
-  {
-    name: '300,000 idempotent producers in one partition, and five new segments',
-    run: async (port) => {
-      await createTopics(port, ['known'], 1, { 'segment.bytes': '33554432' })
-      await Promise.all(
-        (await connectAll(port, 30)).map(async (client, i) => {
-          for (const k of range(10_000)) {
-            const producer = {
-              producerId: BigInt(10_000 * i + k),
-              producerEpoch: 0,
-              baseSequence: 0,
-            }
-            const builder = new BatchBuilder(producer)
-            builder.append(BigInt(Date.now()), { key: null, value: null })
-            const request = produceTo([{ name: 'known', records: builder.build() ?? null }])
-            await client.call(PRODUCE, 9, request)
-          }
-        }),
-      )
+      await createTopics(port, ['compacted'], 1, {
+        'cleanup.policy': 'compact',
+        'min.cleanable.dirty.ratio': '0.01',
+        'segment.bytes': '5000000',
+      })
       const client = await AttackClient.connect(port)
-      const large = produceTo([{ name: 'known', records: batch(1_000_000) }])
-      for (let i = 0; i < 170; i++) {
-        const answer = await client.call(PRODUCE, 9, large)
-        assert.equal(answer?.responses[0]?.partitionResponses[0]?.errorCode, 0)
+      for (let i = 0; i < 60; i++) {
+        const builder = new BatchBuilder()
+        for (const key of range(8000)) {
+          const record = { key: Buffer.from(`${i % 10}-${key}`), value: Buffer.alloc(80) }
+          builder.append(BigInt(Date.now()), record)
+        }
+        const records = builder.build() ?? null
+        await client.call(PRODUCE, 9, produceTo([{ name: 'compacted', records }]))
       }
+      client.close()
+      await sleep(COMPACTION_MS)
       return 'done'
     },
   },
   {
-    name: 'a segment for each batch in two partitions, a fetch of committed records, and their deletion',
+    name: 'tiny-segments',
+    guard: 'the segment limit',
+    load: 'a segment for each of 3000 batches, a fetch, and the deletion of the topics',
     run: async (port) => {
       const names = ['a', 'b']
       await createTopics(port, names, 1, { 'segment.ms': '1', 'file.delete.delay.ms': '0' })
@@ -148,63 +155,68 @@ export const ATTACKS_ON_THE_DISK: readonly Attack[] = [
       }
       await client.call(FETCH, 12, { ...fetchOf('a', [0]), isolationLevel: 1 })
       await client.call(DELETE_TOPICS, 5, { topics: [], topicNames: names, timeoutMs: 30_000 })
-      await sleep(5000)
+      await sleep(1000)
       return `${count} batches taken by each`
     },
   },
   {
-    name: 'settings of 100 groups with 7 KB each that change all the time',
+    name: 'flush-every-batch',
+    guard: 'the flush queue',
+    load: 'transactions of 100 partitions with flush.messages=1',
     run: async (port) => {
-      const client = await AttackClient.connect(port)
-      let round = 0
-      for (const endMs = performance.now() + BUSY_MS; performance.now() < endMs; round++) {
-        const value = String(5000 + (round % 1000)).padEnd(7000)
-        const configs = [{ name: 'consumer.heartbeat.interval.ms', configOperation: 0, value }]
-        const resources = range(100).map((i) => ({
-          resourceType: 32,
-          resourceName: `g${i}`,
-          configs,
-        }))
-        const answer = await client.call(INCREMENTAL_ALTER_CONFIGS, 1, {
-          resources,
-          validateOnly: false,
+      const client = await withConfiguredTopic(port, { 'flush.messages': '1' }, 100)
+      const transactionalId = 'x'
+      let producer: Pick<EndTxnResponse, 'errorCode' | 'producerId' | 'producerEpoch'> | undefined
+      while (producer?.errorCode !== 0 && !client.isClosed) {
+        producer = await client.call(INIT_PRODUCER_ID, 4, { ...NEW_PRODUCER, transactionalId })
+      }
+      for (let i = 0; i < 4; i++) {
+        const producerId: bigint = producer?.producerId ?? -1n
+        const producerEpoch: number = producer?.producerEpoch ?? -1
+        const records = batchOf([KEY], {
+          producerId,
+          producerEpoch,
+          baseSequence: 0,
+          isTransactional: true,
         })
-        assert.equal(answer?.responses[0]?.errorCode, 0)
+        const partitionData = range(100).map((index) => ({ index, records }))
+        const topicData = [{ name: 't', topicId: ZERO_UUID, partitionData }]
+        const sent = await client.call(PRODUCE, 12, {
+          ...produceTo([]),
+          transactionalId,
+          topicData,
+        })
+        assert.equal(sent?.responses[0]?.partitionResponses[0]?.errorCode, 0)
+        producer = await client.call(END_TXN, 5, {
+          transactionalId,
+          producerId,
+          producerEpoch,
+          committed: true,
+        })
+        await sleep(1000)
       }
-      return `${(round * 0.7).toFixed(0)} MB of metadata`
+      return 'done'
     },
   },
   {
-    name: '100 partitions with 30 batches each that wait for the disk, and are unpacked again',
+    name: 'delete-topics',
+    guard: 'closing and removing logs in steps',
+    load: 'DeleteTopics of two topics with 1000 partitions each',
     run: async (port) => {
-      await createTopics(port, ['t'], 3000, { 'compression.type': 'uncompressed' })
-      const client = await AttackClient.connect(port)
-      const [small, packed] = [batch(1), batch(500_000, 'zstd')]
-      // The first batch of a log waits for the disk, and the last logs wait longest.
-      const partitionData = [
-        ...range(3000).map((index) => ({ index, records: small })),
-        ...range(3000).map((i) => ({ index: 2900 + (i % 100), records: packed })),
-      ]
-      const topicData = [{ name: 't', topicId: ZERO_UUID, partitionData }]
-      const answer = await client.call(PRODUCE, 9, { ...produceTo([]), topicData })
-      assert(answer?.responses[0]?.partitionResponses.every(({ errorCode }) => errorCode === 0))
-      return 'all appended'
+      const topics = range(2).map((i) => `wide-${i}`)
+      for (const topic of topics) await createTopics(port, [topic], 1000)
+      return deleteTopics(port, topics)
     },
   },
   {
-    name: 'deletion of a topic with offsets in 200 partitions of __consumer_offsets that begin segments',
-    run: async (port) => {
-      await createTopics(port, ['__consumer_offsets'], 200, { 'segment.ms': '1' })
-      await createTopics(port, ['wide'])
-      const client = await connectToCoordinators(port)
-      const commit = { ...OUTSIDER, retentionTimeMs: -1n, topics: offsetsOf([0]) }
-      for (const i of range(200)) {
-        const groupId = String.fromCharCode(200 + i)
-        const answer = await client.call(OFFSET_COMMIT, 8, { ...commit, groupId })
-        assert.equal(answer?.topics[0]?.partitions[0]?.errorCode, 0)
-      }
-      await client.call(DELETE_TOPICS, 5, { topics: [], topicNames: ['wide'], timeoutMs: 30_000 })
-      return 'deleted'
+    name: 'missing-indexes',
+    guard: 'the background scans',
+    load: 'a first fetch at the end of 100,000 batches without indexes, read-only',
+    readOnly: true,
+    beforeKill: async (port, root) => {
+      await sameBatches(port)
+      await rollAndRemove(port, root, /index$/)
     },
+    run: firstFetch(0, 99_990n),
   },
 ]

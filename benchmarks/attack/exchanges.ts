@@ -5,10 +5,6 @@ import { ADD_PARTITIONS_TO_TXN_REQUEST } from '../../src/protocol/messages/add-p
 import { ADD_PARTITIONS_TO_TXN_RESPONSE } from '../../src/protocol/messages/add-partitions-to-txn-response.ts'
 import { ALTER_CLIENT_QUOTAS_REQUEST } from '../../src/protocol/messages/alter-client-quotas-request.ts'
 import { ALTER_CLIENT_QUOTAS_RESPONSE } from '../../src/protocol/messages/alter-client-quotas-response.ts'
-import { ALTER_CONFIGS_REQUEST } from '../../src/protocol/messages/alter-configs-request.ts'
-import { ALTER_CONFIGS_RESPONSE } from '../../src/protocol/messages/alter-configs-response.ts'
-import { ALTER_USER_SCRAM_CREDENTIALS_REQUEST } from '../../src/protocol/messages/alter-user-scram-credentials-request.ts'
-import { ALTER_USER_SCRAM_CREDENTIALS_RESPONSE } from '../../src/protocol/messages/alter-user-scram-credentials-response.ts'
 import { API_VERSIONS_REQUEST } from '../../src/protocol/messages/api-versions-request.ts'
 import { API_VERSIONS_RESPONSE } from '../../src/protocol/messages/api-versions-response.ts'
 import { CONSUMER_GROUP_HEARTBEAT_REQUEST } from '../../src/protocol/messages/consumer-group-heartbeat-request.ts'
@@ -21,16 +17,8 @@ import { DELETE_GROUPS_REQUEST } from '../../src/protocol/messages/delete-groups
 import { DELETE_GROUPS_RESPONSE } from '../../src/protocol/messages/delete-groups-response.ts'
 import { DELETE_TOPICS_REQUEST } from '../../src/protocol/messages/delete-topics-request.ts'
 import { DELETE_TOPICS_RESPONSE } from '../../src/protocol/messages/delete-topics-response.ts'
-import { DESCRIBE_CLIENT_QUOTAS_REQUEST } from '../../src/protocol/messages/describe-client-quotas-request.ts'
-import { DESCRIBE_CLIENT_QUOTAS_RESPONSE } from '../../src/protocol/messages/describe-client-quotas-response.ts'
 import { DESCRIBE_CONFIGS_REQUEST } from '../../src/protocol/messages/describe-configs-request.ts'
 import { DESCRIBE_CONFIGS_RESPONSE } from '../../src/protocol/messages/describe-configs-response.ts'
-import { DESCRIBE_GROUPS_REQUEST } from '../../src/protocol/messages/describe-groups-request.ts'
-import { DESCRIBE_GROUPS_RESPONSE } from '../../src/protocol/messages/describe-groups-response.ts'
-import { DESCRIBE_LOG_DIRS_REQUEST } from '../../src/protocol/messages/describe-log-dirs-request.ts'
-import { DESCRIBE_LOG_DIRS_RESPONSE } from '../../src/protocol/messages/describe-log-dirs-response.ts'
-import { DESCRIBE_USER_SCRAM_CREDENTIALS_REQUEST } from '../../src/protocol/messages/describe-user-scram-credentials-request.ts'
-import { DESCRIBE_USER_SCRAM_CREDENTIALS_RESPONSE } from '../../src/protocol/messages/describe-user-scram-credentials-response.ts'
 import { END_TXN_REQUEST } from '../../src/protocol/messages/end-txn-request.ts'
 import { END_TXN_RESPONSE } from '../../src/protocol/messages/end-txn-response.ts'
 import { FETCH_REQUEST } from '../../src/protocol/messages/fetch-request.ts'
@@ -76,11 +64,6 @@ export const ALTER_CLIENT_QUOTAS = {
   request: ALTER_CLIENT_QUOTAS_REQUEST,
   response: ALTER_CLIENT_QUOTAS_RESPONSE,
 }
-export const ALTER_CONFIGS = { request: ALTER_CONFIGS_REQUEST, response: ALTER_CONFIGS_RESPONSE }
-export const ALTER_USER_SCRAM_CREDENTIALS = {
-  request: ALTER_USER_SCRAM_CREDENTIALS_REQUEST,
-  response: ALTER_USER_SCRAM_CREDENTIALS_RESPONSE,
-}
 export const API_VERSIONS = { request: API_VERSIONS_REQUEST, response: API_VERSIONS_RESPONSE }
 export const CONSUMER_GROUP_HEARTBEAT = {
   request: CONSUMER_GROUP_HEARTBEAT_REQUEST,
@@ -93,21 +76,9 @@ export const CREATE_PARTITIONS = {
 export const CREATE_TOPICS = { request: CREATE_TOPICS_REQUEST, response: CREATE_TOPICS_RESPONSE }
 export const DELETE_GROUPS = { request: DELETE_GROUPS_REQUEST, response: DELETE_GROUPS_RESPONSE }
 export const DELETE_TOPICS = { request: DELETE_TOPICS_REQUEST, response: DELETE_TOPICS_RESPONSE }
-export const DESCRIBE_CLIENT_QUOTAS = {
-  request: DESCRIBE_CLIENT_QUOTAS_REQUEST,
-  response: DESCRIBE_CLIENT_QUOTAS_RESPONSE,
-}
 export const DESCRIBE_CONFIGS = {
   request: DESCRIBE_CONFIGS_REQUEST,
   response: DESCRIBE_CONFIGS_RESPONSE,
-}
-export const DESCRIBE_GROUPS = {
-  request: DESCRIBE_GROUPS_REQUEST,
-  response: DESCRIBE_GROUPS_RESPONSE,
-}
-export const DESCRIBE_USER_SCRAM_CREDENTIALS = {
-  request: DESCRIBE_USER_SCRAM_CREDENTIALS_REQUEST,
-  response: DESCRIBE_USER_SCRAM_CREDENTIALS_RESPONSE,
 }
 export const END_TXN = { request: END_TXN_REQUEST, response: END_TXN_RESPONSE }
 export const FETCH = { request: FETCH_REQUEST, response: FETCH_RESPONSE }
@@ -148,8 +119,4 @@ export const WRITE_TXN_MARKERS = {
 export const ADD_OFFSETS = {
   request: ADD_OFFSETS_TO_TXN_REQUEST,
   response: ADD_OFFSETS_TO_TXN_RESPONSE,
-}
-export const DESCRIBE_LOG_DIRS = {
-  request: DESCRIBE_LOG_DIRS_REQUEST,
-  response: DESCRIBE_LOG_DIRS_RESPONSE,
 }

@@ -1,31 +1,33 @@
 /**
- * Carries out one attack in a process of its own, at the port that its parent sends. It has a low priority: a real attacker does not
+ * Runs one scenario in a process of its own, against the port that its parent sends. It has a low priority, because real clients do not
  * take the broker's cores.
  */
 import { once } from 'node:events'
 import { readdirSync } from 'node:fs'
 import { constants, getPriority, setPriority } from 'node:os'
 import { messageOf } from '../../../src/platform/system-errors.ts'
-import { ALL_ATTACKS } from '../all.ts'
+import type { Scenario } from '../scenario.ts'
 
-export interface AttackEnd {
+export interface ScenarioEnd {
   readonly outcome: string
   readonly hasFailed: boolean
 }
 
-const attack = ALL_ATTACKS.find(({ name }) => name === process.argv[2])
-if (attack === undefined) throw new Error(`there is no attack ${process.argv[2]}`)
+const [catalogue = '', wanted, root = ''] = process.argv.slice(2)
+const { SCENARIOS } = (await import(catalogue)) as { readonly SCENARIOS: readonly Scenario[] }
+const scenario = SCENARIOS.find(({ name }) => name === wanted)
+if (scenario === undefined) throw new Error(`there is no scenario ${wanted}`)
 process.on('disconnect', () => process.exit())
 process.send?.('ready')
-const [port] = (await once(process, 'message')) as [number]
+const [[port, metricsPort]] = (await once(process, 'message')) as [[number, number]]
 const { PRIORITY_LOW } = constants.priority
 const priority = Math.min(PRIORITY_LOW, getPriority() + PRIORITY_LOW)
 // On Linux each thread has its own.
-for (const thread of attack.startsBrokers ? [] : readdirSync('/proc/self/task')) {
+for (const thread of scenario.startsBrokers ? [] : readdirSync('/proc/self/task')) {
   setPriority(Number(thread), priority)
 }
-const end = await attack.run(port, process.argv[3] ?? '').then(
+const end = await scenario.run(port, root, metricsPort).then(
   (outcome) => ({ outcome, hasFailed: false }),
-  (error: unknown) => ({ outcome: `failed: ${messageOf(error)}`, hasFailed: true }),
+  (error: unknown) => ({ outcome: messageOf(error), hasFailed: true }),
 )
-process.send?.(end satisfies AttackEnd)
+process.send?.(end satisfies ScenarioEnd)

@@ -4,14 +4,13 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ZERO_UUID } from '../../../src/protocol/reader.ts'
-import { batch, fetchOf, produceTo } from '../attacks.ts'
 import { AttackClient } from '../client.ts'
 import { FETCH, METADATA, PRODUCE } from '../exchanges.ts'
+import { batch, fetchOf, produceTo } from '../support/requests.ts'
 
 /** How long its requests took. */
 export interface LightReport {
   readonly longestMs: number
-  readonly p99Ms: number
   readonly failures: number
 }
 
@@ -52,8 +51,7 @@ process.on('disconnect', () => process.exit())
 process.on('message', () => {
   if (askedAt !== undefined) waits.push(performance.now() - askedAt)
   waits.sort((a, b) => a - b)
-  const p99Ms = waits[Math.floor(waits.length * 0.99)] ?? 0
-  process.send?.({ longestMs: waits.at(-1) ?? 0, p99Ms, failures } satisfies LightReport)
+  process.send?.({ longestMs: waits.at(-1) ?? 0, failures } satisfies LightReport)
 })
 process.send?.('ready')
 for (;;) {

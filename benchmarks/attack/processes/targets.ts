@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { copyFileSync, existsSync, writeFileSync } from 'node:fs'
+import { existsSync, writeFileSync } from 'node:fs'
 import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -8,9 +8,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { MiniController } from '../../../test/support/kafka/mini-controller.ts'
 import { makeCertificate } from '../../../test/support/server/certificate.ts'
 import { type Installation, RunningBroker } from '../../serve/brokers.ts'
-import type { Attack } from '../attacks.ts'
 import { AttackClient } from '../client.ts'
 import { FIND_COORDINATOR } from '../exchanges.ts'
+import type { Scenario } from '../scenario.ts'
 
 const LOADING_MS = 2000
 const METER = new URL('meter.js', import.meta.url).href
@@ -27,6 +27,7 @@ export interface LoopReport {
 /** A broker to attack. */
 export interface Target {
   readonly port: number
+  readonly metricsPort?: number | undefined
   readonly pid: number
   /** Since the last call; undefined for a Kafka. */
   readonly report: () => Promise<LoopReport | undefined>
@@ -34,18 +35,18 @@ export interface Target {
 }
 
 /** Starts a broker that keeps its files in `work`. */
-export type Start = (attack: Attack, work: string) => Promise<Target>
+export type Start = (scenario: Scenario, work: string) => Promise<Target>
 
 /** `kafkats serve` as a user starts it. @param build a folder after `npm run build` */
 export function kafkats(build: string, options: { readonly profile: boolean }): Start {
-  return async (attack, work) => {
-    const { sasl, tls, metrics, diskMb, readOnly, cluster, retentionCheckMs, nameServer } = attack
-    const port = metrics === true ? await freePort() : 0
-    const flags = ['--listen', `127.0.0.1:${port}`, '--broker-config', 'log.cleaner.backoff.ms=500']
+  return async (scenario, work) => {
+    const { sasl, tls, metrics, readOnly, cluster, retentionCheckMs } = scenario
+    const metricsPort = metrics === true ? await freePort() : undefined
+    const flags = ['--listen', '127.0.0.1:0', '--broker-config', 'log.cleaner.backoff.ms=500']
     if (readOnly === true) flags.push('--read-only', '--to-end')
     if (retentionCheckMs !== undefined)
       flags.push('--broker-config', `log.retention.check.interval.ms=${retentionCheckMs}`)
-    if (metrics === true) flags.push('--metrics', `127.0.0.2:${port}`)
+    if (metrics === true) flags.push('--metrics', `127.0.0.1:${metricsPort}`)
     if (sasl === true) {
       writeFileSync(join(work, 'users'), 'alice:secret\n', { mode: 0o600 })
       flags.push('--sasl-users', join(work, 'users'), '--allow-cleartext-passwords')
@@ -58,34 +59,12 @@ export function kafkats(build: string, options: { readonly profile: boolean }): 
     let closeController = (): void => undefined
     if (cluster !== undefined) {
       const controller = await MiniController.start((close) => (closeController = close))
-      if (tls === true) {
-        copyFileSync(join(work, 'cert.pem'), join(work, 'ca.pem'))
-        flags.push('--tls-ca', join(work, 'ca.pem'))
-      }
       cluster(controller, work)
       flags.push('--bootstrap-controller', `127.0.0.1:${controller.address.port}`, '--node-id', '2')
-      if (sasl === true) {
-        writeFileSync(join(work, 'password'), 'secret', { mode: 0o600 })
-        flags.push('--sasl-user', 'alice', '--sasl-password-file', join(work, 'password'))
-        flags.push('--sasl-mechanism', attack.mechanism ?? 'PLAIN')
-      }
-      if (sasl === true || tls === true)
-        flags.push('--controller-protocol', 'PLAINTEXT', '--listener-name', 'PLAINTEXT')
     }
     const command = [join(build, 'bin/run.js'), 'serve', join(work, 'root'), ...flags]
     const env = { ...process.env, KAFKATS_ATTACK_PROFILE: options.profile ? '1' : '0' }
-    const words = [process.execPath, '--import', METER, ...command]
-    if (diskMb !== undefined) {
-      const mounting = `mount -t tmpfs -o size=${diskMb}m disk "$0" && exec "$@"`
-      words.unshift('unshare', '-rm', 'sh', '-c', mounting, work)
-    }
-    if (nameServer !== undefined) {
-      writeFileSync(join(work, 'resolv.conf'), `nameserver ${nameServer}\n`)
-      const mounting = 'mount --bind "$0/resolv.conf" /etc/resolv.conf && exec "$@"'
-      words.unshift('unshare', '-rm', 'sh', '-c', mounting, work)
-    }
-    const [program = '', ...rest] = words
-    const child = spawn(program, rest, { env })
+    const child = spawn(process.execPath, ['--import', METER, ...command], { env })
     const ended = once(child, 'exit')
     let said = ''
     child.stderr.on('data', (chunk: Buffer) => (said = `${said}${String(chunk)}`.slice(-2000)))
@@ -97,6 +76,7 @@ export function kafkats(build: string, options: { readonly profile: boolean }): 
     }
     return {
       port: Number((await nextLine()).split(':').at(-1)),
+      metricsPort,
       pid: child.pid ?? 0,
       report: async () => {
         child.kill('SIGUSR2')
@@ -112,7 +92,7 @@ export function kafkats(build: string, options: { readonly profile: boolean }): 
 }
 
 async function freePort(): Promise<number> {
-  const server = createServer().listen(0)
+  const server = createServer().listen(0, '127.0.0.1')
   await once(server, 'listening')
   const { port } = server.address() as AddressInfo
   await once(server.close(), 'close')
