@@ -74,8 +74,6 @@ const SCHEDULER_FILES = [
 const TERMINAL_PACKAGES = /^(@oclif\/|ora$)/
 const TERMINAL_LAYERS = ['cli', 'commands']
 
-/** It lays out text and knows no terminal: colours and widths are passed to it. Only src/render uses it. */
-const TABLE_PACKAGE = 'cli-table3'
 /** A renderer that read the terminal would not be a pure function. */
 const TERMINAL_STATE = /\bprocess\.(stdout|stderr|stdin|env|argv)\b/
 
@@ -141,9 +139,6 @@ function problemOf({ from, to, specifier }: Import): string | undefined {
   if (to === undefined) {
     if (TERMINAL_PACKAGES.test(specifier) && !TERMINAL_LAYERS.includes(layer)) {
       return `${layer} knows nothing of terminals, but imports ${specifier}`
-    }
-    if (specifier === TABLE_PACKAGE && layer !== 'render') {
-      return `${layer} leaves tables to render, but imports ${specifier}`
     }
     return undefined
   }
@@ -295,6 +290,14 @@ describe('every file of src', () => {
         ['server', 'cluster-broker'].includes(layerOf(file)) && /\.lane\(|\bnew Lane\(/.test(text),
     )
     expect(found.map(([file]) => file)).toEqual(['server/scheduling/lanes.ts'])
+  })
+
+  it('prints through the functions that escape control characters', () => {
+    // The stream reader is a program of its own, which prints a port for its parent.
+    const allowed = ['operations/bench/stream-reader.ts']
+    const printing = /\bprocess\.std(out|err)\.write\b|\bconsole\.(log|error|warn)\(/
+    const found = files.filter((file) => printing.test(readFileSync(join(SRC, file), 'utf8')))
+    expect(found).toEqual(allowed)
   })
 
   it('has a kebab-case name', () => {

@@ -15,7 +15,7 @@ export function addressHint(
   const { file: address = '' } = error
   if (!isHostPort(address) || existsSync(address)) return undefined
   if ('bootstrap-server' in flags) {
-    return `"--bootstrap-server ${address} --topic NAME" names a topic of a running cluster`
+    return `"--bootstrap-server ${shellQuoted(address)} --topic NAME" names a topic of a running cluster`
   }
   if ('bootstrap-controller' in flags) {
     return '"--bootstrap-controller HOST:PORT" asks the controllers of a running cluster'

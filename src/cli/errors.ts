@@ -1,5 +1,5 @@
 import { Errors } from '@oclif/core'
-import { inspect, stripVTControlCharacters } from 'node:util'
+import { inspect } from 'node:util'
 import {
   CompressionFailedError,
   CorruptBatchError,
@@ -102,11 +102,13 @@ export function renderError(
   let fact = `Error: ${message}`
   if (place.length > 0) fact += ` (${place.join(', ')})`
   if (kafkaError !== undefined) fact += ` [${kafkaError}]`
-  let text = wrap(fact, width).replace(/^Error:/, paint('red', 'Error:', color))
+  // Only oclif lays out its messages in lines. In others a line end belongs to a name.
+  const lines = error instanceof Errors.CLIError ? fact.split('\n') : [fact]
+  let text = lines.map((line) => wrap(line, width)).join('\n').replace(/^Error:/, paint('red', 'Error:', color))
   if (hint !== undefined) {
     text += `\n${wrapHint(hint, width).replace(/^Hint:/, paint('cyan', 'Hint:', color))}`
   }
-  if (debug) text += `\n${inspect(error, { colors: color })}`
+  if (debug) text += `\n${inspect(error)}`
   return `${text}\n`
 }
 
@@ -135,7 +137,8 @@ function describe(error: unknown): Description {
   }
   if (error instanceof Errors.CLIError) {
     const hint = 'hint' in error && typeof error.hint === 'string' ? error.hint : undefined
-    return { code: 'KAFKATS_INVALID_ARGUMENT', message: withoutFrame(error.message), hint }
+    const message = withoutFrame(error.message.replace(OCLIF_STYLES, ''))
+    return { code: 'KAFKATS_INVALID_ARGUMENT', message, hint }
   }
   if (isSystemError(error)) {
     const reason = systemErrorReason(error)
@@ -155,9 +158,12 @@ function describe(error: unknown): Description {
   }
 }
 
+/** oclif colours parts of its own messages. */
+const OCLIF_STYLES = /\p{Cc}\[\d+m/gu
+
 /** The message without the lines that oclif puts around it, and without advice that is not true of these commands. */
 function withoutFrame(message: string): string {
-  return stripVTControlCharacters(message)
+  return message
     .replace(/\n*See more help with --help\s*$/, '')
     .replace(/^Parsing (--\S+) *\n\t/, '$1: ')
     .replace(/\n+Note: --[^]*allows? multiple values[^]*$/, '')

@@ -1,5 +1,6 @@
 import { createWriteStream } from 'node:fs'
 import type { Writable } from 'node:stream'
+import { escapeLine } from '../text/escape.ts'
 
 const MAX_LINES = 20
 const WINDOW_MS = 10_000
@@ -81,7 +82,5 @@ function writeUnlessUnread(line: string, to: Writable = process.stderr): void {
 }
 
 function oneLine(text: string): string {
-  return text.replace(/[\0-\x1f\x7f-\x9f]/g, (char) =>
-    char === '\n' ? ' ' : `\\x${char.charCodeAt(0).toString(16).padStart(2, '0')}`,
-  )
+  return escapeLine(text.replaceAll('\n', ' '))
 }

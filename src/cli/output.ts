@@ -1,7 +1,10 @@
 import type { Writable } from 'node:stream'
+import { StringDecoder } from 'node:string_decoder'
 import { StorageIoError } from '../errors.ts'
 import { systemErrorReason } from '../platform/system-errors.ts'
 import { EXIT, isClosedPipe } from './errors.ts'
+import { escapeData, escapeLines } from '../text/escape.ts'
+import { printText } from './terminal.ts'
 
 const BATCH_BYTES = 64 * 1024
 /** Space for a batch and what makes it overflow. */
@@ -12,11 +15,23 @@ const SPARE_BYTES = 1024 * 1024
 const owned = new WeakSet<object>()
 
 /**
+ * What a long output holds.
+ *
+ * - `text` is for people. Its strings are always escaped; its bytes are records that their renderer has escaped.
+ * - `data` is for programs, such as JSON or CSV. It is exact in a file or a pipe, and escaped on a terminal.
+ * - `raw` is what a user's template asks for, and is never escaped.
+ */
+export type OutputContent = 'text' | 'data' | 'raw'
+
+/**
  * Writes a long output in batches of 64 KiB and no faster than it is read. When the reader goes away, as `head` does,
  * `closed` turns true and what is written after that is dropped: long loops check it and end.
  */
 export class Output {
   readonly #stream: Writable
+  readonly #content: OutputContent
+  /** Present for data that goes to a terminal. A character may lie across two batches. */
+  readonly #decoder: StringDecoder | undefined
   /** The batch: bytes first, then text that is not yet bytes. */
   #block: Buffer | undefined
   #length = 0
@@ -26,7 +41,9 @@ export class Output {
   /** A block that went out, to be filled again. Other streams than stdout may keep what they were given. */
   #spare: Buffer | undefined
 
-  constructor(stream: Writable = process.stdout) {
+  constructor(content: OutputContent, stream: Writable & MaybeTerminal = process.stdout) {
+    this.#content = content
+    this.#decoder = content === 'data' && stream.isTTY === true ? new StringDecoder() : undefined
     this.#stream = stream
     if (!owned.has(stream)) {
       owned.add(stream)
@@ -73,7 +90,7 @@ export class Output {
 
   #textToBytes(): void {
     if (this.#text === '') return
-    this.#add(Buffer.from(this.#text))
+    this.#add(Buffer.from(this.#content === 'text' ? escapeLines(this.#text) : this.#text))
     this.#text = ''
   }
 
@@ -93,9 +110,10 @@ export class Output {
 
   async #send(bytes: Buffer): Promise<void> {
     if (this.#closed || bytes.length === 0) return
+    const chunk = this.#decoder === undefined ? bytes : escapeData(this.#decoder.write(bytes))
     // No await before this: what is written later must not overtake it.
     const error = await new Promise<Error | null | undefined>((resolve) => {
-      this.#stream.write(bytes, resolve)
+      this.#stream.write(chunk, resolve)
     })
     if (!error) return
     this.#closed = true
@@ -117,7 +135,7 @@ export function guardStandardStreams(): void {
   process.stdout.removeAllListeners('error')
   process.stdout.on('error', (error: Error) => {
     if (isClosedPipe(error) || owned.has(process.stdout)) return
-    process.stderr.write(`Error: cannot write the output: ${systemErrorReason(error)}\n`)
+    printText('stderr', `Error: cannot write the output: ${systemErrorReason(error)}`)
     process.exitCode = EXIT.failed
   })
   process.stderr.on('error', () => undefined)

@@ -1,6 +1,7 @@
 import type { Ora } from 'ora'
 import { formatBytes, formatDuration } from '../render/format.ts'
 import { wantsColor } from './output.ts'
+import { escapeLine } from '../text/escape.ts'
 
 const SHOW_AFTER_MS = 300
 const RENDER_EVERY_MS = 80
@@ -70,7 +71,7 @@ class TerminalProgress implements Progress {
     const elapsedMs = now - this.#startedAt
     if (elapsedMs < SHOW_AFTER_MS || now - this.#drawnAt < RENDER_EVERY_MS) return
     this.#drawnAt = now
-    this.#spinner.text = progressText({ ...this.#options, doneBytes, elapsedMs })
+    this.#spinner.text = escapeLine(progressText({ ...this.#options, doneBytes, elapsedMs }))
     if (this.#spinner.isSpinning) this.#spinner.render()
     else this.#spinner.start()
   }

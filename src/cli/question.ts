@@ -2,6 +2,7 @@ import { createInterface } from 'node:readline/promises'
 import { LossNotAcceptedError } from '../errors.ts'
 import { sentence } from '../render/format.ts'
 import { wrap } from '../render/wrap.ts'
+import { forTerminal } from '../render/color.ts'
 
 /** Whether somebody is there to answer. */
 export function canAsk(): boolean {
@@ -21,7 +22,7 @@ export async function agrees(question: string): Promise<boolean> {
   const lines = createInterface({ input: process.stdin, output: process.stderr })
   const ended = new Promise<string>((resolve) => lines.once('close', () => resolve('')))
   try {
-    const answer = await Promise.race([lines.question(`${question} [y/N] `), ended])
+    const answer = await Promise.race([lines.question(`${forTerminal(question)} [y/N] `), ended])
     return /^\s*y(es)?\s*$/i.test(answer)
   } finally {
     lines.close()

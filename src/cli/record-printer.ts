@@ -6,15 +6,20 @@ import { openSelected } from '../operations/read/last-matches.ts'
 import type { PartitionName, SelectedBatch, SourcePass } from '../operations/read/record-pass.ts'
 import type { RecordSource, SourceSelection } from '../operations/read/record-source.ts'
 import type { RecordFormat } from '../render/record-format.ts'
-import { Output } from './output.ts'
+import { Output, type OutputContent } from './output.ts'
 import { yieldToEventLoop, withSignal } from './progress.ts'
 import { isReaderGone } from './reader-gone.ts'
+import { escapeLine } from '../text/escape.ts'
 
 const POLL_MS = 100
 
 export interface RecordPrinterOptions {
+  readonly content: OutputContent
   readonly selection: SourceSelection
+  /** Of each partition. */
   readonly maxRecords: number
+  /** Of all partitions together. */
+  readonly maxTotal: number
   readonly skipDamaged: boolean
   /** Each partition begins with its name. */
   readonly headings: boolean
@@ -27,24 +32,26 @@ export interface RecordPrinterOptions {
 /** Prints the records of partitions in turn on stdout, until its reader has gone. */
 export class RecordPrinter {
   readonly #options: RecordPrinterOptions
-  readonly #output = new Output()
+  readonly #output: Output
   readonly #formats = new Map<string, RecordFormat>()
   #left = 0
+  #printed = 0
   /** What comes before the next record. */
   #heading = ''
   #isFirst = true
 
   constructor(options: RecordPrinterOptions) {
     this.#options = options
+    this.#output = new Output(options.content)
   }
 
   async print(sources: readonly RecordSource[]): Promise<void> {
-    const { selection, headings, maxRecords, onError } = this.#options
+    const { selection, headings, maxRecords, maxTotal, onError } = this.#options
     for (const source of sources) {
-      this.#heading = headings ? `==> ${source.name} <==\n` : ''
+      this.#heading = headings ? `==> ${escapeLine(source.name)} <==\n` : ''
       // A search names only the partitions in which it finds something.
       if (selection.filter === undefined) await this.#writeHeading()
-      this.#left = maxRecords
+      this.#left = Math.min(maxRecords, maxTotal - this.#printed)
       const pass = await openSelected(source, selection)
       try {
         if (selection.follow === true) await this.#follow(pass, source)
@@ -57,7 +64,7 @@ export class RecordPrinter {
       } finally {
         pass.close()
       }
-      if (this.#output.closed) break
+      if (this.#output.closed || this.#printed >= maxTotal) break
     }
     await this.#output.end()
   }
@@ -99,6 +106,7 @@ export class RecordPrinter {
     for (const { count, bytes } of format.pieces(selected, this.#left)) {
       if (this.#heading !== '') await this.#writeHeading()
       this.#left -= count
+      this.#printed += count
       const full = this.#output.write(bytes)
       if (full !== undefined) await full
       if (this.#output.closed) return false

@@ -8,6 +8,7 @@ import { EXIT } from './base/base-command.ts'
 import { renderError } from './errors.ts'
 import { nearestCommand } from './nearest-command.ts'
 import { guardStandardStreams, wantsColor } from './output.ts'
+import { printText } from './terminal.ts'
 
 type LoadOptions = NonNullable<Parameters<typeof run>[1]>
 
@@ -55,7 +56,7 @@ export async function runCli(
   guardStandardStreams()
   if (argv.length === 2 && /^(--version|-v) --verbose$/.test(argv.join(' '))) {
     const { verboseVersion } = await import('../render/version.ts')
-    process.stdout.write(
+    printText('stdout',
       verboseVersion(readJson('package.json') as Parameters<typeof verboseVersion>[0], ROOT),
     )
     return
@@ -71,7 +72,7 @@ export async function runCli(
     process.exitCode = EXIT.usage
     const { bin, commandIDs } = await Config.load(loadOptions(options))
     const color = wantsColor(process.stderr, process.env, ['', ...argv])
-    process.stderr.write(renderError(unknownCommand(argv, bin, commandIDs), { color }))
+    printText('stderr', renderError(unknownCommand(argv, bin, commandIDs), { color }), color)
   }
 }
 

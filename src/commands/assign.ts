@@ -9,6 +9,7 @@ import {
 import { assignText, changeText } from '../render/assign-text.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import { commaList } from '../text/comma-list.ts'
+import { nameLike } from '../text/name-like.ts'
 
 const MAX_PARTITIONS = 10_000
 
@@ -75,7 +76,8 @@ uniform or range. A round is a rebalance, or one heartbeat of each member.`
     const { flags } = await this.parse(Assign)
     const protocol = flags.protocol as GroupProtocol
     const names = ASSIGNOR_NAMES[protocol]
-    const assignor = flags.assignor ?? names[0] ?? ''
+    const typed = flags.assignor ?? names[0] ?? ''
+    const assignor = nameLike(typed, names) ?? typed
     if (!names.includes(assignor)) {
       const [other] = Object.entries(ASSIGNOR_NAMES).find(([, all]) => all.includes(assignor)) ?? []
       const elsewhere = other === undefined ? '' : `; --protocol ${other} has ${assignor}`

@@ -54,11 +54,12 @@ preallocated are not entries.`
     })(),
   }
 
-  readonly #output = new Output()
+  #output = new Output('text')
   #failures = 0
 
   override async run(): Promise<void> {
     const { argv, flags } = await this.parse(DumpIndex)
+    if (flags.format !== 'text') this.#output = new Output('data')
     const types = flags.type === undefined ? INDEX_TYPES : [flags.type]
     let isFirst = true
     const total = { segments: 0, damaged: 0, entries: 0, problems: 0 }

@@ -80,10 +80,11 @@ a type that a newer Kafka writes is printed as bytes.`
     ...encodingFlags,
   }
 
-  readonly #output = new Output()
+  #output = new Output('text')
 
   override async run(): Promise<void> {
     const { argv, flags } = await this.parse(Dump)
+    if (flags.format !== 'text') this.#output = new Output('data')
     // A decoder that is named asks for what it decodes, as it does in Kafka's tool.
     const printData = flags['print-data-log'] || !['auto', 'none'].includes(flags.decoder)
     const deep = flags['deep-iteration'] || printData

@@ -21,13 +21,14 @@ import {
 import { withFolderSources } from '../operations/read/folder-sources.ts'
 import { sizeOfSources, type RecordSource } from '../operations/read/record-source.ts'
 import { exportText, uncommittedNote } from '../render/export-text.ts'
+import { shellQuoted } from '../text/shell-quoted.ts'
 
 /** A file to write that was given as one to read. */
 function withOutputHint(error: Error): Error {
   if (!(error instanceof NotAPartitionError)) return error
   const { file = '' } = error
   if (!EXPORT_FORMATS.some((format) => file.endsWith(`.${format}`))) return error
-  return Object.assign(error, { hint: `--output ${file} writes to it` })
+  return Object.assign(error, { hint: `--output ${shellQuoted(file)} writes to it` })
 }
 
 export default class Export extends BaseCommand<ExportResult | undefined> {
@@ -62,7 +63,7 @@ before it, leaves FILE.partial, and exits with status 3; --skip-damaged continue
     resume: Flags.boolean({
       summary: 'Continue after the last record of FILE.',
       dependsOn: ['output'],
-      exclusive: ['force', 'last', 'max-records', 'merge'],
+      exclusive: ['force', 'last', 'max-records', 'max-messages', 'merge'],
     }),
     force: Flags.boolean({ summary: 'Overwrite FILE if it exists.' }),
     ...filterFlags,
@@ -110,6 +111,7 @@ before it, leaves FILE.partial, and exits with status 3; --skip-damaged continue
       isLabelled: namesList(argv as string[], flags),
       merge: flags.merge,
       maxRecords: flags['max-records'] ?? Infinity,
+      maxTotal: flags['max-messages'] ?? Infinity,
       skipDamaged: flags['skip-damaged'],
       yieldToEventLoop,
       onNote: (text: string, isDamage: boolean): void => {
@@ -121,7 +123,7 @@ before it, leaves FILE.partial, and exits with status 3; --skip-damaged continue
     const run = async (found: readonly RecordSource[]): Promise<ExportResult | undefined> => {
       const sources = decoded(found)
       if (path === undefined) {
-        const stdout = new Output()
+        const stdout = new Output('data')
         const write = async (bytes: Uint8Array): Promise<boolean> => {
           await stdout.write(bytes)
           return !stdout.closed

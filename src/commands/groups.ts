@@ -5,6 +5,7 @@ import { InvalidArgumentError } from '../errors.ts'
 import { groupsOf, type GroupSummary } from '../operations/summary/groups.ts'
 import { plural } from '../render/format.ts'
 import { groupsText, groupText } from '../render/summary/groups.ts'
+import { shellQuoted } from '../text/shell-quoted.ts'
 
 export default class Groups extends RootCommand<readonly GroupSummary[]> {
   static override summary = 'List consumer groups, their offsets and lag.'
@@ -63,7 +64,7 @@ records are gone are named. --group shows one group with its members and partiti
 function groupNamed(groups: readonly GroupSummary[], id: string): GroupSummary {
   const found = groups.find(({ groupId }) => groupId === id)
   if (found !== undefined) return found
-  const names = groups.slice(0, 10).map(({ groupId }) => groupId)
+  const names = groups.slice(0, 10).map(({ groupId }) => shellQuoted(groupId))
   throw new InvalidArgumentError(`there is no group ${id}`, {
     hint: names.length === 0 ? 'no group ever committed here' : `there are ${names.join(', ')}`,
   })

@@ -39,7 +39,9 @@ the log end, or to --until-offset.
 
 Several partitions come one after the other, those of Kafka's own topics last; --merge puts their records in one order, and --follow \
 does so by time. With --bootstrap-server and --topic the records come from a running cluster, and \
-print as those of its directory do.`
+print as those of its directory do.
+
+The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEMPLATE, --json, --from-beginning, --files.`
   static override examples = [
     {
       description: 'Print all records of a partition.',
@@ -108,6 +110,7 @@ print as those of its directory do.`
     const options = {
       selection: { ...selectionOf(flags), filter, follow: flags.follow },
       maxRecords: flags['max-records'] ?? Infinity,
+      maxTotal: flags['max-messages'] ?? Infinity,
       skipDamaged: flags['skip-damaged'],
       onError: (error: KafkatsError): void => {
         this.reportError(withSkipHint(error))
@@ -135,6 +138,7 @@ print as those of its directory do.`
       const isLabelled = format === 'text' ? isMerged : namesList(argv as string[], flags)
       const printer = new RecordPrinter({
         ...options,
+        content: format === 'text' ? 'text' : format === 'template' ? 'raw' : 'data',
         headings,
         formatOf: (source) => formatOf(source, isLabelled ? source.name : undefined),
       })

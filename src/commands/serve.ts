@@ -15,6 +15,7 @@ import { partitionsIn, requireDataRoot } from '../operations/locate/data-root.ts
 import { adoptionText } from '../render/adoption.ts'
 import { openedLines } from '../render/opened-logs.ts'
 import { diskFileSystem, rootLockState } from '../storage/index.ts'
+import { printText } from '../cli/terminal.ts'
 
 const READABLE_BY_OTHERS = 0o077
 
@@ -149,7 +150,7 @@ verifier instead of the password.`
     }
     // The others are served, so that is no failure of this command.
     for (const { error } of refused) this.reportError(error, EXIT.ok)
-    process.stderr.write(`${adoptionText(adoption, this.width)}\n`)
+    printText('stderr', adoptionText(adoption, this.width))
   }
 }
 

@@ -3,13 +3,14 @@ import { BaseCommand } from '../cli/base/base-command.ts'
 import { parseEndpoint, type Endpoint } from '../cli/flags/endpoint.ts'
 import { isClosedPipe } from '../cli/errors.ts'
 import { sizeFlag } from '../cli/flags/common.ts'
-import { parseOffset } from '../cli/flags/parse.ts'
+import { parseStartOffset } from '../cli/flags/parse.ts'
 import { withProgress } from '../cli/progress.ts'
 import { ConnectionLostError, InvalidArgumentError } from '../errors.ts'
 import { planStream, streamTargetOf, tornTailOf } from '../operations/stream/plan.ts'
 import { sendTo, type StreamResult } from '../operations/stream/send.ts'
 import { streamText } from '../render/stream-text.ts'
 import { TRANSFER_METHODS } from '../storage/index.ts'
+import { printText } from '../cli/terminal.ts'
 
 export default class Stream extends BaseCommand<StreamResult | undefined> {
   static override summary = "Send a partition's batches as they are."
@@ -55,7 +56,7 @@ being written right now.`
       helpValue: 'N|earliest|latest',
       noCacheDefault: true,
       parse: (text) =>
-        Promise.resolve(text === 'earliest' || text === 'latest' ? text : parseOffset(text)),
+        Promise.resolve(parseStartOffset(text)),
     })(),
     'max-bytes': sizeFlag({
       summary: 'Stop after SIZE, as a fetch does: it may cut the last batch, but not the first.',
@@ -90,7 +91,7 @@ being written right now.`
       const result = await withProgress(progress, (onProgress) =>
         sendTo(target, plan, { method, onProgress }),
       )
-      if (!this.jsonEnabled()) process.stderr.write(`${streamText(result, partition.name)}\n`)
+      if (!this.jsonEnabled()) printText('stderr', streamText(result, partition.name))
       const tail = tornTailOf(plan, partition)
       if (tail !== undefined) this.note(tail)
       return result

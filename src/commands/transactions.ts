@@ -24,6 +24,7 @@ import {
 import { plural } from '../render/format.ts'
 import { transactionsOverview } from '../render/summary/root.ts'
 import { transactionsText } from '../render/summary/transactions.ts'
+import { escapeLine } from '../text/escape.ts'
 
 const SHOWN = 20
 
@@ -83,7 +84,7 @@ several paths print a list of results, each with "partition".`
       const found = await this.#read(partition, keep)
       if (named && found.open.length + found.completedCount === 0) without++
       else {
-        const title = named ? `==> ${partition.name} <==\n` : ''
+        const title = named ? `==> ${escapeLine(partition.name)} <==\n` : ''
         const text = transactionsText(found, { color: this.color })
         this.print(`${shown === 0 ? '' : '\n'}${title}${text}`)
         shown++

@@ -87,7 +87,7 @@ docs/verify.md lists all findings.`
     const { argv, flags } = await this.parse(Verify)
     const paths = argv as string[]
     const findings: Finding[] = []
-    const output = new Output()
+    const output = new Output('data')
     const lines = flags.format === 'ndjson'
     let ok = true
     let isDamaged = false

@@ -1,3 +1,11 @@
+import { escapeLines } from '../text/escape.ts'
+
+/**
+ * Renderers never write a terminal's escape sequences, so every one that is found in their text came from a name and can be
+ * escaped. A style is marked with a lone surrogate instead, which no text that was decoded from bytes contains, and
+ * {@link forTerminal} turns the marks into sequences when the text is printed.
+ */
+
 /** The codes that begin and end each style. */
 const STYLES = {
   bold: [1, 22],
@@ -10,9 +18,24 @@ const STYLES = {
 
 export type Style = keyof typeof STYLES
 
+const FIRST_MARK = 0xdc00
+const MARK = /[\udc00-\udc27]/gu
+
 /** `text` in `style`, or as it is. */
 export function paint(style: Style, text: string, color: boolean): string {
   if (!color) return text
-  const [open, close] = STYLES[style]
-  return `\u001b[${open}m${text}\u001b[${close}m`
+  const [open, close] = STYLES[style].map((code) => String.fromCharCode(FIRST_MARK + code))
+  return `${open}${text}${close}`
+}
+
+/** The text without what {@link paint} added. */
+export function withoutStyles(text: string): string {
+  return text.replace(MARK, '')
+}
+
+/** What a renderer returned, as it is printed: with control characters escaped, and with its styles if `color` is set. */
+export function forTerminal(text: string, color = false): string {
+  return escapeLines(text).replace(MARK, (mark) =>
+    color ? `\u001b[${mark.charCodeAt(0) - FIRST_MARK}m` : '',
+  )
 }

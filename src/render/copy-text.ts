@@ -1,6 +1,7 @@
 import type { CopiedPartition } from '../operations/copy/partition.ts'
 import type { RedactedPartition } from '../operations/copy/redact.ts'
 import { formatBytes, formatLogOffsets, plural } from './format.ts'
+import { escapeLine } from '../text/escape.ts'
 
 /** A line for each partition that was copied. */
 export function copyText(copies: readonly CopiedPartition[]): string {
@@ -8,7 +9,7 @@ export function copyText(copies: readonly CopiedPartition[]): string {
     .map(({ copy, logStartOffset, logEndOffset, segments, bytesBefore, bytes }) => {
       const size = `${formatBytes(bytes)}${bytes === bytesBefore ? '' : ` (was ${formatBytes(bytesBefore)})`}`
       const files = plural(segments, 'segment')
-      return `${copy}: ${formatLogOffsets(logStartOffset, logEndOffset)}, ${files}, ${size}\n`
+      return `${escapeLine(copy)}: ${formatLogOffsets(logStartOffset, logEndOffset)}, ${files}, ${size}\n`
     })
     .join('')
 }
@@ -19,8 +20,8 @@ export function redactText(copies: readonly RedactedPartition[]): string {
     .map(({ copy, batches, bytes, damaged, leftOut }) => {
       const parts = [plural(batches, 'batch', 'batches'), formatBytes(bytes)]
       if (damaged > 0) parts.push(`${damaged} damaged`)
-      if (leftOut.length > 0) parts.push(`without ${leftOut.join(', ')}`)
-      return `${copy}: ${parts.join(', ')}\n`
+      if (leftOut.length > 0) parts.push(`without ${escapeLine(leftOut.join(', '))}`)
+      return `${escapeLine(copy)}: ${parts.join(', ')}\n`
     })
     .join('')
 }

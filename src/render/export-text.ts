@@ -1,5 +1,6 @@
 import type { ExportResult } from '../operations/export/destination.ts'
 import { formatBytes, plural } from './format.ts'
+import { escapeLine } from '../text/escape.ts'
 
 /** Says that records are among the exported ones that readers of committed records do not get; undefined if there are none. */
 export function uncommittedNote(records: number | null): string | undefined {
@@ -16,5 +17,5 @@ export function uncommittedNote(records: number | null): string | undefined {
 export function exportText({ file, bytes, records, interrupted }: ExportResult): string {
   const count = plural(records, 'record')
   if (interrupted === true) return `Interrupted after ${count}\n`
-  return `${count} to ${file} (${formatBytes(bytes)})\n`
+  return `${count} to ${escapeLine(file)} (${formatBytes(bytes)})\n`
 }

@@ -4,6 +4,7 @@ import { isAtLeast } from '../operations/finding.ts'
 import { wrap, wrapHint } from './wrap.ts'
 import { basename } from 'node:path'
 import { namesText } from '../internal-topics/placement/notes.ts'
+import { escapeLine } from '../text/escape.ts'
 
 /** A finding as far as it is printed. */
 export interface PrintedFinding {
@@ -126,7 +127,7 @@ function partitionVerdicts(result: PrintedVerification, color: boolean): string 
   }
   if (byFolder.size === 0) return ''
   const lines = [...byFolder].map(
-    ([folder, findings]) => `${folder}: ${verdict(findings, color)}\n`,
+    ([folder, findings]) => `${escapeLine(folder)}: ${verdict(findings, color)}\n`,
   )
   const others =
     byFolder.size < result.partitions ? `${paint('green', 'Intact', color)}: all others\n` : ''
@@ -150,7 +151,7 @@ function fileText(
   color: boolean,
   width: number,
 ): string {
-  let text = `${paint('bold', file, color)}\n`
+  let text = `${paint('bold', escapeLine(file), color)}\n`
   const hinted = new Set<string>()
   const shown = new Map<string, number>()
   const more = new Map<string, number>()

@@ -1,3 +1,5 @@
+import { escapeData } from '../text/escape.ts'
+
 export { parseJsonExact } from '../text/exact-json.ts'
 
 /**
@@ -5,9 +7,9 @@ export { parseJsonExact } from '../text/exact-json.ts'
  * double cannot hold is read as a bigint.
  */
 
-/** Like `JSON.stringify`, with bigints as digits. `undefined` and functions are left out, `toJSON` is honoured. */
+/** Like `JSON.stringify`, with bigints as digits and escapes for all that a terminal acts on. `undefined` and functions are left out, `toJSON` is honoured. */
 export function stringify(value: unknown, indent = 0): string {
-  return write(value, indent, '') ?? 'null'
+  return escapeData(write(value, indent, '') ?? 'null')
 }
 
 function write(value: unknown, indent: number, margin: string): string | undefined {

@@ -13,6 +13,7 @@ import {
 import type { SelectedBatch } from '../operations/read/record-pass.ts'
 import { compileTemplateWriter, type TemplatePlace } from './record-template.ts'
 import { writeRecordText } from './record-text.ts'
+import { escapeData, escapeLine } from '../text/escape.ts'
 
 /**
  * A piece of output: one or several records (or batches, if the format is of batches), newlines included. A large record comes in
@@ -105,7 +106,7 @@ function recordLines(
 
 /** Human-readable: `offset  time  key  value  [header=value …]`, after the partition if there is a label. */
 export function textFormat({ encodings, label }: RecordFormatOptions): RecordFormat {
-  const head = label === undefined ? '' : `${label}  `
+  const head = label === undefined ? '' : `${escapeLine(label)}  `
   return recordLines((out, record, context) => {
     out.text(head)
     writeRecordText(out, record, context, encodings)
@@ -146,5 +147,5 @@ export function batchFormat({ encodings, label, isFiltered }: RecordFormatOption
 }
 
 function headOfLines(label: string | undefined): string {
-  return headOf(label === undefined ? undefined : partitionColumnsOf(label))
+  return escapeData(headOf(label === undefined ? undefined : partitionColumnsOf(label)))
 }

@@ -11,6 +11,7 @@ import {
 } from '../text/text-pieces.ts'
 import type { LogRecord } from '../records/record.ts'
 import type { Encoding, Encodings, RecordContext } from '../operations/read/record-json.ts'
+import { escapeByte, escapeData, escapeText } from '../text/escape.ts'
 
 /**
  * Records as human-readable lines: `offset  time  key  value  [header=value …]`, separated by two blanks. Null is `∅`. What could
@@ -70,16 +71,9 @@ export function decodedToText({
   key,
   value,
 }: Extract<DecodedRecord, { kind: 'record' }>): readonly string[] {
-  const data = value === null ? NULL_TEXT : safeJson(value.data)
+  const data = value === null ? NULL_TEXT : escapeData(value.data)
   if (key === undefined) return [`${value?.type ?? NULL_TEXT} ${data}`]
-  return [`${key.type} ${safeJson(key.data)}`, data]
-}
-
-/** JSON text with escapes for what a terminal would act on, or that would not be seen. */
-function safeJson(text: string): string {
-  return text.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, (char) =>
-    char.replace(/[^]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`),
-  )
+  return [`${key.type} ${escapeData(key.data)}`, data]
 }
 
 function writeBytes(out: TextBuffer, bytes: Buffer | null, encoding: Encoding): void {
@@ -136,32 +130,10 @@ export function bytesToText(bytes: Buffer | null, encoding: Encoding): string {
   return isUtf8(bytes) ? utf8ToText(bytes) : latin1ToText(bytes)
 }
 
-/** Control characters, line ends, marks that turn the writing direction or show nothing, and the backslash itself. */
-const UNSAFE =
-  // eslint refuses control characters in patterns; this pattern matches them by properties.
-  /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\\]/gu
 const NOT_PLAIN_ASCII = /[^ -[\]-~]/g
-const SHORT: Readonly<Record<string, string>> = {
-  '\n': '\\n',
-  '\r': '\\r',
-  '\t': '\\t',
-  '\\': '\\\\',
-}
-
-/** Text with everything escaped that a terminal would act on, or that would not be seen. */
-export function escapeText(text: string): string {
-  return text.replace(UNSAFE, (char) => {
-    const code = char.codePointAt(0) ?? 0
-    return SHORT[char] ?? (code < 0x80 ? escapeByte(char) : `\\u{${code.toString(16)}}`)
-  })
-}
 
 /** {@link latin1ToText} of each byte that it changes. */
 const BYTE_ESCAPES = Array.from({ length: 256 }, (_, byte) => {
   const text = latin1ToText(Buffer.of(byte))
   return text.charCodeAt(0) === byte && text.length === 1 ? undefined : text
 })
-
-function escapeByte(char: string): string {
-  return SHORT[char] ?? `\\x${char.charCodeAt(0).toString(16).padStart(2, '0')}`
-}

@@ -1,6 +1,5 @@
-import Table from 'cli-table3'
-import { stripVTControlCharacters } from 'node:util'
-import { paint } from './color.ts'
+import { escapeLines } from '../text/escape.ts'
+import { paint, withoutStyles } from './color.ts'
 import { characterWidth, lineWidth } from './text-width.ts'
 import { wrap } from './wrap.ts'
 
@@ -28,60 +27,34 @@ export interface TableInput {
 }
 
 const GAP = '  '
-/** cli-table3 compares each row with all others of its table, so a long table is made of several. */
-const ROWS_AT_ONCE = 100
 const NARROWEST = 8
 
 /** Rows as text with a line under the head. If they do not fit, the widest texts take several lines; nothing is cut off. */
 export function renderTable(input: TableInput): string {
   const { head, rows, align = [], width = 80, color = false } = input
-  const columns = head.length
-  const colAligns = head.map((_, column) => align[column] ?? 'left')
-  const cells = head.map((title, column) => [title, ...rows.map((row) => row[column] ?? '')])
-  const colWidths = fit(cells, colAligns, width - GAP.length * (columns - 1))
-  // A column that was narrowed is wrapped here: cli-table3 would count the codes of colours as text.
-  const cell = (text: string, column: number): string => {
-    const columnWidth = colWidths[column] ?? 0
-    return widthOf(text) > columnWidth ? breakText(text, columnWidth) : text
-  }
-  const titles = head.map((title, column) => paint('bold', cell(title, column), color))
-  const pieces: string[] = []
-  for (let at = 0; at === 0 || at < rows.length; at += ROWS_AT_ONCE) {
-    const table = new Table({
-      head: at === 0 ? titles : [],
-      colWidths,
-      colAligns,
-      chars: CHARS,
-      style: { head: [], border: [], 'padding-left': 0, 'padding-right': 0, compact: true },
+  const aligns = head.map((_, column) => align[column] ?? 'left')
+  const texts = [head, ...rows].map((row) => head.map((_, at) => escapeLines(row[at] ?? '')))
+  const columns = head.map((_, column) => texts.map((row) => row[column] ?? ''))
+  const widths = fit(columns, aligns, width - GAP.length * (head.length - 1))
+  const linesOf = (row: readonly string[], isBold: boolean): string[] => {
+    const cells = row.map((text, column) => {
+      const room = widths[column] ?? 0
+      return widthOf(text) > room ? breakText(text, room) : text.split('\n')
     })
-    for (const row of rows.slice(at, at + ROWS_AT_ONCE)) {
-      table.push(head.map((_, column) => cell(row[column] ?? '', column)))
-    }
-    pieces.push(table.toString())
+    return Array.from({ length: largestOf(cells.map(({ length }) => length)) }, (_, line) => {
+      const padded = cells.map((cell, column) => {
+        const text = cell[line] ?? ''
+        const blanks = ' '.repeat(Math.max(0, (widths[column] ?? 0) - widthOf(text)))
+        const shown = paint('bold', text, isBold && text !== '')
+        return aligns[column] === 'left' ? shown + blanks : blanks + shown
+      })
+      return padded.join(GAP).trimEnd()
+    })
   }
-  return pieces
-    .join('\n')
-    .split('\n')
-    .map((line) => line.trimEnd())
-    .join('\n')
-}
-
-const CHARS = {
-  top: '',
-  'top-mid': '',
-  'top-left': '',
-  'top-right': '',
-  bottom: '',
-  'bottom-mid': '',
-  'bottom-left': '',
-  'bottom-right': '',
-  left: '',
-  'left-mid': '',
-  mid: '─',
-  'mid-mid': GAP,
-  right: '',
-  'right-mid': '',
-  middle: GAP,
+  const [titles = [], ...body] = texts
+  const rule = body.length === 0 ? [] : [widths.map((each) => '─'.repeat(each)).join(GAP)]
+  const lines = [...linesOf(titles, color), ...rule, ...body.flatMap((row) => linesOf(row, false))]
+  return lines.map((line) => line.trimEnd()).join('\n')
 }
 
 /**
@@ -133,9 +106,10 @@ function widestWord(text: string): number {
 }
 
 /** Lines of at most `width`, broken at blanks, and inside a word that is longer. Colours are dropped. */
-function breakText(text: string, width: number): string {
-  return wrap(stripVTControlCharacters(text), width)
+function breakText(text: string, width: number): string[] {
+  return withoutStyles(text)
     .split('\n')
+    .flatMap((line) => wrap(line, width).split('\n'))
     .flatMap((line) => {
       const pieces = ['']
       for (const character of line) {
@@ -145,11 +119,10 @@ function breakText(text: string, width: number): string {
       }
       return pieces
     })
-    .join('\n')
 }
 
 function widthOf(text: string): number {
-  const plain = stripVTControlCharacters(text)
+  const plain = withoutStyles(text)
   return largestOf(plain.split('\n').map(lineWidth))
 }
 

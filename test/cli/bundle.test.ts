@@ -17,7 +17,7 @@ const INDEX = join(PARTITION, '00000000000000000000.index')
 const COMMANDS = ['completion/zsh', 'dump-index', 'help', 'read', 'segments', 'stats', 'verify']
 /** Packages that may only be loaded by what needs them. */
 const ON_FIRST_USE =
-  /node_modules\/(ora|cli-table3|@node-rs|snappy|lz4-napi|@bokuweb|semver|minimatch|ejs|tinyglobby|lilconfig|cli-spinners|@inquirer)\//
+  /node_modules\/(ora|@node-rs|snappy|lz4-napi|@bokuweb|semver|minimatch|ejs|tinyglobby|lilconfig|cli-spinners|@inquirer)\//
 
 /** Prints to stderr, when the process ends, what was loaded: CommonJS and native modules by path, Node's own by name. */
 const WATCHER = `
@@ -122,9 +122,6 @@ describe('what is loaded', () => {
     const inputs = inputsOf(bundledCommand('dump-index'))
     expect(inputs).toContain('src/render/dump/index-text.ts')
     expect(inputs.filter((path) => ON_FIRST_USE.test(path))).toEqual([])
-    expect(inputsOf(bundledCommand('segments')).some((path) => path.includes('/cli-table3/'))).toBe(
-      true,
-    )
   })
 })
 
@@ -183,7 +180,7 @@ describe('the bundle', () => {
 
   test('carries the licence of every package in it', () => {
     const notices = readFileSync(join(folder, 'dist/bundle/THIRD-PARTY-NOTICES.txt'), 'utf8')
-    for (const name of ['@oclif/core', 'cli-table3', 'crc-32', 'ora', 'semver']) {
+    for (const name of ['@oclif/core', 'crc-32', 'ora', 'semver']) {
       expect(notices).toMatch(new RegExp(`^${name} \\d+\\.`, 'm'))
     }
     expect(notices).toContain('Permission is hereby granted')

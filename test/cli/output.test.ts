@@ -31,7 +31,7 @@ function systemError(code: string): Error {
 describe('Output', () => {
   test('keeps the order of text and bytes', async () => {
     const sink = new Sink()
-    const out = new Output(sink)
+    const out = new Output('data', sink)
     const reused = Buffer.from([0xff, 0x00])
     await out.write('a')
     await out.write(reused)
@@ -54,7 +54,7 @@ describe('Output', () => {
 
   test('keeps the order if no call is awaited', async () => {
     const sink = new Sink()
-    const out = new Output(sink)
+    const out = new Output('data', sink)
     const parts: string[] = []
     for (let i = 0; i < 3000; i++) {
       const line = `${i} ${'x'.repeat(i % 100)}\n`
@@ -67,7 +67,7 @@ describe('Output', () => {
 
   test('writes in batches', async () => {
     const sink = new Sink()
-    const out = new Output(sink)
+    const out = new Output('data', sink)
     const line = 'x'.repeat(99) + '\n'
     for (let i = 0; i < 2000; i++) await out.write(line)
     await out.end()
@@ -78,7 +78,7 @@ describe('Output', () => {
   test('waits until the reader has taken a batch', async () => {
     const sink = new Sink()
     sink.pending = []
-    const out = new Output(sink)
+    const out = new Output('data', sink)
     let done = false
     const written = Promise.resolve(out.write('x'.repeat(70_000))).then(() => {
       done = true
@@ -93,7 +93,7 @@ describe('Output', () => {
   test('ends quietly when the reader goes away', async () => {
     const sink = new Sink()
     sink.failure = systemError('EPIPE')
-    const out = new Output(sink)
+    const out = new Output('data', sink)
     expect(out.closed).toBe(false)
     await out.write('x'.repeat(70_000))
     expect(out.closed).toBe(true)
@@ -104,7 +104,7 @@ describe('Output', () => {
   test('fails when the disk is full', async () => {
     const sink = new Sink()
     sink.failure = systemError('ENOSPC')
-    const out = new Output(sink)
+    const out = new Output('data', sink)
     await out.write('x')
     const failure = await out.end().catch((error: unknown) => error)
     expect(failure).toBeInstanceOf(StorageIoError)

@@ -7,6 +7,7 @@ import {
   formatTime,
   renderTable,
 } from '../../src/render/table.ts'
+import { forTerminal, paint } from '../../src/render/color.ts'
 
 describe('renderTable', () => {
   test('underlines the head and puts numbers to the right', () => {
@@ -48,10 +49,10 @@ describe('renderTable', () => {
   test('breaks at blanks if it can', () => {
     const text = renderTable({
       head: ['code', 'what'],
-      rows: [['\u001b[31mL4\u001b[39m', 'the quick brown fox']],
+      rows: [[paint('red', 'L4', true), 'the quick brown fox']],
       width: 16,
     })
-    expect(text).toBe(
+    expect(forTerminal(text, true)).toBe(
       'code  what\n────  ──────────\n\u001b[31mL4\u001b[39m    the quick\n      brown fox',
     )
   })
@@ -118,8 +119,8 @@ describe('renderTable', () => {
 
   test('has no colour unless given', () => {
     const input = { head: ['a'], rows: [['1']] }
-    expect(renderTable(input)).not.toContain('\u001b')
-    expect(renderTable({ ...input, color: true })).toContain('\u001b[1ma')
+    expect(forTerminal(renderTable(input), true)).not.toContain('\u001b')
+    expect(forTerminal(renderTable({ ...input, color: true }), true)).toContain('\u001b[1ma')
   })
 })
 

@@ -15,6 +15,9 @@ import { printNote } from '../note.ts'
 import { guardStandardStreams, wantsColor } from '../output.ts'
 import { absentPartitionNotes, remoteOffsetNotes } from '../../operations/locate/left-out.ts'
 import type { TopicChoice } from '../../operations/read/record-source.ts'
+import { printText } from '../terminal.ts'
+import { foreignFlagHint } from '../flags/foreign.ts'
+import { parserWords } from '../flags/typed-words.ts'
 
 export { EXIT, exitStatusFor, type ExitStatus } from '../errors.ts'
 
@@ -45,7 +48,7 @@ export abstract class BaseCommand<T = void> extends Command {
   /** Shows an error on stderr and sets the exit status, for a command that has more to do or has printed already. */
   protected reportError(error: unknown, status = this.exitStatusOf(error)): void {
     this.setExitStatus(status)
-    process.stderr.write(this.#render(error))
+    this.#printError(error)
   }
 
   /** Whether to colour stdout. */
@@ -62,7 +65,7 @@ export abstract class BaseCommand<T = void> extends Command {
   /** Prints text on stdout, and nothing with `--json`. Adds a newline if it is missing. */
   protected print(text: string): void {
     if (this.jsonEnabled()) return
-    process.stdout.write(text.endsWith('\n') ? text : `${text}\n`)
+    printText('stdout', text, this.color)
   }
 
   /** A note on stderr: something that the user should know and that is not an error. */
@@ -105,7 +108,7 @@ export abstract class BaseCommand<T = void> extends Command {
         ...(strict !== undefined && { strict }),
         ...(enableJsonFlag !== undefined && { enableJsonFlag }),
       },
-      argv,
+      parserWords(argv, { id: this.id ?? '', flags: { ...flags } }),
     )
   }
 
@@ -126,7 +129,7 @@ export abstract class BaseCommand<T = void> extends Command {
     } else if (this.jsonEnabled()) {
       this.setExitStatus(this.exitStatusOf(error))
       this.logJson({ error: errorToJson(error) })
-      if (debugging()) process.stderr.write(this.#render(error))
+      if (debugging()) this.#printError(error)
     } else {
       this.reportError(error)
     }
@@ -134,7 +137,7 @@ export abstract class BaseCommand<T = void> extends Command {
   }
 
   protected override logJson(json: unknown): void {
-    process.stdout.write(`${stringify(json, 2)}\n`)
+    printText('stdout', stringify(json, 2))
   }
 
   #addUsageHint(error: Error & { hint?: string }): void {
@@ -147,19 +150,16 @@ export abstract class BaseCommand<T = void> extends Command {
   #unknownFlagHint(error: Error & { flags?: unknown }, help: string): string | undefined {
     const [typed] = Array.isArray(error.flags) ? (error.flags as string[]) : []
     if (typed === undefined) return undefined
-    const { flags, baseFlags, strict } = this.ctor
-    const nearest = nearestFlag(typed, Object.keys({ ...baseFlags, ...flags }))
-    if (nearest !== undefined) return `did you mean --${nearest}? ${help} lists the flags`
-    if (typed !== '--topic' || strict) return undefined
-    return `name the directories of its partitions, such as data/orders-*`
+    const names = Object.keys({ ...this.ctor.baseFlags, ...this.ctor.flags })
+    const nearest = nearestFlag(typed, names)
+    const guess = nearest && `did you mean --${nearest}? ${help} lists the flags`
+    return foreignFlagHint(typed, names) ?? guess
   }
 
-  #render(error: unknown): string {
-    return renderError(error, {
-      color: wantsColor(process.stderr, process.env, ['', ...this.argv]),
-      width: settings.columns ?? 80,
-      debug: debugging(),
-    })
+  #printError(error: unknown): void {
+    const color = wantsColor(process.stderr, process.env, ['', ...this.argv])
+    const options = { color, width: settings.columns ?? 80, debug: debugging() }
+    printText('stderr', renderError(error, options), color)
   }
 }
 

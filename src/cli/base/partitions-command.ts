@@ -3,6 +3,7 @@ import { resolvePath } from '../../operations/locate/resolve-path.ts'
 import type { TopicChoice } from '../../operations/read/record-source.ts'
 import { BaseCommand } from './base-command.ts'
 import { errorToJson, type ErrorJson } from '../errors.ts'
+import { escapeLine } from '../../text/escape.ts'
 
 /** The result of one partition, or why it has none. */
 export type PartitionOutcome<R> =
@@ -88,7 +89,7 @@ export abstract class PartitionsCommand<R, Named> extends BaseCommand<
     const parts = outcomes.flatMap((outcome) => {
       if ('error' in outcome) return []
       const body = text(outcome.result)
-      return [outcomes.length > 1 ? `==> ${outcome.partition} <==\n${body}` : body]
+      return [outcomes.length > 1 ? `==> ${escapeLine(outcome.partition)} <==\n${body}` : body]
     })
     if (parts.length > 0) this.print(parts.join('\n'))
   }

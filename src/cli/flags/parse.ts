@@ -105,6 +105,19 @@ export function parseOffset(text: string): bigint {
   return offset
 }
 
+/** Kafka's names for the ends of a log, and kcat's. */
+const NAMED_OFFSETS = new Map<string, 'earliest' | 'latest'>([
+  ['earliest', 'earliest'],
+  ['beginning', 'earliest'],
+  ['latest', 'latest'],
+  ['end', 'latest'],
+])
+
+/** An offset, or an end of the log by its name. */
+export function parseStartOffset(text: string): bigint | 'earliest' | 'latest' {
+  return NAMED_OFFSETS.get(text.toLowerCase()) ?? parseOffset(text)
+}
+
 /** Settings from `name=value` texts. If a name is repeated, the last one counts; names and values are not checked here. */
 export function parseConfig(texts: readonly string[]): Record<string, string> {
   return Object.fromEntries(

@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core'
 import { offsetFlag, sizeFlag, timeFlag } from './common.ts'
-import { parseOffset } from './parse.ts'
+import { parseStartOffset } from './parse.ts'
 
 /** Which records of a partition; spread them into `flags`. */
 export const rangeFlags = {
@@ -10,8 +10,7 @@ export const rangeFlags = {
     helpValue: 'N|earliest|latest',
     noCacheDefault: true,
     exclusive: ['timestamp', 'last'],
-    parse: (text) =>
-      Promise.resolve(text === 'earliest' || text === 'latest' ? text : parseOffset(text)),
+    parse: (text) => Promise.resolve(parseStartOffset(text)),
   })(),
   timestamp: timeFlag({
     summary: 'Only records of TIME or later, wherever they are in the log.',
@@ -32,6 +31,12 @@ export const rangeFlags = {
   'max-records': Flags.integer({
     char: 'n',
     summary: 'Print at most N records of each partition (batches with --format batches).',
+    helpValue: 'N',
+    helpGroup: 'RANGE',
+    min: 0,
+  }),
+  'max-messages': Flags.integer({
+    summary: 'Stop after N records of all partitions together.',
     helpValue: 'N',
     helpGroup: 'RANGE',
     min: 0,
@@ -102,7 +107,7 @@ export function emptyRangeNote(flags: Parameters<typeof selectionOf>[0]): string
 
 /** Whether the flags select everything, so that the size of the logs is that of the work. */
 export function isWholeRange(
-  flags: Parameters<typeof selectionOf>[0] & { readonly 'max-records'?: number | undefined },
+  flags: Parameters<typeof selectionOf>[0] & Readonly<Partial<Record<'max-records' | 'max-messages', number | undefined>>>,
 ): boolean {
   const { offset, timestamp, last } = flags
   return [
@@ -112,6 +117,7 @@ export function isWholeRange(
     flags['until-offset'],
     flags['until-timestamp'],
     flags['max-records'],
+    flags['max-messages'],
   ].every((value) => value === undefined)
 }
 

@@ -4,6 +4,7 @@ import { comparisonNotes, renderComparison } from '../../render/bench/comparison
 import { InvalidArgumentError } from '../../errors.ts'
 import { compareBenches, type BenchComparison } from '../../operations/bench/compare.ts'
 import { diskFileSystem } from '../../storage/index.ts'
+import { printText } from '../../cli/terminal.ts'
 
 const MAX_RESULT_BYTES = 16 * 1024 * 1024
 
@@ -55,7 +56,7 @@ whose rounds overlap.`
     })
     const compared = compareBenches(read(a), read(b))
     if (this.jsonEnabled()) {
-      for (const note of comparisonNotes(compared)) process.stderr.write(`${note}\n`)
+      for (const note of comparisonNotes(compared)) printText('stderr', note)
     }
     this.print(renderComparison(compared, { width: this.width, color: this.color }))
     return compared.pairs

@@ -5,6 +5,7 @@ import { InvalidArgumentError } from '../../errors.ts'
 import { partitionForKey } from '../../records/murmur2.ts'
 import type { RecordInput } from '../../records/record.ts'
 import { messageOf } from '../../platform/system-errors.ts'
+import { nameLike } from '../../text/name-like.ts'
 
 /**
  * Which partition a record goes to, as the producers of others decide.
@@ -60,7 +61,7 @@ export const defaultPartitioner: PartitionerFactory = (options) => builtIn('murm
  * Throws InvalidArgumentError for another name, and for a module that cannot be loaded or exports no function.
  */
 export async function partitionerOf(name: string): Promise<PartitionerFactory> {
-  const known = PARTITIONERS.find((each) => each === name)
+  const known = nameLike(name, PARTITIONERS)
   if (known !== undefined) return (options) => builtIn(known, options)
   if (!/[./\\]/.test(name)) {
     throw new InvalidArgumentError(`"${name}" is not a partitioner`, {

@@ -10,6 +10,7 @@ import { unframe, type FramedBytes } from './framing.ts'
 import { decodeJson } from './json-text.ts'
 import { protobufDecoder } from './protobuf.ts'
 import { schemasAt, schemasIn, type SchemaSource } from './schemas.ts'
+import { nameLike } from '../../text/name-like.ts'
 
 /**
  * What keys and values are, by Kafka's serializers: numbers are big-endian, a UUID is its text or 16 bytes. `avro`, `protobuf` and
@@ -53,7 +54,7 @@ export interface DecoderOptions {
  * Throws InvalidArgumentError for another name, a missing schema, and a module that cannot be loaded.
  */
 export async function decoderOf(name: string, options: DecoderOptions): Promise<Decoder> {
-  const known = DECODERS.find((each) => each === name)
+  const known = nameLike(name, DECODERS)
   if (known !== undefined) return builtIn(known, options)
   if (!/[./\\]/.test(name)) {
     throw new InvalidArgumentError(`"${name}" is not a decoder`, {

@@ -31,6 +31,8 @@ export interface ExportSelection {
   readonly merge?: MergeOrder | undefined
   /** Of each partition, or of the merged ones. */
   readonly maxRecords: number
+  /** Of all partitions together. */
+  readonly maxTotal: number
   readonly skipDamaged: boolean
   /** Called with what was left out, and for a log that ends inside a batch that is being written. */
   readonly onNote: (text: string, isDamage: boolean) => void
@@ -68,7 +70,7 @@ export async function exportRecords(
     after?.hasFirstLayout === true ? given.toSorted((a, b) => (a.name < b.name ? -1 : 1)) : given
   const from = await begin(sources, options)
   const partitions: ExportedPartition[] = []
-  const progress: Progress = { doneBytes: 0, uncommittedRecords: 0 }
+  const progress: Progress = { doneBytes: 0, records: 0, uncommittedRecords: 0 }
   const { merge } = options
   const inOrder =
     sources.length > 1 && merge !== undefined ? [mergedSource(sources, merge)] : sources
@@ -77,7 +79,8 @@ export async function exportRecords(
     const isResumed = after !== undefined && index === from
     const selection = isResumed ? selectionAfter(options.selection, after) : options.selection
     const names = inOrder === sources ? [source.name] : sources.map(({ name }) => name)
-    const run = new PartitionExport(source, options, names, progress)
+    const maxRecords = Math.min(options.maxRecords, options.maxTotal - progress.records)
+    const run = new PartitionExport(source, { ...options, maxRecords }, names, progress)
     let isComplete: boolean
     try {
       isComplete = await run.readAll(selection)
@@ -117,6 +120,7 @@ function selectionAfter(selection: SourceSelection, after: LastExported): Source
 /** What all partitions have given so far. */
 interface Progress {
   doneBytes: number
+  records: number
   uncommittedRecords: number | null
 }
 
@@ -212,6 +216,7 @@ class PartitionExport {
       if (this.#records >= maxRecords) return false
       if (context === undefined || batch.isControl) context = contextOf(batch, record)
       this.#records++
+      this.#progress.records++
       isCommitted ??= this.#isCommitted(selected)
       if (!isCommitted && this.#progress.uncommittedRecords !== null) {
         this.#progress.uncommittedRecords++

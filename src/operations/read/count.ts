@@ -16,12 +16,16 @@ export async function countRecords(
     readonly selection: SourceSelection
     /** Count at most this many of a partition. */
     readonly maxRecords: number
+    /** And at most this many of all partitions together. */
+    readonly maxTotal: number
     readonly onError: (error: KafkatsError) => void
   },
 ): Promise<number> {
-  const { selection, maxRecords, onError } = options
+  const { selection, maxTotal, onError } = options
   let total = 0
   for (const source of sources) {
+    if (total >= maxTotal) break
+    const maxRecords = Math.min(options.maxRecords, maxTotal - total)
     let count = 0
     const pass = await openSelected(source, selection)
     try {

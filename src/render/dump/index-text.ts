@@ -10,6 +10,7 @@ import {
 import { mapIndexes, type IndexMap } from '../../operations/dump/index-map.ts'
 import { indexRows, type IndexRow } from '../../operations/dump/index-rows.ts'
 import type { SegmentFiles } from '../../operations/locate/segment-files.ts'
+import { escapeLine } from '../../text/escape.ts'
 
 export interface IndexTextOptions {
   /** Columns to draw the log in. */
@@ -38,7 +39,7 @@ export function* indexText(
   const logBytes = fs.stat(segment.log)?.size
   const cells = Math.max(10, options.width - LABEL_WIDTH - 2)
   const map = mapIndexes(indexRows(segmentEntries(fs, indexes)), logBytes ?? 0, cells)
-  yield `${segment.log}  ${logBytes === undefined ? 'absent' : `${formatCount(logBytes)} bytes`}\n`
+  yield `${escapeLine(segment.log)}  ${logBytes === undefined ? 'absent' : `${formatCount(logBytes)} bytes`}\n`
   for (const index of indexes) yield `  ${indexLine(index, map, logBytes)}\n`
   if (logBytes !== undefined && logBytes > 0) yield* picture(indexes, map, cells)
   yield* table(fs, indexes, map, options)

@@ -8,15 +8,16 @@ import type { DumpEntry } from '../../operations/dump/entries.ts'
 import type { DumpFormat, DumpFormatOptions } from '../../operations/dump/format.ts'
 import type { DumpedBatch } from '../../operations/dump/log.ts'
 import type { DumpKind, DumpTarget } from '../../operations/locate/file-target.ts'
-import { decodedToText, escapeText } from '../record-text.ts'
+import { decodedToText } from '../record-text.ts'
 import { plural } from '../format.ts'
+import { escapeLine, escapeText } from '../../text/escape.ts'
 
 /** Human-readable output: a head over columns, two lines a batch, a line an entry, within 80 columns unless numbers are huge. */
 export const textFormat: DumpFormat = {
   begin(target) {
     const head = HEADS[target.kind]
     const columns = head === undefined ? BATCH_HEAD : head
-    return `${target.path}: ${describe(target)}\n\n${columns}\n`
+    return `${escapeLine(target.path)}: ${describe(target)}\n\n${columns}\n`
   },
 
   *batch(item, _target, options) {

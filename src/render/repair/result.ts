@@ -8,6 +8,7 @@ import {
 import { DELETED_SUFFIX } from '../../storage/index.ts'
 import { formatCount, formatLogOffsets, plural } from '../format.ts'
 import { wrap } from '../wrap.ts'
+import { escapeLine } from '../../text/escape.ts'
 
 const CHANGES: Readonly<Record<ChangedFile['change'], string>> = {
   created: 'new',
@@ -39,17 +40,17 @@ export function repairText(
     sizeBefore: sumOf(old.map(({ sizeBefore }) => sizeBefore)),
     sizeAfter: sumOf(old.map(({ sizeAfter }) => sizeAfter)),
   }))
-  const lines = [headLine(result)]
+  const lines = [escapeLine(headLine(result))]
   if (findings.length > 0) {
     const texts = findings.map((finding) => findingText(finding, width))
     lines.push('', ...shortened(texts, mostLines))
   }
   if (filesChanged.length > 0) {
     lines.push('', dryRun === true ? 'Files that would change:' : 'Files changed:')
-    lines.push(...shortened(fileLines(filesChanged), mostLines))
+    lines.push(...shortened(fileLines(filesChanged).map(escapeLine), mostLines))
   }
   const closing = [...closingLines(result), ...uncheckedLines(result)]
-  if (closing.length > 0) lines.push('', ...closing)
+  if (closing.length > 0) lines.push('', ...closing.map(escapeLine))
   return `${lines.join('\n')}\n`
 }
 
@@ -113,7 +114,7 @@ function headLine(result: RepairResult): string {
 
 function findingText({ file, bytes, message }: RepairFinding, width: number): string {
   const size = bytes === undefined || bytes === 0 ? '' : ` (${bytes} bytes)`
-  const line = `  ${basename(file)}: ${message}${size}`
+  const line = escapeLine(`  ${basename(file)}: ${message}${size}`)
   return line.length <= width ? line : wrap(line, width - 4).replaceAll('\n', '\n    ')
 }
 

@@ -1,6 +1,7 @@
 import type { Severity } from '../../operations/finding.ts'
 import { verdictOf } from '../findings-text.ts'
 import { formatBytes } from '../format.ts'
+import { escapeLine } from '../../text/escape.ts'
 
 /** `report.html: 48.1 KiB`, and what was found. */
 export function reportText(result: {
@@ -9,5 +10,5 @@ export function reportText(result: {
   readonly found: Readonly<Record<Severity, number>>
 }): string {
   const { words, counted } = verdictOf(result.found)
-  return `${result.file}: ${formatBytes(result.bytes)}\n${words}${counted === '' ? '' : ` (${counted})`}\n`
+  return `${escapeLine(result.file)}: ${formatBytes(result.bytes)}\n${words}${counted === '' ? '' : ` (${counted})`}\n`
 }

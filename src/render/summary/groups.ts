@@ -1,6 +1,7 @@
 import type { GroupOffset, GroupSummary } from '../../operations/summary/groups.ts'
 import { formatCount, formatTime, plural, renderTable } from '../table.ts'
 import { wrap } from '../wrap.ts'
+import { escapeLine } from '../../text/escape.ts'
 
 interface TextOptions {
   readonly width?: number
@@ -14,10 +15,7 @@ export function groupsText(groups: readonly GroupSummary[], options: TextOptions
     head: ['group', 'type', 'state', 'assignor', 'members', 'offsets', 'lag'],
     align: ['left', 'left', 'left', 'left', 'right', 'right', 'right'],
     rows: groups.map((group) => [
-      group.groupId,
-      group.type,
-      group.state,
-      group.assignor ?? '',
+      ...[group.groupId, group.type, group.state, group.assignor ?? ''].map(escapeLine),
       String(group.members.length),
       String(group.offsets.filter(({ problem }) => problem !== 'uncommitted').length),
       group.lag === null ? '' : formatCount(group.lag),
@@ -33,14 +31,14 @@ export function groupText(group: GroupSummary, options: TextOptions = {}): strin
   const { groupId, type, state, assignor, members, offsets } = group
   const isShare = type === 'Share'
   const by = assignor === null ? '' : `, assigned by ${assignor}`
-  const parts = [`${groupId}: ${type}, ${state}${by}`]
+  const parts = [escapeLine(`${groupId}: ${type}, ${state}${by}`)]
   if (members.length > 0) {
     parts.push(
       renderTable({
         head: ['member', 'client', 'host', 'partitions'],
         rows: members.map((member) => [
-          member.groupInstanceId ?? member.memberId,
-          member.clientId,
+          escapeLine(member.groupInstanceId ?? member.memberId),
+          escapeLine(member.clientId),
           member.clientHost,
           member.partitions.join('\n'),
         ]),

@@ -3,6 +3,7 @@ import { formatBytes, formatTime, sentence } from '../format.ts'
 import { paint } from '../color.ts'
 import { verdictOf } from '../findings-text.ts'
 import { wrap } from '../wrap.ts'
+import { escapeLine } from '../../text/escape.ts'
 
 const KINDS: Readonly<Record<PathInfo['kind'], string>> = {
   'data-root': 'a log directory',
@@ -23,7 +24,7 @@ export function infoText(
     ([label, text]) =>
       `  ${label.padEnd(column)}${wrap(text, width - column - 2).replaceAll('\n', indent)}`,
   )
-  const parts = [`${path}: ${KINDS[kind]}\n${shown.join('\n')}`]
+  const parts = [`${escapeLine(path)}: ${KINDS[kind]}\n${shown.join('\n')}`]
   const addList = (head: string, items: readonly string[]): void => {
     const list = items.map((item) => `  ${wrap(item, width - 2).replaceAll('\n', '\n  ')}`)
     if (items.length > 0) parts.push(`${paint('bold', head, color)}\n${list.join('\n')}`)

@@ -1,5 +1,6 @@
 import type { PartitionOffsets } from '../../operations/summary/offsets.ts'
 import { formatTime, renderTable } from '../table.ts'
+import { escapeLine } from '../../text/escape.ts'
 
 /** A row for each partition; below them, what was found for a time. */
 export function offsetsText(
@@ -20,7 +21,7 @@ export function offsetsText(
     ],
     align: ['left', 'right', 'right', 'right', 'right', 'right'],
     rows: rows.map(({ partition, result }) => [
-      partition,
+      escapeLine(partition),
       result.logStartOffset.toString(),
       ...ifRemote(String(result.localLogStartOffset ?? result.logStartOffset)),
       result.highWatermark.toString(),

@@ -4,6 +4,7 @@ import type { SegmentStats } from '../../operations/summary/segment-stats.ts'
 import type { TransactionalId } from '../../operations/summary/transactional-ids.ts'
 import type { TransactionState } from '../../operations/summary/transactions.ts'
 import { formatBytes, formatCount, formatMinute, formatTime, renderTable } from '../table.ts'
+import { escapeLine } from '../../text/escape.ts'
 
 /** Overviews of several partitions: a line each, and nothing about those that are empty. */
 
@@ -80,7 +81,7 @@ export function transactionsOverview(
   ids: readonly TransactionalId[],
   options: TextOptions = {},
 ): string {
-  const names = new Map(ids.map((id) => [id.producerId, id.transactionalId]))
+  const names = new Map(ids.map((id) => [id.producerId, escapeLine(id.transactionalId)]))
   const held = rows.filter(({ result }) => result.open.length > 0 || isHeld(result))
   const parts: string[] = []
   if (held.length === 0) parts.push('No transaction holds back a reader of committed records.')
@@ -103,7 +104,7 @@ export function transactionsOverview(
       head: ['transactional id', 'producer', 'epoch', 'state', 'last change'],
       align: ['left', 'right', 'right', 'left', 'left'],
       rows: ids.map((id) => [
-        id.transactionalId,
+        escapeLine(id.transactionalId),
         id.producerId.toString(),
         String(id.producerEpoch),
         id.state,

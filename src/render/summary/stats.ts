@@ -2,7 +2,7 @@ import type { SizeStats } from '../../operations/summary/stats-sizes.ts'
 import type { DistinctCount } from '../../operations/summary/stats-distinct.ts'
 import type { CodecShare, PartitionStats } from '../../operations/summary/stats.ts'
 import { bar, sparkline } from '../bars.ts'
-import { bytesToText, escapeText } from '../record-text.ts'
+import { bytesToText } from '../record-text.ts'
 import {
   formatBytes,
   formatCount,
@@ -11,6 +11,7 @@ import {
   plural,
   renderTable,
 } from '../table.ts'
+import { escapeLine, escapeText } from '../../text/escape.ts'
 
 const BAR = 24
 const SHOWN_KEYS = 5
@@ -35,7 +36,7 @@ function sumsText(stats: PartitionStats): string {
   const counted = ({ count, approximate }: DistinctCount): string =>
     `${approximate ? 'about ' : ''}${formatCount(count)}`
   return [
-    `${stats.partition}: ${formatBytes(stats.bytes)} in ${plural(stats.segments, 'segment')}, ${plural(stats.batches, 'batch', 'batches')}, ${plural(stats.records, 'record')}`,
+    `${escapeLine(stats.partition)}: ${formatBytes(stats.bytes)} in ${plural(stats.segments, 'segment')}, ${plural(stats.batches, 'batch', 'batches')}, ${plural(stats.records, 'record')}`,
     ...(first === null || last === null
       ? []
       : [`from ${formatTime(first)} to ${formatTime(last)}`]),

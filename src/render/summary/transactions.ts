@@ -4,6 +4,7 @@ import type {
   StableOffsetHolder,
 } from '../../operations/summary/transactions.ts'
 import { formatCount, formatTime, renderTable } from '../table.ts'
+import { escapeLine } from '../../text/escape.ts'
 
 /** What determines the last stable offset, the open transactions, and the last completed ones. */
 export function transactionsText(
@@ -70,7 +71,7 @@ directory.`
 function coordinatorText({ coordinator }: OpenTransaction): string {
   if (coordinator === null) return 'not here'
   const { transactionalId, state, isHanging } = coordinator
-  return `${transactionalId}: ${state}${isHanging ? ', so it hangs' : ''}`
+  return `${escapeLine(transactionalId)}: ${state}${isHanging ? ', so it hangs' : ''}`
 }
 
 function holderText(holder: StableOffsetHolder): string {

@@ -26,6 +26,7 @@ async function exported(
     selection: {},
     isLabelled: false,
     maxRecords: Infinity,
+    maxTotal: Infinity,
     skipDamaged: false,
     onNote: (text) => {
       notes.push(text)

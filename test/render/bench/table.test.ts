@@ -4,6 +4,7 @@ import type { BenchComparison } from '../../../src/operations/bench/compare.ts'
 import type { BenchResult, FolderState } from '../../../src/operations/bench/result.ts'
 import { comparisonNotes, renderComparison } from '../../../src/render/bench/comparison.ts'
 import { renderBenches } from '../../../src/render/bench/table.ts'
+import { forTerminal } from '../../../src/render/color.ts'
 
 const PLAIN = { width: 80, color: false }
 const SIZES = { size: 67_108_864, recordSize: 1024, recordsPerBatch: 16, warmUpBytes: 0 }
@@ -110,8 +111,8 @@ describe('a table of runs', () => {
   it('has colour only if it is wanted, and the same text', () => {
     const plain = renderBenches([runOf({})], PLAIN)
     const coloured = renderBenches([runOf({})], { width: 80, color: true })
-    expect(plain).not.toContain('\u001b')
-    expect(coloured).toContain('\u001b[36m█')
+    expect(forTerminal(plain, true)).not.toContain('\u001b')
+    expect(forTerminal(coloured, true)).toContain('\u001b[36m█')
     expect(stripVTControlCharacters(coloured).replaceAll(/ +$/gm, '')).toBe(plain)
   })
 

@@ -1,0 +1,88 @@
+import { existsSync } from 'node:fs'
+import { commaList } from '../../text/comma-list.ts'
+import { FOREIGN_FLAGS } from './foreign.ts'
+import { nameLike } from '../../text/name-like.ts'
+
+/** As much of oclif's definition of a flag as decides how its words are read. */
+interface FlagShape {
+  readonly type: 'boolean' | 'option'
+  readonly char?: string | undefined
+  readonly options?: readonly string[] | undefined
+  readonly multiple?: boolean | undefined
+  readonly delimiter?: string | undefined
+}
+
+interface CommandShape {
+  readonly id: string
+  readonly flags: Readonly<Record<string, FlagShape>>
+}
+
+/** Flags whose value is a list with commas, besides those that oclif splits. */
+const LIST_FLAGS = ['bootstrap-server', 'bootstrap-controller', 'files']
+/** No topic has a comma in its name, but a regular expression for topics may have one. */
+const TOPIC_LIST = /^[\w.:-]+ *,[\w.:, -]*$/
+
+/**
+ * A command line as oclif's parser needs it, from one as people type it: the flags of other tools become ours, option values get
+ * their exact spelling, and lists lose their blanks. What is not understood stays as it is, for the parser to refuse.
+ */
+export function parserWords(argv: readonly string[], command: CommandShape): string[] {
+  const { id, flags } = command
+  const words: string[] = []
+  const rest = argv.toReversed()
+  for (let word = rest.pop(); word !== undefined; word = rest.pop()) {
+    if (word === '--') return [...words, word, ...rest.reverse()]
+    const isLong = word.startsWith('--')
+    const [, typed = '', attached] =
+      (isLong ? /^([^=]+)(?:=(.*))?$/s : /^(-[a-z])(?:=?(.+))?$/is).exec(word) ?? []
+    const next = attached ?? rest.at(-1)
+    const name = ownFlagName(typed, next, command)
+    const flag = name === undefined ? undefined : flags[name]
+    const foreign = FOREIGN_FLAGS.find(
+      ({ names, commands, needs = '' }) =>
+        flag === undefined && names.includes(typed) && (commands?.includes(id) ?? needs in flags),
+    )
+    const hasValue = flag?.type === 'option' || foreign?.hasValue === true
+    if ((flag ?? foreign) === undefined || (!hasValue && isLong && attached !== undefined)) {
+      words.push(word)
+    } else if (!hasValue) {
+      words.push(...(foreign?.words('') ?? [typed]))
+      // Short flags without a value may be joined, as in -Ceq.
+      if (attached !== undefined) rest.push(`-${attached}`)
+    } else if (next === undefined) {
+      words.push(foreign?.needs === undefined ? word : `--${foreign.needs}`)
+    } else {
+      if (attached === undefined) rest.pop()
+      const ours = name ?? foreign?.needs ?? typed.slice(2)
+      for (const value of valuesOf(next, rest, ours, flags[ours])) {
+        words.push(...(foreign?.words(value) ?? [`--${ours}`, value]))
+      }
+    }
+  }
+  return words
+}
+
+/** The value of a flag in its exact spelling; several for a list of topics. It takes the rest of a list from `rest`. */
+function valuesOf(first: string, rest: string[], name: string, flag: FlagShape | undefined): string[] {
+  const exact = (text: string): string => nameLike(text, flag?.options ?? []) ?? text
+  const isTopics = name === 'topic' && flag?.multiple === true && TOPIC_LIST.test(first)
+  if (!isTopics && flag?.delimiter === undefined && !LIST_FLAGS.includes(name)) return [exact(first)]
+  let list = first
+  // A shell has split "a, b" into two words.
+  while (list.endsWith(',') && /^[^-]/.test(rest.at(-1) ?? '')) list += rest.pop() ?? ''
+  const items = commaList(list).map(exact)
+  return isTopics ? items : [items.join(',')]
+}
+
+function ownFlagName(
+  typed: string,
+  value: string | undefined,
+  { flags }: CommandShape,
+): string | undefined {
+  // Our -f is --follow and takes no value; kcat's takes a template.
+  const isTemplate = typed === '-f' && value?.includes('%') === true && !existsSync(value)
+  if (isTemplate && 'template' in flags) return 'template'
+  return Object.keys(flags).find(
+    (name) => typed === `--${name}` || typed === `-${flags[name]?.char ?? '-'}`,
+  )
+}
