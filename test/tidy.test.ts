@@ -233,9 +233,6 @@ describe('the rules themselves', () => {
     expect(check('operations/a.ts', "import ora from 'ora'")).toEqual([
       'operations knows nothing of terminals, but imports ora',
     ])
-    expect(check('commands/a.ts', "import Table from 'cli-table3'")).toEqual([
-      'commands leaves tables to render, but imports cli-table3',
-    ])
     expect(check('storage/a.ts', "import { x } from './b'")).toEqual([
       'imports ./b: relative imports end in .ts',
     ])

@@ -104,7 +104,10 @@ export function renderError(
   if (kafkaError !== undefined) fact += ` [${kafkaError}]`
   // Only oclif lays out its messages in lines. In others a line end belongs to a name.
   const lines = error instanceof Errors.CLIError ? fact.split('\n') : [fact]
-  let text = lines.map((line) => wrap(line, width)).join('\n').replace(/^Error:/, paint('red', 'Error:', color))
+  let text = lines
+    .map((line) => wrap(line, width))
+    .join('\n')
+    .replace(/^Error:/, paint('red', 'Error:', color))
   if (hint !== undefined) {
     text += `\n${wrapHint(hint, width).replace(/^Hint:/, paint('cyan', 'Hint:', color))}`
   }

@@ -56,7 +56,8 @@ export async function runCli(
   guardStandardStreams()
   if (argv.length === 2 && /^(--version|-v) --verbose$/.test(argv.join(' '))) {
     const { verboseVersion } = await import('../render/version.ts')
-    printText('stdout',
+    printText(
+      'stdout',
       verboseVersion(readJson('package.json') as Parameters<typeof verboseVersion>[0], ROOT),
     )
     return

@@ -106,6 +106,7 @@ before it, leaves FILE.partial, and exits with status 3; --skip-damaged continue
     const options = {
       format,
       parquet: columns.parquet,
+      escapeFormulas: flags['escape-formulas'],
       encodings,
       selection: { ...selectionOf(flags), filter: filterOf(flags, encodings) },
       isLabelled: namesList(argv as string[], flags),

@@ -55,8 +55,7 @@ being written right now.`
       helpGroup: 'RANGE',
       helpValue: 'N|earliest|latest',
       noCacheDefault: true,
-      parse: (text) =>
-        Promise.resolve(parseStartOffset(text)),
+      parse: (text) => Promise.resolve(parseStartOffset(text)),
     })(),
     'max-bytes': sizeFlag({
       summary: 'Stop after SIZE, as a fetch does: it may cut the last batch, but not the first.',

@@ -40,11 +40,15 @@ function snappy(): Snappy {
   return loadCodecLibrary('snappy') as Snappy
 }
 
+/** One raw block without the framing, as Parquet's pages are. */
+export function writeSnappyBlock(bytes: Buffer): Buffer {
+  return snappy().compressSync(bytes, COPIED)
+}
+
 export function writeSnappy(bytes: Buffer): Buffer {
-  const library = snappy()
   const pieces: Buffer[] = [HEADER]
   for (let at = 0; at < bytes.length; at += WRITE_CHUNK_BYTES) {
-    const block = library.compressSync(bytes.subarray(at, at + WRITE_CHUNK_BYTES), COPIED)
+    const block = writeSnappyBlock(bytes.subarray(at, at + WRITE_CHUNK_BYTES))
     const length = Buffer.allocUnsafe(4)
     length.writeInt32BE(block.length)
     pieces.push(length, block)

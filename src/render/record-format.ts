@@ -1,19 +1,17 @@
 import { TextBuffer } from '../text/text-buffer.ts'
 import { InvalidArgumentError } from '../errors.ts'
-import type { LogRecord } from '../records/record.ts'
 import { ndjsonFormat } from './dump/ndjson.ts'
 import {
-  contextOf,
   headOf,
   partitionColumnsOf,
   writeRecordJson,
   type Encodings,
-  type RecordContext,
 } from '../operations/read/record-json.ts'
 import type { SelectedBatch } from '../operations/read/record-pass.ts'
-import { compileTemplateWriter, type TemplatePlace } from './record-template.ts'
+import { compileTemplate, type TemplatePlace } from './record-template.ts'
 import { writeRecordText } from './record-text.ts'
 import { escapeData, escapeLine } from '../text/escape.ts'
+import { viewsOf, type RecordView } from '../operations/read/record-view.ts'
 
 /**
  * A piece of output: one or several records (or batches, if the format is of batches), newlines included. A large record comes in
@@ -71,21 +69,18 @@ const PIECE_BYTES = 64 * 1024
 
 const NEWLINE = 0x0a
 
-function recordLines(
-  write: (out: TextBuffer, record: LogRecord, context: RecordContext) => void,
-): RecordFormat {
+function recordLines(write: (out: TextBuffer, view: RecordView) => void): RecordFormat {
   const out = new TextBuffer()
   return {
-    *pieces({ batch, records }, most) {
-      let context: RecordContext | undefined
+    *pieces(selected, most) {
       let count = 0
-      let left = most
       out.clear()
       try {
-        for (const record of records()) {
-          if (left-- <= 0) break
-          if (context === undefined || batch.isControl) context = contextOf(batch, record)
-          write(out, record, context)
+        const next = viewsOf(selected)
+        for (let left = most; left > 0; left--) {
+          const view = next()
+          if (view === undefined) break
+          write(out, view)
           count++
           if (out.length < PIECE_BYTES && !out.hasLarge) continue
           for (const bytes of out.parts()) {
@@ -106,10 +101,10 @@ function recordLines(
 
 /** Human-readable: `offset  time  key  value  [header=value …]`, after the partition if there is a label. */
 export function textFormat({ encodings, label }: RecordFormatOptions): RecordFormat {
-  const head = label === undefined ? '' : `${escapeLine(label)}  `
-  return recordLines((out, record, context) => {
-    out.text(head)
-    writeRecordText(out, record, context, encodings)
+  const head = Buffer.from(label === undefined ? '' : `${escapeLine(label)}  `)
+  return recordLines((out, view) => {
+    out.bytes(head)
+    writeRecordText(out, view, encodings)
     out.byte(NEWLINE)
   })
 }
@@ -117,17 +112,17 @@ export function textFormat({ encodings, label }: RecordFormatOptions): RecordFor
 /** A JSON object a record. */
 export function ndjsonRecordFormat({ encodings, label }: RecordFormatOptions): RecordFormat {
   const head = Buffer.from(headOfLines(label))
-  return recordLines((out, record, context) => {
+  return recordLines((out, view) => {
     out.bytes(head)
-    writeRecordJson(out, record, context, encodings, '')
+    writeRecordJson(out, view, encodings)
     out.byte(NEWLINE)
   })
 }
 
 /** kcat's tokens; throws InvalidArgumentError for one that does not exist. */
 export function templateFormat(template: string, { place }: RecordFormatOptions): RecordFormat {
-  const write = compileTemplateWriter(template)
-  return recordLines((out, record) => write(out, record, place))
+  const write = compileTemplate(template)
+  return recordLines((out, view) => write(out, view, place))
 }
 
 /** A JSON object a batch: the fields of its header. */

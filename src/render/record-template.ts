@@ -1,7 +1,8 @@
-import { TextBuffer } from '../text/text-buffer.ts'
+import type { TextBuffer } from '../text/text-buffer.ts'
 import { LARGE_BYTES } from '../text/text-pieces.ts'
 import { InvalidArgumentError } from '../errors.ts'
-import type { LogRecord, RecordHeader } from '../records/record.ts'
+import type { RecordHeader } from '../records/record.ts'
+import { ByteRange, type RecordView } from '../operations/read/record-view.ts'
 
 /**
  * kcat's `-f` templates.
@@ -19,40 +20,27 @@ export interface TemplatePlace {
   readonly partition: number
 }
 
-/** Prints one record; bytes stay as they are. */
-export type RecordTemplate = (record: LogRecord, place: TemplatePlace) => Buffer
-
-/** The same, written after what `out` holds. */
-export type TemplateWriter = (out: TextBuffer, record: LogRecord, place: TemplatePlace) => void
+/** Writes one record after what `out` holds; bytes stay as they are. */
+export type TemplateWriter = (out: TextBuffer, view: RecordView, place: TemplatePlace) => void
 
 const TOKENS: Readonly<Record<string, TemplateWriter>> = {
   t: (out, _, { topic }) => out.text(topic),
   p: (out, _, { partition }) => out.number(partition),
   o: (out, { offset }) => out.int64(offset),
   T: (out, { timestamp }) => out.int64(timestamp),
-  k: (out, { key }) => key !== null && writeRaw(out, key),
-  K: (out, { key }) => out.number(key?.length ?? -1),
-  s: (out, { value }) => value !== null && writeRaw(out, value),
-  S: (out, { value }) => out.number(value?.length ?? -1),
+  k: (out, { key }) => writeRaw(out, key),
+  K: (out, { key }) => out.number(key.length),
+  s: (out, { value }) => writeRaw(out, value),
+  S: (out, { value }) => out.number(value.length),
   R: (out, { value }) => {
-    const length = value?.length ?? -1
+    const length = value.length
     for (let shift = 24; shift >= 0; shift -= 8) out.byte((length >> shift) & 0xff)
   },
   h: (out, { headers }) => writeHeaders(out, headers),
 }
 
 /** Throws {@link InvalidArgumentError} for a token that does not exist. */
-export function compileTemplate(text: string): RecordTemplate {
-  const write = compileTemplateWriter(text)
-  return (record, place) => {
-    const out = new TextBuffer()
-    write(out, record, place)
-    return Buffer.from(out.view())
-  }
-}
-
-/** Likewise for a {@link TextBuffer}. */
-export function compileTemplateWriter(text: string): TemplateWriter {
+export function compileTemplate(text: string): TemplateWriter {
   const parts: TemplateWriter[] = []
   const literal = (bytes: Buffer): void => void parts.push((out) => out.bytes(bytes))
   for (let at = 0; at < text.length;) {
@@ -70,23 +58,23 @@ export function compileTemplateWriter(text: string): TemplateWriter {
     parts.push(part)
     at = percent + 2
   }
-  return (out, record, place) => {
-    for (const part of parts) part(out, record, place)
+  return (out, view, place) => {
+    for (const part of parts) part(out, view, place)
   }
 }
 
-function writeRaw(out: TextBuffer, bytes: Buffer): void {
-  if (bytes.length >= LARGE_BYTES) out.large([bytes])
-  else out.bytes(bytes)
+function writeRaw(out: TextBuffer, { source, start, end, length }: ByteRange): void {
+  if (length >= LARGE_BYTES) out.large([source.subarray(start, end)])
+  else if (length > 0) out.bytes(source, start, end)
 }
 
 function writeHeaders(out: TextBuffer, headers: readonly RecordHeader[]): void {
   for (const [index, { key, value }] of headers.entries()) {
     if (index > 0) out.ascii(',')
-    writeRaw(out, key)
+    writeRaw(out, ByteRange.of(key))
     out.ascii('=')
     if (value === null) out.ascii('NULL')
-    else writeRaw(out, value)
+    else writeRaw(out, ByteRange.of(value))
   }
 }
 

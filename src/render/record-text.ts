@@ -1,7 +1,6 @@
 import { isAscii, isUtf8 } from 'node:buffer'
 import { decodeInternalRecord, type DecodedRecord } from '../internal-topics/internal-records.ts'
-import { plainTextBytes } from '../text/plain-text.ts'
-import { TextBuffer } from '../text/text-buffer.ts'
+import { ByteEscapes, TextBuffer } from '../text/text-buffer.ts'
 import {
   encodedPieces,
   fixedPieces,
@@ -10,8 +9,9 @@ import {
   textPieces,
 } from '../text/text-pieces.ts'
 import type { LogRecord } from '../records/record.ts'
-import type { Encoding, Encodings, RecordContext } from '../operations/read/record-json.ts'
+import type { Encoding, Encodings } from '../operations/read/record-json.ts'
 import { escapeByte, escapeData, escapeText } from '../text/escape.ts'
+import { ByteRange, RecordView, type RecordContext } from '../operations/read/record-view.ts'
 
 /**
  * Records as human-readable lines: `offset  time  key  value  [header=value …]`, separated by two blanks. Null is `∅`. What could
@@ -21,7 +21,7 @@ import { escapeByte, escapeData, escapeText } from '../text/escape.ts'
 const NULL_TEXT = '∅'
 const BETWEEN = '  '
 /** The greatest time a `Date` holds, in milliseconds. */
-const MAX_DATE_MS = 8_640_000_000_000_000n
+const MAX_DATE_MS = 8_640_000_000_000_000
 
 /** One record as a line, without the newline. */
 export function recordToText(
@@ -30,38 +30,36 @@ export function recordToText(
   encodings: Encodings,
 ): string {
   const out = new TextBuffer()
-  writeRecordText(out, record, context, encodings)
+  writeRecordText(out, RecordView.of(record, context), encodings)
   return out.toString()
 }
 
 /** The same, written after what `out` holds. */
-export function writeRecordText(
-  out: TextBuffer,
-  record: LogRecord,
-  context: RecordContext,
-  encodings: Encodings,
-): void {
-  out.int64(record.offset)
+export function writeRecordText(out: TextBuffer, view: RecordView, encodings: Encodings): void {
+  const { context } = view
+  out.int64(view.offset)
   out.ascii(BETWEEN)
-  out.ascii(timeToText(record.timestamp))
+  writeTime(out, view.timestamp)
   out.ascii(BETWEEN)
   if (context.isControl) {
     out.text(controlToText(context))
     return
   }
   const decoded =
-    encodings.decoder === undefined ? undefined : decodeInternalRecord(encodings.decoder, record)
+    encodings.decoder === undefined
+      ? undefined
+      : decodeInternalRecord(encodings.decoder, view.toRecord())
   if (decoded?.kind === 'record') out.text(decodedToText(decoded).join(BETWEEN))
   else {
-    writeBytes(out, record.key, encodings.key)
+    writeBytes(out, view.key, encodings.key)
     out.ascii(BETWEEN)
-    writeBytes(out, record.value, encodings.value)
+    writeBytes(out, view.value, encodings.value)
   }
-  for (const { key, value } of record.headers) {
+  for (const { key, value } of view.headers) {
     out.ascii('  [')
-    writeBytes(out, key, 'utf8')
+    writeBytes(out, ByteRange.of(key), 'utf8')
     out.ascii('=')
-    writeBytes(out, value, encodings.value)
+    writeBytes(out, ByteRange.of(value), encodings.value)
     out.ascii(']')
   }
 }
@@ -76,12 +74,15 @@ export function decodedToText({
   return [`${key.type} ${escapeData(key.data)}`, data]
 }
 
-function writeBytes(out: TextBuffer, bytes: Buffer | null, encoding: Encoding): void {
-  const isOwnText =
-    bytes !== null && encoding === 'utf8' && plainTextBytes(bytes, true) === bytes.length
-  if (bytes !== null && bytes.length >= LARGE_BYTES) {
-    out.large(isOwnText ? fixedPieces(bytes, (piece) => piece) : largeText(bytes, encoding))
-  } else if (isOwnText) out.bytes(bytes)
+function writeBytes(out: TextBuffer, range: ByteRange, encoding: Encoding): void {
+  const { source, start, end, length } = range
+  if (encoding === 'utf8' && length >= 0 && length < LARGE_BYTES) {
+    const before = out.length
+    if (out.escaped(source, start, end, BYTE_ESCAPES)) return
+    out.truncate(before)
+  }
+  const bytes = range.toBuffer()
+  if (bytes !== null && length >= LARGE_BYTES) out.large(largeText(bytes, encoding))
   else out.text(bytesToText(bytes, encoding))
 }
 
@@ -108,20 +109,23 @@ function controlToText({ controlType, producerId, producerEpoch }: RecordContext
 }
 
 /** ISO 8601 in UTC; `-` for no time; what no calendar holds stays a number. */
-function timeToText(ms: bigint): string {
-  if (ms === lastTime.ms) return lastTime.text
-  lastTime = { ms, text: formatTime(ms) }
-  return lastTime.text
+function writeTime(out: TextBuffer, timestamp: number | bigint): void {
+  const ms = Number(timestamp)
+  if (ms === -1) out.ascii('-')
+  else if (Math.abs(ms) > MAX_DATE_MS) out.int64(timestamp)
+  else {
+    const second = Math.floor(ms / 1000)
+    if (second !== lastSecond.second) {
+      lastSecond = { second, text: Buffer.from(new Date(ms).toISOString().slice(0, -4)) }
+    }
+    out.bytes(lastSecond.text)
+    out.ascii(MILLISECONDS[ms - second * 1000] ?? '')
+  }
 }
 
-/** Neighbours are often of one millisecond, and its text costs more than the rest of a line. */
-let lastTime = { ms: -1n, text: '-' }
-
-function formatTime(ms: bigint): string {
-  if (ms === -1n) return '-'
-  if (ms > MAX_DATE_MS || ms < -MAX_DATE_MS) return ms.toString()
-  return new Date(Number(ms)).toISOString()
-}
+/** Neighbours are often of one second, and formatting a date costs more than the rest of a line. */
+let lastSecond = { second: Number.NaN, text: Buffer.alloc(0) }
+const MILLISECONDS = Array.from({ length: 1000 }, (_, ms) => `${String(ms).padStart(3, '0')}Z`)
 
 /** Bytes as text that is safe on a terminal. */
 export function bytesToText(bytes: Buffer | null, encoding: Encoding): string {
@@ -133,7 +137,7 @@ export function bytesToText(bytes: Buffer | null, encoding: Encoding): string {
 const NOT_PLAIN_ASCII = /[^ -[\]-~]/g
 
 /** {@link latin1ToText} of each byte that it changes. */
-const BYTE_ESCAPES = Array.from({ length: 256 }, (_, byte) => {
+const BYTE_ESCAPES = new ByteEscapes((byte) => {
   const text = latin1ToText(Buffer.of(byte))
   return text.charCodeAt(0) === byte && text.length === 1 ? undefined : text
 })

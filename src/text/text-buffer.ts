@@ -1,13 +1,33 @@
 import { grownBuffer } from '../bytes/grown-buffer.ts'
 import { int64ToNumber } from '../bytes/int64.ts'
+import { plainTextBytes } from './plain-text.ts'
 
 const CAPACITY = 16 * 1024
 /** A buffer that grew beyond this for one large value is given back when it is cleared. */
 const KEPT_CAPACITY = 1024 * 1024
 const BILLION = 1e9
 /** Such as `\\u001f`. */
-export const LONGEST_ESCAPE = 6
+const LONGEST_ESCAPE = 6
 const ESCAPED_AT_ONCE = 4096
+/** Up to this many bytes a loop copies faster than a call into the runtime does. */
+const SHORT_BYTES = 40
+/** From this many bytes on it pays to look for plain text by words, and to copy it whole. */
+const LONG_BYTES = 256
+
+/** What a notation writes in place of some bytes. Printable ASCII other than `"` and the backslash must stand for itself. */
+export class ByteEscapes {
+  /** By byte: the length of its escape, or 0 if it has none. */
+  readonly lengths = new Uint8Array(256)
+  /** The escape of a byte begins at {@link LONGEST_ESCAPE} times its value. */
+  readonly texts = Buffer.alloc(256 * LONGEST_ESCAPE)
+
+  /** @param escapeOf returns ASCII of at most {@link LONGEST_ESCAPE} characters, or undefined for a byte that stays */
+  constructor(escapeOf: (byte: number) => string | undefined) {
+    for (let byte = 0; byte < 256; byte++) {
+      this.lengths[byte] = this.texts.write(escapeOf(byte) ?? '', byte * LONGEST_ESCAPE, 'latin1')
+    }
+  }
+}
 
 /**
  * Text under construction, as UTF-8 in one buffer that is used again. Records become lines of text by the million: what is
@@ -53,28 +73,43 @@ export class TextBuffer {
   }
 
   /** Bytes, unchanged: UTF-8, or bytes to be printed as they are. */
-  bytes(bytes: Uint8Array): void {
-    const at = this.#reserve(bytes.length)
-    this.#buffer.set(bytes, at)
+  bytes(source: Buffer, start = 0, end = source.length): void {
+    let at = this.#reserve(end - start)
+    const buffer = this.#buffer
+    if (end - start > SHORT_BYTES) source.copy(buffer, at, start, end)
+    else for (let i = start; i < end; i++) buffer[at++] = source[i] ?? 0
   }
 
   /**
-   * Bytes as they are, but for those that `escapes` has something for, which is ASCII of at most
-   * {@link LONGEST_ESCAPE} characters. Byte by byte: escapes are often near one another.
+   * Bytes as they are, but for those that have an escape. Returns whether all of them were ASCII, which saves most callers the
+   * check for UTF-8.
    */
-  escaped(bytes: Uint8Array, escapes: readonly (string | undefined)[]): void {
-    for (let from = 0; from < bytes.length; from += ESCAPED_AT_ONCE) {
-      const end = Math.min(bytes.length, from + ESCAPED_AT_ONCE)
-      let at = this.#reserve((end - from) * LONGEST_ESCAPE)
+  escaped(source: Buffer, start: number, end: number, { lengths, texts }: ByteEscapes): boolean {
+    if (end - start >= LONG_BYTES) {
+      const plainEnd = start + plainTextBytes(source.subarray(start, end), lengths[0x22] === 0)
+      this.bytes(source, start, plainEnd)
+      start = plainEnd
+    }
+    let bits = 0
+    for (let from = start; from < end; from += ESCAPED_AT_ONCE) {
+      const to = Math.min(end, from + ESCAPED_AT_ONCE)
+      let at = this.#reserve((to - from) * LONGEST_ESCAPE)
       const buffer = this.#buffer
-      for (let i = from; i < end; i++) {
-        const byte = bytes[i] ?? 0
-        const escape = escapes[byte]
-        if (escape === undefined) buffer[at++] = byte
-        else for (let j = 0; j < escape.length; j++) buffer[at++] = escape.charCodeAt(j)
+      for (let i = from; i < to; i++) {
+        const byte = source[i] ?? 0
+        const length = lengths[byte] ?? 0
+        bits |= byte
+        if (length === 0) buffer[at++] = byte
+        else for (let j = 0; j < length; j++) buffer[at++] = texts[byte * LONGEST_ESCAPE + j] ?? 0
       }
       this.#length = at
     }
+    return bits < 0x80
+  }
+
+  /** Takes back what was written since the buffer had this length. No large text may be among it. */
+  truncate(length: number): void {
+    this.#length = length
   }
 
   /** A safe integer, in decimal. */
@@ -103,8 +138,8 @@ export class TextBuffer {
   }
 
   /** An int64, in decimal. */
-  int64(value: bigint): void {
-    const number = int64ToNumber(value)
+  int64(value: bigint | number): void {
+    const number = typeof value === 'number' ? value : int64ToNumber(value)
     if (Number.isSafeInteger(number)) this.number(number)
     else this.ascii(value.toString())
   }

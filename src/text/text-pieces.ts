@@ -1,4 +1,4 @@
-import { TextBuffer } from './text-buffer.ts'
+import { TextBuffer, type ByteEscapes } from './text-buffer.ts'
 
 /** Bytes that become one piece of text: a multiple of 3, so that pieces in base64 join. */
 const PIECE_BYTES = 48 * 1024
@@ -45,13 +45,12 @@ export function* fixedPieces(
 /**
  * Escapes one piece after the other in the same memory, so that a large text leaves no garbage of its own size: what comes
  * back is valid until the next call.
- * @param escapes as for {@link TextBuffer.escaped}
  */
-export function pieceEscaper(escapes: readonly (string | undefined)[]): (piece: Buffer) => Buffer {
+export function pieceEscaper(escapes: ByteEscapes): (piece: Buffer) => Buffer {
   const out = new TextBuffer()
   return (piece) => {
     out.clear()
-    out.escaped(piece, escapes)
+    out.escaped(piece, 0, piece.length, escapes)
     return out.view()
   }
 }

@@ -2,6 +2,8 @@ import { describe, expect, test } from 'vitest'
 import { InvalidArgumentError } from '../../src/errors.ts'
 import { compileTemplate } from '../../src/render/record-template.ts'
 import type { LogRecord } from '../../src/records/record.ts'
+import { RecordView, type RecordContext } from '../../src/operations/read/record-view.ts'
+import { TextBuffer } from '../../src/text/text-buffer.ts'
 
 const place = { topic: 'orders', partition: 3 }
 
@@ -21,7 +23,9 @@ const record: LogRecord = {
 const empty: LogRecord = { ...record, key: null, value: null, headers: [] }
 
 function print(template: string, of: LogRecord = record): Buffer {
-  return compileTemplate(template)(of, place)
+  const out = new TextBuffer()
+  compileTemplate(template)(out, RecordView.of(of, {} as RecordContext), place)
+  return out.view()
 }
 
 describe('compileTemplate', () => {

@@ -2,7 +2,8 @@ import { expect, test } from 'vitest'
 import { wrap } from '../../src/render/wrap.ts'
 
 test('lines break at blanks, and an indent stays', () => {
-  expect(wrap('  one two three\nfour', 9)).toBe('  one two\nthree\nfour')
+  expect(wrap('  one two three', 9)).toBe('  one two\nthree')
+  expect(wrap('a\nb\tc', 9)).toBe('a\\nb\\tc')
   expect(wrap('', 9)).toBe('')
 })
 

@@ -31,6 +31,11 @@ export const columnFlags = {
     helpGroup: 'FORMAT',
     options: PARQUET_CODECS,
   })(),
+  'escape-formulas': Flags.boolean({
+    summary:
+      "Put ' before CSV or TSV cells that a spreadsheet would take for a formula. An import keeps the '.",
+    helpGroup: 'FORMAT',
+  }),
 }
 
 interface ColumnFlags {
@@ -38,6 +43,7 @@ interface ColumnFlags {
   readonly 'value-as'?: ColumnKind | undefined
   readonly 'key-decoder'?: string | undefined
   readonly 'value-decoder'?: string | undefined
+  readonly 'escape-formulas'?: boolean | undefined
   readonly compression?: ParquetOptions['codec'] | undefined
 }
 
@@ -58,7 +64,7 @@ function refuseParquetFlags(flags: ColumnFlags, format: ExportFormat): void {
 /**
  * What keys and values are in a table. JSON and typed columns are of JSON texts unless another decoder is given.
  *
- * Throws InvalidArgumentError for a flag of Parquet with another format.
+ * Throws InvalidArgumentError for a flag that belongs to another format.
  */
 export function columnsOf(
   flags: ColumnFlags,
@@ -68,6 +74,9 @@ export function columnsOf(
   readonly decoders: Readonly<Record<'key-decoder' | 'value-decoder', string | undefined>>
 } {
   if (format !== 'parquet') refuseParquetFlags(flags, format)
+  if (flags['escape-formulas'] === true && format !== 'csv' && format !== 'tsv') {
+    throw new InvalidArgumentError(`--escape-formulas is for csv and tsv, and this is ${format}`)
+  }
   const { 'key-decoder': keyDecoder, 'value-decoder': valueDecoder } = flags
   const ofDecoder = (name: string | undefined): ColumnKind | undefined =>
     name === undefined ? undefined : 'decoded'

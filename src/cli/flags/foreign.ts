@@ -70,26 +70,94 @@ export const FOREIGN_FLAGS: readonly ForeignFlag[] = [
 
 /** Each row has the names of foreign flags, the flag that a command must have for the hint to be true, and the hint. */
 const HINTS: readonly (readonly [names: string, needs: string | undefined, hint: string])[] = [
-  ['-b --bootstrap-server --broker-list', 'bootstrap-controller', '--bootstrap-controller HOST:PORT names the controllers of a running cluster'],
-  ['-b --bootstrap-server --broker-list --zookeeper', undefined, 'this command reads the directory of a broker, which may be running; "kafkats mirror DIR --bootstrap-server HOST:PORT --once" copies a cluster into a directory'],
-  ['-t --topic -p --partition', undefined, 'name the directories of its partitions, such as data/orders-*'],
-  ['--property --producer-property --reader-property', 'key-separator', '-K TEXT splits lines into key and value, --header adds a header, and --compression names the codec'],
-  ['--property --formatter --formatter-property -K -D -Z', 'template', `--template '%k:%s\\n' chooses what is printed, and --value-decoder decodes values`],
-  ['-X -F --consumer.config --producer.config --consumer-property --command-property', 'sasl-user', '--tls-ca, --sasl-user, --sasl-password-file and --sasl-mechanism say how to connect'],
-  ['-f -K', 'value-as', `--format chooses a file format; "kafkats read --template '%k %s\\n'" takes a template`],
-  ['-s --value-deserializer --key-deserializer', 'value-decoder', '--value-decoder and --key-decoder decode values and keys'],
-  ['--value-decoder-class --key-decoder-class', undefined, '"kafkats read --value-decoder NAME" decodes values, and --key-decoder keys'],
-  ['-G --group', 'offset', 'this command joins no group and commits nothing; --offset says where to begin, and "kafkats groups" shows the offsets of groups'],
-  ['--timeout-ms', 'offset', 'this command ends at the end of the log by itself; --max-messages N ends it sooner'],
+  [
+    '-b --bootstrap-server --broker-list',
+    'bootstrap-controller',
+    '--bootstrap-controller HOST:PORT names the controllers of a running cluster',
+  ],
+  [
+    '-b --bootstrap-server --broker-list --zookeeper',
+    undefined,
+    'this command reads the directory of a broker, which may be running; "kafkats mirror DIR --bootstrap-server HOST:PORT --once" copies a cluster into a directory',
+  ],
+  [
+    '-t --topic -p --partition',
+    undefined,
+    'name the directories of its partitions, such as data/orders-*',
+  ],
+  [
+    '--property --producer-property --reader-property',
+    'key-separator',
+    '-K TEXT splits lines into key and value, --header adds a header, and --compression names the codec',
+  ],
+  [
+    '--property --formatter --formatter-property -K -D -Z',
+    'template',
+    `--template '%k:%s\\n' chooses what is printed, and --value-decoder decodes values`,
+  ],
+  [
+    '-X -F --consumer.config --producer.config --consumer-property --command-property',
+    'sasl-user',
+    '--tls-ca, --sasl-user, --sasl-password-file and --sasl-mechanism say how to connect',
+  ],
+  [
+    '-f -K',
+    'value-as',
+    `--format chooses a file format; "kafkats read --template '%k %s\\n'" takes a template`,
+  ],
+  [
+    '-s --value-deserializer --key-deserializer',
+    'value-decoder',
+    '--value-decoder and --key-decoder decode values and keys',
+  ],
+  [
+    '--value-decoder-class --key-decoder-class',
+    undefined,
+    '"kafkats read --value-decoder NAME" decodes values, and --key-decoder keys',
+  ],
+  [
+    '-G --group',
+    'offset',
+    'this command joins no group and commits nothing; --offset says where to begin, and "kafkats groups" shows the offsets of groups',
+  ],
+  [
+    '--timeout-ms',
+    'offset',
+    'this command ends at the end of the log by itself; --max-messages N ends it sooner',
+  ],
   ['--include --whitelist', 'topic', '--topic NAME chooses a topic'],
   ['-k', 'key-separator', '-K TEXT splits each line into key and value'],
-  ['-c --max-messages', 'max-bytes', '--max-bytes SIZE limits what is read; "kafkats read --max-messages N" counts records'],
-  ['-L', undefined, '"kafkats topics DIR" lists topics, and "kafkats metadata DIR" brokers and leaders'],
-  ['-Q --time', undefined, '"kafkats offsets DIR" shows the first and last offsets, and with --timestamp TIME the offset of a time'],
-  ['-C --from-beginning', undefined, '"kafkats read" prints records, from the beginning unless --offset is given'],
+  [
+    '-c --max-messages',
+    'max-bytes',
+    '--max-bytes SIZE limits what is read; "kafkats read --max-messages N" counts records',
+  ],
+  [
+    '-L',
+    undefined,
+    '"kafkats topics DIR" lists topics, and "kafkats metadata DIR" brokers and leaders',
+  ],
+  [
+    '-Q --time',
+    undefined,
+    '"kafkats offsets DIR" shows the first and last offsets, and with --timestamp TIME the offset of a time',
+  ],
+  [
+    '-C --from-beginning',
+    undefined,
+    '"kafkats read" prints records, from the beginning unless --offset is given',
+  ],
   ['-P', undefined, '"kafkats append" writes records'],
-  ['--index-sanity-check --verify-index-only', undefined, '"kafkats dump-index --check" checks indexes against their log'],
-  ['--members --state --offsets --verbose', 'group', '--group ID shows the state, members and offsets of a group'],
+  [
+    '--index-sanity-check --verify-index-only',
+    undefined,
+    '"kafkats dump-index --check" checks indexes against their log',
+  ],
+  [
+    '--members --state --offsets --verbose',
+    'group',
+    '--group ID shows the state, members and offsets of a group',
+  ],
   ['--files', undefined, 'give the paths as arguments, without a flag'],
 ]
 

@@ -107,7 +107,8 @@ export function emptyRangeNote(flags: Parameters<typeof selectionOf>[0]): string
 
 /** Whether the flags select everything, so that the size of the logs is that of the work. */
 export function isWholeRange(
-  flags: Parameters<typeof selectionOf>[0] & Readonly<Partial<Record<'max-records' | 'max-messages', number | undefined>>>,
+  flags: Parameters<typeof selectionOf>[0] &
+    Readonly<Partial<Record<'max-records' | 'max-messages', number | undefined>>>,
 ): boolean {
   const { offset, timestamp, last } = flags
   return [

@@ -63,10 +63,16 @@ export function parserWords(argv: readonly string[], command: CommandShape): str
 }
 
 /** The value of a flag in its exact spelling; several for a list of topics. It takes the rest of a list from `rest`. */
-function valuesOf(first: string, rest: string[], name: string, flag: FlagShape | undefined): string[] {
+function valuesOf(
+  first: string,
+  rest: string[],
+  name: string,
+  flag: FlagShape | undefined,
+): string[] {
   const exact = (text: string): string => nameLike(text, flag?.options ?? []) ?? text
   const isTopics = name === 'topic' && flag?.multiple === true && TOPIC_LIST.test(first)
-  if (!isTopics && flag?.delimiter === undefined && !LIST_FLAGS.includes(name)) return [exact(first)]
+  if (!isTopics && flag?.delimiter === undefined && !LIST_FLAGS.includes(name))
+    return [exact(first)]
   let list = first
   // A shell has split "a, b" into two words.
   while (list.endsWith(',') && /^[^-]/.test(rest.at(-1) ?? '')) list += rest.pop() ?? ''

@@ -1,18 +1,26 @@
-import type * as csv from 'csv-stringify/sync'
 import { isUtf8 } from 'node:buffer'
+import { ByteEscapes, TextBuffer } from '../../text/text-buffer.ts'
 import { encodedPieces, fixedPieces, LARGE_BYTES, pieceEscaper } from '../../text/text-pieces.ts'
-import type { LogRecord } from '../../records/record.ts'
-import { CHUNK_BYTES, columnsOf, producerFieldsOf, type ExportWriter } from './row.ts'
 import {
-  type PartitionColumns,
-  encodeBytes,
+  writeHeadersJson,
   type Encoding,
   type Encodings,
-  type RecordContext,
+  type PartitionColumns,
 } from '../read/record-json.ts'
+import { ByteRange, type RecordContext, type RecordView } from '../read/record-view.ts'
+import { columnsOf, textWriter, type ExportWriter } from './row.ts'
 
 /** Between the fields of a row: a comma in csv, a tab in tsv. */
 export type Delimiter = ',' | '\t'
+
+export interface CsvOptions {
+  readonly encodings: Encodings
+  /** Whether there are columns that name the partition. */
+  readonly isLabelled: boolean
+  /** Puts an apostrophe before a cell that a spreadsheet would take for a formula. Otherwise such cells get a note. */
+  readonly escapeFormulas?: boolean | undefined
+  readonly onNote: (text: string, isDamage: boolean) => void
+}
 
 /**
  * CSV as in RFC 4180, but with `\n` after each record: a null is an empty field, an empty text is `""`. `keyEncoding` and
@@ -21,128 +29,190 @@ export type Delimiter = ',' | '\t'
  */
 const ENCODING_COLUMNS = ['keyEncoding', 'valueEncoding']
 
-const NOTHING = Buffer.alloc(0)
-
-/** Text; of a large key or value the field as it is written, in pieces. */
-type Cell = string | null | { readonly pieces: Iterable<string | Uint8Array> }
-
-function isSmall(row: readonly Cell[]): row is readonly (string | null)[] {
-  return row.every((cell) => cell === null || typeof cell === 'string')
-}
-
-/** Loads the CSV library. @param hasLabel whether there are columns that name the partition */
-export async function csvWriter(
-  encodings: Encodings,
-  hasLabel: boolean,
-  delimiter: Delimiter,
-): Promise<ExportWriter> {
-  const { stringify } = await import('csv-stringify/sync')
-  let rows: (string | null)[][] = []
-  let bytes = 0
-  const take = (): Buffer => {
-    const text = stringifyRows(stringify, rows, delimiter)
-    rows = []
-    bytes = 0
-    return Buffer.from(text)
-  }
-  const cellText = (cell: string | null): string =>
-    stringifyRows(stringify, [[cell]], delimiter).slice(0, -1)
-  /** A row with large cells, after those that wait. */
-  function* takeWith(row: readonly Cell[]): Generator<string | Uint8Array, void, void> {
-    if (rows.length > 0) yield take()
-    for (const [index, cell] of row.entries()) {
-      if (index > 0) yield delimiter
-      if (cell === null || typeof cell === 'string') yield cellText(cell)
-      else yield* cell.pieces
-    }
-    yield '\n'
-  }
-  return {
-    begin: () => csvHeader(hasLabel, delimiter),
-    add: (record, context, from) => {
-      const row = rowOf(record, context, encodings, from)
-      if (!isSmall(row)) return takeWith(row)
-      rows.push([...row])
-      bytes += 100 + (record.key?.length ?? 0) + (record.value?.length ?? 0)
-      return bytes < CHUNK_BYTES ? undefined : [take()]
-    },
-    flush: () => (rows.length === 0 ? NOTHING : take()),
-    end: () => NOTHING,
-  }
-}
+const TAB = 0x09
+const CARRIAGE_RETURN = 0x0d
+const QUOTE = 0x22
+const APOSTROPHE = 0x27
+const QUOTES_DOUBLED = new ByteEscapes((byte) => (byte === QUOTE ? '""' : undefined))
+const FORMULA_STARTS = tableOf('=+-@')
+const SIGNED_NUMBER = /^[+-](?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i
+const MAX_NUMBER_BYTES = 400
 
 /** The first line of a file. */
 export function csvHeader(hasLabel: boolean, delimiter: Delimiter): Buffer {
   return Buffer.from(`${[...columnsOf(hasLabel), ...ENCODING_COLUMNS].join(delimiter)}\n`)
 }
 
-function stringifyRows(
-  stringify: typeof csv.stringify,
-  rows: readonly (string | null)[][],
-  delimiter: Delimiter,
-): string {
-  return stringify([...rows], {
-    delimiter,
-    record_delimiter: '\n',
-    // Quotes distinguish an empty text from null, and other programs take a carriage return for the end of a record.
-    quoted_match: /^$|\r/,
+export function csvWriter(delimiter: Delimiter, options: CsvOptions): ExportWriter {
+  const rows = new CsvRows(delimiter, options)
+  const writer = textWriter({
+    begin: csvHeader(options.isLabelled, delimiter).toString(),
+    write: (out, view, from) => rows.write(out, view, from),
   })
-}
-
-function rowOf(
-  record: LogRecord,
-  context: RecordContext,
-  encodings: Encodings,
-  from: PartitionColumns | undefined,
-): readonly Cell[] {
-  const { producerId, producerEpoch, sequence, isTransactional } = producerFieldsOf(record, context)
-  const key = cellOf(record.key, encodings.key)
-  const value = cellOf(record.value, encodings.value)
-  const headers = record.headers.map((header) => [
-    encodeBytes(header.key, 'utf8'),
-    encodeBytes(header.value, 'utf8'),
-  ])
-  const row = [
-    record.offset.toString(),
-    record.timestamp.toString(),
-    context.timestampType,
-    key.text,
-    value.text,
-    JSON.stringify(headers),
-    context.partitionLeaderEpoch.toString(),
-    producerId?.toString() ?? null,
-    producerEpoch?.toString() ?? null,
-    sequence?.toString() ?? null,
-    isTransactional?.toString() ?? null,
-    context.isControl.toString(),
-    context.controlType ?? null,
-    key.encoding,
-    value.encoding,
-  ]
-  if (from === undefined) return row
-  const partition = from.partition?.toString() ?? null
-  return from.topic === undefined ? [partition, ...row] : [from.topic, partition, ...row]
-}
-
-function cellOf(
-  bytes: Buffer | null,
-  wanted: Encoding,
-): { readonly text: Cell; readonly encoding: Encoding } {
-  if (bytes === null) return { text: null, encoding: wanted }
-  const encoding = wanted === 'utf8' && !isUtf8(bytes) ? 'base64' : wanted
-  const isLarge = bytes.length >= LARGE_BYTES
   return {
-    text: isLarge ? { pieces: quoted(bytes, encoding) } : bytes.toString(encoding),
-    encoding,
+    ...writer,
+    end: () => {
+      const { formulas } = rows
+      if (formulas > 0 && options.escapeFormulas !== true)
+        options.onNote(formulaNote(formulas), false)
+      return writer.end()
+    },
   }
 }
 
-/** A field in quotes. */
-function* quoted(bytes: Buffer, encoding: Encoding): Generator<string | Uint8Array, void, void> {
-  yield '"'
-  if (encoding === 'utf8') yield* fixedPieces(bytes, pieceEscaper(QUOTES_DOUBLED))
-  else yield* encodedPieces(bytes, encoding)
-  yield '"'
+function formulaNote(count: number): string {
+  const cells = count === 1 ? '1 cell' : `${count.toLocaleString('en-US')} cells`
+  return `a spreadsheet would take ${cells} for a formula, because of a leading =, +, - or @; the export is exact, and --escape-formulas makes one that is safe to open there`
 }
 
-const QUOTES_DOUBLED = Array.from({ length: 256 }, (_, byte) => (byte === 0x22 ? '""' : undefined))
+/** Writes rows straight from the bytes of records. A library would need a string for each cell, which takes most of the time. */
+class CsvRows {
+  /** How many cells looked like formulas. */
+  formulas = 0
+  readonly #delimiter: Delimiter
+  readonly #options: CsvOptions
+  /** Other programs take a carriage return for the end of a record, so it needs quotes too. */
+  readonly #needsQuotes: Uint8Array
+  readonly #headers = new TextBuffer()
+  #from: PartitionColumns | undefined
+  #topic = new ByteRange()
+  #partition = new ByteRange()
+
+  constructor(delimiter: Delimiter, options: CsvOptions) {
+    this.#delimiter = delimiter
+    this.#options = options
+    this.#needsQuotes = tableOf(`${delimiter}"\n\r`)
+  }
+
+  write(out: TextBuffer, view: RecordView, from: PartitionColumns | undefined): void {
+    const { context } = view
+    const { encodings } = this.#options
+    const delimiter = this.#delimiter.charCodeAt(0)
+    if (from !== undefined) this.#writePartition(out, from)
+    out.int64(view.offset)
+    out.byte(delimiter)
+    out.int64(view.timestamp)
+    out.byte(delimiter)
+    out.ascii(context.timestampType)
+    out.byte(delimiter)
+    const keyEncoding = this.#writeBytes(out, view.key, encodings.key)
+    out.byte(delimiter)
+    const valueEncoding = this.#writeBytes(out, view.value, encodings.value)
+    out.byte(delimiter)
+    this.#writeHeaders(out, view)
+    out.byte(delimiter)
+    out.number(context.partitionLeaderEpoch)
+    out.byte(delimiter)
+    this.#writeProducer(out, context, view.sequence)
+    out.ascii(context.isControl ? 'true' : 'false')
+    out.byte(delimiter)
+    out.ascii(context.controlType ?? '')
+    out.byte(delimiter)
+    out.ascii(keyEncoding)
+    out.byte(delimiter)
+    out.ascii(valueEncoding)
+    out.ascii('\n')
+  }
+
+  #writePartition(out: TextBuffer, from: PartitionColumns): void {
+    if (from !== this.#from) {
+      this.#from = from
+      this.#topic = ByteRange.of(Buffer.from(from.topic ?? ''))
+      this.#partition = ByteRange.of(
+        from.partition === null ? null : Buffer.from(`${from.partition}`),
+      )
+    }
+    if (from.topic !== undefined) {
+      this.#writeBytes(out, this.#topic, 'utf8')
+      out.ascii(this.#delimiter)
+    }
+    this.#writeBytes(out, this.#partition, 'utf8')
+    out.ascii(this.#delimiter)
+  }
+
+  #writeHeaders(out: TextBuffer, { headers }: RecordView): void {
+    if (headers.length === 0) {
+      out.ascii('[]')
+      return
+    }
+    this.#headers.clear()
+    writeHeadersJson(this.#headers, headers, 'utf8')
+    const json = this.#headers.view()
+    out.byte(QUOTE)
+    out.escaped(json, 0, json.length, QUOTES_DOUBLED)
+    out.byte(QUOTE)
+  }
+
+  /** Four cells, each with its delimiter. They are empty if the batch has no producer id. */
+  #writeProducer(out: TextBuffer, context: RecordContext, sequence: number): void {
+    const delimiter = this.#delimiter
+    const hasProducer = context.producerId >= 0n
+    if (hasProducer) out.int64(context.producerId)
+    out.ascii(delimiter)
+    if (hasProducer) out.number(context.producerEpoch)
+    out.ascii(delimiter)
+    if (hasProducer) out.number(sequence)
+    out.ascii(delimiter)
+    if (hasProducer) out.ascii(context.isTransactional ? 'true' : 'false')
+    out.ascii(delimiter)
+  }
+
+  /** Writes a key or value, and returns the encoding that it has in the file. */
+  #writeBytes(out: TextBuffer, range: ByteRange, wanted: Encoding): Encoding {
+    if (range.length < 0) return wanted
+    if (wanted === 'utf8' && range.length < LARGE_BYTES && this.#writeText(out, range))
+      return wanted
+    const bytes = range.source.subarray(range.start, range.end)
+    const encoding = wanted === 'utf8' && !isUtf8(bytes) ? 'base64' : wanted
+    if (bytes.length < LARGE_BYTES) {
+      this.#writeText(out, ByteRange.of(Buffer.from(bytes.toString(encoding))))
+      return encoding
+    }
+    out.byte(QUOTE)
+    const start = ByteRange.of(Buffer.from(bytes.toString(encoding, 0, MAX_NUMBER_BYTES + 1)))
+    if (looksLikeFormula(start)) this.#onFormula(out)
+    if (encoding === 'utf8') out.large(fixedPieces(bytes, pieceEscaper(QUOTES_DOUBLED)))
+    else out.large(encodedPieces(bytes, encoding))
+    out.byte(QUOTE)
+    return encoding
+  }
+
+  /** Writes nothing, and returns false, if the bytes are not UTF-8. */
+  #writeText(out: TextBuffer, range: ByteRange): boolean {
+    const { source, start, end } = range
+    const needsQuotes = this.#needsQuotes
+    let isQuoted = start === end
+    for (let at = start; at < end && !isQuoted; at++) isQuoted = needsQuotes[source[at] ?? 0] === 1
+    const before = out.length
+    const { formulas } = this
+    if (isQuoted) out.byte(QUOTE)
+    if (looksLikeFormula(range)) this.#onFormula(out)
+    const isAscii = out.escaped(source, start, end, QUOTES_DOUBLED)
+    if (isQuoted) out.byte(QUOTE)
+    if (isAscii || isUtf8(source.subarray(start, end))) return true
+    out.truncate(before)
+    this.formulas = formulas
+    return false
+  }
+
+  #onFormula(out: TextBuffer): void {
+    this.formulas++
+    if (this.#options.escapeFormulas === true) out.byte(APOSTROPHE)
+  }
+}
+
+/** A spreadsheet skips tabs and carriage returns before a formula. It takes a sign alone as text, and a number with a sign as a number. */
+function looksLikeFormula({ source, start, end }: ByteRange): boolean {
+  while (start < end && (source[start] === TAB || source[start] === CARRIAGE_RETURN)) start++
+  if (end - start < 2 || FORMULA_STARTS[source[start] ?? 0] !== 1) return false
+  return (
+    end - start > MAX_NUMBER_BYTES || !SIGNED_NUMBER.test(source.toString('latin1', start, end))
+  )
+}
+
+/** Has a 1 at the code of each of the characters. */
+function tableOf(characters: string): Uint8Array {
+  const table = new Uint8Array(256)
+  for (const byte of Buffer.from(characters)) table[byte] = 1
+  return table
+}

@@ -49,10 +49,11 @@ export async function decodedTypes(
   const ends = new Map<string, bigint>()
   const writer: ExportWriter = {
     begin: () => NOTHING,
-    add: (record, { isControl }, from) => {
+    add: (view, from) => {
+      const record = view.toRecord()
       const name = from && partitionNameOf(from.topic, from.partition)
       ends.set(name ?? first?.name ?? '', record.offset + 1n)
-      for (const part of isControl ? [] : parts) {
+      for (const part of view.context.isControl ? [] : parts) {
         if (isUndecoded(record, part)) undecoded.add(part)
         else types[part] = unifiedType(types[part], typeOfValue(record.decoded?.[part]))
       }

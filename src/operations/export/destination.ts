@@ -1,8 +1,7 @@
 import { gzipSync } from 'node:zlib'
 import { InvalidArgumentError } from '../../errors.ts'
-import type { Encodings } from '../read/record-json.ts'
 import type { RecordSource } from '../read/record-source.ts'
-import { csvHeader, csvWriter, type Delimiter } from './csv.ts'
+import { csvHeader, csvWriter, type CsvOptions, type Delimiter } from './csv.ts'
 import { ExportFile } from './file.ts'
 import { jsonListWriter, ndjsonWriter } from './ndjson.ts'
 import { decodedTypes } from './decoded-types.ts'
@@ -20,10 +19,9 @@ export const EXPORT_FORMATS = ['parquet', 'csv', 'tsv', 'json', 'ndjson'] as con
 
 export type ExportFormat = (typeof EXPORT_FORMATS)[number]
 
-export interface ExportFileOptions extends ExportSelection {
+export interface ExportFileOptions extends ExportSelection, CsvOptions {
   readonly path: string
   readonly format: ExportFormat
-  readonly encodings: Encodings
   readonly resume: boolean
   readonly force: boolean
   readonly parquet: ParquetOptions
@@ -82,7 +80,7 @@ export async function exportToFile(
   sources: readonly RecordSource[],
   options: ExportFileOptions,
 ): Promise<ExportResult> {
-  const { path, format, encodings, resume, isLabelled, onNote } = options
+  const { path, format, resume, isLabelled, onNote } = options
   if (isGzip(path) && (resume || format === 'parquet')) {
     throw new InvalidArgumentError(
       resume
@@ -106,7 +104,7 @@ export async function exportToFile(
     const { writer, from } =
       format === 'parquet'
         ? await parquetExport(sources, options)
-        : { writer: await writerFor(format, encodings, isLabelled), from: sources }
+        : { writer: writerFor(format, options), from: sources }
     const { partitions, isComplete, uncommittedRecords } = await exportRecords(from, {
       ...options,
       writer,
@@ -141,16 +139,16 @@ function keptText({ partialPath }: ExportFile): string {
 /** Exports to a stream. Throws InvalidArgumentError for Parquet, whose file is written in pieces. */
 export async function exportToStream(
   sources: readonly RecordSource[],
-  options: ExportSelection & {
-    readonly format: ExportFormat
-    readonly encodings: Encodings
-    /** Takes the bytes; false if the reader has gone. */
-    readonly write: (bytes: Uint8Array) => boolean | Promise<boolean>
-  },
+  options: ExportSelection &
+    CsvOptions & {
+      readonly format: ExportFormat
+      /** Takes the bytes; false if the reader has gone. */
+      readonly write: (bytes: Uint8Array) => boolean | Promise<boolean>
+    },
 ): Promise<ExportOutcome> {
-  const { format, encodings } = options
+  const { format } = options
   if (format === 'parquet') throw new InvalidArgumentError('--format parquet needs --output')
-  const writer = await writerFor(format, encodings, options.isLabelled)
+  const writer = writerFor(format, options)
   return exportRecords(sources, { ...options, writer, after: undefined })
 }
 
@@ -166,20 +164,17 @@ async function parquetExport(
   return { writer: await parquetWriter(isLabelled, parquet, found.types), from: found.sources }
 }
 
-async function writerFor(
-  format: Exclude<ExportFormat, 'parquet'>,
-  encodings: Encodings,
-  hasLabel: boolean,
-): Promise<ExportWriter> {
+function writerFor(format: Exclude<ExportFormat, 'parquet'>, options: CsvOptions): ExportWriter {
+  const { encodings } = options
   switch (format) {
     case 'ndjson':
       return ndjsonWriter(encodings)
     case 'json':
       return jsonListWriter(encodings)
     case 'csv':
-      return csvWriter(encodings, hasLabel, ',')
+      return csvWriter(',', options)
     case 'tsv':
-      return csvWriter(encodings, hasLabel, '\t')
+      return csvWriter('\t', options)
   }
 }
 

@@ -1,8 +1,10 @@
-import { TextBuffer } from '../../text/text-buffer.ts'
-import { CHUNK_BYTES, type ExportWriter } from './row.ts'
-import { headOf, writeRecordJson, type Encodings } from '../read/record-json.ts'
-
-const NOTHING = Buffer.alloc(0)
+import {
+  headOf,
+  writeRecordJson,
+  type Encodings,
+  type PartitionColumns,
+} from '../read/record-json.ts'
+import { textWriter, type ExportWriter } from './row.ts'
 
 /** The lines of `read --format ndjson`. */
 export function ndjsonWriter(encodings: Encodings): ExportWriter {
@@ -19,27 +21,15 @@ function jsonWriter(
   encodings: Encodings,
   layout: Readonly<Record<'begin' | 'between' | 'after' | 'end', string>>,
 ): ExportWriter {
-  const out = new TextBuffer()
-  let isTaken = false
-  let isFirst = true
-  return {
-    begin: () => Buffer.from(layout.begin),
-    add: (record, context, from) => {
-      if (isTaken) out.clear()
-      if (!isFirst) out.ascii(layout.between)
-      isFirst = false
-      out.text(headOf(from))
-      writeRecordJson(out, record, context, encodings, '')
+  let last: { readonly from: PartitionColumns | undefined; readonly head: Buffer } | undefined
+  return textWriter({
+    ...layout,
+    write: (out, view, from) => {
+      if (last !== undefined) out.ascii(layout.between)
+      if (last === undefined || last.from !== from) last = { from, head: Buffer.from(headOf(from)) }
+      out.bytes(last.head)
+      writeRecordJson(out, view, encodings)
       out.ascii(layout.after)
-      // Large text is not kept: it may be in memory that the next batch uses again.
-      isTaken = out.length >= CHUNK_BYTES || out.hasLarge
-      return isTaken ? out.parts() : undefined
     },
-    flush: () => {
-      if (isTaken) return NOTHING
-      isTaken = true
-      return out.view()
-    },
-    end: () => Buffer.from(layout.end),
-  }
+  })
 }

@@ -1,9 +1,8 @@
 import type { ByteWriter, ParquetWriter } from 'hyparquet-writer'
 import { isUtf8 } from 'node:buffer'
 import { InvalidInputError } from '../../errors.ts'
-import type { LogRecord } from '../../records/record.ts'
-import { type Column, columnsOf, producerFieldsOf, type ExportWriter } from './row.ts'
-import type { PartitionColumns, RecordContext } from '../read/record-json.ts'
+import { type Column, columnsOf, type ExportWriter } from './row.ts'
+import type { PartitionColumns } from '../read/record-json.ts'
 import { compress } from '../../records/compression.ts'
 import {
   type DecodedTypes,
@@ -13,6 +12,8 @@ import {
   type UndecodedColumn,
 } from './decoded-types.ts'
 import { typedColumn } from './typed-column.ts'
+import { ByteRange, type RecordView } from '../read/record-view.ts'
+import { writeSnappyBlock } from '../../records/snappy-framing.ts'
 
 /** What keys or values are in a Parquet file: `json` is text, and `decoded` has the type that its values have. */
 export const COLUMN_KINDS = ['bytes', 'utf8', 'json', 'decoded'] as const
@@ -79,18 +80,21 @@ export async function parquetWriter(
   types: DecodedTypes = NO_TYPES,
 ): Promise<ExportWriter> {
   const { ByteWriter, ParquetWriter } = await import('hyparquet-writer')
+  const arena = new Arena()
   const parts = {
-    key: partColumn('key', options.key, types),
-    value: partColumn('value', options.value, types),
+    key: partColumn('key', options.key, types, arena),
+    value: partColumn('value', options.value, types, arena),
   }
-  const columns: readonly (Column | UndecodedColumn)[] = [
+  const names: readonly (Column | UndecodedColumn)[] = [
     ...columnsOf(hasLabel),
     ...types.undecoded.map((part) => UNDECODED[part]),
   ]
+  const cells = cellsOf(parts, arena)
+  const columns = names.map((name) => ({ name, cell: cells[name], data: [] as unknown[] }))
   const writer = new ByteWriter()
   const schema: Schema = [
-    { name: 'root', num_children: columns.length },
-    ...columns.flatMap((name) => {
+    { name: 'root', num_children: names.length },
+    ...names.flatMap((name) => {
       if (name === 'key' || name === 'value') return parts[name].schema
       return name in ELEMENTS ? ELEMENTS[name as Column] : [{ name, ...bytes, ...optional }]
     }),
@@ -100,32 +104,31 @@ export async function parquetWriter(
     schema,
     createdBy: 'kafkats',
     codec: CODECS[options.codec],
-    compressors: { ZSTD: (page) => compress('zstd', Buffer.from(page)) },
+    compressors: {
+      SNAPPY: (page) => writeSnappyBlock(bufferOf(page)),
+      ZSTD: (page) => compress('zstd', bufferOf(page)),
+    },
   })
-  let group = new Map<string, unknown[]>(columns.map((name) => [name, []]))
   let rows = 0
   let size = 0
   const writeGroup = (): Uint8Array => {
-    if (rows > 0) {
-      // The library writes to memory, without anything to wait for.
-      void parquet.write({
-        columnData: [...group].map(([name, data]) => ({ name, data })),
-        rowGroupSize: rows,
-      })
-    }
-    group = new Map(columns.map((name) => [name, []]))
+    // A record that was refused has left cells in the first columns.
+    for (const { data } of columns) data.length = rows
+    // The library writes to memory, without anything to wait for.
+    if (rows > 0) void parquet.write({ columnData: columns, rowGroupSize: rows })
+    for (const column of columns) column.data = []
+    arena.clear()
     rows = 0
     size = 0
     return take(writer)
   }
   return {
     begin: () => take(writer),
-    add: (record, context, from) => {
-      const row = rowOf(record, context, from, parts)
-      for (const [name, data] of group) data.push(row[name])
+    add: (view, from) => {
+      for (const { cell, data } of columns) data.push(cell(view, from))
       rows++
-      size += 64 + (record.key?.length ?? 0) + (record.value?.length ?? 0)
-      for (const { key, value } of record.headers) size += 64 + key.length + (value?.length ?? 0)
+      size += 64 + view.key.length + view.value.length
+      for (const { key, value } of view.headers) size += 64 + key.length + (value?.length ?? 0)
       return rows < GROUP_ROWS && size < GROUP_BYTES ? undefined : [writeGroup()]
     },
     flush: writeGroup,
@@ -136,6 +139,10 @@ export async function parquetWriter(
   }
 }
 
+function bufferOf(page: Uint8Array): Buffer {
+  return Buffer.from(page.buffer, page.byteOffset, page.length)
+}
+
 /** What was written since the last call, valid until the next one; positions in the file continue. */
 function take(writer: ByteWriter): Uint8Array {
   const taken = new Uint8Array(writer.buffer, 0, writer.index)
@@ -143,66 +150,103 @@ function take(writer: ByteWriter): Uint8Array {
   return taken
 }
 
+/** The value of a column for a record, as the library takes it. */
+type Cell = (view: RecordView, from: PartitionColumns | undefined) => unknown
+
 /** What a cell of `key` or `value` holds. */
 interface PartColumn {
   readonly schema: Schema
-  readonly cell: (record: LogRecord, isControl: boolean) => unknown
+  readonly cell: Cell
 }
 
-function partColumn(part: 'key' | 'value', kind: ColumnKind, types: DecodedTypes): PartColumn {
+function partColumn(
+  part: 'key' | 'value',
+  kind: ColumnKind,
+  types: DecodedTypes,
+  arena: Arena,
+): PartColumn {
   const name = part
   switch (kind) {
     case 'bytes':
-      return { schema: ELEMENTS[part], cell: (record) => copyOf(record[part]) }
+      return { schema: ELEMENTS[part], cell: (view) => arena.copyOf(view[part]) }
     case 'utf8':
-      return { schema: [{ name, ...text, ...optional }], cell: (record) => textOf(record, part) }
+      return {
+        schema: [{ name, ...text, ...optional }],
+        cell: (view) => checkedText(arena.copyOf(view[part]), view, part),
+      }
     case 'json':
       return {
         schema: [{ name, ...text, ...optional }],
-        cell: (record, isControl) => (isControl ? null : jsonOf(record, part)),
+        cell: (view) => (view.context.isControl ? null : jsonOf(view, part)),
       }
     case 'decoded': {
       const { schema, cell } = typedColumn(name, types[part])
-      return { schema: [...schema], cell: (record) => cell(record.decoded?.[part]) }
+      return { schema: [...schema], cell: ({ record }) => cell(record?.decoded?.[part]) }
     }
   }
 }
 
-/** Copies, because the buffers of a record are valid only until the next batch, and a row group is written later. */
-function rowOf(
-  record: LogRecord,
-  context: RecordContext,
-  from: PartitionColumns | undefined,
+function cellsOf(
   parts: Readonly<Record<'key' | 'value', PartColumn>>,
-): Readonly<Record<string, unknown>> {
+  arena: Arena,
+): Readonly<Record<Column | UndecodedColumn, Cell>> {
+  const copyOf = (buffer: Buffer | null): Uint8Array | null => arena.copyOf(ByteRange.of(buffer))
+  const undecoded =
+    (part: 'key' | 'value'): Cell =>
+    (view) =>
+      isUndecoded(view.toRecord(), part) ? arena.copyOf(view[part]) : null
   return {
-    ...from,
-    offset: record.offset,
-    timestamp: record.timestamp,
-    timestampType: context.timestampType,
-    key: parts.key.cell(record, context.isControl),
-    value: parts.value.cell(record, context.isControl),
-    undecodedKey: isUndecoded(record, 'key') ? copyOf(record.key) : null,
-    undecodedValue: isUndecoded(record, 'value') ? copyOf(record.value) : null,
-    headers: record.headers.map(({ key, value }) => ({ key: copyOf(key), value: copyOf(value) })),
-    partitionLeaderEpoch: context.partitionLeaderEpoch,
-    ...producerFieldsOf(record, context),
-    isControl: context.isControl,
-    controlType: context.controlType ?? null,
+    topic: (_, from) => from?.topic,
+    partition: (_, from) => from?.partition,
+    offset: ({ offset }) => BigInt(offset),
+    timestamp: ({ timestamp }) => BigInt(timestamp),
+    timestampType: ({ context }) => context.timestampType,
+    key: parts.key.cell,
+    value: parts.value.cell,
+    headers: ({ headers }) =>
+      headers.length === 0
+        ? headers
+        : headers.map(({ key, value }) => ({ key: copyOf(key), value: copyOf(value) })),
+    partitionLeaderEpoch: ({ context }) => context.partitionLeaderEpoch,
+    producerId: ({ context }) => (context.producerId < 0n ? null : context.producerId),
+    producerEpoch: ({ context }) => (context.producerId < 0n ? null : context.producerEpoch),
+    sequence: ({ context, sequence }) => (context.producerId < 0n ? null : sequence),
+    isTransactional: ({ context }) => (context.producerId < 0n ? null : context.isTransactional),
+    isControl: ({ context }) => context.isControl,
+    controlType: ({ context }) => context.controlType ?? null,
+    undecodedKey: undecoded('key'),
+    undecodedValue: undecoded('value'),
   }
 }
 
-function copyOf(buffer: Buffer | null): Uint8Array | null {
-  // A record of that size is written at once.
-  return buffer === null || buffer.length >= GROUP_BYTES ? buffer : new Uint8Array(buffer)
+/** Holds the bytes of a row group, because those of a record are valid only until the next batch. */
+class Arena {
+  readonly #memory = new ArrayBuffer(GROUP_BYTES)
+  readonly #bytes = new Uint8Array(this.#memory)
+  #length = 0
+
+  copyOf({ source, start, end, length }: ByteRange): Uint8Array | null {
+    if (length < 0) return null
+    const at = this.#length
+    // A record that does not fit completes its row group, which is then written at once.
+    if (at + length > GROUP_BYTES) return source.subarray(start, end)
+    this.#length += source.copy(this.#bytes, at, start, end)
+    return new Uint8Array(this.#memory, at, length)
+  }
+
+  clear(): void {
+    this.#length = 0
+  }
 }
 
 /** Throws InvalidInputError for bytes that could not be decoded. */
-function jsonOf(record: LogRecord, part: 'key' | 'value'): string | null {
-  if (record[part] === null) return null
+function jsonOf(view: RecordView, part: 'key' | 'value'): string | null {
+  const record = view.toRecord()
+  const bytes = record[part]
+  if (bytes === null) return null
   const json = part === 'key' ? record.keyJson : record.valueJson
-  if (json !== undefined)
-    return json === 'text' ? JSON.stringify(textOf(record, part)) : json.toString()
+  if (json === 'text') return JSON.stringify(checkedText(bytes, view, part)?.toString())
+  if (json !== undefined) return json.toString()
   throw new InvalidInputError(`the ${part} at offset ${record.offset} cannot be decoded`, {
     offset: record.offset,
     hint: `--${part}-as decoded has a column for such bytes`,
@@ -210,12 +254,14 @@ function jsonOf(record: LogRecord, part: 'key' | 'value'): string | null {
 }
 
 /** Throws InvalidInputError for bytes that are not text: they would not come back. */
-function textOf(record: LogRecord, part: 'key' | 'value'): string | null {
-  const bytes = record[part]
-  if (bytes === null) return null
-  if (isUtf8(bytes)) return bytes.toString()
-  throw new InvalidInputError(`the ${part} at offset ${record.offset} is not UTF-8`, {
-    offset: record.offset,
+function checkedText<T extends Uint8Array>(
+  bytes: T | null,
+  { offset }: RecordView,
+  part: 'key' | 'value',
+): T | null {
+  if (bytes === null || isUtf8(bytes)) return bytes
+  throw new InvalidInputError(`the ${part} at offset ${offset} is not UTF-8`, {
+    offset: BigInt(offset),
     hint: `--${part}-as bytes exports any ${part}`,
   })
 }

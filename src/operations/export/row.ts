@@ -1,5 +1,6 @@
-import type { LogRecord } from '../../records/record.ts'
-import type { PartitionColumns, RecordContext } from '../read/record-json.ts'
+import { TextBuffer } from '../../text/text-buffer.ts'
+import type { PartitionColumns } from '../read/record-json.ts'
+import type { RecordView } from '../read/record-view.ts'
 
 /** The columns of an exported table, in order; the fields of a record as JSON. docs/export.md documents their types. */
 export const COLUMNS = [
@@ -27,27 +28,6 @@ export function columnsOf(hasLabel: boolean): readonly Column[] {
   return hasLabel ? COLUMNS : COLUMNS.slice(2)
 }
 
-/** The fields of a record whose batch has a producer id, null for any other. */
-export interface ProducerFields {
-  readonly producerId: bigint | null
-  readonly producerEpoch: number | null
-  readonly sequence: number | null
-  readonly isTransactional: boolean | null
-}
-
-const NO_PRODUCER: ProducerFields = {
-  producerId: null,
-  producerEpoch: null,
-  sequence: null,
-  isTransactional: null,
-}
-
-export function producerFieldsOf(record: LogRecord, context: RecordContext): ProducerFields {
-  const { producerId, producerEpoch, isTransactional } = context
-  if (producerId < 0n) return NO_PRODUCER
-  return { producerId, producerEpoch, sequence: record.sequence, isTransactional }
-}
-
 /** Turns selected records into the bytes of a file. */
 export interface ExportWriter {
   /** The beginning of the file. */
@@ -58,8 +38,7 @@ export interface ExportWriter {
    * @param from its partition, if records name it
    */
   add(
-    record: LogRecord,
-    context: RecordContext,
+    view: RecordView,
     from: PartitionColumns | undefined,
   ): Iterable<string | Uint8Array> | undefined
   /** What waits. */
@@ -69,4 +48,31 @@ export interface ExportWriter {
 }
 
 /** Bytes that come together before they are written. */
-export const CHUNK_BYTES = 256 * 1024
+const CHUNK_BYTES = 256 * 1024
+const NOTHING = Buffer.alloc(0)
+
+/** The writer of a format of text, from what it writes for a record and around all of them. */
+export function textWriter(format: {
+  readonly begin: string
+  readonly write: (out: TextBuffer, view: RecordView, from: PartitionColumns | undefined) => void
+  readonly end?: string
+}): ExportWriter {
+  const out = new TextBuffer()
+  let isTaken = false
+  return {
+    begin: () => Buffer.from(format.begin),
+    add: (view, from) => {
+      if (isTaken) out.clear()
+      format.write(out, view, from)
+      // Large text is not kept: it may be in memory that the next batch uses again.
+      isTaken = out.length >= CHUNK_BYTES || out.hasLarge
+      return isTaken ? out.parts() : undefined
+    },
+    flush: () => {
+      if (isTaken) return NOTHING
+      isTaken = true
+      return out.view()
+    },
+    end: () => Buffer.from(format.end ?? ''),
+  }
+}

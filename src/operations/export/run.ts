@@ -1,17 +1,13 @@
 import { InvalidArgumentError } from '../../errors.ts'
 import { consume } from '../read/consume.ts'
-import {
-  contextOf,
-  type PartitionColumns,
-  partitionColumnsOf,
-  type RecordContext,
-} from '../read/record-json.ts'
+import { type PartitionColumns, partitionColumnsOf } from '../read/record-json.ts'
 import type { SelectedBatch } from '../read/record-pass.ts'
 import { openSelected } from '../read/last-matches.ts'
 import { mergedSource, type MergeOrder } from '../read/merge.ts'
 import type { RecordSource, SourceSelection } from '../read/record-source.ts'
 import type { LastExported } from './resume.ts'
 import type { ExportWriter } from './row.ts'
+import { viewsOf } from '../read/record-view.ts'
 
 /** What was exported of a partition. */
 export interface ExportedPartition {
@@ -206,30 +202,45 @@ class PartitionExport {
 
   async #take(selected: SelectedBatch): Promise<boolean> {
     const { batch } = selected
-    const { write, writer, maxRecords, signal } = this.#options
+    const { writer, maxRecords, signal } = this.#options
     const { name } = selected.source ?? this.#source
     const from = this.#columnsOf(name)
     const tally = this.#tally(name)
-    let context: RecordContext | undefined
-    let isCommitted: boolean | undefined
-    for (const record of selected.records()) {
-      if (this.#records >= maxRecords) return false
-      if (context === undefined || batch.isControl) context = contextOf(batch, record)
-      this.#records++
-      this.#progress.records++
-      isCommitted ??= this.#isCommitted(selected)
-      if (!isCommitted && this.#progress.uncommittedRecords !== null) {
-        this.#progress.uncommittedRecords++
+    const next = viewsOf(selected)
+    const before = this.#records
+    let lastOffset: number | bigint | undefined
+    let isRead = true
+    try {
+      while (isRead && this.#records < maxRecords) {
+        const view = next()
+        if (view === undefined) break
+        const pieces = writer.add(view, from)
+        this.#records++
+        lastOffset = view.offset
+        tally.firstOffset ??= BigInt(lastOffset)
+        if (pieces !== undefined) isRead = await this.#write(pieces)
       }
-      tally.records++
-      tally.firstOffset ??= record.offset
-      tally.lastOffset = record.offset
-      for (const piece of writer.add(record, context, from) ?? []) {
-        const bytes = typeof piece === 'string' ? Buffer.from(piece) : piece
-        if (!(await write(bytes))) return false
+    } finally {
+      // Records before damage count, too.
+      const count = this.#records - before
+      const progress = this.#progress
+      tally.records += count
+      progress.records += count
+      if (lastOffset !== undefined) tally.lastOffset = BigInt(lastOffset)
+      if (count > 0 && !this.#isCommitted(selected) && progress.uncommittedRecords !== null) {
+        progress.uncommittedRecords += count
       }
     }
     this.#progressBy(batch.sizeInBytes)
-    return this.#records < maxRecords && signal?.aborted !== true
+    return isRead && this.#records < maxRecords && signal?.aborted !== true
+  }
+
+  /** False if the reader of the output has gone. */
+  async #write(pieces: Iterable<string | Uint8Array>): Promise<boolean> {
+    for (const piece of pieces) {
+      const bytes = typeof piece === 'string' ? Buffer.from(piece) : piece
+      if (!(await this.#options.write(bytes))) return false
+    }
+    return true
   }
 }

@@ -1,13 +1,11 @@
 import { decodeInternalRecord } from '../../internal-topics/internal-records.ts'
 import type { InternalDecoder } from '../../internal-topics/internal-topics.ts'
-import type { Batch } from '../../records/batch.ts'
-import { readControlRecordType } from '../../records/control-record.ts'
 import { isUtf8 } from 'node:buffer'
-import { plainTextBytes } from '../../text/plain-text.ts'
-import { TextBuffer } from '../../text/text-buffer.ts'
+import { ByteEscapes, TextBuffer } from '../../text/text-buffer.ts'
 import { encodedPieces, fixedPieces, LARGE_BYTES, pieceEscaper } from '../../text/text-pieces.ts'
-import type { LogRecord } from '../../records/record.ts'
+import type { LogRecord, RecordHeader } from '../../records/record.ts'
 import { parsePartitionFolder, partitionFolderName } from '../../storage/index.ts'
+import { ByteRange, RecordView, type RecordContext } from './record-view.ts'
 
 /**
  * Records as lines of JSON. `input/json` reads them back without loss.
@@ -30,19 +28,6 @@ export interface Encodings {
   readonly value: Encoding
   /** For the records of an internal topic; what it cannot read is written as bytes. */
   readonly decoder?: InternalDecoder | undefined
-}
-
-/** The fields of a record's batch that belong to each of its records. */
-export interface RecordContext {
-  readonly timestampType: 'CreateTime' | 'LogAppendTime' | 'NoTimestampType'
-  readonly partitionLeaderEpoch: number
-  /** -1 for none. */
-  readonly producerId: bigint
-  readonly producerEpoch: number
-  readonly isTransactional: boolean
-  readonly isControl: boolean
-  /** Of control records, such as `COMMIT`. */
-  readonly controlType?: string
 }
 
 /** Tells the records of several partitions apart. */
@@ -76,21 +61,6 @@ export function encodeBytes(
   return isUtf8(bytes) ? bytes.toString('utf8') : { base64: bytes.toString('base64') }
 }
 
-/** The context of a record of a batch. */
-export function contextOf(batch: Batch, record: LogRecord): RecordContext {
-  const { timestampType, partitionLeaderEpoch, producerId, producerEpoch } = batch
-  const { isTransactional, isControl } = batch
-  return {
-    timestampType,
-    partitionLeaderEpoch,
-    producerId,
-    producerEpoch,
-    isTransactional,
-    isControl,
-    ...(isControl && { controlType: readControlRecordType(record.key, batch.place) }),
-  }
-}
-
 /** One record as a line of JSON, without the newline. */
 export function recordToJsonLine(
   record: LogRecord,
@@ -98,41 +68,32 @@ export function recordToJsonLine(
   encodings: Encodings,
 ): string {
   const out = new TextBuffer()
-  writeRecordJson(out, record, context, encodings)
+  out.ascii('{')
+  writeRecordJson(out, RecordView.of(record, context), encodings)
   return out.toString()
 }
 
-/** The same, written after what `out` holds. @param head ASCII before the first field */
-export function writeRecordJson(
-  out: TextBuffer,
-  record: LogRecord,
-  context: RecordContext,
-  encodings: Encodings,
-  head = '{',
-): void {
-  out.ascii(head)
+/** The same without its opening brace, written after what `out` holds. */
+export function writeRecordJson(out: TextBuffer, view: RecordView, encodings: Encodings): void {
+  const { context, record } = view
   out.ascii('"offset":')
-  out.int64(record.offset)
+  out.int64(view.offset)
   out.ascii(',"timestamp":')
-  out.int64(record.timestamp)
+  out.int64(view.timestamp)
   out.ascii(',"timestampType":"')
   out.ascii(context.timestampType)
   out.ascii('","key":')
-  const decoded = context.isControl ? undefined : decodedJson(record, encodings.decoder)
-  if (decoded === undefined) writeKeyOrValue(out, record.key, record.keyJson, encodings.key)
+  const { decoder } = encodings
+  const decoded =
+    context.isControl || decoder === undefined ? undefined : decodedJson(view.toRecord(), decoder)
+  if (decoded === undefined) writeKeyOrValue(out, view.key, record?.keyJson, encodings.key)
   else out.text(decoded.key)
   out.ascii(',"value":')
-  if (decoded === undefined) writeKeyOrValue(out, record.value, record.valueJson, encodings.value)
+  if (decoded === undefined) writeKeyOrValue(out, view.value, record?.valueJson, encodings.value)
   else out.text(decoded.value)
-  out.ascii(',"headers":[')
-  for (const [index, { key, value }] of record.headers.entries()) {
-    out.ascii(index === 0 ? '[' : ',[')
-    writeJsonBytes(out, key, 'utf8')
-    out.ascii(',')
-    writeJsonBytes(out, value, encodings.value)
-    out.ascii(']')
-  }
-  out.ascii('],"partitionLeaderEpoch":')
+  out.ascii(',"headers":')
+  writeHeadersJson(out, view.headers, encodings.value)
+  out.ascii(',"partitionLeaderEpoch":')
   out.number(context.partitionLeaderEpoch)
   if (context.producerId >= 0n) {
     out.ascii(',"producerId":')
@@ -140,7 +101,7 @@ export function writeRecordJson(
     out.ascii(',"producerEpoch":')
     out.number(context.producerEpoch)
     out.ascii(',"sequence":')
-    out.number(record.sequence)
+    out.number(view.sequence)
     out.ascii(context.isTransactional ? ',"isTransactional":true' : ',"isTransactional":false')
   }
   if (context.isControl) {
@@ -152,6 +113,25 @@ export function writeRecordJson(
   out.ascii('}')
 }
 
+/** Headers as a list of pairs. @param encoding of their values */
+export function writeHeadersJson(
+  out: TextBuffer,
+  headers: readonly RecordHeader[],
+  encoding: Encoding,
+): void {
+  out.ascii('[')
+  let opening = '['
+  for (const { key, value } of headers) {
+    out.ascii(opening)
+    writeJsonBytes(out, ByteRange.of(key), 'utf8')
+    out.ascii(',')
+    writeJsonBytes(out, ByteRange.of(value), encoding)
+    out.ascii(']')
+    opening = ',['
+  }
+  out.ascii(']')
+}
+
 /**
  * Key and value of a record of an internal topic, as JSON text; undefined if it cannot be decoded.
  *
@@ -160,9 +140,8 @@ export function writeRecordJson(
  */
 function decodedJson(
   record: LogRecord,
-  decoder: InternalDecoder | undefined,
+  decoder: InternalDecoder,
 ): { readonly key: string; readonly value: string } | undefined {
-  if (decoder === undefined) return undefined
   const found = decodeInternalRecord(decoder, record)
   if (found.kind !== 'record') return undefined
   const { key, value } = found
@@ -178,7 +157,7 @@ function decodedJson(
 
 function writeKeyOrValue(
   out: TextBuffer,
-  bytes: Buffer | null,
+  bytes: ByteRange,
   json: Buffer | 'text' | undefined,
   encoding: Encoding,
 ): void {
@@ -188,28 +167,20 @@ function writeKeyOrValue(
   else out.bytes(json)
 }
 
-function writeJsonBytes(out: TextBuffer, bytes: Buffer | null, encoding: Encoding): void {
-  if (bytes === null) {
-    out.ascii('null')
-    return
+function writeJsonBytes(out: TextBuffer, range: ByteRange, encoding: Encoding): void {
+  const { source, start, end, length } = range
+  if (length < 0) out.ascii('null')
+  else if (length >= LARGE_BYTES) writeLargeJsonBytes(out, source.subarray(start, end), encoding)
+  else if (encoding !== 'utf8') out.text(`"${source.toString(encoding, start, end)}"`)
+  else {
+    const before = out.length
+    out.byte(QUOTE)
+    const isAscii = out.escaped(source, start, end, ESCAPES)
+    out.byte(QUOTE)
+    if (isAscii || isUtf8(source.subarray(start, end))) return
+    out.truncate(before)
+    out.text(`{"base64":"${source.toString('base64', start, end)}"}`)
   }
-  if (bytes.length >= LARGE_BYTES) {
-    writeLargeJsonBytes(out, bytes, encoding)
-    return
-  }
-  if (encoding !== 'utf8') {
-    out.text(`"${bytes.toString(encoding)}"`)
-    return
-  }
-  const plain = plainTextBytes(bytes)
-  if (plain < bytes.length && !isUtf8(bytes)) {
-    out.text(`{"base64":"${bytes.toString('base64')}"}`)
-    return
-  }
-  out.byte(QUOTE)
-  if (plain === bytes.length) out.bytes(bytes)
-  else out.escaped(bytes, ESCAPES)
-  out.byte(QUOTE)
 }
 
 function writeLargeJsonBytes(out: TextBuffer, bytes: Buffer, encoding: Encoding): void {
@@ -223,7 +194,7 @@ function writeLargeJsonBytes(out: TextBuffer, bytes: Buffer, encoding: Encoding)
 
 const QUOTE = 0x22
 /** What `JSON.stringify` escapes, by byte; undefined for those that need no escape. */
-const ESCAPES: readonly (string | undefined)[] = Array.from({ length: 256 }, (_, byte) => {
+const ESCAPES = new ByteEscapes((byte) => {
   const isEscaped = byte < 0x20 || byte === QUOTE || byte === 0x5c
   return isEscaped ? JSON.stringify(String.fromCharCode(byte)).slice(1, -1) : undefined
 })

@@ -8,6 +8,7 @@ import { mayHoldSelected, selectedRecords, type RecordRange } from './selected-r
 import { isWhollyInTime, type TimeRange } from './time-range.ts'
 import type { LogSearch } from './search-threads.ts'
 import type { TransactionView } from './transaction-view.ts'
+import { RecordBatch } from '../../records/record-batch.ts'
 
 export interface Selection extends TimeRange {
   /** The log start by default. */
@@ -49,6 +50,8 @@ export interface SelectedBatch {
   readonly count?: number | undefined
   /** Whether its transaction, if it has one, was committed; absent where that is not known. */
   readonly isCommitted?: (() => boolean) | undefined
+  /** The records as bytes, decompressed. They are the selected ones only if `count` is known and not 0. */
+  readonly payload?: (() => Buffer) | undefined
   /** Decoded and checked when they are first asked for. */
   readonly records: () => Iterable<LogRecord>
 }
@@ -149,6 +152,7 @@ export class RecordPass {
         position: event.position,
         count: this.#countOf(batch),
         isCommitted: () => this.#isCommitted(batch),
+        payload: this.#payloadOf(batch),
         records: () => selectedRecords(batch, this.#range),
       }
     }
@@ -175,6 +179,13 @@ export class RecordPass {
       (this.#endOffset === undefined || batch.lastOffset < this.#endOffset) &&
       isWhollyInTime(batch, this.#range)
     return isWhole ? batch.count : undefined
+  }
+
+  /** Undefined with a range of times, which is compared with each record: a header's largest timestamp may be wrong. */
+  #payloadOf(batch: Batch): (() => Buffer) | undefined {
+    const range = this.#range
+    const hasTimes = (range.startTimestamp ?? range.endTimestamp) !== undefined
+    return batch instanceof RecordBatch && !hasTimes ? () => batch.payload(range) : undefined
   }
 
   close(): void {

@@ -4,11 +4,8 @@ import type { DumpEntry } from '../../operations/dump/entries.ts'
 import type { DumpFormat, DumpFormatOptions } from '../../operations/dump/format.ts'
 import type { DumpedBatch } from '../../operations/dump/log.ts'
 import type { DumpTarget } from '../../operations/locate/file-target.ts'
-import {
-  contextOf,
-  writeRecordJson,
-  type RecordContext,
-} from '../../operations/read/record-json.ts'
+import { writeRecordJson } from '../../operations/read/record-json.ts'
+import { viewsOfRecords } from '../../operations/read/record-view.ts'
 
 /**
  * A line of JSON for each batch or entry. Batches have Kafka's field names; those of magic 0 and 1 have no `count` and no
@@ -68,11 +65,10 @@ function headerBaseOffset(batch: Batch): bigint {
 }
 
 function writeRecords(out: TextBuffer, batch: Batch, { encodings }: DumpFormatOptions): void {
-  let context: RecordContext | undefined
-  for (const record of batch.records()) {
-    const head = context === undefined ? '{' : ',{'
-    if (context === undefined || batch.isControl) context = contextOf(batch, record)
-    writeRecordJson(out, record, context, encodings, head)
+  const next = viewsOfRecords(batch, batch.records())
+  for (let view = next(), head = '{'; view !== undefined; view = next(), head = ',{') {
+    out.ascii(head)
+    writeRecordJson(out, view, encodings)
   }
 }
 

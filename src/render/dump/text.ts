@@ -11,6 +11,7 @@ import type { DumpKind, DumpTarget } from '../../operations/locate/file-target.t
 import { decodedToText } from '../record-text.ts'
 import { plural } from '../format.ts'
 import { escapeLine, escapeText } from '../../text/escape.ts'
+import { ByteEscapes } from '../../text/text-buffer.ts'
 
 /** Human-readable output: a head over columns, two lines a batch, a line an entry, within 80 columns unless numbers are huge. */
 export const textFormat: DumpFormat = {
@@ -194,7 +195,7 @@ function largeVisibleText(): (piece: Buffer) => string | Buffer {
 }
 
 /** {@link visibleText} of each character below U+0080 that it changes. */
-const ASCII_ESCAPES = Array.from({ length: 128 }, (_, code) => {
+const ASCII_ESCAPES = new ByteEscapes((code) => {
   const text = visibleText(Buffer.of(code))
   return text.length === 1 ? undefined : text
 })

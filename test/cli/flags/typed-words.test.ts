@@ -33,7 +33,11 @@ test.each([
   [Read, 'KEYED -J -n 1', 'KEYED --format ndjson -n 1'],
   [Read, String.raw`KEYED -f '%k %s\n'`, String.raw`KEYED --template '%k %s\n'`],
   [Read, '--files LOG --format NDJSON --encoding UTF-8', 'LOG --format ndjson'],
-  [Read, 'KEYED --isolation-level READ-COMMITTED --offset EARLIEST', 'KEYED --isolation read_committed'],
+  [
+    Read,
+    'KEYED --isolation-level READ-COMMITTED --offset EARLIEST',
+    'KEYED --isolation read_committed',
+  ],
   [Read, 'KEYED --value-decoder HEX', 'KEYED --value-decoder hex'],
   [Export, 'KEYED --format CSV -c 2', 'KEYED --format csv -n 2'],
   [Dump, '--files LOG --print-data-log', 'LOG --print-data-log'],
@@ -55,7 +59,9 @@ test('-c counts the records of all partitions together, as in kcat', async () =>
 test("kcat's lines for a producer and a consumer work against a broker", async () => {
   const { address } = await served({ topics: { orders: {} } })
   const topic = `-b 127.0.0.1:${address.port} -t orders`
-  const sent = await runCommand(Append, argvOf(`-P ${topic} -K : -H a=b -z GZIP`), { stdin: 'k:v\n' })
+  const sent = await runCommand(Append, argvOf(`-P ${topic} -K : -H a=b -z GZIP`), {
+    stdin: 'k:v\n',
+  })
   expect(sent.exitStatus).toBe(0)
   const { stdout } = await runCommand(Read, argvOf(`-C ${topic} -o beginning -e -f '%k %s %h'`))
   expect(stdout).toBe('k v a=b')

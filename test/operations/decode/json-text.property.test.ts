@@ -1,9 +1,10 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { decodedBytesOf, jsonTextOf } from '../../../src/operations/decode/json-text.ts'
-import { contextOf, recordToJsonLine } from '../../../src/operations/read/record-json.ts'
+import { recordToJsonLine } from '../../../src/operations/read/record-json.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { batchAt } from '../../../src/records/batches.ts'
+import { contextOf } from '../../../src/operations/read/record-view.ts'
 
 const LONG = 48 * 1024
 
@@ -13,7 +14,7 @@ it('a long text becomes the same JSON piece by piece, whatever stands where a pi
   const batch = batchAt(builder.build() ?? Buffer.alloc(0))
   const [record] = batch.records()
   if (record === undefined) throw new Error('no record')
-  const context = contextOf(batch, record)
+  const context = contextOf(batch, null)
   const unit = fc.constantFrom('a', '"', '\n', 'é', '😀', '\ud83d', '\ude00', '\\')
   fc.assert(
     fc.property(fc.array(unit, { maxLength: 6 }), fc.nat(8), (units, before) => {

@@ -1,13 +1,10 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import {
-  type Encodings,
-  type RecordContext,
-  recordToJsonLine,
-} from '../../../src/operations/read/record-json.ts'
+import { type Encodings, recordToJsonLine } from '../../../src/operations/read/record-json.ts'
 import { KafkatsError } from '../../../src/errors.ts'
 import type { LogRecord } from '../../../src/records/record.ts'
 import { readText } from '../../support/input.ts'
+import type { RecordContext } from '../../../src/operations/read/record-view.ts'
 
 const INT64 = { min: -(2n ** 63n), max: 2n ** 63n - 1n }
 

@@ -1,9 +1,10 @@
 import fc from 'fast-check'
 import { isUtf8 } from 'node:buffer'
 import { expect, test } from 'vitest'
-import { recordToJsonLine, type RecordContext } from '../../../src/operations/read/record-json.ts'
+import { recordToJsonLine } from '../../../src/operations/read/record-json.ts'
 import { bytesToText, recordToText } from '../../../src/render/record-text.ts'
 import type { LogRecord } from '../../../src/records/record.ts'
+import type { RecordContext } from '../../../src/operations/read/record-view.ts'
 
 const context: RecordContext = {
   timestampType: 'CreateTime',

@@ -1,10 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import {
-  encodeBytes,
-  type RecordContext,
-  recordToJsonLine,
-} from '../../../src/operations/read/record-json.ts'
+import { encodeBytes, recordToJsonLine } from '../../../src/operations/read/record-json.ts'
 import type { LogRecord } from '../../../src/records/record.ts'
+import type { RecordContext } from '../../../src/operations/read/record-view.ts'
 
 const UTF8 = { key: 'utf8', value: 'utf8' } as const
 const BASE64 = { key: 'base64', value: 'base64' } as const

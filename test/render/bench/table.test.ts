@@ -113,7 +113,9 @@ describe('a table of runs', () => {
     const coloured = renderBenches([runOf({})], { width: 80, color: true })
     expect(forTerminal(plain, true)).not.toContain('\u001b')
     expect(forTerminal(coloured, true)).toContain('\u001b[36m█')
-    expect(stripVTControlCharacters(coloured).replaceAll(/ +$/gm, '')).toBe(plain)
+    expect(stripVTControlCharacters(forTerminal(coloured, true)).replaceAll(/ +$/gm, '')).toBe(
+      plain,
+    )
   })
 
   it('of nothing is nothing', () => {
