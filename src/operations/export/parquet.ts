@@ -116,6 +116,7 @@ export async function parquetWriter(
     for (const { data } of columns) data.length = rows
     // The library writes to memory, without anything to wait for.
     if (rows > 0) void parquet.write({ columnData: columns, rowGroupSize: rows })
+    copyStatistics(parquet)
     for (const column of columns) column.data = []
     arena.clear()
     rows = 0
@@ -136,6 +137,17 @@ export async function parquetWriter(
       void parquet.finish()
       return take(writer)
     },
+  }
+}
+
+/** The library keeps the smallest and the largest value of each column for the footer, and the arena is about to be used again. */
+function copyStatistics({ row_groups: groups }: ParquetWriter): void {
+  for (const { meta_data: column } of groups.at(-1)?.columns ?? []) {
+    const { statistics = {} } = column ?? {}
+    for (const end of ['min_value', 'max_value'] as const) {
+      const value = statistics[end]
+      if (value instanceof Uint8Array) statistics[end] = new Uint8Array(value)
+    }
   }
 }
 
