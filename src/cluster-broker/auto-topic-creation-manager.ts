@@ -6,7 +6,8 @@ import type {
   CreateTopicsRequest,
 } from '../protocol/messages/create-topics-request.ts'
 import type { CreateTopicsResponse } from '../protocol/messages/create-topics-response.ts'
-import type { BrokerConfig, BrokerSetting } from '../server/config/broker-config.ts'
+import type { BrokerConfig } from '../server/config/broker-config.ts'
+import type { BrokerSetting } from '../server/config/broker-settings.ts'
 import type { RequestContext } from '../server/network/request-context.ts'
 import { type InternalTopic, internalTopic } from '../server/topics/internal-topics.ts'
 import { type ControllerChannel, isNotController } from './controller-channel.ts'

@@ -206,7 +206,7 @@ function changesFor(topic: MirroredTopic, image: MetadataImage): MetadataChange[
 function configsOf(settings: readonly TopicSetting[]): ConfigValues {
   return new Map(
     settings
-      .filter(({ name, value, isOwn }) => isOwn || value !== TOPIC_CONFIGS.get(name)?.fallback)
+      .filter(({ name, value, isOwn }) => isOwn || value !== TOPIC_CONFIGS.get(name)?.defaultValue)
       .map(({ name, value }) => [name, value]),
   )
 }

@@ -76,12 +76,12 @@ describe('topics', () => {
 
   it.each([...TOPIC_CONFIGS])(
     'show %s only if it is not the default',
-    (name, { fallback, type }) => {
+    (name, { defaultValue, type }) => {
       const shown = (value: string): readonly string[] =>
         Object.keys(differingSettings(new Map([[name, value]])))
-      if (fallback !== null) expect(shown(fallback)).toEqual([])
+      if (defaultValue !== null) expect(shown(defaultValue)).toEqual([])
       const others: Partial<Record<string, string>> = {
-        BOOLEAN: fallback === 'true' ? 'false' : 'true',
+        BOOLEAN: defaultValue === 'true' ? 'false' : 'true',
         DOUBLE: '0.25',
         LIST: name === 'cleanup.policy' ? 'compact' : '0:1',
         STRING: name === 'compression.type' ? 'zstd' : 'LogAppendTime',

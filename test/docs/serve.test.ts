@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import { BROKER_DEFAULTS } from '../../src/server/config/broker-config.ts'
+import { BROKER_SETTINGS } from '../../src/server/config/broker-settings.ts'
 import { FAILED_ANSWERS } from '../../src/server/interceptors/failed-answers.ts'
 
 const page = (name: string): string =>
@@ -21,5 +21,5 @@ describe('docs/test-broker.md', () => {
 
 it('the pages name every config of the broker', () => {
   const text = page('serve-settings.md') + page('limits.md')
-  expect(Object.keys(BROKER_DEFAULTS).filter((name) => !text.includes(`\`${name}\``))).toEqual([])
+  expect(Object.keys(BROKER_SETTINGS).filter((name) => !text.includes(`\`${name}\``))).toEqual([])
 })

@@ -1,92 +1,7 @@
 import { editDistance } from '../../text/edit-distance.ts'
 import { InvalidConfigError } from '../../errors.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
-
-/** Settings of the broker with Kafka's names, and Kafka's defaults except those that docs/serve-settings.md names. */
-export const BROKER_DEFAULTS = {
-  'auto.create.topics.enable': 'true',
-  'num.partitions': '1',
-  'default.replication.factor': '1',
-  'min.insync.replicas': '1',
-  'delete.topic.enable': 'true',
-  'socket.request.max.bytes': '104857600',
-  'queued.max.request.bytes': '268435456',
-  'connections.max.idle.ms': '600000',
-  'max.connections': '10000',
-  'max.connections.per.ip': '2147483647',
-  'fetch.max.bytes': '57671680',
-  'max.incremental.fetch.session.cache.slots': '1000',
-  'max.request.partition.size.limit': '2000',
-  'offsets.topic.num.partitions': '50',
-  'offsets.topic.segment.bytes': '104857600',
-  'offsets.topic.replication.factor': '3',
-  'offsets.retention.minutes': '10080',
-  'offsets.retention.check.interval.ms': '600000',
-  'offset.metadata.max.bytes': '4096',
-  'transaction.state.log.num.partitions': '50',
-  'transaction.state.log.segment.bytes': '104857600',
-  'transaction.state.log.replication.factor': '3',
-  'transaction.state.log.min.isr': '2',
-  'transaction.max.timeout.ms': '900000',
-  'transactional.id.expiration.ms': '604800000',
-  'transaction.abort.timed.out.transaction.cleanup.interval.ms': '10000',
-  'transaction.remove.expired.transaction.cleanup.interval.ms': '3600000',
-  'transaction.partition.verification.enable': 'true',
-  'add.partitions.to.txn.retry.backoff.ms': '20',
-  'add.partitions.to.txn.retry.backoff.max.ms': '100',
-  'group.initial.rebalance.delay.ms': '0',
-  'group.min.session.timeout.ms': '6000',
-  'group.max.session.timeout.ms': '1800000',
-  'group.max.size': '2147483647',
-  'group.coordinator.rebalance.protocols': 'classic,consumer,streams',
-  'group.consumer.assignors': 'uniform,range',
-  'group.consumer.max.size': '2147483647',
-  'group.consumer.migration.policy': 'bidirectional',
-  'group.consumer.session.timeout.ms': '45000',
-  'group.consumer.min.session.timeout.ms': '45000',
-  'group.consumer.max.session.timeout.ms': '60000',
-  'group.consumer.heartbeat.interval.ms': '5000',
-  'group.consumer.min.heartbeat.interval.ms': '5000',
-  'group.consumer.max.heartbeat.interval.ms': '15000',
-  'log.retention.check.interval.ms': '300000',
-  // Kafka has 30 seconds. Here the first retention check comes after one interval unless this is set.
-  'log.initial.task.delay.ms': '-1',
-  'log.flush.offset.checkpoint.interval.ms': '60000',
-  'log.flush.scheduler.interval.ms': '9223372036854775807',
-  'replica.high.watermark.checkpoint.interval.ms': '5000',
-  'log.cleaner.enable': 'true',
-  'log.cleaner.backoff.ms': '15000',
-  'log.cleaner.dedupe.buffer.size': '134217728',
-  'metadata.log.max.record.bytes.between.snapshots': '20971520',
-  'quota.window.num': '11',
-  'quota.window.size.seconds': '1',
-  'replica.lag.time.max.ms': '30000',
-  'replica.selector.class': '',
-  'replica.fetch.wait.max.ms': '500',
-  'replica.fetch.backoff.ms': '1000',
-  'broker.heartbeat.interval.ms': '2000',
-  'initial.broker.registration.timeout.ms': '60000',
-  'authorizer.class.name': '',
-  'super.users': '',
-  'allow.everyone.if.no.acl.found': 'false',
-  'producer.id.expiration.ms': '86400000',
-  'producer.id.expiration.check.interval.ms': '600000',
-  // Limits that Kafka does not have.
-  'kafkats.max.batch.bytes': '20971520',
-  'kafkats.max.request.partitions': '25000',
-  'kafkats.max.fetch.partitions': '200000',
-  'kafkats.max.queued.response.bytes': '67108864',
-  'kafkats.max.groups': '200000',
-  'kafkats.max.group.members': '10000',
-  'kafkats.max.committed.offsets': '1000000',
-  'kafkats.max.transactional.ids': '200000',
-} as const
-
-export type BrokerSetting = keyof typeof BROKER_DEFAULTS
-
-export function isBrokerSetting(name: string): name is BrokerSetting {
-  return Object.hasOwn(BROKER_DEFAULTS, name)
-}
+import { BROKER_SETTINGS, type BrokerSetting, defaultOf, isBrokerSetting } from './broker-settings.ts'
 
 /** Which setting of the broker is the default of which setting of topics. Kafka: server/config/ServerTopicConfigSynonyms.java */
 export const TOPIC_SYNONYMS: Readonly<Record<string, string>> = {
@@ -141,7 +56,7 @@ export function isServed(name: string): boolean {
 const MAX_TYPOS = 3
 
 function hintForUnknown(name: string): string {
-  const [nearest] = Object.keys({ ...BROKER_DEFAULTS, ...TOPIC_SYNONYMS, ...OTHER_UNITS })
+  const [nearest] = Object.keys({ ...BROKER_SETTINGS, ...TOPIC_SYNONYMS, ...OTHER_UNITS })
     .map((known) => ({ known, typos: editDistance(name, known) }))
     .filter(({ typos }) => typos <= MAX_TYPOS)
     .sort((a, b) => a.typos - b.typos)
@@ -238,7 +153,7 @@ export class BrokerConfig {
   }
 
   #text(name: BrokerSetting): string {
-    return this.#dynamic().get(name) ?? this.#values.get(name) ?? BROKER_DEFAULTS[name]
+    return this.#dynamic().get(name) ?? this.#values.get(name) ?? defaultOf(name, BROKER_SETTINGS[name]) ?? ''
   }
 
   /** Throws InvalidConfigError for a value that is not an integer. */

@@ -6,12 +6,12 @@ import { parseConfigValue, type ConfigKey } from './type.ts'
 export const CLIENT_METRICS_CONFIGS: ReadonlyMap<string, ConfigKey> = new Map<string, ConfigKey>([
   [
     'interval.ms',
-    { type: 'INT', fallback: '300000', documentation: 'Time between two pushes of metrics.' },
+    { type: 'INT', defaultValue: '300000', documentation: 'Time between two pushes of metrics.' },
   ],
-  ['match', { type: 'LIST', fallback: '', documentation: 'Which clients push metrics.' }],
+  ['match', { type: 'LIST', defaultValue: '', documentation: 'Which clients push metrics.' }],
   [
     'metrics',
-    { type: 'LIST', fallback: '', documentation: 'Prefixes of the metrics that are pushed.' },
+    { type: 'LIST', defaultValue: '', documentation: 'Prefixes of the metrics that are pushed.' },
   ],
 ])
 

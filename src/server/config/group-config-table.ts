@@ -35,7 +35,7 @@ const GROUP_CONFIGS: ReadonlyMap<string, ConfigKey> = new Map<string, ConfigKey>
     'errors.deadletterqueue.copy.record.enable',
     {
       type: 'BOOLEAN',
-      fallback: 'false',
+      defaultValue: 'false',
       since: '4.4',
       documentation:
         'Whether a record that a share group gives up is copied to the topic for those.',
@@ -45,7 +45,7 @@ const GROUP_CONFIGS: ReadonlyMap<string, ConfigKey> = new Map<string, ConfigKey>
     'errors.deadletterqueue.topic.name',
     {
       type: 'STRING',
-      fallback: '',
+      defaultValue: '',
       check: deadLetterTopic,
       since: '4.4',
       documentation: 'Topic for records that a share group gives up.',
@@ -56,7 +56,7 @@ const GROUP_CONFIGS: ReadonlyMap<string, ConfigKey> = new Map<string, ConfigKey>
     'share.auto.offset.reset',
     {
       type: 'STRING',
-      fallback: 'latest',
+      defaultValue: 'latest',
       check: offsetReset,
       documentation: 'Where a new share group begins to read.',
     },
@@ -65,7 +65,7 @@ const GROUP_CONFIGS: ReadonlyMap<string, ConfigKey> = new Map<string, ConfigKey>
     'share.delivery.count.limit',
     {
       type: 'INT',
-      fallback: '5',
+      defaultValue: '5',
       check: atLeast(2),
       since: '4.3',
       documentation: 'How often a record is delivered before a share group gives it up.',
@@ -76,7 +76,7 @@ const GROUP_CONFIGS: ReadonlyMap<string, ConfigKey> = new Map<string, ConfigKey>
     'share.isolation.level',
     {
       type: 'STRING',
-      fallback: 'read_uncommitted',
+      defaultValue: 'read_uncommitted',
       check: oneOf('read_committed', 'read_uncommitted'),
       documentation: 'Whether a share group reads records of transactions that are not committed.',
     },
@@ -85,7 +85,7 @@ const GROUP_CONFIGS: ReadonlyMap<string, ConfigKey> = new Map<string, ConfigKey>
     'share.partition.max.record.locks',
     {
       type: 'INT',
-      fallback: '2000',
+      defaultValue: '2000',
       check: atLeast(100),
       since: '4.3',
       documentation: 'Records of a partition that a share group may lock at a time.',
@@ -95,7 +95,7 @@ const GROUP_CONFIGS: ReadonlyMap<string, ConfigKey> = new Map<string, ConfigKey>
     'share.record.lock.duration.ms',
     {
       type: 'INT',
-      fallback: '30000',
+      defaultValue: '30000',
       check: atLeast(1000),
       documentation: 'Time for which a record is locked after a member has acquired it.',
     },
@@ -104,7 +104,7 @@ const GROUP_CONFIGS: ReadonlyMap<string, ConfigKey> = new Map<string, ConfigKey>
     'share.renew.acknowledge.enable',
     {
       type: 'BOOLEAN',
-      fallback: 'true',
+      defaultValue: 'true',
       since: '4.3',
       documentation: 'Whether members may prolong the lock of a record.',
     },
@@ -115,7 +115,7 @@ const GROUP_CONFIGS: ReadonlyMap<string, ConfigKey> = new Map<string, ConfigKey>
     'streams.assignor.name',
     {
       type: 'STRING',
-      fallback: 'sticky',
+      defaultValue: 'sticky',
       since: '4.4',
       documentation: 'Assignor of tasks.',
     },
@@ -125,7 +125,7 @@ const GROUP_CONFIGS: ReadonlyMap<string, ConfigKey> = new Map<string, ConfigKey>
     'streams.initial.rebalance.delay.ms',
     {
       type: 'INT',
-      fallback: '3000',
+      defaultValue: '3000',
       check: atLeast(0),
       since: '4.2',
       documentation: 'Wait for more members before a first assignment.',
@@ -133,13 +133,13 @@ const GROUP_CONFIGS: ReadonlyMap<string, ConfigKey> = new Map<string, ConfigKey>
   ],
   [
     'streams.num.standby.replicas',
-    { type: 'INT', fallback: '0', check: atLeast(0), documentation: 'Standby replicas of a task.' },
+    { type: 'INT', defaultValue: '0', check: atLeast(0), documentation: 'Standby replicas of a task.' },
   ],
   [
     'streams.rack.aware.assignment.tags',
     {
       type: 'LIST',
-      fallback: '',
+      defaultValue: '',
       since: '4.4',
       documentation: 'Tags of clients by which standby replicas are spread.',
     },
@@ -158,7 +158,7 @@ function assignmentInterval(kind: string): [string, ConfigKey] {
   const documentation = 'Least time between two assignments.'
   const key = {
     type: 'INT',
-    fallback: '1000',
+    defaultValue: '1000',
     check: atLeast(0),
     since: '4.3',
     documentation,
@@ -166,8 +166,8 @@ function assignmentInterval(kind: string): [string, ConfigKey] {
   return [`${kind}.assignment.interval.ms`, key]
 }
 
-function timeout(name: string, fallback: string, documentation: string): [string, ConfigKey] {
-  return [name, { type: 'INT', fallback, check: atLeast(1), documentation }]
+function timeout(name: string, defaultValue: string, documentation: string): [string, ConfigKey] {
+  return [name, { type: 'INT', defaultValue, check: atLeast(1), documentation }]
 }
 
 /** Bounds by the broker's settings, in the order in which Kafka checks them: setting, least, most, what the bounds are named by. */
@@ -226,8 +226,8 @@ export function groupConfigFault(
   }
   const parsed = new Map<string, number>()
   for (const [name, key] of known) {
-    const fallback = brokerValue(`group.${name}`) ?? key.fallback ?? ''
-    const found = parseConfigValue(name, key, values.get(name) ?? fallback)
+    const defaultValue = brokerValue(`group.${name}`) ?? key.defaultValue ?? ''
+    const found = parseConfigValue(name, key, values.get(name) ?? defaultValue)
     if ('error' in found) return fail(found.error)
     parsed.set(name, Number(found.value))
   }

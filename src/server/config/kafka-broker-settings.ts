@@ -8,11 +8,11 @@ export type AlteredWhere = 'fixed' | 'cluster' | 'node'
 export interface KafkaBrokerSetting {
   readonly type: ConfigType
   /** As Kafka prints it; null for none. */
-  readonly fallback: string | null
+  readonly defaultValue: string | null
   readonly altered: AlteredWhere
 }
 
-type Row = readonly [name: string, type: ConfigType, fallback: string | null, altered: AlteredWhere]
+type Row = readonly [name: string, type: ConfigType, defaultValue: string | null, altered: AlteredWhere]
 
 /**
  * Every setting of a broker of Kafka 4.1, also of those that kafkats has no use for.
@@ -399,9 +399,15 @@ export type KafkaBrokerSettings = ReadonlyMap<string, KafkaBrokerSetting>
 /** The settings of a broker by name, as the release has them to which a level of metadata.version belongs. */
 export const brokerSettingsAt = atLevels((level): KafkaBrokerSettings => {
   const later = Object.entries(LATER_ROWS).filter(([release]) => isSince(release, level))
-  const rows = [...ROWS, ...later.flatMap(([, changed]) => changed)]
-  return new Map(rows.map(([name, type, fallback, altered]) => [name, { type, fallback, altered }]))
+  return settingsOf([...ROWS, ...later.flatMap(([, changed]) => changed)])
 })
+
+/** The settings of Kafka 4.1, whose types and defaults kafkats uses at every level. */
+export const KAFKA_BASE_SETTINGS = settingsOf(ROWS)
+
+function settingsOf(rows: readonly Row[]): KafkaBrokerSettings {
+  return new Map(rows.map(([name, type, defaultValue, altered]) => [name, { type, defaultValue, altered }]))
+}
 
 /** Settings that name files and secrets of a listener. Kafka: common/config/SslConfigs.RECONFIGURABLE_CONFIGS */
 const PER_LISTENER: ReadonlySet<string> = new Set([

@@ -35,7 +35,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'segment.bytes',
     {
       type: 'INT',
-      fallback: '1073741824',
+      defaultValue: '1073741824',
       check: atLeast(MIB),
       earlier: { before: '4.1', check: atLeast(14) },
       synonyms: ['log.segment.bytes'],
@@ -46,7 +46,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'segment.ms',
     {
       type: 'LONG',
-      fallback: '604800000',
+      defaultValue: '604800000',
       check: atLeast(1),
       synonyms: ['log.roll.ms', 'log.roll.hours'],
       documentation: 'Age at which a segment is closed though it is not full.',
@@ -56,7 +56,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'segment.jitter.ms',
     {
       type: 'LONG',
-      fallback: '0',
+      defaultValue: '0',
       check: atLeast(0),
       synonyms: ['log.roll.jitter.ms', 'log.roll.jitter.hours'],
       documentation: 'Upper end of the random time by which segment.ms is shortened.',
@@ -66,7 +66,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'segment.index.bytes',
     {
       type: 'INT',
-      fallback: '10485760',
+      defaultValue: '10485760',
       check: atLeast(4),
       synonyms: ['log.index.size.max.bytes'],
       documentation: 'Largest size of an index; the open one has it from the start.',
@@ -76,7 +76,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'flush.messages',
     {
       type: 'LONG',
-      fallback: LONG_MAX,
+      defaultValue: LONG_MAX,
       check: atLeast(1),
       synonyms: ['log.flush.interval.messages'],
       documentation: 'Number of records after which the log is flushed to disk.',
@@ -86,7 +86,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'flush.ms',
     {
       type: 'LONG',
-      fallback: LONG_MAX,
+      defaultValue: LONG_MAX,
       check: atLeast(0),
       synonyms: ['log.flush.interval.ms', 'log.flush.scheduler.interval.ms'],
       documentation: 'Time after which the log is flushed to disk.',
@@ -96,7 +96,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'retention.bytes',
     {
       type: 'LONG',
-      fallback: '-1',
+      defaultValue: '-1',
       synonyms: ['log.retention.bytes'],
       documentation: 'Size of a partition above which its oldest segments go; -1 for any size.',
     },
@@ -105,7 +105,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'retention.ms',
     {
       type: 'LONG',
-      fallback: '604800000',
+      defaultValue: '604800000',
       check: atLeast(-1),
       synonyms: ['log.retention.ms', 'log.retention.minutes', 'log.retention.hours'],
       documentation: 'Age above which segments go; -1 for any age.',
@@ -115,7 +115,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'max.message.bytes',
     {
       type: 'INT',
-      fallback: '1048588',
+      defaultValue: '1048588',
       check: atLeast(0),
       synonyms: ['message.max.bytes'],
       documentation: 'Largest batch that is taken, after compression.',
@@ -125,7 +125,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'max.decompressed.message.bytes',
     {
       type: 'INT',
-      fallback: '2147483639',
+      defaultValue: '2147483639',
       check: between(1, 2_147_483_639),
       synonyms: ['max.decompressed.message.bytes'],
       since: '4.4',
@@ -137,7 +137,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'index.interval.bytes',
     {
       type: 'INT',
-      fallback: '4096',
+      defaultValue: '4096',
       check: atLeast(0),
       synonyms: ['log.index.interval.bytes'],
       documentation: 'Bytes of a segment between two entries of its offset index.',
@@ -147,7 +147,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'delete.retention.ms',
     {
       type: 'LONG',
-      fallback: '86400000',
+      defaultValue: '86400000',
       check: atLeast(0),
       synonyms: ['log.cleaner.delete.retention.ms'],
       documentation: 'Time for which tombstones stay in a compacted topic.',
@@ -157,7 +157,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'min.compaction.lag.ms',
     {
       type: 'LONG',
-      fallback: '0',
+      defaultValue: '0',
       check: atLeast(0),
       synonyms: ['log.cleaner.min.compaction.lag.ms'],
       documentation: 'Age below which a record is not compacted away.',
@@ -167,7 +167,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'max.compaction.lag.ms',
     {
       type: 'LONG',
-      fallback: LONG_MAX,
+      defaultValue: LONG_MAX,
       check: atLeast(1),
       synonyms: ['log.cleaner.max.compaction.lag.ms'],
       documentation: 'Age at which a record must be eligible for compaction.',
@@ -177,7 +177,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'file.delete.delay.ms',
     {
       type: 'LONG',
-      fallback: '60000',
+      defaultValue: '60000',
       check: atLeast(0),
       synonyms: ['log.segment.delete.delay.ms'],
       documentation: 'Time between the renaming of files to be deleted and their removal.',
@@ -187,7 +187,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'min.cleanable.dirty.ratio',
     {
       type: 'DOUBLE',
-      fallback: '0.5',
+      defaultValue: '0.5',
       check: between(0, 1),
       synonyms: ['log.cleaner.min.cleanable.ratio'],
       documentation: 'Share of a log not compacted yet above which it is worth compacting.',
@@ -197,7 +197,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'cleanup.policy',
     {
       type: 'LIST',
-      fallback: 'delete',
+      defaultValue: 'delete',
       check: oneOf('compact', 'delete'),
       synonyms: ['log.cleanup.policy'],
       documentation:
@@ -208,7 +208,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'unclean.leader.election.enable',
     {
       type: 'BOOLEAN',
-      fallback: 'false',
+      defaultValue: 'false',
       synonyms: ['unclean.leader.election.enable'],
       documentation: 'Whether an out-of-sync replica may lead. Has no effect on a single node.',
     },
@@ -217,7 +217,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'min.insync.replicas',
     {
       type: 'INT',
-      fallback: '1',
+      defaultValue: '1',
       check: atLeast(1),
       synonyms: ['min.insync.replicas'],
       documentation:
@@ -228,7 +228,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'compression.type',
     {
       type: 'STRING',
-      fallback: 'producer',
+      defaultValue: 'producer',
       check: oneOf('uncompressed', 'zstd', 'lz4', 'snappy', 'gzip', 'producer'),
       synonyms: ['compression.type'],
       documentation: 'Codec that batches are stored with; producer keeps the one they came with.',
@@ -238,7 +238,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'compression.gzip.level',
     {
       type: 'INT',
-      fallback: '-1',
+      defaultValue: '-1',
       check: levelOrDefault(1, 9, -1),
       synonyms: ['compression.gzip.level'],
       documentation: 'Level if compression.type is gzip.',
@@ -248,7 +248,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'compression.lz4.level',
     {
       type: 'INT',
-      fallback: '9',
+      defaultValue: '9',
       check: between(1, 17),
       synonyms: ['compression.lz4.level'],
       documentation: 'Level if compression.type is lz4.',
@@ -258,7 +258,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'compression.zstd.level',
     {
       type: 'INT',
-      fallback: '3',
+      defaultValue: '3',
       check: between(-131_072, 22),
       synonyms: ['compression.zstd.level'],
       documentation: 'Level if compression.type is zstd.',
@@ -268,7 +268,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'preallocate',
     {
       type: 'BOOLEAN',
-      fallback: 'false',
+      defaultValue: 'false',
       synonyms: ['log.preallocate'],
       documentation: 'Whether the file of a new segment has its full size from the start.',
     },
@@ -277,7 +277,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'message.timestamp.type',
     {
       type: 'STRING',
-      fallback: 'CreateTime',
+      defaultValue: 'CreateTime',
       check: oneOf('CreateTime', 'LogAppendTime'),
       synonyms: ['log.message.timestamp.type'],
       documentation:
@@ -288,7 +288,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'message.timestamp.before.max.ms',
     {
       type: 'LONG',
-      fallback: LONG_MAX,
+      defaultValue: LONG_MAX,
       check: atLeast(0),
       synonyms: ['log.message.timestamp.before.max.ms'],
       documentation: 'How much older than the clock a record may be.',
@@ -298,7 +298,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'message.timestamp.after.max.ms',
     {
       type: 'LONG',
-      fallback: '3600000',
+      defaultValue: '3600000',
       check: atLeast(0),
       synonyms: ['log.message.timestamp.after.max.ms'],
       documentation: 'How far ahead of the clock a record may be.',
@@ -308,7 +308,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'leader.replication.throttled.replicas',
     {
       type: 'LIST',
-      fallback: '',
+      defaultValue: '',
       check: throttledReplicas,
       synonyms: [],
       documentation:
@@ -319,7 +319,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'follower.replication.throttled.replicas',
     {
       type: 'LIST',
-      fallback: '',
+      defaultValue: '',
       check: throttledReplicas,
       synonyms: [],
       documentation: 'Replicas whose following is slowed. Without effect on one node.',
@@ -329,7 +329,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'remote.storage.enable',
     {
       type: 'BOOLEAN',
-      fallback: 'false',
+      defaultValue: 'false',
       synonyms: [],
       documentation: 'Tiered storage is not supported.',
     },
@@ -338,7 +338,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'local.retention.ms',
     {
       type: 'LONG',
-      fallback: '-2',
+      defaultValue: '-2',
       check: atLeast(-2),
       synonyms: ['log.local.retention.ms'],
       documentation: 'Part of tiered storage, which is not supported.',
@@ -348,7 +348,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'local.retention.bytes',
     {
       type: 'LONG',
-      fallback: '-2',
+      defaultValue: '-2',
       check: atLeast(-2),
       synonyms: ['log.local.retention.bytes'],
       documentation: 'Part of tiered storage, which is not supported.',
@@ -358,7 +358,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'remote.log.copy.disable',
     {
       type: 'BOOLEAN',
-      fallback: 'false',
+      defaultValue: 'false',
       synonyms: [],
       documentation: 'Part of tiered storage, which is not supported.',
     },
@@ -367,7 +367,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'remote.copy.lag.ms',
     {
       type: 'LONG',
-      fallback: '0',
+      defaultValue: '0',
       check: atLeast(-1),
       synonyms: ['log.remote.copy.lag.ms'],
       since: '4.4',
@@ -378,7 +378,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'remote.copy.lag.bytes',
     {
       type: 'LONG',
-      fallback: '-1',
+      defaultValue: '-1',
       check: atLeast(-1),
       synonyms: ['log.remote.copy.lag.bytes'],
       since: '4.4',
@@ -389,7 +389,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'remote.log.delete.on.disable',
     {
       type: 'BOOLEAN',
-      fallback: 'false',
+      defaultValue: 'false',
       synonyms: [],
       documentation: 'Part of tiered storage, which is not supported.',
     },
@@ -398,7 +398,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     'errors.deadletterqueue.group.enable',
     {
       type: 'BOOLEAN',
-      fallback: 'false',
+      defaultValue: 'false',
       synonyms: [],
       since: '4.4',
       documentation: 'Whether share groups, which are not supported, may leave records there.',
@@ -408,7 +408,7 @@ export const TOPIC_CONFIGS: ReadonlyMap<string, TopicConfigKey> = new Map<string
     INTERNAL_SEGMENT_BYTES,
     {
       type: 'INT',
-      fallback: null,
+      defaultValue: null,
       synonyms: [],
       documentation: 'segment.bytes without its lower limit, for tests.',
     },
@@ -441,7 +441,7 @@ export function checkTopicConfigs(
   }
   const values = new Map<string, ConfigValue>()
   for (const [name, key] of known) {
-    const text = own.get(name) ?? defaults[name] ?? key.fallback
+    const text = own.get(name) ?? defaults[name] ?? key.defaultValue
     if (text === null) continue
     // The broker's own settings were checked at the start, by rules that are wider for tests.
     const isOwn = own.has(name)

@@ -22,7 +22,7 @@ export type ConfigCheck = (value: ConfigValue, name: string) => string | undefin
 export interface ConfigKey {
   readonly type: ConfigType
   /** As text; null if there is none. */
-  readonly fallback: string | null
+  readonly defaultValue: string | null
   readonly documentation: string
   /** The first release that has it; undefined for 4.1 and older ones. */
   readonly since?: string
@@ -132,11 +132,11 @@ export function between(min: number, max: number): ConfigCheck {
 }
 
 /** A level of compression: in a range, or the value for the codec's own default. */
-export function levelOrDefault(min: number, max: number, fallback: number): ConfigCheck {
+export function levelOrDefault(min: number, max: number, defaultValue: number): ConfigCheck {
   return (value, name) =>
-    value === BigInt(fallback) || !(isBelow(value, min) || isAbove(value, max))
+    value === BigInt(defaultValue) || !(isBelow(value, min) || isAbove(value, max))
       ? undefined
-      : refused(name, value, `Value must be between ${min} and ${max} or equal to ${fallback}`)
+      : refused(name, value, `Value must be between ${min} and ${max} or equal to ${defaultValue}`)
 }
 
 /** One of several words, or a list of such. */

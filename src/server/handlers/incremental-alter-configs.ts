@@ -72,7 +72,7 @@ function changesOf(
             `Can't ${operation} to key ${name} because its type is not LIST.`,
           )
         }
-        const before = listOf(services, target, name, key.fallback)
+        const before = listOf(services, target, name, key.defaultValue)
         const words = text.split(',')
         const list = isAppend ? appended(before, words) : without(before, words)
         // A copy: a single word is a slice, which would keep the whole text.
@@ -91,7 +91,7 @@ function listOf(
   { configs, config }: BrokerServices,
   target: AlterableResource,
   name: string,
-  fallback: string | null,
+  defaultValue: string | null,
 ): readonly string[] {
   const inherited =
     target.type === 'topic'
@@ -99,7 +99,7 @@ function listOf(
       : target.type === 'broker'
         ? config.given.get(name)
         : undefined
-  const text = configs.own(target).get(name) ?? inherited ?? fallback ?? ''
+  const text = configs.own(target).get(name) ?? inherited ?? defaultValue ?? ''
   return text === '' ? [] : text.split(',')
 }
 

@@ -1,6 +1,7 @@
 import type { BatchCodecs, BrokerLogs } from '../../storage/index.ts'
 import type { Steps } from '../../concurrency/steps.ts'
-import type { BrokerConfig, BrokerSetting } from '../config/broker-config.ts'
+import type { BrokerConfig } from '../config/broker-config.ts'
+import type { BrokerSetting } from '../config/broker-settings.ts'
 import type { MetadataSnapshots } from '../metadata/snapshots.ts'
 import { runInBackground } from './background.ts'
 

@@ -129,7 +129,7 @@ function rangeFault(values: Changes): string | undefined {
   for (const [name, least] of Object.entries(LEAST)) {
     const text = values.get(name)
     if (text === undefined) continue
-    const key = { type: 'LONG', fallback: null, documentation: '', check: atLeast(least) } as const
+    const key = { type: 'LONG', defaultValue: null, documentation: '', check: atLeast(least) } as const
     const parsed = parseConfigValue(name, key, text)
     if ('error' in parsed) return parsed.error
   }
@@ -141,7 +141,7 @@ function rangeFault(values: Changes): string | undefined {
 function startFault(changes: Changes, level: number): string | undefined {
   const settings = brokerSettingsAt(level)
   for (const name of THREAD_COUNTS) {
-    const [count, current] = [Number(changes.get(name)), Number(settings.get(name)?.fallback)]
+    const [count, current] = [Number(changes.get(name)), Number(settings.get(name)?.defaultValue)]
     const failed = `Dynamic thread count update validation failed for ${name}=${count}, value should`
     if (count < Math.floor(current / 2))
       return `${failed} be at least half the current value ${current}`
@@ -153,6 +153,6 @@ function startFault(changes: Changes, level: number): string | undefined {
   if (!overrides.every((each) => Number(OVERRIDE.exec(each)?.[1]) <= MAX_INT32))
     return `${OVERRIDES} must be a list of host:count`
   const reporters = withoutBlanks(changes.get(REPORTERS) ?? '')
-  if (reporters === '' || reporters === settings.get(REPORTERS)?.fallback) return undefined
+  if (reporters === '' || reporters === settings.get(REPORTERS)?.defaultValue) return undefined
   return `${REPORTERS} names a class that this broker cannot load`
 }

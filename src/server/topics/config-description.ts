@@ -71,7 +71,7 @@ export class ConfigDescriber {
       const [exact] = key.synonyms
       const inherited = exact === undefined ? [] : this.#synonyms(exact, new Map())
       const ownValue = own.get(name)
-      const value = ownValue ?? this.#config.topicDefaults[name] ?? key.fallback
+      const value = ownValue ?? this.#config.topicDefaults[name] ?? key.defaultValue
       const shown = value === null ? null : shownValue(name, key, value)
       const synonyms =
         ownValue === undefined
@@ -158,7 +158,7 @@ export class ConfigDescriber {
     look(CONFIG_SOURCES.given, (each) => facts.get(each) ?? this.#given(each))
     look(
       CONFIG_SOURCES.fallback,
-      (each) => (BROKER_CONFIGS.get(each) ?? this.#settings.get(each))?.fallback,
+      (each) => (BROKER_CONFIGS.get(each) ?? this.#settings.get(each))?.defaultValue,
     )
     const first = found.findIndex((synonym) => synonym.name === name)
     return first < 0 ? [] : found.slice(first)
@@ -205,7 +205,7 @@ function described(
   return Array.from(table, ([name, key]) => {
     const synonyms: ConfigSynonym[] = []
     const text = own.get(name)
-    const value = shownValue(name, key, text ?? key.fallback ?? '')
+    const value = shownValue(name, key, text ?? key.defaultValue ?? '')
     if (text !== undefined) synonyms.push({ name, value, source })
     else if (hasDefaults) synonyms.push({ name, value, source: CONFIG_SOURCES.fallback })
     return describe(name, value, key, { synonyms, readOnly: false })

@@ -8,7 +8,8 @@ import {
   NO_ERROR,
   type ApiError,
 } from '../replicas/api-error.ts'
-import { type BrokerConfig, isBrokerSetting } from '../config/broker-config.ts'
+import type { BrokerConfig } from '../config/broker-config.ts'
+import { isBrokerSetting } from '../config/broker-settings.ts'
 import { clientMetricsConfigFault } from '../config/client-metrics-config-table.ts'
 import { groupConfigFault } from '../config/group-config-table.ts'
 import type {
