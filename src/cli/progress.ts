@@ -1,11 +1,11 @@
 import type { Ora } from 'ora'
+import { yieldEvery } from '../concurrency/yield-every.ts'
 import { formatBytes, formatDuration } from '../render/format.ts'
 import { wantsColor } from './output.ts'
 import { escapeLine } from '../text/escape.ts'
 
 const SHOW_AFTER_MS = 300
 const RENDER_EVERY_MS = 80
-const BREATHE_EVERY_MS = 50
 
 export interface Progress {
   /** Reports how many bytes are done. Cheap: it checks the clock and seldom draws. */
@@ -104,18 +104,8 @@ export function progressText(
   return parts.join('  ')
 }
 
-let breathedAt = 0
-
 /** Handles signals and stream events, at most every 50 ms: `await yieldToEventLoop()` inside a long synchronous loop. */
-export function yieldToEventLoop(): Promise<void> | undefined {
-  if (performance.now() - breathedAt < BREATHE_EVERY_MS) return undefined
-  return new Promise((resolve) => {
-    setImmediate(() => {
-      breathedAt = performance.now()
-      resolve()
-    })
-  })
-}
+export const yieldToEventLoop = yieldEvery(50)
 
 /** Runs a walk that yields the bytes it has passed, shows them after the `before` bytes of earlier walks, and returns its result. */
 export async function runWalk<T>(

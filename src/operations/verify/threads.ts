@@ -15,6 +15,7 @@ import type { BatchesAhead } from './log.ts'
 import { planUnits, type VerifyPlan } from './plan.ts'
 import { verifyWorkerEntry } from './worker-entry.ts'
 import { verify, type VerifyOptions, type VerifyTotals } from './run.ts'
+import { yieldEvery } from '../../concurrency/yield-every.ts'
 
 /** The longest time that messages of the threads wait for the walk. */
 const LET_IN_EVERY_MS = 8
@@ -83,7 +84,7 @@ class VerifyPool implements VerifyAhead {
   readonly #joined = new Map<Worker, ChunkBoard>()
   /** The one that the walk is in, with this thread's part in it. */
   #current: { readonly board: ChunkBoard; readonly helper: ChunkWorker } | undefined
-  #letInAt = performance.now()
+  readonly #yieldIfDue = yieldEvery(LET_IN_EVERY_MS)
   readonly #taken = new Map<string, Taken>()
   #waitingFindings = 0
   #error: Error | undefined
@@ -145,12 +146,7 @@ class VerifyPool implements VerifyAhead {
   /** Resolves at once, or if the last question had no answer yet, when there is something new. */
   async caughtUp(): Promise<void> {
     if (this.#error !== undefined) throw this.#error
-    if (!this.#isBehind) {
-      if (performance.now() - this.#letInAt < LET_IN_EVERY_MS) return
-      await new Promise((resolve) => setImmediate(resolve))
-      this.#letInAt = performance.now()
-      return
-    }
+    if (!this.#isBehind) return this.#yieldIfDue()
     this.#isBehind = false
     await new Promise<void>((resolve) => (this.#wake = resolve))
   }

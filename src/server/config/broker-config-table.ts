@@ -1,6 +1,11 @@
 import { strict as assert } from 'node:assert'
 import { InvalidConfigError } from '../../errors.ts'
-import { BROKER_SETTINGS, defaultOf, DESCRIBED_SETTINGS, type SettingRow } from './broker-settings.ts'
+import {
+  BROKER_SETTINGS,
+  defaultOf,
+  DESCRIBED_SETTINGS,
+  type SettingRow,
+} from './broker-settings.ts'
 import { atLeast, parseConfigValue, type ConfigKey } from './type.ts'
 import { TOPIC_CONFIGS } from './topic-config-table.ts'
 import { KAFKA_BASE_SETTINGS } from './kafka-broker-settings.ts'
@@ -20,12 +25,20 @@ const WITHOUT_DEFAULT = new Set([
 ])
 
 /** Every setting of the broker that kafkats knows. */
-export const BROKER_CONFIGS: ReadonlyMap<string, BrokerConfigKey> = new Map([...topicDefaults(), ...ownSettings()])
+export const BROKER_CONFIGS: ReadonlyMap<string, BrokerConfigKey> = new Map([
+  ...topicDefaults(),
+  ...ownSettings(),
+])
 
 function ownSettings(): [string, BrokerConfigKey][] {
   const rows = Object.entries<SettingRow>({ ...BROKER_SETTINGS, ...DESCRIBED_SETTINGS })
   return rows.flatMap(([name, row]): [string, BrokerConfigKey][] => {
-    const { documentation, type = KAFKA_BASE_SETTINGS.get(name)?.type, isDynamic = false, check } = row
+    const {
+      documentation,
+      type = KAFKA_BASE_SETTINGS.get(name)?.type,
+      isDynamic = false,
+      check,
+    } = row
     if (documentation === undefined) return []
     assert(type !== undefined, `Kafka has no setting ${name}, so its row needs a type`)
     return [[name, { type, defaultValue: defaultOf(name, row), documentation, isDynamic, check }]]

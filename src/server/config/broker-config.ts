@@ -1,7 +1,12 @@
 import { editDistance } from '../../text/edit-distance.ts'
 import { InvalidConfigError } from '../../errors.ts'
 import type { ConfigProperties } from '../../storage/index.ts'
-import { BROKER_SETTINGS, type BrokerSetting, defaultOf, isBrokerSetting } from './broker-settings.ts'
+import {
+  BROKER_SETTINGS,
+  type BrokerSetting,
+  defaultOf,
+  isBrokerSetting,
+} from './broker-settings.ts'
 
 /** Which setting of the broker is the default of which setting of topics. Kafka: server/config/ServerTopicConfigSynonyms.java */
 export const TOPIC_SYNONYMS: Readonly<Record<string, string>> = {
@@ -153,7 +158,12 @@ export class BrokerConfig {
   }
 
   #text(name: BrokerSetting): string {
-    return this.#dynamic().get(name) ?? this.#values.get(name) ?? defaultOf(name, BROKER_SETTINGS[name]) ?? ''
+    return (
+      this.#dynamic().get(name) ??
+      this.#values.get(name) ??
+      defaultOf(name, BROKER_SETTINGS[name]) ??
+      ''
+    )
   }
 
   /** Throws InvalidConfigError for a value that is not an integer. */

@@ -117,5 +117,7 @@ export function isBrokerSetting(name: string): name is BrokerSetting {
 }
 
 export function defaultOf(name: string, { defaultValue }: SettingRow): string | null {
-  return defaultValue === undefined ? (KAFKA_BASE_SETTINGS.get(name)?.defaultValue ?? null) : defaultValue
+  return defaultValue === undefined
+    ? (KAFKA_BASE_SETTINGS.get(name)?.defaultValue ?? null)
+    : defaultValue
 }

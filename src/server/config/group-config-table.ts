@@ -133,7 +133,12 @@ const GROUP_CONFIGS: ReadonlyMap<string, ConfigKey> = new Map<string, ConfigKey>
   ],
   [
     'streams.num.standby.replicas',
-    { type: 'INT', defaultValue: '0', check: atLeast(0), documentation: 'Standby replicas of a task.' },
+    {
+      type: 'INT',
+      defaultValue: '0',
+      check: atLeast(0),
+      documentation: 'Standby replicas of a task.',
+    },
   ],
   [
     'streams.rack.aware.assignment.tags',

@@ -12,7 +12,12 @@ export interface KafkaBrokerSetting {
   readonly altered: AlteredWhere
 }
 
-type Row = readonly [name: string, type: ConfigType, defaultValue: string | null, altered: AlteredWhere]
+type Row = readonly [
+  name: string,
+  type: ConfigType,
+  defaultValue: string | null,
+  altered: AlteredWhere,
+]
 
 /**
  * Every setting of a broker of Kafka 4.1, also of those that kafkats has no use for.
@@ -406,7 +411,9 @@ export const brokerSettingsAt = atLevels((level): KafkaBrokerSettings => {
 export const KAFKA_BASE_SETTINGS = settingsOf(ROWS)
 
 function settingsOf(rows: readonly Row[]): KafkaBrokerSettings {
-  return new Map(rows.map(([name, type, defaultValue, altered]) => [name, { type, defaultValue, altered }]))
+  return new Map(
+    rows.map(([name, type, defaultValue, altered]) => [name, { type, defaultValue, altered }]),
+  )
 }
 
 /** Settings that name files and secrets of a listener. Kafka: common/config/SslConfigs.RECONFIGURABLE_CONFIGS */

@@ -129,7 +129,12 @@ function rangeFault(values: Changes): string | undefined {
   for (const [name, least] of Object.entries(LEAST)) {
     const text = values.get(name)
     if (text === undefined) continue
-    const key = { type: 'LONG', defaultValue: null, documentation: '', check: atLeast(least) } as const
+    const key = {
+      type: 'LONG',
+      defaultValue: null,
+      documentation: '',
+      check: atLeast(least),
+    } as const
     const parsed = parseConfigValue(name, key, text)
     if ('error' in parsed) return parsed.error
   }

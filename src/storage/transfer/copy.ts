@@ -1,10 +1,10 @@
-import { setImmediate } from 'node:timers/promises'
 import { TransferFailedError } from '../../errors.ts'
 import type { OpenFile } from '../files/file-system.ts'
 import { PAGE_BYTES } from '../files/io-buffer.ts'
 import type { LogSlice } from '../segments/segment.ts'
 import { acquireCopyBuffer, COPY_BYTES, releaseCopyBuffer } from './buffers.ts'
 import type { TransferTarget } from './target.ts'
+import { yieldEvery } from '../../concurrency/yield-every.ts'
 
 /** The number of chunks in flight: one is read while the other is written. */
 const MAX_UNDERWAY = 2
@@ -85,7 +85,7 @@ class Copier {
   readonly #target: TransferTarget
   #underway = 0
   #onRoom: (() => void) | undefined
-  #restedAt = performance.now()
+  readonly #yieldIfDue = yieldEvery(MAX_STRETCH_MS)
 
   constructor(target: TransferTarget) {
     this.#target = target
@@ -98,9 +98,7 @@ class Copier {
   /** Waits until another chunk may be read. */
   async roomForOne(): Promise<void> {
     await this.#waitUntil(MAX_UNDERWAY - 1)
-    if (performance.now() - this.#restedAt < MAX_STRETCH_MS) return
-    await setImmediate()
-    this.#restedAt = performance.now()
+    await this.#yieldIfDue()
   }
 
   async write(bytes: Uint8Array): Promise<void> {

@@ -1,0 +1,15 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
+
+/**
+ * Returns a function to await inside a long synchronous loop. At most once in `intervalMs` it lets
+ * the event loop handle signals, messages and stream events. Otherwise it returns undefined.
+ */
+export function yieldEvery(intervalMs: number): () => Promise<void> | undefined {
+  let yieldedAt = performance.now()
+  return () => {
+    if (performance.now() - yieldedAt < intervalMs) return undefined
+    return nextTurn().then(() => {
+      yieldedAt = performance.now()
+    })
+  }
+}
