@@ -20,7 +20,7 @@ export const COMMAND_GROUPS: readonly (readonly [title: string, ids: readonly st
   ],
   ['READ', ['read', 'export']],
   ['CHECK', ['verify', 'diff', 'report']],
-  ['REPAIR', ['recover', 'reindex', 'truncate', 'restore']],
+  ['REPAIR', ['recover', 'reindex', 'truncate', 'erase', 'restore']],
   ['WRITE', ['append', 'import', 'copy', 'redact', 'compact', 'retain', 'adopt', 'mirror']],
   ['SERVE', ['serve', 'stream', 'assign']],
   ['MEASURE', ['bench']],
@@ -38,6 +38,7 @@ export const FLAG_GROUPS = [
   'TOPIC', // which topic and partition of a root or a cluster
   'FILTER', // which records, by what is in them
   'RANGE', // which records or batches
+  'RESET', // which offsets of a group move, and where to
   'FORMAT', // how records and results are written as text
   'TABLE', // how CSV and TSV are read
   'BATCHES', // how records become batches

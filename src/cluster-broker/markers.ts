@@ -5,7 +5,7 @@ import type {
   WritableTxnMarkerResult,
   WriteTxnMarkersResponse,
 } from '../protocol/messages/write-txn-markers-response.ts'
-import { coordinatorPartition } from '../server/coordinator/partition.ts'
+import { coordinatorPartition } from '../internal-topics/coordinator-partition.ts'
 import type { BrokerServices } from '../server/services.ts'
 import { writeAsLeader } from '../server/handlers/write-txn-markers.ts'
 import { inLaterTurn, runSteps } from '../concurrency/run-steps.ts'

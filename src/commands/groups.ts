@@ -4,18 +4,25 @@ import { nowFlag, nowOf } from '../cli/flags/common.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import { groupsOf, type GroupSummary } from '../operations/summary/groups.ts'
 import { plural } from '../render/format.ts'
-import { groupsText, groupText } from '../render/summary/groups.ts'
 import { shellQuoted } from '../text/shell-quoted.ts'
+import { groupsText, groupText, resetText } from '../render/summary/groups.ts'
+import { resetFlags, resetRequestOf } from '../cli/flags/reset-offsets.ts'
+import { type OffsetReset, resetOffsets } from '../operations/groups/reset-offsets.ts'
 
-export default class Groups extends RootCommand<readonly GroupSummary[]> {
-  static override summary = 'List consumer groups, their offsets and lag.'
+export default class Groups extends RootCommand<readonly GroupSummary[] | OffsetReset> {
+  static override summary = 'List consumer groups with their lag, or reset their offsets.'
   static override description = `Reads the groups of a log directory from __consumer_offsets and __share_group_state, as a coordinator does \
 when it starts: classic, consumer, share and streams groups, with members and committed offsets. The lag is the number \
 of offsets between a committed offset and the high watermark of the log beside it, as Kafka's tool counts it; records that a share group \
 has done do not count. Transaction markers and aborted records have offsets too: a lag that holds nothing else is named.
 
 Offsets of deleted topics, offsets that a broker is about to remove for their age, and offsets whose \
-records are gone are named. --group shows one group with its members and partitions. Name all log directories of a node that has several. The command is read-only.`
+records are gone are named. --group shows one group with its members and partitions. Name all log directories of a node that has several.
+
+--reset-offsets moves the offsets of a group while the broker is stopped, with the options of kafka-consumer-groups.sh. \
+It prints the plan, and writes only with --execute; without that the command is read-only. An offset outside of a log becomes its \
+start or its end. A group whose partition of __consumer_offsets has other replicas is refused, because offsets that are written \
+to one replica are lost when another one leads.`
   static override examples = [
     {
       description: 'Who reads from this broker, and how far behind.',
@@ -24,6 +31,10 @@ records are gone are named. --group shows one group with its members and partiti
     {
       description: 'One group, partition by partition.',
       command: '<%= config.bin %> groups data --group billing',
+    },
+    {
+      description: 'What reading a topic again would change; --execute does it.',
+      command: '<%= config.bin %> groups data --group billing --reset-offsets --topic payments --to-earliest',
     },
   ]
   static override enableJsonFlag = true
@@ -36,12 +47,20 @@ records are gone are named. --group shows one group with its members and partiti
     }),
   }
   static override flags = {
-    group: Flags.string({ summary: 'Show this group.', helpValue: 'ID', multiple: true }),
+    group: Flags.string({ summary: 'Show or reset this group.', helpValue: 'ID', multiple: true }),
+    ...resetFlags,
     now: nowFlag,
   }
 
-  override async run(): Promise<readonly GroupSummary[]> {
+  override async run(): Promise<readonly GroupSummary[] | OffsetReset> {
     const { argv, flags } = await this.parse(Groups)
+    if (flags['reset-offsets']) {
+      const request = resetRequestOf(flags, nowOf(flags.now))
+      const reset = resetOffsets(this.nodeAt(argv as string[]), request)
+      this.print(resetText(reset, { width: this.width, color: this.color }))
+      for (const text of reset.notes) this.note(text)
+      return reset
+    }
     const { groups, errors, unreadable, notes } = groupsOf(
       this.nodeAt(argv as string[]),
       nowOf(flags.now),

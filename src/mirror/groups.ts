@@ -4,8 +4,8 @@ import type { OffsetKey } from '../internal-topics/groups/offset-store.ts'
 import { GroupReplay } from '../internal-topics/groups/replay.ts'
 import type { CoordinatorRecord } from '../protocol/coordinator-record.ts'
 import { BatchBuilder } from '../records/batch-builder.ts'
-import { offsetRecord, offsetTombstone } from '../server/groups/records.ts'
 import type { Log } from '../storage/index.ts'
+import { offsetRecord, offsetTombstone } from '../internal-topics/groups/offset-record.ts'
 
 const RECORDS_PER_BATCH = 1000
 

@@ -6,7 +6,7 @@ import {
   sizedHashMapOrder,
 } from '../../src/collections/java-order.ts'
 import { parseUuid, randomUuid } from '../../src/bytes/uuid.ts'
-import { coordinatorPartition } from '../../src/server/coordinator/partition.ts'
+import { coordinatorPartition } from '../../src/internal-topics/coordinator-partition.ts'
 
 /** What Java 17 said. */
 it.each([

@@ -66,11 +66,13 @@ interface PartitionRepair<R> {
   /** The settings that decide, of those that are known. */
   readonly settings?: (known: RepairOptions['config']) => RepairOptions['config']
   readonly repair: (target: RepairTarget, options: RepairOptions) => R
+  /** Whether records go, so that the command asks first; by default if a log gets shorter or starts later. */
+  readonly removesRecords?: (plan: R) => boolean
   readonly text?: (result: R, length?: TextLength) => string
 }
 
 /**
- * `truncate`, `compact` and `retain`: exactly one partition directory. Its topic's settings come from the metadata log of the data
+ * `truncate`, `erase`, `compact` and `retain`: exactly one partition directory. Its topic's settings come from the metadata log of the data
  * root, and `--config` goes before them.
  */
 export abstract class PartitionRepairCommand<R extends RepairResult> extends RepairCommand<R> {
@@ -85,7 +87,7 @@ export abstract class PartitionRepairCommand<R extends RepairResult> extends Rep
   protected async repairOne(
     path: string,
     flags: RepairFlags,
-    { refuse, settings, repair, text = repairText }: PartitionRepair<R>,
+    { refuse, settings, repair, removesRecords = takesRecords, text = repairText }: PartitionRepair<R>,
   ): Promise<R> {
     const target = repairTarget(path)
     const given = this.optionsOf(flags)
@@ -96,7 +98,7 @@ export abstract class PartitionRepairCommand<R extends RepairResult> extends Rep
     if (!options.dryRun && options.acceptLoss !== true) {
       const plan = repair(target, { ...options, dryRun: true })
       const isAgreed =
-        !takesRecords(plan) ||
+        !removesRecords(plan) ||
         (await agrees(`${text(plan, { ...QUESTION, width: this.width })}Do it?`))
       if (!isAgreed && (plan.recordsRemoved ?? 0) === 0) {
         this.note('nothing was changed')

@@ -1,4 +1,4 @@
-import { MAGIC_POSITION } from '../../records/layout.ts'
+import { SIZE_POSITION, LOG_OVERHEAD_BYTES, MAGIC_POSITION } from '../../records/layout.ts'
 import {
   CLEANED_SUFFIX,
   ForwardingFile,
@@ -18,6 +18,8 @@ const COUNT_POSITION = 57
  */
 export class CleanedTally extends ForwardingFileSystem {
   #isCounting = false
+  /** Of the batch that is being written. */
+  #bytesToCome = 0
   batches = 0
   records = 0
 
@@ -28,14 +30,18 @@ export class CleanedTally extends ForwardingFileSystem {
   override open(path: string, mode: OpenMode): OpenFile {
     const file = super.open(path, mode)
     return this.#isCounting && path.endsWith(LOG_SUFFIX + CLEANED_SUFFIX)
-      ? new SizeOnlyFile(file, (batch) => this.#count(batch))
+      ? new SizeOnlyFile(file, (piece) => this.#count(piece))
       : file
   }
 
-  /** The cleaner writes one batch at a time, always of magic 2. */
-  #count(batch: Uint8Array): void {
+  /** The cleaner begins a write with each batch, and writes a large one in several pieces. */
+  #count(piece: Uint8Array): void {
+    const view = Buffer.from(piece.buffer, piece.byteOffset, piece.length)
+    const isRest = this.#bytesToCome > 0
+    if (!isRest) this.#bytesToCome = LOG_OVERHEAD_BYTES + view.readInt32BE(SIZE_POSITION)
+    this.#bytesToCome -= view.length
+    if (isRest) return
     this.batches++
-    const view = Buffer.from(batch.buffer, batch.byteOffset, batch.length)
     if (view.readInt8(MAGIC_POSITION) >= 2) this.records += view.readInt32BE(COUNT_POSITION)
   }
 }

@@ -99,6 +99,8 @@ export interface RepairOutcome {
   readonly loaded?: readonly LoadFinding[]
   /** What the work itself found. */
   readonly findings: readonly RepairFinding[]
+  /** What the log is afterwards, if its files in the plan have only their sizes and cannot be read. */
+  readonly state?: FolderState
   /** All that opening the log removes was to go anyway. */
   readonly isWanted?: boolean
   /** See {@link RepairResult}. */
@@ -138,7 +140,7 @@ export function runRepair(
   }
   const planned = fingerprint(fs, target.dir)
   const overlay = new OverlayFileSystem(fs)
-  const { loaded, logStartOffset, isWanted, isStillDamaged, findings: found } = work.plan(overlay)
+  const { loaded, logStartOffset, isWanted, isStillDamaged, findings: found, state } = work.plan(overlay)
   const findings = [...(loaded ?? []).map((finding) => repairFinding(target, finding)), ...found]
   const recordsRemoved =
     loaded === undefined || isWanted === true
@@ -157,7 +159,7 @@ export function runRepair(
       : work.verifiedLogs?.lastKept(path, size),
   )
   // Read from the overlay before the disk below it changes.
-  const after = folderState(overlay, target.dir, {
+  const after = state ?? folderState(overlay, target.dir, {
     logStartOffset,
     isTiered: hasRemoteOffsets(target, options),
   })

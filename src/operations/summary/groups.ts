@@ -18,10 +18,10 @@ import { livePartitions, type NodePaths } from '../locate/nodes.ts'
 import { absenceNotes } from '../../internal-topics/placement/notes.ts'
 import { remoteOffsetsOf } from '../../internal-topics/placement/tiering.ts'
 
-const OFFSETS_TOPIC = '__consumer_offsets'
+export const OFFSETS_TOPIC = '__consumer_offsets'
 const SHARE_STATE_TOPIC = '__share_group_state'
 /** Kafka's default of `offsets.retention.minutes`. */
-const OFFSETS_RETENTION_MS = 7n * 24n * 3_600_000n
+export const OFFSETS_RETENTION_MS = 7n * 24n * 3_600_000n
 
 /** A partition that a group reads: what it committed there, or the start offset of a share group, beside the log. */
 export interface GroupOffset {
@@ -139,7 +139,7 @@ export function groupsOf(named: NodePaths, now: bigint): GroupsOfRoot {
 }
 
 /** From the log start on. What is damaged is put into `errors`. */
-function* intactBatches(partition: PartitionPath, errors: KafkatsError[]): Generator<Batch, void> {
+export function* intactBatches(partition: PartitionPath, errors: KafkatsError[]): Generator<Batch, void> {
   const walk = new PartitionWalk(readOnlyContext(diskFileSystem, partition.dir), {
     read: 'whole',
     startOffset: rootStateOf(partition)?.logStartOffset ?? 0n,

@@ -2,6 +2,7 @@ import type { GroupOffset, GroupSummary } from '../../operations/summary/groups.
 import { formatCount, formatTime, plural, renderTable } from '../table.ts'
 import { wrap } from '../wrap.ts'
 import { escapeLine } from '../../text/escape.ts'
+import type { OffsetReset } from '../../operations/groups/reset-offsets.ts'
 
 interface TextOptions {
   readonly width?: number
@@ -73,6 +74,22 @@ export function groupText(group: GroupSummary, options: TextOptions = {}): strin
   const notes = problemsText([group], options.width)
   if (notes.length > 0) parts.push(notes.join('\n'))
   return `${parts.join('\n\n')}\n`
+}
+
+/** A row for each offset that a reset moves, and whether they were written. */
+export function resetText({ offsets, executed }: OffsetReset, options: TextOptions = {}): string {
+  const table = renderTable({
+    head: ['group', 'topic', 'partition', 'committed', 'new offset'],
+    align: ['left', 'left', 'right', 'right', 'right'],
+    rows: offsets.map(({ groupId, topic, partition, offsetBefore, offset }) =>
+      [groupId, topic, partition, offsetBefore ?? 'none', offset].map(String),
+    ),
+    ...options,
+  })
+  const outcome = executed
+    ? 'The new offsets are committed.'
+    : 'Nothing was changed. --execute commits the new offsets.'
+  return `${table}\n\n${outcome}\n`
 }
 
 /** How many records a share group has done from its start offset on. */

@@ -7,7 +7,7 @@ import { RestartableTimer, type Clock } from '../scheduling/clock.ts'
 import { GroupMember, sizeOfProtocols, type GroupProtocol } from './member.ts'
 import { topicsIn } from './subscribed-topics.ts'
 import { hashMapOrder, javaStringHash } from '../../collections/java-order.ts'
-import { coordinatorHash } from '../coordinator/partition.ts'
+import { coordinatorHash } from '../../internal-topics/coordinator-partition.ts'
 
 /**
  * Empty: no members, perhaps offsets. PreparingRebalance: members must join again. CompletingRebalance: all have

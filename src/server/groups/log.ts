@@ -10,7 +10,7 @@ import { coordinatorAppendError, coordinatorError } from '../coordinator/append.
 import type { Isolation, VerificationGuard } from '../../storage/index.ts'
 import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
 import type { CoordinatorLogReader } from '../coordinator/log-reader.ts'
-import { coordinatorPartition } from '../coordinator/partition.ts'
+import { coordinatorPartition } from '../../internal-topics/coordinator-partition.ts'
 import { CoordinatorLog, type CoordinatorLogOptions } from '../coordinator/log.ts'
 import type { Partition } from '../replicas/partition.ts'
 

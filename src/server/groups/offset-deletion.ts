@@ -1,8 +1,8 @@
 import type { OffsetKey } from '../../internal-topics/groups/offset-store.ts'
 import { appendInBatches } from '../coordinator/append.ts'
-import { offsetTombstone } from './records.ts'
 import type { Group, GroupTable } from './table.ts'
 import { runToCompletion } from '../../concurrency/steps.ts'
+import { offsetTombstone } from '../../internal-topics/groups/offset-record.ts'
 
 /** Offsets that are looked at, or taken away, in one step. */
 export const OFFSETS_AT_ONCE = 1000

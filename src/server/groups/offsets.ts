@@ -10,7 +10,6 @@ import {
 } from './offset-checks.ts'
 import type { Group, GroupTable } from './table.ts'
 import { MAKE_ROOM } from './usage.ts'
-import { offsetRecord, offsetTombstone } from './records.ts'
 import type {
   CommittedOffset,
   OffsetKey,
@@ -20,6 +19,7 @@ import { ZERO_UUID } from '../../bytes/uuid.ts'
 import type { VerificationGuard } from '../../storage/index.ts'
 import { mapInSteps, type Steps } from '../../concurrency/steps.ts'
 import type { GroupBatch } from './log.ts'
+import { offsetRecord, offsetTombstone } from '../../internal-topics/groups/offset-record.ts'
 
 /** Of a request for all offsets of a group. The others are read in later steps. */
 const OFFSETS_OF_ONE_MOMENT = 10_000

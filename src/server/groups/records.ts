@@ -10,43 +10,14 @@ import { ClassicGroup } from './classic-group.ts'
 import { NO_ASSIGNMENT, type GroupAssignments } from './answers.ts'
 import type { Clock } from '../scheduling/clock.ts'
 import { GroupMember } from './member.ts'
-import type { CommittedOffset, OffsetKey } from '../../internal-topics/groups/offset-store.ts'
-import { NEWEST_LEVEL, RECORD_LEVELS } from '../../internal-topics/metadata/releases.ts'
+import type { CommittedOffset } from '../../internal-topics/groups/offset-store.ts'
 
 /**
- * Records of groups as Kafka 4.1 writes them: offsets in version 4, or 1 if the client chose when they expire; groups
- * in version 3.
+ * The version in which Kafka 4.1 writes the records of classic groups.
  *
  * Kafka: coordinator/group/GroupCoordinatorRecordHelpers.java
  */
-const OFFSET_VERSION = 4
-/** Where brokers do not load that one. */
-const EARLIER_OFFSET_VERSION = 3
-const OFFSET_VERSION_WITH_EXPIRY = 1
 export const GROUP_VERSION = 3
-
-/** @param level of metadata.version of the directory */
-export function offsetRecord(
-  key: OffsetKey,
-  committed: CommittedOffset,
-  level = NEWEST_LEVEL,
-): CoordinatorRecord {
-  const version = level >= RECORD_LEVELS.offsetsInVersion4 ? OFFSET_VERSION : EARLIER_OFFSET_VERSION
-  const hasExpiry = committed.expireTimestamp !== -1n
-  const { offset, leaderEpoch, metadata, commitTimestamp, expireTimestamp, topicId } = committed
-  return writeGroupRecord(
-    {
-      type: 'OffsetCommit',
-      key,
-      value: { offset, leaderEpoch, metadata, commitTimestamp, expireTimestamp, topicId },
-    },
-    hasExpiry ? OFFSET_VERSION_WITH_EXPIRY : version,
-  )
-}
-
-export function offsetTombstone(key: OffsetKey): CoordinatorRecord {
-  return writeGroupRecord({ type: 'OffsetCommit', key, value: null }, OFFSET_VERSION)
-}
 
 /** The value of an offset record; type 0 has fewer fields. */
 export function committedOffset(

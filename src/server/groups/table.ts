@@ -8,13 +8,7 @@ import type { ConsumerGroup } from './consumer/group.ts'
 import { consumerGroupTombstones } from './consumer/records.ts'
 import { GroupRefusal } from './consumer/refusal.ts'
 import { TOO_LARGE, type GroupBatch, type GroupEvent, type GroupLog } from './log.ts'
-import {
-  assignmentsOf,
-  GROUP_VERSION,
-  groupRecord,
-  groupTombstone,
-  offsetTombstone,
-} from './records.ts'
+import { assignmentsOf, GROUP_VERSION, groupRecord, groupTombstone } from './records.ts'
 import { OffsetStore, type OffsetTransaction } from '../../internal-topics/groups/offset-store.ts'
 import { isTransientFailure } from '../../storage/index.ts'
 import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
@@ -23,6 +17,7 @@ import { weightOf } from '../coordinator/log-reader.ts'
 import { type GroupLimits, GroupUsage } from './usage.ts'
 import { OtherGroups } from './other-groups.ts'
 import { replayEvent, replayGroup, type ReplayTarget } from './replay.ts'
+import { offsetTombstone } from '../../internal-topics/groups/offset-record.ts'
 
 /** A group of either protocol. */
 export type Group = ClassicGroup | ConsumerGroup

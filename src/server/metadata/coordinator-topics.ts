@@ -1,7 +1,7 @@
 import { KafkatsError } from '../../errors.ts'
 import { readGroupRecord, readTransactionRecord } from '../../protocol/coordinator-record.ts'
 import type { LogManager, ManagedLog } from '../../storage/index.ts'
-import { coordinatorPartition } from '../coordinator/partition.ts'
+import { coordinatorPartition } from '../../internal-topics/coordinator-partition.ts'
 import { OFFSETS_TOPIC } from '../groups/log.ts'
 import { TRANSACTIONS_TOPIC } from '../transactions/log.ts'
 

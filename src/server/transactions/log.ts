@@ -1,7 +1,7 @@
 import type { ErrorName } from '../../error-codes.ts'
 import type { CoordinatorRecord } from '../../protocol/coordinator-record.ts'
 import { BatchBuilder } from '../../records/batch-builder.ts'
-import { coordinatorPartition } from '../coordinator/partition.ts'
+import { coordinatorPartition } from '../../internal-topics/coordinator-partition.ts'
 import { appendInBatches, coordinatorAppendError, coordinatorError } from '../coordinator/append.ts'
 import { type CoordinatorLogReader, weightOf } from '../coordinator/log-reader.ts'
 import { readTransaction, transactionTombstone, type ReadTransaction } from './records.ts'

@@ -82,7 +82,11 @@ function* filterRecords(
     }
     if (isPauseDue(record)) yield
   }
-  if (retainedCount === 0) return retention === 'retain-empty' ? emptyBatch(batch) : undefined
+  if (retainedCount === 0) {
+    if (retention !== 'retain-empty') return undefined
+    if (batch.magic >= 2) return emptyBatch(batch)
+    throw new InvalidRecordError('only batches of magic 2 can be kept empty', batch.place)
+  }
   const isUnchanged = batch.magic >= 2 && retainedCount === stays.length
   const needsHorizon =
     (containsTombstones || containsMarkerForEmptyTxn) && batch.deleteHorizonMs === undefined
@@ -182,13 +186,13 @@ class Flags {
   }
 }
 
-/** The header alone, so that the producer's last sequence is not forgotten. */
-function emptyBatch(batch: Batch): Buffer {
-  if (batch.magic < 2) {
-    throw new InvalidRecordError('only batches of magic 2 can be kept empty', batch.place)
-  }
+/**
+ * The header alone, so that the producer's last sequence is not forgotten.
+ * @param baseOffset the first of the batch's offsets that the header covers
+ */
+export function emptyBatch(batch: Batch, baseOffset = batch.baseOffset): Buffer {
   const header = Buffer.alloc(RECORD_BATCH_OVERHEAD)
-  const { baseOffset, lastOffset } = batch
+  const { lastOffset } = batch
   writeRecordBatchHeader(header, {
     baseOffset,
     lastOffsetDelta: Number(BigInt.asIntN(32, lastOffset - baseOffset)),

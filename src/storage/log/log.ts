@@ -55,6 +55,7 @@ import {
   type OffsetForTimestamp,
 } from '../segments/timestamp-lookup.ts'
 import { abortedTxnAt, type AbortedTxn } from '../segments/txn-index.ts'
+import { eraseRecords, type Erasure } from '../cleaner/eraser.ts'
 
 /** What the caller decides of a pass of the cleaner. */
 export interface CleanRequest extends Omit<CleanParams, 'now' | 'highWatermark'> {
@@ -580,6 +581,19 @@ export class Log {
   *deleteOldSegmentsInSteps(most: number): Steps<number> {
     yield* prepareDeletion(this.#state, this)
     return deleteOldSegments(this.#state, this, most, this.#state.backlog === undefined)
+  }
+
+  /**
+   * Removes selected records, and keeps the offsets of all others. Only for a log that nobody reads meanwhile.
+   * @internal
+   */
+  erase(erasure: Erasure): void {
+    const state = this.#state
+    state.ensureWritable()
+    state.endCleaning()
+    state.writing(() => eraseRecords(state.local, erasure))
+    // Its byte position has moved.
+    state.updateHighWatermark(state.highWatermark)
   }
 
   /** One pass of the log cleaner; see `Cleaner`. */

@@ -6,10 +6,10 @@ import { ClassicGroup } from '../../../src/server/groups/classic-group.ts'
 import { OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
 import type { HeartbeatAnswer } from '../../../src/server/groups/consumer/membership.ts'
 import type { GroupProtocol } from '../../../src/server/groups/member.ts'
-import { offsetRecord } from '../../../src/server/groups/records.ts'
-import { coordinatorPartition } from '../../../src/server/coordinator/partition.ts'
+import { coordinatorPartition } from '../../../src/internal-topics/coordinator-partition.ts'
 import { GroupHarness } from '../../support/server/group-harness.ts'
 import { runToCompletion } from '../../../src/concurrency/steps.ts'
+import { offsetRecord } from '../../../src/internal-topics/groups/offset-record.ts'
 
 const DAY_MS = 86_400_000
 

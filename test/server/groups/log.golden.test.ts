@@ -1,14 +1,7 @@
 import { afterEach, expect, it } from 'vitest'
 import { readGroupRecord, writeGroupRecord } from '../../../src/protocol/coordinator-record.ts'
 import { Log } from '../../../src/storage/index.ts'
-import {
-  committedOffset,
-  groupRecord,
-  groupTombstone,
-  loadGroup,
-  offsetRecord,
-  offsetTombstone,
-} from '../../../src/server/groups/records.ts'
+import { committedOffset, groupRecord, groupTombstone, loadGroup } from '../../../src/server/groups/records.ts'
 import { BrokerConfig } from '../../../src/server/config/broker-config.ts'
 import { GroupLog, OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
 import type { CoordinatorRecord } from '../../../src/protocol/coordinator-record.ts'
@@ -17,6 +10,7 @@ import { GroupHarness } from '../../support/server/group-harness.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 import { emptyImage, withTopic } from '../../../src/server/metadata/apply-change.ts'
 import { randomUuid } from '../../../src/bytes/uuid.ts'
+import { offsetRecord, offsetTombstone } from '../../../src/internal-topics/groups/offset-record.ts'
 
 const MAGIC_POSITION = 16
 

@@ -8,7 +8,7 @@ import { hashSetOrder, javaStringHash, TimelineMap } from '../../../collections/
 import { lastingCopy } from '../../../bytes/lasting-copy.ts'
 import type { GroupRecord } from '../../../protocol/messages/group-records.ts'
 import { sizeOfProtocols } from '../member.ts'
-import { coordinatorHash } from '../../coordinator/partition.ts'
+import { coordinatorHash } from '../../../internal-topics/coordinator-partition.ts'
 import {
   LEAVING,
   MEMBER_STATES,
