@@ -23,6 +23,7 @@ export function lookingLines(dir: string, other: string): readonly (readonly str
     ['recover', dir, '--salvage', 'salvaged', '--dry-run'],
     ['reindex', dir, '--dry-run'],
     ['truncate', dir, '--to-offset', '2', '--dry-run'],
+    ['erase', dir, '--offset', '2', '--dry-run'],
     ['retain', dir, '--config', 'retention.ms=1000', '--dry-run'],
     ['compact', dir, '--config', 'cleanup.policy=compact', '--dry-run'],
   ]
