@@ -34,7 +34,8 @@ to one replica are lost when another one leads.`
     },
     {
       description: 'What reading a topic again would change; --execute does it.',
-      command: '<%= config.bin %> groups data --group billing --reset-offsets --topic payments --to-earliest',
+      command:
+        '<%= config.bin %> groups data --group billing --reset-offsets --topic payments --to-earliest',
     },
   ]
   static override enableJsonFlag = true

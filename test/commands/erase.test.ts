@@ -32,7 +32,8 @@ async function recordsOf(dir: string, ...flags: string[]): Promise<Row[]> {
   // A rewritten batch has another place in its file, and one of an old format gets the current one.
   return stdout.split('\n').flatMap((line) => {
     if (line === '') return []
-    const { offset, timestamp, key, value, headers } = JSON.parse(line) as Row & Record<string, unknown>
+    const { offset, timestamp, key, value, headers } = JSON.parse(line) as Row &
+      Record<string, unknown>
     return { offset, timestamp, key, value, headers }
   })
 }
@@ -46,7 +47,10 @@ async function stateOf(dir: string): Promise<string[]> {
   return state
 }
 
-async function erase(dir: string, ...flags: string[]): Promise<{ recordsErased: number; backup: string }> {
+async function erase(
+  dir: string,
+  ...flags: string[]
+): Promise<{ recordsErased: number; backup: string }> {
   const { stdout, exitStatus } = await runCommand(Erase, [dir, ...flags, '--json'])
   expect(exitStatus, stdout).toBe(0)
   return JSON.parse(stdout) as { recordsErased: number; backup: string }
@@ -58,8 +62,12 @@ async function expectIntact(dir: string): Promise<void> {
 }
 
 function filesOf(dir: string): Record<string, string> {
-  const names = readdirSync(dir, { recursive: true, withFileTypes: true }).filter((it) => it.isFile())
-  return Object.fromEntries(names.map((it) => [it.name, readFileSync(join(it.parentPath, it.name), 'latin1')]))
+  const names = readdirSync(dir, { recursive: true, withFileTypes: true }).filter((it) =>
+    it.isFile(),
+  )
+  return Object.fromEntries(
+    names.map((it) => [it.name, readFileSync(join(it.parentPath, it.name), 'latin1')]),
+  )
 }
 
 async function partitionOf(lines: readonly string[], ...flags: string[]): Promise<string> {
@@ -70,26 +78,45 @@ async function partitionOf(lines: readonly string[], ...flags: string[]): Promis
 }
 
 describe('erase', () => {
-  it.each(COMPRESSION_TYPES)('takes offsets from batches of %s, the first and the last too', async (codec) => {
-    const dir = copyFixture(`broker-4.1.0/orders-${codec}-0`)
-    const [before, state] = [await recordsOf(dir), await stateOf(dir)]
-    const erased = await erase(dir, '--offset', '0,17', '--offset', '40-120', '--offset', '1990..5000')
-    const isGone = (n: number): boolean => n === 0 || n === 17 || (n >= 40 && n <= 120) || n >= 1990
-    expect(erased.recordsErased).toBe(93)
-    expect(await recordsOf(dir)).toEqual(before.filter(({ offset }) => !isGone(offset)))
-    expect(await stateOf(dir)).toEqual(state)
-    await expectIntact(dir)
-  })
+  it.each(COMPRESSION_TYPES)(
+    'takes offsets from batches of %s, the first and the last too',
+    async (codec) => {
+      const dir = copyFixture(`broker-4.1.0/orders-${codec}-0`)
+      const [before, state] = [await recordsOf(dir), await stateOf(dir)]
+      const erased = await erase(
+        dir,
+        '--offset',
+        '0,17',
+        '--offset',
+        '40-120',
+        '--offset',
+        '1990..5000',
+      )
+      const isGone = (n: number): boolean =>
+        n === 0 || n === 17 || (n >= 40 && n <= 120) || n >= 1990
+      expect(erased.recordsErased).toBe(93)
+      expect(await recordsOf(dir)).toEqual(before.filter(({ offset }) => !isGone(offset)))
+      expect(await stateOf(dir)).toEqual(state)
+      await expectIntact(dir)
+    },
+  )
 
-  it.each(['v0-none', 'v0-gzip', 'v1-none', 'v1-snappy'])('keeps the log end of messages %s', async (name) => {
-    const dir = copyFixture(`legacy/${name}-0`)
-    const before = await recordsOf(dir)
-    const last = before.at(-1)?.offset ?? 0
-    await erase(dir, '--offset', `1,${last}`)
-    expect(await recordsOf(dir)).toEqual(before.filter(({ offset }) => offset !== 1 && offset !== last))
-    expect((await runCommand(Offsets, [dir, '--json'])).stdout).toContain(`"logEndOffset": ${last + 1}`)
-    await expectIntact(dir)
-  })
+  it.each(['v0-none', 'v0-gzip', 'v1-none', 'v1-snappy'])(
+    'keeps the log end of messages %s',
+    async (name) => {
+      const dir = copyFixture(`legacy/${name}-0`)
+      const before = await recordsOf(dir)
+      const last = before.at(-1)?.offset ?? 0
+      await erase(dir, '--offset', `1,${last}`)
+      expect(await recordsOf(dir)).toEqual(
+        before.filter(({ offset }) => offset !== 1 && offset !== last),
+      )
+      expect((await runCommand(Offsets, [dir, '--json'])).stdout).toContain(
+        `"logEndOffset": ${last + 1}`,
+      )
+      await expectIntact(dir)
+    },
+  )
 
   it('leaves transactions as they are, also if a broker replays the log', async () => {
     const dir = join(copyFixture('broker-4.1.0'), 'payments-0')
@@ -106,11 +133,18 @@ describe('erase', () => {
   })
 
   it('selects by all filters together, and leaves no byte of the records without a backup', async () => {
-    const lines = ['a:{"id":1,"s":"secret"}', 'b:{"id":1,"s":"plain"}', 'a:{"id":2,"s":"plain"}', 'a:{"id":1}']
+    const lines = [
+      'a:{"id":1,"s":"secret"}',
+      'b:{"id":1,"s":"plain"}',
+      'a:{"id":2,"s":"plain"}',
+      'a:{"id":1}',
+    ]
     const dir = await partitionOf(lines)
     const flags = ['--key', 'a', '--where', 'id = 1', '--offset', '0-2', '--no-backup']
     const { stdout } = await runCommand(Erase, [dir, ...flags])
-    expect(stdout).toMatch(/^1 record was erased, at offset 0\.\n[^]*Each replica .* needs the same command/)
+    expect(stdout).toMatch(
+      /^1 record was erased, at offset 0\.\n[^]*Each replica .* needs the same command/,
+    )
     expect((await recordsOf(dir)).map(({ offset }) => offset)).toEqual([1, 2, 3])
     expect(Object.values(filesOf(dir)).join()).not.toContain('secret')
     await runCommand(Append, [dir], { stdin: 'next\n' })
@@ -162,7 +196,10 @@ describe('erase', () => {
 describe('erase changes nothing', () => {
   const root = copyFixture('broker-4.1.0')
   const damaged = join(root, 'orders-none-0')
-  writeFileSync(join(damaged, FIRST_LOG), readFileSync(join(damaged, FIRST_LOG)).fill(0, 9000, 9004))
+  writeFileSync(
+    join(damaged, FIRST_LOG),
+    readFileSync(join(damaged, FIRST_LOG)).fill(0, 9000, 9004),
+  )
   cpSync(join(root, 'keyed-0', FIRST_LOG), join(root, 'keyed-1', `${FIRST_LOG}.deleted`))
   const before = folderState(root)
 

@@ -24,9 +24,14 @@ function reset(dirs: readonly string[], ...flags: string[]): Promise<CommandRun>
 }
 
 const byName = (offsets: readonly Committed[]): Record<string, number> =>
-  Object.fromEntries(offsets.map(({ topic, partition, offset }) => [`${topic}-${partition}`, offset]))
+  Object.fromEntries(
+    offsets.map(({ topic, partition, offset }) => [`${topic}-${partition}`, offset]),
+  )
 
-async function planned(dirs: readonly string[], ...flags: string[]): Promise<Record<string, number>> {
+async function planned(
+  dirs: readonly string[],
+  ...flags: string[]
+): Promise<Record<string, number>> {
   const { stdout } = await reset(dirs, ...flags, '--json')
   expect(stdout).toContain('"executed": false')
   return byName((JSON.parse(stdout) as { offsets: Committed[] }).offsets)
@@ -85,8 +90,13 @@ describe('the plan', () => {
 
   it('knows the true start of a tiered topic, and looks up no time there', async () => {
     const dirs = [join(unpackedFixture('tiered/aiven-plain'), 'aiven-plain/broker-1')]
-    expect(await planned(dirs, '--all-topics', '--to-earliest')).toEqual({ 'orders-0': 0, 'trimmed-0': 170 })
-    expect((await reset(dirs, '--all-topics', '--to-datetime', '-1h')).stderr).toContain('remote storage')
+    expect(await planned(dirs, '--all-topics', '--to-earliest')).toEqual({
+      'orders-0': 0,
+      'trimmed-0': 170,
+    })
+    expect((await reset(dirs, '--all-topics', '--to-datetime', '-1h')).stderr).toContain(
+      'remote storage',
+    )
   })
 })
 
@@ -95,22 +105,41 @@ describe('--execute', () => {
     const { first, second } = jbodNode()
     const dirs = [first, second]
     const groups = ['--group', 'billing', '--group', 'shipping']
-    const shifted = await reset(dirs, ...groups, '--topic', 'orders:0,3', '--shift-by', '-2', '--execute')
+    const shifted = await reset(
+      dirs,
+      ...groups,
+      '--topic',
+      'orders:0,3',
+      '--shift-by',
+      '-2',
+      '--execute',
+    )
     expect(shifted).toMatchObject({ exitStatus: 0, stderr: '' })
     for (const group of ['billing', 'shipping']) {
-      expect(await committed(dirs, group)).toEqual({ 'orders-0': 1, 'orders-1': 3, 'orders-2': 3, 'orders-3': 1 })
+      expect(await committed(dirs, group)).toEqual({
+        'orders-0': 1,
+        'orders-1': 3,
+        'orders-2': 3,
+        'orders-3': 1,
+      })
     }
     await reset(dirs, '--group', 'new', '--topic', 'prices', '--to-latest', '--execute')
     expect(await committed(dirs, 'new')).toEqual({ 'prices-0': 10, 'prices-1': 10 })
-    expect((await runCommand(Verify, [...dirs, '--deep', '--fail-on', 'warning'])).exitStatus).toBe(0)
+    expect((await runCommand(Verify, [...dirs, '--deep', '--fail-on', 'warning'])).exitStatus).toBe(
+      0,
+    )
   })
 
   it('is refused where the group or a log is on a disk that was not named', async () => {
     const { top, first, second } = jbodNode()
     const before = folderState(top)
     const flags = ['--all-topics', '--to-earliest', '--execute']
-    expect((await reset([first], ...flags)).stderr).toMatch(/is kept in __consumer_offsets-1, which is in/)
-    expect((await reset([second], ...flags)).stderr).toMatch(/orders-0 is in .* its offsets are not known/)
+    expect((await reset([first], ...flags)).stderr).toMatch(
+      /is kept in __consumer_offsets-1, which is in/,
+    )
+    expect((await reset([second], ...flags)).stderr).toMatch(
+      /orders-0 is in .* its offsets are not known/,
+    )
     expect(folderState(top)).toEqual(before)
     rmSync(join(first, '__cluster_metadata-0'), { recursive: true })
     expect((await reset([first, second], ...flags)).stderr).toContain('there is no metadata log')
@@ -125,7 +154,9 @@ describe('--execute', () => {
     if (state !== undefined) partitions?.set(home, { ...state, replicas: [1, 2, 3] })
     const before = folderState(root)
     const request = { groupIds: ['billing'], scope: 'committed', goal: { kind: 'latest' } } as const
-    expect(() => resetOffsets({ roots, node }, { ...request, execute: true, brokerIsStopped: false, now: 0n })).toThrow(
+    expect(() =>
+      resetOffsets({ roots, node }, { ...request, execute: true, brokerIsStopped: false, now: 0n }),
+    ).toThrow(
       'has replicas on brokers 1, 2 and 3: offsets that are written to one replica are truncated',
     )
     expect(folderState(root)).toEqual(before)
@@ -134,7 +165,13 @@ describe('--execute', () => {
   it('is refused beside a running broker', async () => {
     const dir = copyFixture('broker-4.1.0')
     await served({ dir })
-    const { stdout, exitStatus } = await reset([dir], '--all-topics', '--to-latest', '--execute', '--json')
+    const { stdout, exitStatus } = await reset(
+      [dir],
+      '--all-topics',
+      '--to-latest',
+      '--execute',
+      '--json',
+    )
     expect(stdout).toContain('KAFKATS_PARTITION_LOCKED')
     expect(exitStatus).toBe(1)
   })

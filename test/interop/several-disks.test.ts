@@ -38,21 +38,36 @@ async function tryWriters(dir: string, own: string, prices: string, other: strin
     [Redact, other, '--output', twin],
     [Recover, other, '--salvage', twin],
     [Adopt, other, '--into', dir],
-    [Groups, dir, '--group', 'billing', '--reset-offsets', '--all-topics', '--to-latest', '--execute'],
+    [
+      Groups,
+      dir,
+      '--group',
+      'billing',
+      '--reset-offsets',
+      '--all-topics',
+      '--to-latest',
+      '--execute',
+    ],
   ] as const
   for (const [command, ...args] of refused) {
     const { exitStatus } = await runCommand(command, args, { stdin: 'refused\n' })
     expect(exitStatus, `${command.name} ${args.join(' ')}`).toBe(2)
   }
   await expect(startBroker({ dir, port: 0 })).rejects.toThrow('one of several log directories')
-  const succeeds = async (command: Parameters<typeof runCommand>[0], ...args: string[]): Promise<void> => {
+  const succeeds = async (
+    command: Parameters<typeof runCommand>[0],
+    ...args: string[]
+  ): Promise<void> => {
     const { exitStatus, output } = await runCommand(command, args, { stdin: 'appended\n' })
     expect(exitStatus, output).toBe(0)
   }
   await succeeds(Append, own)
   await succeeds(Import, csv, own)
   await succeeds(Erase, own, '--offset', '3')
-  await succeeds(Restore, ...readdirSync(own).flatMap((name) => (name.startsWith('kafkats-cut-') ? join(own, name) : [])))
+  await succeeds(
+    Restore,
+    ...readdirSync(own).flatMap((name) => (name.startsWith('kafkats-cut-') ? join(own, name) : [])),
+  )
   await succeeds(Erase, own, '--offset', '10')
   await succeeds(Truncate, own, '--to-offset', '11')
   await succeeds(Retain, own, '--config', 'retention.bytes=1000000')
@@ -64,17 +79,38 @@ async function tryWriters(dir: string, own: string, prices: string, other: strin
 test('Kafka starts with every record on a node of which each command has written to one directory', async () => {
   const { first, second } = jbodNode()
   const valuesOf = async (topic: string): Promise<string[]> => {
-    const { stdout } = await runCommand(Read, [first, second, '--topic', topic, '--template', '%s\\n'])
+    const { stdout } = await runCommand(Read, [
+      first,
+      second,
+      '--topic',
+      topic,
+      '--template',
+      '%s\\n',
+    ])
     return stdout.trimEnd().split('\n').sort()
   }
   const before = { orders: await valuesOf('orders'), prices: await valuesOf('prices') }
   expect([before.orders.length, before.prices.length]).toEqual([40, 20])
-  await tryWriters(first, join(first, 'orders-0'), join(first, 'prices-1'), join(second, 'orders-1'))
-  await tryWriters(second, join(second, 'orders-1'), join(second, 'prices-0'), join(first, 'orders-0'))
+  await tryWriters(
+    first,
+    join(first, 'orders-0'),
+    join(first, 'prices-1'),
+    join(second, 'orders-1'),
+  )
+  await tryWriters(
+    second,
+    join(second, 'orders-1'),
+    join(second, 'prices-0'),
+    join(first, 'orders-0'),
+  )
 
   const kafka = await KafkaBroker.over(temporaryFolder(), first, undefined, {
     // The records may be older than retention.ms by now.
-    settings: [`log.dirs=${first},${second}`, 'log.initial.task.delay.ms=86400000', 'group.initial.rebalance.delay.ms=0'],
+    settings: [
+      `log.dirs=${first},${second}`,
+      'log.initial.task.delay.ms=86400000',
+      'group.initial.rebalance.delay.ms=0',
+    ],
   })
   const clients = await KafkaOracle.start('GroupClients')
   atEndOfTest(async () => {
@@ -84,7 +120,14 @@ test('Kafka starts with every record on a node of which each command has written
   await kafka.start()
   for (const [topic, values] of Object.entries(before)) {
     const { bootstrap } = kafka
-    await clients.ask({ cmd: 'start', bootstrap, name: topic, group: topic, topic, protocol: 'consumer' })
+    await clients.ask({
+      cmd: 'start',
+      bootstrap,
+      name: topic,
+      group: topic,
+      topic,
+      protocol: 'consumer',
+    })
     const read = async (): Promise<unknown> =>
       ((await clients.ask({ cmd: 'state', name: topic }))['values'] as string[]).sort()
     await expect.poll(read, { timeout: 90_000, interval: 250 }).toEqual(values)

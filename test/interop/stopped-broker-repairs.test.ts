@@ -50,13 +50,31 @@ const RESETS = [
   { name: 'shift', flags: ['--shift-by', '-3'], offset: 7 },
   { name: 'time', flags: ['--to-datetime', 'TIME'], offset: 10 },
 ].flatMap((reset) =>
-  ['classic', 'consumer'].map((protocol) => ({ ...reset, protocol, group: `${protocol}-${reset.name}` })),
+  ['classic', 'consumer'].map((protocol) => ({
+    ...reset,
+    protocol,
+    group: `${protocol}-${reset.name}`,
+  })),
 )
 
 async function send(topic: string, keys: readonly string[], own: object = {}): Promise<unknown> {
-  const records = keys.map((key) => ({ key: base64(key), value: base64(`${key} ${'x'.repeat(40)}`) }))
-  const how = topic === 'transactions' ? { transactionalId: topic } : { compression: topic === 'events' ? 'none' : topic }
-  const answer = await clients.ask({ cmd: 'send', bootstrap, producer: topic, topic, records, ...how, ...own })
+  const records = keys.map((key) => ({
+    key: base64(key),
+    value: base64(`${key} ${'x'.repeat(40)}`),
+  }))
+  const how =
+    topic === 'transactions'
+      ? { transactionalId: topic }
+      : { compression: topic === 'events' ? 'none' : topic }
+  const answer = await clients.ask({
+    cmd: 'send',
+    bootstrap,
+    producer: topic,
+    topic,
+    records,
+    ...how,
+    ...own,
+  })
   return answer['offsets']
 }
 
@@ -66,15 +84,27 @@ async function consume(topic: string, isolation = 'read_uncommitted'): Promise<C
 }
 
 async function joinGroup(group: string, protocol: string): Promise<void> {
-  const assignor = protocol === 'classic' ? { assignor: 'org.apache.kafka.clients.consumer.RangeAssignor' } : {}
-  await consumers.ask({ cmd: 'start', bootstrap, name: group, group, topic: 'events', protocol, ...assignor })
+  const assignor =
+    protocol === 'classic' ? { assignor: 'org.apache.kafka.clients.consumer.RangeAssignor' } : {}
+  await consumers.ask({
+    cmd: 'start',
+    bootstrap,
+    name: group,
+    group,
+    topic: 'events',
+    protocol,
+    ...assignor,
+  })
 }
 
 async function valuesOf(name: string): Promise<unknown> {
   return (await consumers.ask({ cmd: 'state', name }))['values']
 }
 
-async function succeeds(command: Parameters<typeof runCommand>[0], ...args: string[]): Promise<string> {
+async function succeeds(
+  command: Parameters<typeof runCommand>[0],
+  ...args: string[]
+): Promise<string> {
   const { exitStatus, output } = await runCommand(command, args)
   expect(exitStatus, output).toBe(0)
   return output
@@ -83,7 +113,16 @@ async function succeeds(command: Parameters<typeof runCommand>[0], ...args: stri
 /** Batches of several records with the secret among them, which the Java client of the tests does not make. */
 async function appendBatches(topic: string): Promise<void> {
   const codec = topic === 'transactions' ? 'none' : topic
-  const flags = ['--bootstrap-server', bootstrap, '--topic', topic, '--key-separator', ':', '--compression', codec]
+  const flags = [
+    '--bootstrap-server',
+    bootstrap,
+    '--topic',
+    topic,
+    '--key-separator',
+    ':',
+    '--compression',
+    codec,
+  ]
   const stdin = ['a', SECRET, 'b', 'c', SECRET].map((key) => `${key}:${'y'.repeat(200)}\n`).join('')
   expect(await runCommand(Append, flags, { stdin })).toMatchObject({ exitStatus: 0 })
 }
@@ -97,13 +136,18 @@ async function writeEverything(): Promise<void> {
     await appendBatches(topic)
     // The last batch of the producer, at the end of the active segment.
     await send(topic, ['e', SECRET])
-    for (const isolation of ISOLATIONS) before.set(`${topic} ${isolation}`, await consume(topic, isolation))
+    for (const isolation of ISOLATIONS)
+      before.set(`${topic} ${isolation}`, await consume(topic, isolation))
   }
   await cluster.createTopic('events', [[1]])
-  await send('events', Array.from({ length: 10 }, (_, i) => String(i)))
+  await send(
+    'events',
+    Array.from({ length: 10 }, (_, i) => String(i)),
+  )
   for (const { group, protocol } of RESETS) await joinGroup(group, protocol)
   for (const { group } of RESETS) {
-    const offsets = async (): Promise<unknown> => (await consumers.ask({ cmd: 'offsets', bootstrap, group }))['offsets']
+    const offsets = async (): Promise<unknown> =>
+      (await consumers.ask({ cmd: 'offsets', bootstrap, group }))['offsets']
     await expect.poll(offsets, WITHIN).toEqual({ 'events-0': 10 })
     await consumers.ask({ cmd: 'stop', name: group })
   }
@@ -111,18 +155,36 @@ async function writeEverything(): Promise<void> {
 }
 
 beforeAll(async () => {
-  cluster = await KafkaCluster.start(temporaryFolder(), { brokers: 2, idle: [2], settings: SETTINGS })
-  ;[clients, consumers] = [await KafkaOracle.start('KafkaClients'), await KafkaOracle.start('GroupClients')]
+  cluster = await KafkaCluster.start(temporaryFolder(), {
+    brokers: 2,
+    idle: [2],
+    settings: SETTINGS,
+  })
+  ;[clients, consumers] = [
+    await KafkaOracle.start('KafkaClients'),
+    await KafkaOracle.start('GroupClients'),
+  ]
   const kafka = cluster.broker(1)
   bootstrap = cluster.brokers[0]?.address ?? ''
   root = kafka.root
   await writeEverything()
   const time = String((await consume('events')).records[10]?.timestamp)
   await kafka.stop()
-  for (const topic of TOPICS) await succeeds(Erase, join(root, `${topic}-0`), '--key', SECRET, '--no-backup')
+  for (const topic of TOPICS)
+    await succeeds(Erase, join(root, `${topic}-0`), '--key', SECRET, '--no-backup')
   for (const { group, flags } of RESETS) {
     const goal = flags.map((flag) => (flag === 'TIME' ? time : flag))
-    await succeeds(Groups, root, '--group', group, '--reset-offsets', '--topic', 'events', ...goal, '--execute')
+    await succeeds(
+      Groups,
+      root,
+      '--group',
+      group,
+      '--reset-offsets',
+      '--topic',
+      'events',
+      ...goal,
+      '--execute',
+    )
   }
   await succeeds(Verify, root, '--deep', '--fail-on', 'warning')
   await kafka.start()
@@ -139,27 +201,35 @@ describe.each(TOPICS)('after erase in a topic with %s', (topic) => {
   test('the erased bytes are in no file, compressed or not', async () => {
     const dir = join(root, `${topic}-0`)
     expect(readdirSync(dir).filter((name) => name.endsWith('.log')).length).toBeGreaterThan(1)
-    for (const name of readdirSync(dir)) expect(readFileSync(join(dir, name)).includes(SECRET), name).toBe(false)
+    for (const name of readdirSync(dir))
+      expect(readFileSync(join(dir, name)).includes(SECRET), name).toBe(false)
     expect(await succeeds(Read, dir, '--key', SECRET)).toBe('')
   })
 
-  test.each(ISOLATIONS)('Kafka serves exactly the other records with %s', async (isolation) => {
-    const { records = [], endOffset } = before.get(`${topic} ${isolation}`) ?? {}
-    const others = records.filter(({ key }) => key !== base64(SECRET))
-    expect(others.length).toBeLessThan(records.length)
-    expect(await consume(topic, isolation)).toEqual({ records: others, endOffset })
-  }, 120_000)
+  test.each(ISOLATIONS)(
+    'Kafka serves exactly the other records with %s',
+    async (isolation) => {
+      const { records = [], endOffset } = before.get(`${topic} ${isolation}`) ?? {}
+      const others = records.filter(({ key }) => key !== base64(SECRET))
+      expect(others.length).toBeLessThan(records.length)
+      expect(await consume(topic, isolation)).toEqual({ records: others, endOffset })
+    },
+    120_000,
+  )
 
   test('the producer from before continues', async () => {
-    expect(await send(topic, ['next'])).toEqual([before.get(`${topic} read_uncommitted`)?.endOffset])
+    expect(await send(topic, ['next'])).toEqual([
+      before.get(`${topic} read_uncommitted`)?.endOffset,
+    ])
     expect(cluster.broker(1).output).not.toMatch(/OutOfOrderSequence|UnknownProducerId/)
   }, 120_000)
 
   test('a new follower replicates the partition', async () => {
     await cluster.reassign(topic, [1, 2])
     const batchesAt = (id: number): string[] =>
-      Array.from(batchesOf(join(cluster.broker(id).root, `${topic}-0`)), ({ buffer, sizeInBytes }) =>
-        buffer.toString('hex', 0, sizeInBytes),
+      Array.from(
+        batchesOf(join(cluster.broker(id).root, `${topic}-0`)),
+        ({ buffer, sizeInBytes }) => buffer.toString('hex', 0, sizeInBytes),
       )
     // The leader is read each time, because the marker of the last transaction may still be on its way.
     await vi.waitFor(() => expect(batchesAt(2)).toEqual(batchesAt(1)), WITHIN)
@@ -172,8 +242,12 @@ describe('after a reset', () => {
     for (const { group, protocol } of RESETS) await joinGroup(group, protocol)
   }, 120_000)
 
-  test.each(RESETS)('the consumer of $group continues at offset $offset', async ({ group, offset }) => {
-    const rest = Array.from({ length: 13 - offset }, (_, i) => `${offset + i} ${'x'.repeat(40)}`)
-    await expect.poll(() => valuesOf(group), WITHIN).toEqual(rest)
-  }, 120_000)
+  test.each(RESETS)(
+    'the consumer of $group continues at offset $offset',
+    async ({ group, offset }) => {
+      const rest = Array.from({ length: 13 - offset }, (_, i) => `${offset + i} ${'x'.repeat(40)}`)
+      await expect.poll(() => valuesOf(group), WITHIN).toEqual(rest)
+    },
+    120_000,
+  )
 })

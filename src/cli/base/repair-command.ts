@@ -87,7 +87,13 @@ export abstract class PartitionRepairCommand<R extends RepairResult> extends Rep
   protected async repairOne(
     path: string,
     flags: RepairFlags,
-    { refuse, settings, repair, removesRecords = takesRecords, text = repairText }: PartitionRepair<R>,
+    {
+      refuse,
+      settings,
+      repair,
+      removesRecords = takesRecords,
+      text = repairText,
+    }: PartitionRepair<R>,
   ): Promise<R> {
     const target = repairTarget(path)
     const given = this.optionsOf(flags)

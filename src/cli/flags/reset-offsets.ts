@@ -80,7 +80,14 @@ export function resetRequestOf(
     )
   }
   const scope = topic?.map(parseScope) ?? 'committed'
-  return { groupIds, scope, goal, now, execute: flags.execute === true, brokerIsStopped: flags['broker-is-stopped'] }
+  return {
+    groupIds,
+    scope,
+    goal,
+    now,
+    execute: flags.execute === true,
+    brokerIsStopped: flags['broker-is-stopped'],
+  }
 }
 
 function parseShift(text: string): bigint {

@@ -49,7 +49,8 @@ export function newOffsetOf(
     wanted = offsetBefore + goal.by
   }
   if (path === undefined) return withoutLog(name, wanted, node.absenceOf(place)?.whereabouts)
-  const isOnlyReplica = node.topic(place.topic)?.partitions.get(place.partition)?.replicas.length === 1
+  const isOnlyReplica =
+    node.topic(place.topic)?.partitions.get(place.partition)?.replicas.length === 1
   return inspectLog(path, (log) => {
     // After a crash the checkpoint is behind, and the only replica moves its high watermark to the log end at once.
     if (isOnlyReplica) log.updateHighWatermark(log.logEndOffset)
@@ -59,7 +60,11 @@ export function newOffsetOf(
   })
 }
 
-function withinLog(name: string, offset: bigint, { logStartOffset, highWatermark }: Log): NewOffset {
+function withinLog(
+  name: string,
+  offset: bigint,
+  { logStartOffset, highWatermark }: Log,
+): NewOffset {
   if (offset < logStartOffset) {
     const note = `${name} starts at offset ${logStartOffset}, which is taken in place of ${offset}`
     return { offset: logStartOffset, note }
@@ -107,10 +112,13 @@ function withoutLog(
   if (offset !== undefined && offset >= 0n && whereabouts?.kind === 'other-brokers') {
     return { offset, note: `${absent}, so it was not checked that its log has offset ${offset}` }
   }
-  throw new InvalidArgumentError(`nothing was changed, because ${absent}, and its offsets are not known`, {
-    hint:
-      whereabouts?.kind === 'other-brokers'
-        ? 'give --to-offset; "kafkats offsets" on its broker shows where the log starts and ends'
-        : 'name all log directories of the node, or only the other partitions as --topic TOPIC:0,1',
-  })
+  throw new InvalidArgumentError(
+    `nothing was changed, because ${absent}, and its offsets are not known`,
+    {
+      hint:
+        whereabouts?.kind === 'other-brokers'
+          ? 'give --to-offset; "kafkats offsets" on its broker shows where the log starts and ends'
+          : 'name all log directories of the node, or only the other partitions as --topic TOPIC:0,1',
+    },
+  )
 }

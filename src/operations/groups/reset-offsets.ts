@@ -118,7 +118,9 @@ function planGroup(
     })
   }
   const committed = replay.offsets.ofGroup(groupId)
-  const all = [...committed].flatMap(([topic, own]) => [...own.keys()].map((partition) => ({ topic, partition })))
+  const all = [...committed].flatMap(([topic, own]) =>
+    [...own.keys()].map((partition) => ({ topic, partition })),
+  )
   const partitions =
     scope === 'committed'
       ? all.filter(({ topic, partition }) => named.node.topic(topic)?.partitions.has(partition))
@@ -149,9 +151,12 @@ function homeOf(
 ): PartitionPath {
   const partitions = node.topic(OFFSETS_TOPIC)?.partitions
   if (partitions === undefined) {
-    throw new InvalidArgumentError(`there is no topic ${OFFSETS_TOPIC}: no group was ever used here`, {
-      hint: RUNNING_CLUSTER,
-    })
+    throw new InvalidArgumentError(
+      `there is no topic ${OFFSETS_TOPIC}: no group was ever used here`,
+      {
+        hint: RUNNING_CLUSTER,
+      },
+    )
   }
   const place = { topic: OFFSETS_TOPIC, partition: coordinatorPartition(groupId, partitions.size) }
   const kept = `the group ${groupId} is kept in ${nameOf(place)}`
@@ -211,7 +216,11 @@ function* groupNotes(
 }
 
 /** Appends what a coordinator appends for the OffsetCommit request of an admin client. */
-function commit({ home, offsets }: GroupPlan, level: number | undefined, request: ResetRequest): void {
+function commit(
+  { home, offsets }: GroupPlan,
+  level: number | undefined,
+  request: ResetRequest,
+): void {
   const { now, brokerIsStopped } = request
   const builder = new BatchBuilder({ baseSequence: 0 })
   for (const { groupId, topic, partition, offset } of offsets) {
@@ -236,7 +245,12 @@ function commit({ home, offsets }: GroupPlan, level: number | undefined, request
     writer.log.appendAsLeader(bytes, { leaderEpoch, origin: 'coordinator' })
     writer.log.flush()
     const { logEndOffset } = writer.log
-    writeCheckpointedOffset(diskFileSystem, writer, REPLICATION_OFFSET_CHECKPOINT_NAME, logEndOffset)
+    writeCheckpointedOffset(
+      diskFileSystem,
+      writer,
+      REPLICATION_OFFSET_CHECKPOINT_NAME,
+      logEndOffset,
+    )
   } catch (error) {
     writer.abandon()
     throw error

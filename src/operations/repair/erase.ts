@@ -162,11 +162,15 @@ function consequences({ dir, node }: RepairTarget, { backup, config }: RepairOpt
         : ` (also on ${others.length === 1 ? 'broker' : 'brokers'} ${namesText(others)})`
   return [
     ...(backup
-      ? ['the backup still holds the records: delete it when they must be gone, or erase with --no-backup']
+      ? [
+          'the backup still holds the records: delete it when they must be gone, or erase with --no-backup',
+        ]
       : []),
     `each replica of the partition needs the same command${known}, because brokers do not pass this on`,
     ...(parseLogConfig(config).compact
-      ? ['the topic is compacted: where the newest record of a key is erased, an older one counts again']
+      ? [
+          'the topic is compacted: where the newest record of a key is erased, an older one counts again',
+        ]
       : []),
   ]
 }
@@ -189,7 +193,10 @@ function oldCopies(fs: FileSystem, { dir, shown, node }: RepairTarget): string[]
   const paths = [
     ...backups.map((name) => join(shown, name)),
     ...beside
-      .filter((name) => name.startsWith(`${basename(dir)}.`) && parsePartitionFolder(name)?.suffix !== undefined)
+      .filter(
+        (name) =>
+          name.startsWith(`${basename(dir)}.`) && parsePartitionFolder(name)?.suffix !== undefined,
+      )
       .map((name) => join(shown, '..', name)),
   ]
   if (paths.length === 0) return []

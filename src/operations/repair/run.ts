@@ -140,7 +140,14 @@ export function runRepair(
   }
   const planned = fingerprint(fs, target.dir)
   const overlay = new OverlayFileSystem(fs)
-  const { loaded, logStartOffset, isWanted, isStillDamaged, findings: found, state } = work.plan(overlay)
+  const {
+    loaded,
+    logStartOffset,
+    isWanted,
+    isStillDamaged,
+    findings: found,
+    state,
+  } = work.plan(overlay)
   const findings = [...(loaded ?? []).map((finding) => repairFinding(target, finding)), ...found]
   const recordsRemoved =
     loaded === undefined || isWanted === true
@@ -159,10 +166,12 @@ export function runRepair(
       : work.verifiedLogs?.lastKept(path, size),
   )
   // Read from the overlay before the disk below it changes.
-  const after = state ?? folderState(overlay, target.dir, {
-    logStartOffset,
-    isTiered: hasRemoteOffsets(target, options),
-  })
+  const after =
+    state ??
+    folderState(overlay, target.dir, {
+      logStartOffset,
+      isTiered: hasRemoteOffsets(target, options),
+    })
   const context = { before: fs, after: overlay, ...after, now: options.now }
   const filesChanged = changes.map((change) => ({
     ...changedFile(target, change),

@@ -139,7 +139,10 @@ export function groupsOf(named: NodePaths, now: bigint): GroupsOfRoot {
 }
 
 /** From the log start on. What is damaged is put into `errors`. */
-export function* intactBatches(partition: PartitionPath, errors: KafkatsError[]): Generator<Batch, void> {
+export function* intactBatches(
+  partition: PartitionPath,
+  errors: KafkatsError[],
+): Generator<Batch, void> {
   const walk = new PartitionWalk(readOnlyContext(diskFileSystem, partition.dir), {
     read: 'whole',
     startOffset: rootStateOf(partition)?.logStartOffset ?? 0n,

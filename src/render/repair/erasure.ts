@@ -19,7 +19,9 @@ export function erasureText(result: EraseResult, length: TextLength = {}): strin
 function erasedText({ recordsErased, erasedOffsets, moreRanges, dryRun }: EraseResult): string {
   const shown = erasedOffsets
     .slice(0, MAX_SHOWN_RANGES)
-    .map(({ firstOffset: first, lastOffset: last }) => (first === last ? first : `${first}-${last}`))
+    .map(({ firstOffset: first, lastOffset: last }) =>
+      first === last ? first : `${first}-${last}`,
+    )
   const more = erasedOffsets.length - shown.length + moreRanges
   const isOne = recordsErased === 1
   const verb = dryRun === true ? 'would be' : isOne ? 'was' : 'were'

@@ -98,7 +98,9 @@ function without(batch: Batch, erasure: Erasure): readonly Batch[] {
   if (bytes === undefined) return [batchAt(emptyBatch(batch))]
   const rest = batchAt(bytes)
   // What is left of a message of format 0 or 1 ends with its last record.
-  return rest.lastOffset < lastOffset ? [rest, batchAt(emptyBatch(batch, rest.lastOffset + 1n))] : [rest]
+  return rest.lastOffset < lastOffset
+    ? [rest, batchAt(emptyBatch(batch, rest.lastOffset + 1n))]
+    : [rest]
 }
 
 /** Each batch is good until the next. A rewritten batch gets a new checksum, which must not cover damage. */

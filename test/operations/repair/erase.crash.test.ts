@@ -7,7 +7,11 @@ import { FaultFileSystem } from '../../support/fault-file-system.ts'
 
 const DIR = '/data/events-0'
 const NOW = 1_767_225_600_000n
-const CONFIG = { 'segment.bytes': '600', 'index.interval.bytes': '100', 'segment.index.bytes': '120' }
+const CONFIG = {
+  'segment.bytes': '600',
+  'index.interval.bytes': '100',
+  'segment.index.bytes': '120',
+}
 const PRODUCER = { producerId: 7n, producerEpoch: 0 }
 /** A part of a batch, a whole aborted batch, a whole committed one, and the end of the active segment. */
 const ERASED = [1n, 3n, 4n, 12n, 13n, 22n]
@@ -20,7 +24,8 @@ function filledDisk(): FaultFileSystem {
   const writer = PartitionWriter.open(DIR, { fs, config: CONFIG, now: () => NOW })
   for (let i = 0; i < 8; i++) {
     const builder = new BatchBuilder({ ...PRODUCER, baseSequence: 2 * i, isTransactional: true })
-    for (const key of ['a', 'b']) builder.append(NOW, { key: Buffer.from(key), value: Buffer.from(`value ${i}`) })
+    for (const key of ['a', 'b'])
+      builder.append(NOW, { key: Buffer.from(key), value: Buffer.from(`value ${i}`) })
     writer.log.appendAsLeader(builder.build() ?? Buffer.alloc(0), { leaderEpoch: i >> 2 })
     if (i === 7) break
     const marker = { type: i % 2 === 0 ? 'COMMIT' : 'ABORT', coordinatorEpoch: 0 } as const
@@ -72,24 +77,31 @@ function started(fs: FaultFileSystem): { readonly left: bigint[]; readonly rest:
 
 const BEFORE = started(filledDisk())
 
-test.each([false, true])('a crash at any operation loses no other record (backup: %s)', (backup) => {
-  expect(BEFORE.left).toEqual(ERASED)
-  const fs = filledDisk()
-  const seen = new Set<string>()
-  fs.onOperation = (operation, n, path) => {
-    seen.add(operation)
-    const crashes = [
-      fs.processDeath(),
-      fs.powerLoss({ data: 'none', names: 'all', seed: n }),
-      fs.powerLoss({ data: 'subset', names: 'prefix', seed: n }),
-    ]
-    for (const after of crashes) expect(started(after).rest, `${operation} of ${path}`).toEqual(BEFORE.rest)
-  }
-  erase(fs, backup)
-  fs.onOperation = undefined
-  expect([...seen]).toEqual(expect.arrayContaining(['write', 'sync', 'rename', 'remove']))
-  expect(started(fs.powerLoss({ data: 'none', names: 'none', seed: 0 }))).toEqual({ ...BEFORE, left: [] })
-})
+test.each([false, true])(
+  'a crash at any operation loses no other record (backup: %s)',
+  (backup) => {
+    expect(BEFORE.left).toEqual(ERASED)
+    const fs = filledDisk()
+    const seen = new Set<string>()
+    fs.onOperation = (operation, n, path) => {
+      seen.add(operation)
+      const crashes = [
+        fs.processDeath(),
+        fs.powerLoss({ data: 'none', names: 'all', seed: n }),
+        fs.powerLoss({ data: 'subset', names: 'prefix', seed: n }),
+      ]
+      for (const after of crashes)
+        expect(started(after).rest, `${operation} of ${path}`).toEqual(BEFORE.rest)
+    }
+    erase(fs, backup)
+    fs.onOperation = undefined
+    expect([...seen]).toEqual(expect.arrayContaining(['write', 'sync', 'rename', 'remove']))
+    expect(started(fs.powerLoss({ data: 'none', names: 'none', seed: 0 }))).toEqual({
+      ...BEFORE,
+      left: [],
+    })
+  },
+)
 
 test('after a failure of any operation, the same command finishes the work', () => {
   const counted = filledDisk()

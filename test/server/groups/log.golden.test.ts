@@ -1,7 +1,12 @@
 import { afterEach, expect, it } from 'vitest'
 import { readGroupRecord, writeGroupRecord } from '../../../src/protocol/coordinator-record.ts'
 import { Log } from '../../../src/storage/index.ts'
-import { committedOffset, groupRecord, groupTombstone, loadGroup } from '../../../src/server/groups/records.ts'
+import {
+  committedOffset,
+  groupRecord,
+  groupTombstone,
+  loadGroup,
+} from '../../../src/server/groups/records.ts'
 import { BrokerConfig } from '../../../src/server/config/broker-config.ts'
 import { GroupLog, OFFSETS_TOPIC } from '../../../src/server/groups/log.ts'
 import type { CoordinatorRecord } from '../../../src/protocol/coordinator-record.ts'
