@@ -42,7 +42,7 @@ import { ATTRIBUTES_POSITION, CRC_POSITION } from '../../../src/records/layout.t
 import { BROKER_CONFIGS } from '../../../src/server/config/broker-config-table.ts'
 import { RESOURCE_TYPES } from '../../../src/server/config/resource.ts'
 import { TOPIC_CONFIGS } from '../../../src/server/config/topic-config-table.ts'
-import { coordinatorPartition } from '../../../src/server/coordinator/partition.ts'
+import { coordinatorPartition } from '../../../src/internal-topics/coordinator-partition.ts'
 import {
   accepted,
   batchOf,
