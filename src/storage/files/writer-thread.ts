@@ -97,7 +97,7 @@ export class WriterThread implements Writer {
     // Several write at the same time, so none loses by the hand-over.
     if (this.#begun.length > 0) this.#takeAllFor(CROWD_MS)
     const isBusy = this.#isBusy(now, length)
-    if (now >= this.#takesAllUntilMs && !(isBusy && this.#hasTooManySegments(length))) return false
+    if (now >= this.#takesAllUntilMs && !(isBusy && this.#isCrowded(length))) return false
     if (this.#idle === undefined) this.#tryToStart()
     // It may be ready by the time that a large one has its turn.
     return this.#isReady || length > PIECE_BYTES
@@ -110,7 +110,7 @@ export class WriterThread implements Writer {
     return now < this.#busyUntilMs
   }
 
-  #hasTooManySegments(length: number): boolean {
+  #isCrowded(length: number): boolean {
     if (this.#bytesThisTurn === 0) setImmediate(() => (this.#bytesThisTurn = 0))
     this.#bytesThisTurn += length
     return this.#bytesThisTurn >= CROWDED_BYTES
