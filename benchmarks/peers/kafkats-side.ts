@@ -174,17 +174,18 @@ function appendRecords({ dir, bytes: goal, recordSize }: Command): object {
   const values = valuesOf(recordSize)
   const log = Log.open(dir)
   const batchBytes = Math.max(BATCH_BYTES, recordSize + BATCH_OVERHEAD_BYTES)
+  // Used again for every batch, as on Kafka's side.
+  const memory = Buffer.allocUnsafe(batchBytes)
   const limit = goal - batchBytes
   let bytes = 0
   let next = 0
   const told = startClock()
   while (bytes < limit) {
     const timestamp = BigInt(Date.now())
-    const builder = new BatchBuilder()
-    for (;;) {
-      const record = { key: null, value: values[next] ?? null }
-      if (builder.sizeWith(timestamp, record) > batchBytes) break
-      builder.append(timestamp, record)
+    const builder = new BatchBuilder({ memory })
+    while (
+      builder.appendWithin(batchBytes, timestamp, { key: null, value: values[next] ?? null })
+    ) {
       next = next + 1 === values.length ? 0 : next + 1
     }
     const batch = builder.build()

@@ -1,7 +1,6 @@
-import { MAX_INT64, MIN_INT64 } from '../bytes/limits.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import { crc32c } from '../bytes/checksum.ts'
-import { int64ToNumber } from '../bytes/int64.ts'
+import { int64ToNumber, putInt64 } from '../bytes/int64.ts'
 import {
   NO_PARTITION_LEADER_EPOCH,
   NO_PRODUCER_EPOCH,
@@ -55,7 +54,10 @@ export interface BatchBuilderOptions {
    * producers; then they must come back from an export. The largest timestamp of the batch is never below -1, as in Kafka's log.
    */
   readonly allowsBefore1970?: boolean | undefined
-  /** What the batch is built in, from its start and for as long as it fits. It is the builder's from then on. */
+  /**
+   * What the batch is built in, from its start and for as long as it fits. `build` returns a view of it, so it can be given to the
+   * next builder once the batch is appended. That saves an allocation for each batch.
+   */
   readonly memory?: Buffer | undefined
 }
 
@@ -75,15 +77,15 @@ export interface BatchHeaderFields {
 
 /** Writes the 61 bytes of a v2 header before the records in `batch` (which it spans whole), CRC included. */
 export function writeRecordBatchHeader(batch: Buffer, fields: BatchHeaderFields): void {
-  batch.writeBigInt64BE(fields.baseOffset, OFFSET_POSITION)
+  putInt64(batch, OFFSET_POSITION, fields.baseOffset)
   batch.writeInt32BE(batch.length - LOG_OVERHEAD_BYTES, SIZE_POSITION)
   batch.writeInt32BE(fields.partitionLeaderEpoch, PARTITION_LEADER_EPOCH_POSITION)
   batch.writeInt8(MAGIC_VALUE_V2, MAGIC_POSITION)
   batch.writeInt16BE(fields.attributes, ATTRIBUTES_POSITION)
   batch.writeInt32BE(fields.lastOffsetDelta, LAST_OFFSET_DELTA_POSITION)
-  batch.writeBigInt64BE(fields.baseTimestamp, BASE_TIMESTAMP_POSITION)
-  batch.writeBigInt64BE(fields.maxTimestamp, MAX_TIMESTAMP_POSITION)
-  batch.writeBigInt64BE(fields.producerId, PRODUCER_ID_POSITION)
+  putInt64(batch, BASE_TIMESTAMP_POSITION, fields.baseTimestamp)
+  putInt64(batch, MAX_TIMESTAMP_POSITION, fields.maxTimestamp)
+  putInt64(batch, PRODUCER_ID_POSITION, fields.producerId)
   batch.writeInt16BE(fields.producerEpoch, PRODUCER_EPOCH_POSITION)
   batch.writeInt32BE(fields.baseSequence, BASE_SEQUENCE_POSITION)
   batch.writeInt32BE(fields.recordsCount, RECORDS_COUNT_POSITION)
@@ -95,10 +97,14 @@ const BIGINT_OPTIONS = ['baseOffset', 'logAppendTime', 'producerId', 'deleteHori
 /** Timestamp deltas within this are written as int32, which needs no bigint. */
 const DELTA_WITHOUT_BIGINT = 0x40000000
 
-/** A new builder sets aside what the last batch took: batches come in runs of about one size, and growing costs copies. */
+/**
+ * A builder sets aside an eighth more than the last batch took. Batches come in runs of about one size, and a buffer that is a few
+ * bytes too small costs two copies: one to grow, and one to give up what is then unused.
+ */
 const LEAST_CAPACITY = 1024
 const MAX_CAPACITY = 1024 * 1024
 let nextCapacity = LEAST_CAPACITY
+const NO_MEMORY = Buffer.alloc(0)
 
 /**
  * Records in, one encoded v2 batch out, byte for byte as Kafka's own builder makes it (compressed payloads: as far as
@@ -141,7 +147,7 @@ export class BatchBuilder {
     this.#options = options
     this.#baseOffset = options.baseOffset ?? 0n
     if (options.deleteHorizonMs !== undefined) this.#setBaseTimestamp(options.deleteHorizonMs)
-    this.#buffer = options.memory ?? Buffer.allocUnsafeSlow(nextCapacity)
+    this.#buffer = options.memory ?? NO_MEMORY
   }
 
   #setBaseTimestamp(timestamp: bigint): void {
@@ -188,10 +194,18 @@ export class BatchBuilder {
    * @throws InvalidArgumentError for an argument of the wrong type; the batch stays as it was
    */
   append(timestamp: bigint, record: NewRecord): void {
+    this.appendWithin(Infinity, timestamp, record)
+  }
+
+  /**
+   * {@link append}, unless the batch has records and would become larger than `maxBytes` before compression.
+   * @returns whether the record was added
+   */
+  appendWithin(maxBytes: number, timestamp: bigint, record: NewRecord): boolean {
     const ms = checkedTimestamp(timestamp, this.#options)
     const offsetDelta = this.#lastOffsetDelta + 1
     if (offsetDelta > MAX_OFFSET_DELTA) throw this.#doesNotFit(this.#lastOffset + 1n)
-    this.#append(offsetDelta, ms, timestamp, checkedRecord(record))
+    return this.#append(offsetDelta, ms, timestamp, checkedRecord(record), maxBytes)
   }
 
   /** Adds a record with an offset above the last one's, at most 2^31-1 above the batch's base. */
@@ -203,7 +217,7 @@ export class BatchBuilder {
     }
     const offsetDelta = Number(offset - this.#baseOffset)
     if (offsetDelta < 0 || offsetDelta > MAX_OFFSET_DELTA) throw this.#doesNotFit(offset)
-    this.#append(offsetDelta, ms, timestamp, checkedRecord(record))
+    this.#append(offsetDelta, ms, timestamp, checkedRecord(record), Infinity)
   }
 
   get #lastOffset(): bigint {
@@ -215,12 +229,20 @@ export class BatchBuilder {
   }
 
   /** Runs for every record: numbers only, unless a timestamp is far from the others. */
-  #append(offsetDelta: number, ms: number, timestamp: bigint, record: RecordInput): void {
+  #append(
+    offsetDelta: number,
+    ms: number,
+    timestamp: bigint,
+    record: RecordInput,
+    maxBytes: number,
+  ): boolean {
     if (this.#baseTimestamp === undefined) this.#setBaseTimestamp(timestamp)
     const timestampDelta = this.#timestampDelta(ms, timestamp)
     const bodySize = sizeOfRecordBody(offsetDelta, timestampDelta, record)
     const at = this.#length
-    this.#reserve(sizeOfRecord(bodySize))
+    const size = sizeOfRecord(bodySize)
+    if (at + size > maxBytes && this.#count > 0) return false
+    this.#reserve(size)
     this.#length = encodeRecord(this.#buffer, at, bodySize, offsetDelta, timestampDelta, record)
     this.#count++
     this.#lastOffsetDelta = offsetDelta
@@ -229,13 +251,17 @@ export class BatchBuilder {
       this.#maxMs = ms
       this.#maxTimestamp = timestamp
     }
+    return true
   }
 
   #reserve(bytes: number): void {
     const needed = this.#length + bytes
     if (needed <= this.#buffer.length && !this.#isGivenAway) return
-    const grown = Buffer.allocUnsafeSlow(Math.max(needed, this.#buffer.length * 2))
-    this.#buffer.copy(grown, 0, 0, this.#length)
+    const isFirst = this.#count === 0
+    const grown = Buffer.allocUnsafeSlow(
+      Math.max(needed, isFirst ? nextCapacity : this.#buffer.length * 2),
+    )
+    if (!isFirst) this.#buffer.copy(grown, 0, 0, this.#length)
     this.#buffer = grown
     this.#isGivenAway = false
   }
@@ -283,15 +309,19 @@ export class BatchBuilder {
       baseSequence: options.baseSequence ?? NO_SEQUENCE,
       recordsCount: this.#count,
     })
-    nextCapacity = Math.min(Math.max(this.#length, LEAST_CAPACITY), MAX_CAPACITY)
+    nextCapacity = Math.min(
+      Math.max(this.#length + (this.#length >> 3), LEAST_CAPACITY),
+      MAX_CAPACITY,
+    )
     return batch
   }
 
-  /** The encoded bytes in a buffer that nothing else writes to: this one's, if little of it is unused. */
+  /** The encoded bytes in a buffer that nothing else writes to: this one's, if it was given or little of it is unused. */
   #ownBytes(): Buffer {
     const bytes = this.#buffer.subarray(0, this.#length)
     const isTight = this.#length >= this.#buffer.length - (this.#buffer.length >> 2)
-    if (!isTight || this.#isGivenAway) return Buffer.from(bytes)
+    if (!(isTight || this.#buffer === this.#options.memory) || this.#isGivenAway)
+      return Buffer.from(bytes)
     this.#isGivenAway = true
     return bytes
   }
@@ -300,13 +330,14 @@ export class BatchBuilder {
 /** `timestamp` as a number, rounded beyond 2^53. */
 function checkedTimestamp(timestamp: bigint, options: BatchBuilderOptions): number {
   checkBigint(timestamp, 'a timestamp')
-  if (timestamp < NO_TIMESTAMP && options.allowsBefore1970 !== true) {
-    throw new InvalidArgumentError(`a timestamp is ${timestamp}; it may be -1 (none) or above`)
-  }
-  if (timestamp > MAX_INT64 || timestamp < MIN_INT64) {
+  if (BigInt.asIntN(64, timestamp) !== timestamp) {
     throw new InvalidArgumentError(`a timestamp is ${timestamp}, which does not fit 64 bits`)
   }
-  return int64ToNumber(timestamp)
+  const ms = int64ToNumber(timestamp)
+  if (ms < -1 && options.allowsBefore1970 !== true) {
+    throw new InvalidArgumentError(`a timestamp is ${timestamp}; it may be -1 (none) or above`)
+  }
+  return ms
 }
 
 /** The batch of one transaction marker: 78 bytes, as a coordinator sends it. */

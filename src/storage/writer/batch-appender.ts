@@ -44,10 +44,15 @@ export interface BatchAppenderOptions {
 /** The most that may wait to be written together. More would only take the batches out of the processor's caches. */
 const GATHERED_BYTES = 256 * 1024
 
+/** The memory of larger batches is not kept: most of it may never be needed. */
+const MAX_REUSED_BYTES = 1024 * 1024
+
 /** A batch that waits to be appended. */
 interface ReadyBatch extends LogAppend {
   /** Of records; undefined if only the offsets show it. */
   readonly count: number | undefined
+  /** What it was built in. */
+  readonly memory?: Buffer | undefined
 }
 
 /**
@@ -63,6 +68,9 @@ export class BatchAppender {
   #firstOffset: bigint | null = null
   #lastOffset: bigint | null = null
   #builder: BatchBuilder | undefined
+  #memory: Buffer | undefined
+  /** The memory of batches that are in the log. A new buffer for each batch keeps the garbage collector busy. */
+  readonly #spare: Buffer[] = []
   #ready: ReadyBatch[] = []
   #readyBytes = 0
   #nextSequence: number
@@ -100,17 +108,19 @@ export class BatchAppender {
 
   /** Adds a record, and appends the batch before it if that is full. */
   add(timestamp: bigint, record: RecordInput): void {
-    const pending = this.#builder
-    if (pending !== undefined && pending.sizeWith(timestamp, record) > this.#options.batchBytes) {
+    const { batchBytes } = this.#options
+    let builder = (this.#builder ??= this.#newBuilder())
+    if (!builder.appendWithin(batchBytes, timestamp, record)) {
       this.#finishBatch()
+      builder = this.#builder = this.#newBuilder()
+      builder.append(timestamp, record)
     }
-    const builder = (this.#builder ??= this.#newBuilder())
-    builder.append(timestamp, record)
-    if (builder.uncompressedSize >= this.#options.batchBytes) this.#finishBatch()
+    if (builder.uncompressedSize >= batchBytes) this.#finishBatch()
   }
 
   #newBuilder(): BatchBuilder {
-    const { compressionType, producer } = this.#options
+    const { batchBytes, compressionType, producer } = this.#options
+    if (batchBytes <= MAX_REUSED_BYTES) this.#memory = this.#spare.pop() ?? Buffer.allocUnsafeSlow(batchBytes)
     const { config } = this.#log
     const levels: Partial<Record<CompressionType, number>> = {
       gzip: config.compressionGzipLevel,
@@ -118,6 +128,7 @@ export class BatchAppender {
       zstd: config.compressionZstdLevel,
     }
     return new BatchBuilder({
+      memory: this.#memory,
       allowsBefore1970: true,
       compressionType,
       compressionLevel: levels[compressionType],
@@ -140,7 +151,7 @@ export class BatchAppender {
     const bytes = builder?.build()
     if (builder === undefined || bytes === undefined) return
     this.#nextSequence = incrementSequence(this.#nextSequence, builder.count)
-    this.#append({ bytes, count: builder.count })
+    this.#append({ bytes, count: builder.count, memory: this.#memory })
   }
 
   /** Appends one batch as it came. Its header is overwritten; as a follower it keeps its offsets and epoch. */
@@ -191,6 +202,7 @@ export class BatchAppender {
       }
       this.#appended(outcome.info, ready[index]?.count)
     }
+    for (const { memory } of ready) if (memory !== undefined) this.#spare.push(memory)
   }
 
   #appended(info: AppendInfo, count: number | undefined): void {
