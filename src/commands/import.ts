@@ -1,5 +1,6 @@
 import { Args, Flags } from '@oclif/core'
 import { AppendCommand, type AppendResult } from '../cli/base/append-command.ts'
+import type { ErrorJson } from '../cli/errors.ts'
 import {
   appendTargetOf,
   batchFlags,
@@ -11,13 +12,14 @@ import { clusterFlags } from '../cli/flags/cluster.ts'
 import { nowOf } from '../cli/flags/common.ts'
 import { importFlags, importOptionsOf } from '../cli/flags/import.ts'
 import { withProgress } from '../cli/progress.ts'
-import { countRecords, dryRunFileSystem, recordCountOf } from '../operations/append/dry-run.ts'
+import { countRecords, dryRunFileSystem } from '../operations/append/dry-run.ts'
 import { recordFeed } from '../operations/append/feed.ts'
 import { partitionerOf } from '../operations/append/partitioner.ts'
 import { openImport } from '../operations/input/import.ts'
 import { plural } from '../render/format.ts'
 
-export type ImportResult = AppendResult | { readonly dryRun: true; readonly records: number }
+export type ImportResult =
+  AppendResult | { readonly dryRun: true; readonly records: number } | { readonly error: ErrorJson }
 
 export default class Import extends AppendCommand<ImportResult> {
   static override enableJsonFlag = true
@@ -88,22 +90,29 @@ and is reported, and the exit status is 1.`
         onNote,
       })
       if (target.kind !== 'cluster') {
-        const folderOptions = folderOptionsOf('import', flags)
-        if (!flags['dry-run']) return this.appendTo(target, flags, partitioner, folderOptions, feed)
-        const dryOptions = { ...folderOptions, fs: dryRunFileSystem() }
-        return recordCountOf(await this.appendTo(target, flags, partitioner, dryOptions, feed))
+        const fs = flags['dry-run'] ? dryRunFileSystem() : undefined
+        return this.appendTo(
+          target,
+          flags,
+          partitioner,
+          { ...folderOptionsOf('import', flags), fs },
+          feed,
+        )
       }
       if (flags['dry-run']) {
-        this.note(
-          'a dry run checks the input only; it does not ask the cluster what it would refuse',
-        )
+        this.note('a dry run checks only the input; it does not ask the cluster')
         return countRecords(feed)
       }
       const { appendToTopic } = await import('../client/append.ts')
       const topicOptions = topicOptionsOf(flags, target.cluster, partitioner)
       return appendToTopic(target.cluster, topicOptions, feed)
     }).finally(input.close)
-    return typeof outcome === 'number' ? this.#reportDryRun(outcome) : this.report(outcome)
+    if (typeof outcome === 'number') return this.#reportDryRun(outcome)
+    if (!flags['dry-run']) return this.report(outcome)
+    if (outcome.failure !== undefined) return { error: this.reportFailure(outcome.failure) }
+    return this.#reportDryRun(
+      [outcome.totals].flat().reduce((sum, { records }) => sum + records, 0),
+    )
   }
 
   #reportDryRun(records: number): ImportResult {

@@ -46,15 +46,19 @@ export abstract class AppendCommand<R = AppendResult> extends BaseCommand<R> {
     return outcome
   }
 
-  /** Prints the totals, then the error. A refused append ends with status 1, not with that of damaged data. */
+  /** Prints the totals, then the error. */
   protected report({ totals, failure }: AppendOutcome<AppendedTotals>): AppendResult {
     this.print(`${appendText(totals)}\n`)
-    if (failure === undefined) return totals
+    return failure === undefined ? totals : { error: this.reportFailure(failure), result: totals }
+  }
+
+  /** A refused append ends with status 1, not with that of damaged data. */
+  protected reportFailure(failure: unknown): ErrorJson {
     const status = exitStatusFor(failure)
     const isInput = status === EXIT.corrupt && !(failure instanceof LossNotAcceptedError)
     const ending = isInput ? EXIT.failed : status
     if (this.jsonEnabled()) this.setExitStatus(ending)
     else this.reportError(failure, ending)
-    return { error: errorToJson(failure), result: totals }
+    return errorToJson(failure)
   }
 }

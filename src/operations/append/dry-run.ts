@@ -8,7 +8,7 @@ import {
   type OpenMode,
   OverlayFileSystem,
 } from '../../storage/index.ts'
-import type { AppendedTotals, AppendOutcome, RecordFeed } from './sink.ts'
+import type { RecordFeed } from './sink.ts'
 
 /**
  * The disk for an append that changes nothing. The append itself runs on it, so it refuses what the real one would. Changes stay
@@ -16,12 +16,6 @@ import type { AppendedTotals, AppendOutcome, RecordFeed } from './sink.ts'
  */
 export function dryRunFileSystem(): FileSystem {
   return new WithoutBatches(new OverlayFileSystem(diskFileSystem))
-}
-
-/** How many records a dry run has appended. Throws what ended it early. */
-export function recordCountOf({ totals, failure }: AppendOutcome<AppendedTotals>): number {
-  if (failure !== undefined) throw failure as Error
-  return [totals].flat().reduce((sum, { records }) => sum + records, 0)
 }
 
 /** Reads all records of a feed and keeps none of them. */

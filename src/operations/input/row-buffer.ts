@@ -2,6 +2,7 @@ import { grownBuffer } from '../../bytes/grown-buffer.ts'
 import { Views } from './views.ts'
 
 const QUOTE = 0x22
+const ZERO = 0x30
 const CAPACITY = 64 * 1024
 
 /** What JSON writes for each byte that it escapes. */
@@ -42,11 +43,23 @@ export class RowBuffer {
     this.length = at
   }
 
+  /** The whole part of a number below 2^31, with zeros before it up to `width` digits. */
+  digits(value: number, width: number): void {
+    let count = 1
+    for (let power = 10; power <= value || count < width; power *= 10) count++
+    const target = this.reserve(count)
+    for (let at = this.length + count - 1, rest = value | 0; at >= this.length; at--) {
+      target[at] = ZERO + (rest % 10)
+      rest = (rest / 10) | 0
+    }
+    this.length += count
+  }
+
   bytes(source: Uint8Array): void {
     const target = this.reserve(source.length)
     const at = this.length
-    // A call of `set` takes as long as a loop over some twenty bytes.
-    if (source.length > 20) target.set(source, at)
+    // A call of `set` takes as long as a loop over some ten bytes.
+    if (source.length > 10) target.set(source, at)
     else for (let i = 0; i < source.length; i++) target[at + i] = source[i] ?? 0
     this.length = at + source.length
   }
@@ -56,11 +69,12 @@ export class RowBuffer {
     let target = this.reserve(end - start + 2)
     let at = this.length
     let allBits = 0
+    const isEscaped = IS_ESCAPED
     target[at++] = QUOTE
     for (let i = start; i < end; i++) {
       const byte = source[i] ?? 0
       allBits |= byte
-      if (IS_ESCAPED[byte] === 0) {
+      if (isEscaped[byte] === 0) {
         target[at++] = byte
         continue
       }

@@ -120,7 +120,8 @@ export class BatchAppender {
 
   #newBuilder(): BatchBuilder {
     const { batchBytes, compressionType, producer } = this.#options
-    if (batchBytes <= MAX_REUSED_BYTES) this.#memory = this.#spare.pop() ?? Buffer.allocUnsafeSlow(batchBytes)
+    if (batchBytes <= MAX_REUSED_BYTES)
+      this.#memory = this.#spare.pop() ?? Buffer.allocUnsafeSlow(batchBytes)
     const { config } = this.#log
     const levels: Partial<Record<CompressionType, number>> = {
       gzip: config.compressionGzipLevel,

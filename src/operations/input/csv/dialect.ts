@@ -121,10 +121,9 @@ function afterPreamble(
 
 /** Reasons to prefer one delimiter to another, the strongest first. The lower number is better. */
 const FAULTS: readonly ((dialect: CsvDialect) => number)[] = [
-  (dialect) => Number(misfitsOf(dialect) * 2 > dialect.rows.length),
+  misfitsOf,
   // A wrong delimiter may take the real header for a title, and then finds itself in the data.
   ({ titles }) => titles.length,
-  misfitsOf,
   ({ rows }) => rows.reduce((sum, row) => sum + row.bareQuotes, 0),
   // "Price, net" is a name, and a tab is hardly part of one.
   (dialect) => Number(dialect.rows[0]?.cells.slice(1).some((name) => name.startsWith(' '))),

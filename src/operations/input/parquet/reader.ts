@@ -18,7 +18,8 @@ import { Table, type TableOptions } from '../table.ts'
 import { CODECS } from './codecs.ts'
 import { ColumnCursor, type ReadBytes } from './column.ts'
 import { type Field, fieldOf } from './fields.ts'
-import { FineTime, isText, writeJson } from './values.ts'
+import { FineTime } from './times.ts'
+import { isText, writeJson } from './values.ts'
 
 const MAGIC = 'PAR1'
 /** After so many rows the batches are appended and signals are handled. */
@@ -189,8 +190,7 @@ class ParquetRows implements Row {
     const value = this.#values[column]
     if (value instanceof Uint8Array) return value
     if (value instanceof JsonValue) return value.bytes
-    if (typeof value === 'string') return Buffer.from(value)
-    if (value instanceof FineTime) return Buffer.from(value.text)
+    if (typeof value === 'string' || value instanceof FineTime) return Buffer.from(value.toString())
     const start = this.#buffer.length
     writeJson(this.#buffer, value)
     return this.#buffer.since(start)

@@ -1,10 +1,12 @@
-import type { DecodedArray, ParquetParsers, SchemaElement } from 'hyparquet'
+import type { ParquetParsers, SchemaElement } from 'hyparquet'
 import { convert, DEFAULT_PARSERS } from 'hyparquet/src/convert.js'
 import { isUtf8 } from 'node:buffer'
+import { int64ToNumber } from '../../../bytes/int64.ts'
 import { compactJson } from '../../../text/compact-json.ts'
 import { JsonValue, jsonTextOf } from '../../decode/json-text.ts'
 import { asBuffer } from '../encoding.ts'
 import type { RowBuffer } from '../row-buffer.ts'
+import { dateText, FineTime } from './times.ts'
 
 /**
  * The values of Parquet with all their digits, and their JSON. The library makes doubles of decimals and milliseconds of all times,
@@ -13,11 +15,9 @@ import type { RowBuffer } from '../row-buffer.ts'
 
 export type ColumnDecoder = Parameters<typeof convert>[1]
 
-const DAY_SECONDS = 86_400
+const QUOTE = 0x22
 /** The day 1970-01-01 in the times of 96 bits that Impala and Spark write. */
 const JULIAN_1970 = 2_440_588n
-/** A Date has no more days before or after 1970. */
-const MAX_DAYS = 100_000_000
 
 /** A decimal, as its digits. */
 export class Decimal {
@@ -30,32 +30,6 @@ export class Decimal {
   }
 }
 
-/** A time that is finer than milliseconds. */
-export class FineTime {
-  readonly #count: bigint
-  readonly #digits: 6 | 9
-  readonly #isUtc: boolean
-
-  /** @param count microseconds (6 digits) or nanoseconds (9) since 1970 */
-  constructor(count: bigint, digits: 6 | 9, isUtc: boolean) {
-    this.#count = count
-    this.#digits = digits
-    this.#isUtc = isUtc
-  }
-
-  get milliseconds(): bigint {
-    return floorDivide(this.#count, this.#digits === 6 ? 1000n : 1_000_000n)
-  }
-
-  /** ISO 8601. A number would lose digits in most programs that read JSON. */
-  get text(): string {
-    const perSecond = this.#digits === 6 ? 1_000_000n : 1_000_000_000n
-    const seconds = floorDivide(this.#count, perSecond)
-    const fraction = String(Number(this.#count - seconds * perSecond)).padStart(this.#digits, '0')
-    return `${secondText(Number(seconds))}.${fraction}${this.#isUtc ? 'Z' : ''}`
-  }
-}
-
 /** The entries of a map, which may have a key twice. */
 export class Entries {
   readonly entries: readonly (readonly [key: unknown, value: unknown])[]
@@ -65,51 +39,28 @@ export class Entries {
   }
 }
 
-function floorDivide(value: bigint, divisor: bigint): bigint {
-  return (value < 0n ? value - divisor + 1n : value) / divisor
-}
-
-let lastSecond = { second: NaN, text: '' }
-
-/** Rows are often in the order of time, so the last text is kept. */
-function secondText(second: number): string {
-  if (second === lastSecond.second) return lastSecond.text
-  const days = Math.floor(second / DAY_SECONDS)
-  const clock = new Date((second - days * DAY_SECONDS) * 1000).toISOString().slice(10, 19)
-  lastSecond = { second, text: dateText(days) + clock }
-  return lastSecond.text
-}
-
-/** DuckDB stores its infinite dates and times as the largest numbers. */
-function dateText(days: number): string {
-  if (Math.abs(days) > MAX_DAYS) return days < 0 ? '-infinity' : 'infinity'
-  return new Date(days * DAY_SECONDS * 1000).toISOString().slice(0, -'T00:00:00.000Z'.length)
-}
-
 /** Inside a VARIANT the library decodes the values, and knows only its own types. */
 export const VARIANT_PARSERS: ParquetParsers = {
   ...DEFAULT_PARSERS,
   timestampFromMilliseconds: (ms) => ms,
-  timestampFromMicroseconds: (count) => new FineTime(count, 6, false).text,
-  timestampFromNanoseconds: (count) => new FineTime(count, 9, false).text,
+  timestampFromMicroseconds: (count) => new FineTime(count, 6, false).toString(),
+  timestampFromNanoseconds: (count) => new FineTime(count, 9, false).toString(),
   dateFromDays: dateText,
 }
 
-/** Turns what a column stores into values, in two steps of which a type needs one. */
-export interface Conversion {
-  readonly ofPage: (stored: DecodedArray) => DecodedArray
-  readonly ofValue?: ((stored: unknown) => unknown) | undefined
+/** Turns what a column stores into its value; undefined if that is the value already. */
+export function conversionOf(decoder: ColumnDecoder): ((stored: unknown) => unknown) | undefined {
+  const { element, schemaPath } = decoder
+  const isInVariant = schemaPath.some((node) => node.element.logical_type?.type === 'VARIANT')
+  const own = isInVariant ? undefined : ownConversionOf(element)
+  if (own !== undefined) return own as (stored: unknown) => unknown
+  const types = [element.converted_type, element.logical_type?.type]
+  const isOfLibrary = isInVariant || types.some((type) => LIBRARY_TYPES.includes(type ?? ''))
+  const library = { ...decoder, parsers: VARIANT_PARSERS }
+  return isOfLibrary ? (stored): unknown => convert([stored], library)[0] : undefined
 }
 
-export function conversionOf(decoder: ColumnDecoder): Conversion {
-  const { element, schemaPath } = decoder
-  if (schemaPath.some((node) => node.element.logical_type?.type === 'VARIANT')) {
-    return { ofPage: (stored) => convert(stored, { ...decoder, parsers: VARIANT_PARSERS }) }
-  }
-  const ofValue = ownConversionOf(element) as Conversion['ofValue']
-  const isStored = ofValue !== undefined || isText(element) || timeUnitOf(element) === 'MILLIS'
-  return { ofPage: isStored ? (stored) => stored : (stored) => convert(stored, decoder), ofValue }
-}
+const LIBRARY_TYPES = ['UUID', 'FLOAT16', 'GEOMETRY', 'GEOGRAPHY']
 
 export function isText({
   converted_type: converted,
@@ -148,7 +99,11 @@ function ownConversionOf(element: SchemaElement): ((stored: never) => unknown) |
   }
   if (is('DATE')) return dateText
   if (is('INTERVAL')) return intervalOf
-  if (is('BSON')) return (stored: Uint8Array) => stored
+  const isUnsigned =
+    converted?.startsWith('UINT_') ?? (logical?.type === 'INTEGER' && !logical.isSigned)
+  if (isUnsigned)
+    return (stored: bigint | number) =>
+      typeof stored === 'bigint' ? BigInt.asUintN(64, stored) : stored >>> 0
   return is('JSON') ? (stored: Uint8Array) => new JsonValue(asBuffer(stored)) : undefined
 }
 
@@ -170,11 +125,17 @@ function intervalOf(stored: Uint8Array): unknown {
 export function writeJson(target: RowBuffer, value: unknown): void {
   if (typeof value !== 'object' || value === null) {
     if (typeof value === 'string') target.jsonString(Buffer.from(value))
+    else if (typeof value === 'number') writeNumber(target, value)
+    else if (typeof value === 'bigint' && BigInt.asIntN(32, value) === value)
+      writeNumber(target, int64ToNumber(value))
     else target.ascii(jsonTextOf(value))
   } else if (value instanceof Uint8Array) writeBytes(target, value)
   else if (value instanceof Decimal) target.ascii(value.text)
-  else if (value instanceof FineTime) target.ascii(`"${value.text}"`)
-  else if (value instanceof JsonValue) {
+  else if (value instanceof FineTime) {
+    target.byte(QUOTE)
+    value.write(target)
+    target.byte(QUOTE)
+  } else if (value instanceof JsonValue) {
     const json = isUtf8(value.bytes) ? compactJson(value.bytes) : undefined
     if (json === undefined) writeBytes(target, value.bytes)
     else target.bytes(json)
@@ -186,6 +147,19 @@ export function writeJson(target: RowBuffer, value: unknown): void {
     }
     target.ascii(']')
   } else writeObject(target, value instanceof Entries ? value.entries : Object.entries(value))
+}
+
+/** Most numbers are counts or prices. Their digits are written directly, because a string for each took a fifth of an import. */
+function writeNumber(target: RowBuffer, value: number): void {
+  const cents = Math.round(Math.abs(value) * 100)
+  if (!(cents < 2 ** 31 && cents / 100 === Math.abs(value))) return target.ascii(jsonTextOf(value))
+  const fraction = cents % 100
+  if (value < 0) target.ascii('-')
+  target.digits(cents / 100, 1)
+  if (fraction === 0) return
+  target.ascii('.')
+  if (fraction % 10 === 0) target.digits(fraction / 10, 1)
+  else target.digits(fraction, 2)
 }
 
 function writeBytes(target: RowBuffer, bytes: Uint8Array): void {
@@ -202,7 +176,7 @@ function writeObject(target: RowBuffer, entries: Entries['entries']): void {
     const start = target.length
     writeJson(target, key)
     // The key of a map can be of any type, but that of JSON is a string.
-    if (target.since(start)[0] !== 0x22) {
+    if (target.since(start)[0] !== QUOTE) {
       const json = Buffer.from(target.since(start))
       target.length = start
       target.jsonString(json)

@@ -1,0 +1,252 @@
+import { copyFileSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { gzipSync } from 'node:zlib'
+import { describe, expect, test } from 'vitest'
+import Append from '../../src/commands/append.ts'
+import Import from '../../src/commands/import.ts'
+import Read from '../../src/commands/read.ts'
+import { MAX_JSON_DEPTH } from '../../src/operations/input/limits.ts'
+import { copyFixture, FIXTURES } from '../support/fixtures.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { runCommand } from '../support/run-command.ts'
+
+const NOW = 1_800_000_000_000
+const parquet = (name: string): string => join(FIXTURES, 'parquet', `${name}.parquet`)
+
+/** Runs a command into a new partition, and returns each record as its timestamp, key, value and headers. */
+async function written(
+  command: typeof Import | typeof Append,
+  argv: readonly string[],
+  stdin: string | Buffer = '',
+): Promise<{ readonly records: unknown[][]; readonly stderr: string }> {
+  const dir = join(temporaryFolder(), 'new-0')
+  const { stderr } = await runCommand(command, [dir, ...argv, '--now', String(NOW)], { stdin })
+  const { stdout } = await runCommand(Read, [dir, '--format', 'ndjson'])
+  const lines = stdout.split('\n').filter((line) => line !== '')
+  const records = lines.map((line) => JSON.parse(line) as Record<string, unknown>)
+  return {
+    records: records.map((each) =>
+      ['timestamp', 'key', 'value', 'headers'].map((name) => each[name]),
+    ),
+    stderr,
+  }
+}
+
+describe('Parquet', () => {
+  test.each(['duckdb-lz4', 'duckdb-v2'])('keeps every digit of %s', async (name) => {
+    const value =
+      '{"small":-19.99,"large":12345678901234567890.0123456789,"day":"2026-01-02",' +
+      '"us":"1969-12-31T23:59:59.999999","utc":"2026-01-02T03:04:05.678901Z",' +
+      '"ns":"2026-01-02T03:04:05.678901234","ms":1767323045678,"doc":{"n":12345678901234567890.10},' +
+      '"uint":4294967295,"doubles":[0.1,1.25,-3,0.001],"text":"\ufefftext","bytes":{"base64":"/w=="},' +
+      '"nested":{"1":[1.50,null]}}'
+    const argv = [parquet(name), '--key-column', 'large', '--timestamp-column', 'utc']
+    expect(await written(Import, argv)).toEqual({
+      records: [[1767323045678, '12345678901234567890.0123456789', value, []]],
+      stderr: '',
+    })
+  })
+
+  test('is recognised without its name, and may have a map of headers and encoded text', async () => {
+    const file = join(temporaryFolder(), 'part-00000')
+    copyFileSync(parquet('pyarrow-records'), file)
+    const headers = [
+      ['a', '1'],
+      ['a', { base64: '/w==' }],
+      ['b', null],
+    ]
+    expect(await written(Import, [file, '--value-encoding', 'hex'])).toEqual({
+      records: [[1767323045678, 'k', 'hi', headers]],
+      stderr: '',
+    })
+  })
+
+  test('has nested values that go on over pages and row groups', async () => {
+    const item = (j: number): unknown => (j === 2 ? null : { n: Array<number>(j % 3).fill(j) })
+    const rows = Array.from({ length: 40 }, (_, id) => ({
+      id,
+      list: id % 5 === 0 ? null : Array.from({ length: id % 4 }, (_, j) => item(j)),
+    }))
+    const { records } = await written(Import, [parquet('pyarrow-pages')])
+    expect(records.map(([, , value]) => value)).toEqual(rows.map((row) => JSON.stringify(row)))
+  })
+})
+
+describe('what other tools print', () => {
+  test('kcat -J, with bytes that are not text', async () => {
+    const start = (offset: number): string =>
+      `{"topic":"t","partition":0,"offset":${offset},"tstype":"create","ts":5,"broker":1`
+    const lines = `${start(0)},"headers":["a","1","b",null],"key":"k","payload":"\xff\\u0000"}\n${start(1)},"key":"k","payload":null}\n`
+    expect(await written(Import, [], Buffer.from(lines, 'latin1'))).toEqual({
+      records: [
+        [
+          5,
+          'k',
+          { base64: '/wA=' },
+          [
+            ['a', '1'],
+            ['b', null],
+          ],
+        ],
+        [5, 'k', null, []],
+      ],
+      stderr: '',
+    })
+  })
+
+  test('rpk topic consume, indented', async () => {
+    const record = {
+      topic: 't',
+      key: 'k',
+      value: 'v',
+      headers: [{ key: 'a', value: '1' }],
+      timestamp: 5,
+      partition: 0,
+      offset: 0,
+    }
+    expect(await written(Import, [], `${JSON.stringify(record, null, 2)}\n`)).toEqual({
+      records: [[5, 'k', 'v', [['a', '1']]]],
+      stderr: '',
+    })
+  })
+
+  test.each([
+    [
+      'CreateTime:5\tk\tv\tw\nCreateTime:6\tnull\t{\n}\nProcessed a total of 2 messages\n',
+      [
+        [5, 'k', 'v\tw', []],
+        [6, null, '{\n}', []],
+      ],
+    ],
+    [
+      'LogAppendTime:5\tv\r\nNO_TIMESTAMP\tw\r\n',
+      [
+        [5, null, 'v', []],
+        [NOW, null, 'w', []],
+      ],
+    ],
+    [
+      'CreateTime:5\tPartition:0\tOffset:9\ta:1,b:x,y\tk\tv\nCreateTime:6\tPartition:0\tOffset:10\tNO_HEADERS\tk\tnull\n',
+      [
+        [
+          5,
+          'k',
+          'v',
+          [
+            ['a', '1'],
+            ['b', 'x,y'],
+          ],
+        ],
+        [6, 'k', null, []],
+      ],
+    ],
+  ])('kafka-console-consumer: %j', async (text, records) => {
+    expect((await written(Import, [], text)).records).toEqual(records)
+    expect(
+      (await written(Import, ['--format', 'tsv'], Buffer.from(`\ufeff${text}`, 'utf16le'))).records,
+    ).toEqual(records)
+  })
+})
+
+test.each([
+  ['PK\x03\x04', 'a ZIP archive or a workbook'],
+  [gzipSync('key,value\n').subarray(0, 15), 'gzip and cannot be unpacked'],
+  [`{"a":${'['.repeat(MAX_JSON_DEPTH)}`, 'line 1: its JSON is nested more than 1000 levels'],
+])('import names why it does not read %j', async (stdin, cause) => {
+  expect(await written(Import, [], stdin)).toEqual({
+    records: [],
+    stderr: expect.stringContaining(cause) as string,
+  })
+})
+
+describe('lines', () => {
+  const WINDOWS = '\ufeffada:ä\r\nbob:2\r\n'
+  const CLEAN = [
+    [NOW, 'ada', 'ä', []],
+    [NOW, 'bob', '2', []],
+  ]
+
+  test('stay bytes, with a note on what an editor has added', async () => {
+    const { records, stderr } = await written(Append, ['-K', ':'], WINDOWS)
+    expect(records[0]).toEqual([NOW, '\ufeffada', 'ä\r', []])
+    expect(stderr).toMatch(/byte order mark.*--input text[^]*carriage return.*--input text/)
+    expect((await written(Append, [], Buffer.from(WINDOWS, 'utf16le'))).stderr).toContain('UTF-16')
+  })
+
+  test.each([
+    [['--input', 'text'], Buffer.from(WINDOWS)],
+    [['--input', 'text'], gzipSync(Buffer.from(WINDOWS, 'utf16le'))],
+    [['--charset', 'macintosh'], Buffer.from('ada:\x8a\nbob:2', 'latin1')],
+  ])('are text with %j', async (argv, stdin) => {
+    expect(await written(Append, ['-K', ':', ...argv], stdin)).toEqual({
+      records: CLEAN,
+      stderr: '',
+    })
+  })
+
+  test.each([
+    ['\\t', '\t'],
+    ['\\x1f', '\x1f'],
+    ['\\\\t', '\\t'],
+    ['\\', '\\'],
+    ['→', '→'],
+  ])('are split by -K %s', async (typed, separator) => {
+    expect(await written(Append, ['-K', typed], `ada${separator}ä\nbob${separator}2\n`)).toEqual({
+      records: CLEAN,
+      stderr: '',
+    })
+  })
+
+  test('without the separator get a note', async () => {
+    expect((await written(Append, ['-K', ':'], 'a\nb\n')).stderr).toContain(
+      'no line has the key separator ":"',
+    )
+  })
+})
+
+describe('import --dry-run', () => {
+  test.each([
+    ['a-0', ['--config', 'segment.bytes=oops'], 'value\n1\n'],
+    ['a-0', ['--config', 'max.message.bytes=100'], `value\n${'x'.repeat(200)}\n`],
+    ['a-0', ['--config', 'cleanup.policy=compact'], 'value\n1\n'],
+    ['a-0', [], 'value,timestamp\n1,1767225600000000\n'],
+    ['orders', [], 'value\n1\n'],
+    ['data', ['--topic', 'a'], 'value\n1\n'],
+  ])('refuses what the import refuses: %s %j', async (name, flags, stdin) => {
+    const base = temporaryFolder()
+    const argv = [join(base, name), '--format', 'csv', '--now', String(NOW), ...flags]
+    const dry = await runCommand(Import, [...argv, '--dry-run'], { stdin })
+    expect(readdirSync(base)).toEqual([])
+    const real = await runCommand(Import, argv, { stdin })
+    expect(real.exitStatus).not.toBe(0)
+    expect([dry.exitStatus, dry.stderr]).toEqual([real.exitStatus, real.stderr])
+  })
+
+  test('changes nothing in a log directory, although segments would roll', async () => {
+    const root = copyFixture('broker-4.1.0')
+    const contents = (): unknown =>
+      readdirSync(root, { recursive: true, withFileTypes: true }).map((entry) => [
+        entry.name,
+        entry.isFile() && readFileSync(join(entry.parentPath, entry.name)).toString('base64'),
+      ])
+    const before = contents()
+    const file = join(temporaryFolder(), 'rows.csv')
+    writeFileSync(file, `value\n${`${'x'.repeat(1000)}\n`.repeat(5000)}`)
+    for (const target of [
+      [join(root, 'keyed-0')],
+      [root, '--topic', 'fresh', '--partitions', '2'],
+    ]) {
+      const config = ['--config', 'segment.bytes=1048576', '--config', 'cleanup.policy=delete']
+      const run = await runCommand(Import, [
+        target[0] ?? '',
+        file,
+        ...target.slice(1),
+        ...config,
+        '--dry-run',
+      ])
+      expect(run).toMatchObject({ exitStatus: 0, stdout: '5,000 records would be appended\n' })
+    }
+    expect(contents()).toEqual(before)
+    expect(existsSync(join(root, 'fresh-0'))).toBe(false)
+  })
+})
