@@ -1,4 +1,3 @@
-import { createHmac } from 'node:crypto'
 import { crc32 } from '../../bytes/checksum.ts'
 import type { Batch } from '../../records/batch.ts'
 import {
@@ -12,6 +11,7 @@ import { RecordCursor } from '../../records/record.ts'
 import { RecordBatch } from '../../records/record-batch.ts'
 import { LegacyBatch } from '../../records/legacy-message.ts'
 import { rewriteBatch, rewriteWrapper } from '../../records/rewrite.ts'
+import { hmacSha256 } from './hmac.ts'
 
 const INT32_BYTES = 4
 
@@ -20,18 +20,20 @@ const INT32_BYTES = 4
  * compared; without the secret nobody finds out what they were.
  */
 export class Redaction {
-  readonly #secret: string
+  readonly #digestOf: (bytes: Buffer) => string
 
   constructor(secret: string) {
-    this.#secret = secret
+    this.#digestOf = hmacSha256(secret)
   }
 
   /** Letters in place of bytes, in the buffer itself. */
   cover(bytes: Buffer): void {
-    if (bytes.length === 0) return
-    const letters = createHmac('sha256', this.#secret).update(bytes).digest()
-    for (const [i, byte] of letters.entries()) letters[i] = A + (byte % LETTERS)
-    bytes.fill(letters)
+    const { length } = bytes
+    if (length === 0) return
+    const digest = this.#digestOf(bytes)
+    const first = Math.min(length, digest.length)
+    for (let i = 0; i < first; i++) bytes[i] = A + (digest.charCodeAt(i) % LETTERS)
+    for (let done = first; done < length; done *= 2) bytes.copyWithin(done, 0, done)
   }
 
   /** The batch with other contents, which the given one loses, too: the size stays unless it is compressed, the checksum is right, and all else is as it was. */

@@ -1,0 +1,27 @@
+import { createHash, createHmac, hash } from 'node:crypto'
+
+const BLOCK_BYTES = 64
+const DIGEST_BYTES = 32
+const SHORT_BYTES = 4096
+
+/**
+ * HMAC-SHA-256 of many inputs under one secret, as a string with a character for each byte. For short inputs it is RFC 2104's two
+ * hashes in buffers that are used again, because Node's `createHmac` takes three times as long to set up as they take to compute.
+ */
+export function hmacSha256(secret: string): (bytes: Buffer) => string {
+  const given = Buffer.from(secret)
+  const key = given.length > BLOCK_BYTES ? createHash('sha256').update(given).digest() : given
+  const inner = Buffer.alloc(BLOCK_BYTES + SHORT_BYTES)
+  const outer = Buffer.alloc(BLOCK_BYTES + DIGEST_BYTES)
+  for (let i = 0; i < BLOCK_BYTES; i++) {
+    inner[i] = (key[i] ?? 0) ^ 0x36
+    outer[i] = (key[i] ?? 0) ^ 0x5c
+  }
+  return (bytes) => {
+    if (bytes.length > SHORT_BYTES) return createHmac('sha256', key).update(bytes).digest('binary')
+    inner.set(bytes, BLOCK_BYTES)
+    const first = hash('sha256', inner.subarray(0, BLOCK_BYTES + bytes.length), 'binary')
+    outer.write(first, BLOCK_BYTES, 'binary')
+    return hash('sha256', outer, 'binary')
+  }
+}
