@@ -46,7 +46,7 @@ const WIDER: Readonly<Partial<Record<ColumnType['kind'], readonly ColumnType['ki
 export function unifiedType(a: ColumnType, b: ColumnType): ColumnType {
   if (a === b || b.kind === 'null') return a
   if (a.kind === 'null') return b
-  if (a.kind === 'record' && b.kind === 'record') return unifiedRecord(a.fields, b.fields)
+  if (a.kind === 'record' && b.kind === 'record') return unifiedRecord(a, b.fields)
   if (a.kind === 'list' && b.kind === 'list') {
     const item = unifiedType(a.item, b.item)
     return item === a.item ? a : { kind: 'list', item }
@@ -67,11 +67,17 @@ export function unifiedType(a: ColumnType, b: ColumnType): ColumnType {
 }
 
 function unifiedRecord(
-  a: ReadonlyMap<string, ColumnType>,
+  a: Extract<ColumnType, { kind: 'record' }>,
   b: ReadonlyMap<string, ColumnType>,
 ): ColumnType {
-  const fields = new Map(a)
-  for (const [name, type] of b) fields.set(name, unifiedType(a.get(name) ?? NULL_TYPE, type))
+  // Most records have the type of those before them, and need no copy of it.
+  let fields: Map<string, ColumnType> | undefined
+  for (const [name, type] of b) {
+    const known = a.fields.get(name)
+    const unified = unifiedType(known ?? NULL_TYPE, type)
+    if (unified !== known) (fields ??= new Map(a.fields)).set(name, unified)
+  }
+  if (fields === undefined) return a
   return fields.size > MAX_FIELDS ? JSON_TYPE : { kind: 'record', fields }
 }
 

@@ -36,6 +36,35 @@ interface DecodedPart {
   readonly json: Buffer | 'text'
 }
 
+type MaybePart = DecodedPart | undefined
+
+function partOf(decoded: unknown, bytes: Buffer): DecodedPart {
+  const { text, json } = decodedBytesOf(
+    decoded instanceof TypedValue ? decoded.value : decoded,
+    bytes,
+  )
+  return { decoded, text, json }
+}
+
+function isPromiseLike(value: unknown): value is PromiseLike<unknown> {
+  return typeof (value as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function'
+}
+
+function withParts(record: LogRecord, key: MaybePart, value: MaybePart): LogRecord {
+  const { offset, timestamp, headers, sequence } = record
+  return {
+    offset,
+    timestamp,
+    headers,
+    sequence,
+    key: key?.text ?? record.key,
+    value: value?.text ?? record.value,
+    keyJson: key?.json,
+    valueJson: value?.json,
+    decoded: { key: key?.decoded, value: value?.decoded },
+  }
+}
+
 class DecodedPass implements SourcePass {
   readonly #pass: SourcePass
   readonly #source: RecordSource
@@ -81,7 +110,11 @@ class DecodedPass implements SourcePass {
     const records: LogRecord[] = []
     try {
       for (const record of event.records()) {
-        const decoded = await this.#record(record)
+        // Most decoders return at once, and waiting for each record would take longer than they do.
+        const key = this.#part(record, 'key')
+        const keyPart = key instanceof Promise ? await key : key
+        const value = this.#part(record, 'value')
+        const decoded = withParts(record, keyPart, value instanceof Promise ? await value : value)
         if (this.#filter?.accepts(decoded) !== false) records.push(decoded)
       }
     } catch (error) {
@@ -92,29 +125,23 @@ class DecodedPass implements SourcePass {
     return { ...event, count: undefined, records: () => records }
   }
 
-  async #record(record: LogRecord): Promise<LogRecord> {
-    const key = await this.#part(record, 'key')
-    const value = await this.#part(record, 'value')
-    return {
-      ...record,
-      ...(key !== undefined && { key: key.text, keyJson: key.json }),
-      ...(value !== undefined && { value: value.text, valueJson: value.json }),
-      decoded: { key: key?.decoded, value: value?.decoded },
-    }
-  }
-
-  async #part(record: LogRecord, part: 'key' | 'value'): Promise<DecodedPart | undefined> {
+  #part(record: LogRecord, part: 'key' | 'value'): MaybePart | Promise<MaybePart> {
     const bytes = record[part]
     const decode = this.#decoders[part]
     if (bytes === null || decode === undefined) return undefined
     const { topic, name } = this.#source
-    try {
-      const decoded = await decode(bytes, { topic, part, headers: record.headers })
-      const value = decoded instanceof TypedValue ? decoded.value : decoded
-      return { decoded, ...decodedBytesOf(value, bytes) }
-    } catch (error) {
+    const failed = (error: unknown): undefined => {
       this.#problem ??= `the ${part} at offset ${record.offset} of ${name} cannot be decoded, and is left as it is, as others may be: ${messageOf(error)}`
       return undefined
+    }
+    try {
+      const decoded = decode(bytes, { topic, part, headers: record.headers })
+      if (!isPromiseLike(decoded)) return partOf(decoded, bytes)
+      return Promise.resolve(decoded)
+        .then((value) => partOf(value, bytes))
+        .catch(failed)
+    } catch (error) {
+      return failed(error)
     }
   }
 

@@ -19,8 +19,6 @@ export interface DecodedTypes {
 /** The columns for what could not be decoded. */
 export const UNDECODED = { key: 'undecodedKey', value: 'undecodedValue' } as const
 
-export type UndecodedColumn = (typeof UNDECODED)[Part]
-
 const NOTHING = Buffer.alloc(0)
 export const NO_TYPES: DecodedTypes = {
   key: { kind: 'null' },

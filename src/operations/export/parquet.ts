@@ -1,19 +1,13 @@
-import type { ByteWriter, ParquetWriter } from 'hyparquet-writer'
+import type { SchemaElement } from 'hyparquet'
 import { isUtf8 } from 'node:buffer'
 import { InvalidInputError } from '../../errors.ts'
-import { type Column, columnsOf, type ExportWriter } from './row.ts'
 import type { PartitionColumns } from '../read/record-json.ts'
-import { compress } from '../../records/compression.ts'
-import {
-  type DecodedTypes,
-  isUndecoded,
-  NO_TYPES,
-  UNDECODED,
-  type UndecodedColumn,
-} from './decoded-types.ts'
-import { typedColumn } from './typed-column.ts'
 import { ByteRange, type RecordView } from '../read/record-view.ts'
-import { writeSnappyBlock } from '../../records/snappy-framing.ts'
+import { type DecodedTypes, isUndecoded, NO_TYPES, UNDECODED } from './decoded-types.ts'
+import type { ColumnValues, PlainColumn } from './parquet-file.ts'
+import type * as Library from './parquet-file.ts'
+import { columnsOf, type Column, type ExportWriter } from './row.ts'
+import { typedColumn } from './typed-column.ts'
 
 /** What keys or values are in a Parquet file: `json` is text, and `decoded` has the type that its values have. */
 export const COLUMN_KINDS = ['bytes', 'utf8', 'json', 'decoded'] as const
@@ -28,45 +22,28 @@ export interface ParquetOptions {
   readonly codec: (typeof PARQUET_CODECS)[number]
 }
 
-type Schema = ConstructorParameters<typeof ParquetWriter>[0]['schema']
-
 /** A row group is held in memory until it is written, so both bound it. */
 const GROUP_ROWS = 50_000
 const GROUP_BYTES = 16 * 1024 * 1024
+/** Decoded values wait as objects, which take about so many times the memory of their bytes. */
+const DECODED_WEIGHT = 8
 
 const required = { repetition_type: 'REQUIRED' } as const
 const optional = { repetition_type: 'OPTIONAL' } as const
 const text = { type: 'BYTE_ARRAY', converted_type: 'UTF8' } as const
 const bytes = { type: 'BYTE_ARRAY' } as const
+const int32 = { type: 'INT32' } as const
+const int64 = { type: 'INT64' } as const
+const boolean = { type: 'BOOLEAN' } as const
 
-/** Bytes stay bytes, and times a number of milliseconds that any int64 fits into. */
-const ELEMENTS: Readonly<Record<Column, Schema>> = {
-  topic: [{ name: 'topic', ...text, ...required }],
-  partition: [{ name: 'partition', type: 'INT32', ...optional }],
-  offset: [{ name: 'offset', type: 'INT64', ...required }],
-  timestamp: [
-    { name: 'timestamp', type: 'INT64', converted_type: 'TIMESTAMP_MILLIS', ...required },
-  ],
-  timestampType: [{ name: 'timestampType', ...text, ...required }],
-  key: [{ name: 'key', ...bytes, ...optional }],
-  value: [{ name: 'value', ...bytes, ...optional }],
-  headers: [
-    { name: 'headers', converted_type: 'LIST', num_children: 1, ...required },
-    { name: 'list', repetition_type: 'REPEATED', num_children: 1 },
-    { name: 'element', num_children: 2, ...required },
-    { name: 'key', ...bytes, ...required },
-    { name: 'value', ...bytes, ...optional },
-  ],
-  partitionLeaderEpoch: [{ name: 'partitionLeaderEpoch', type: 'INT32', ...required }],
-  producerId: [{ name: 'producerId', type: 'INT64', ...optional }],
-  producerEpoch: [{ name: 'producerEpoch', type: 'INT32', ...optional }],
-  sequence: [{ name: 'sequence', type: 'INT32', ...optional }],
-  isTransactional: [{ name: 'isTransactional', type: 'BOOLEAN', ...optional }],
-  isControl: [{ name: 'isControl', type: 'BOOLEAN', ...required }],
-  controlType: [{ name: 'controlType', ...text, ...optional }],
+type Part = 'key' | 'value'
+
+/** A column of the table: its schema, what holds its values, and how a record gets there. */
+interface TableColumn {
+  readonly schema: readonly SchemaElement[]
+  readonly values: readonly ColumnValues[]
+  readonly add: (view: RecordView, from: PartitionColumns | undefined) => void
 }
-
-const CODECS = { none: 'UNCOMPRESSED', snappy: 'SNAPPY', zstd: 'ZSTD' } as const
 
 /**
  * Loads the Parquet library.
@@ -79,185 +56,192 @@ export async function parquetWriter(
   options: ParquetOptions,
   types: DecodedTypes = NO_TYPES,
 ): Promise<ExportWriter> {
-  const { ByteWriter, ParquetWriter } = await import('hyparquet-writer')
-  const arena = new Arena()
-  const parts = {
-    key: partColumn('key', options.key, types, arena),
-    value: partColumn('value', options.value, types, arena),
-  }
-  const names: readonly (Column | UndecodedColumn)[] = [
-    ...columnsOf(hasLabel),
-    ...types.undecoded.map((part) => UNDECODED[part]),
+  const library = await import('./parquet-file.ts')
+  const table = new TableColumns(library, options, types)
+  const columns = [
+    ...columnsOf(hasLabel).map((name) => table.column(name)),
+    ...types.undecoded.map((part) => table.undecoded(part)),
   ]
-  const cells = cellsOf(parts, arena)
-  const columns = names.map((name) => ({ name, cell: cells[name], data: [] as unknown[] }))
-  const writer = new ByteWriter()
-  const schema: Schema = [
-    { name: 'root', num_children: names.length },
-    ...names.flatMap((name) => {
-      if (name === 'key' || name === 'value') return parts[name].schema
-      return name in ELEMENTS ? ELEMENTS[name as Column] : [{ name, ...bytes, ...optional }]
-    }),
-  ]
-  const parquet = new ParquetWriter({
-    writer,
-    schema,
-    createdBy: 'kafkats',
-    codec: CODECS[options.codec],
-    compressors: {
-      SNAPPY: (page) => writeSnappyBlock(bufferOf(page)),
-      ZSTD: (page) => compress('zstd', bufferOf(page)),
-    },
-  })
+  const root = { name: 'root', num_children: columns.length }
+  const schema = [root, ...columns.flatMap((column) => column.schema)]
+  const values = columns.flatMap((column) => column.values)
+  const file = new library.ParquetFile(schema, options.codec)
+  const weight = [options.key, options.value].includes('decoded') ? DECODED_WEIGHT : 1
   let rows = 0
   let size = 0
   const writeGroup = (): Uint8Array => {
-    // A record that was refused has left cells in the first columns.
-    for (const { data } of columns) data.length = rows
-    // The library writes to memory, without anything to wait for.
-    if (rows > 0) void parquet.write({ columnData: columns, rowGroupSize: rows })
-    copyStatistics(parquet)
-    for (const column of columns) column.data = []
-    arena.clear()
+    if (rows > 0) file.writeGroup(values, rows)
     rows = 0
     size = 0
-    return take(writer)
+    return file.take()
   }
   return {
-    begin: () => take(writer),
+    begin: () => file.take(),
     add: (view, from) => {
-      for (const { cell, data } of columns) data.push(cell(view, from))
+      for (const column of columns) column.add(view, from)
       rows++
-      size += 64 + view.key.length + view.value.length
+      size += 64 + weight * (view.key.length + view.value.length)
       for (const { key, value } of view.headers) size += 64 + key.length + (value?.length ?? 0)
       return rows < GROUP_ROWS && size < GROUP_BYTES ? undefined : [writeGroup()]
     },
     flush: writeGroup,
     end: () => {
-      void parquet.finish()
-      return take(writer)
+      file.finish()
+      return file.take()
     },
   }
 }
 
-/** The library keeps the smallest and the largest value of each column for the footer, and the arena is about to be used again. */
-function copyStatistics({ row_groups: groups }: ParquetWriter): void {
-  for (const { meta_data: column } of groups.at(-1)?.columns ?? []) {
-    const { statistics = {} } = column ?? {}
-    for (const end of ['min_value', 'max_value'] as const) {
-      const value = statistics[end]
-      if (value instanceof Uint8Array) statistics[end] = new Uint8Array(value)
+/** The columns of an export. Bytes stay bytes, and times a number of milliseconds that any int64 fits into. */
+class TableColumns {
+  readonly #library: typeof Library
+  readonly #options: ParquetOptions
+  readonly #types: DecodedTypes
+
+  constructor(library: typeof Library, options: ParquetOptions, types: DecodedTypes) {
+    this.#library = library
+    this.#options = options
+    this.#types = types
+  }
+
+  column(name: Column): TableColumn {
+    switch (name) {
+      case 'topic':
+        return this.#text({ name, ...text, ...required }, (_, from) => from?.topic ?? '')
+      case 'partition':
+        return this.#plain({ name, ...int32, ...optional }, (to, _, from) =>
+          typeof from?.partition === 'number' ? to.addInt32(from.partition) : to.addNull(),
+        )
+      case 'offset':
+        return this.#plain({ name, ...int64, ...required }, (to, view) => to.addInt64(view.offset))
+      case 'timestamp':
+        return this.#plain(
+          { name, ...int64, converted_type: 'TIMESTAMP_MILLIS', ...required },
+          (to, view) => to.addInt64(view.timestamp),
+        )
+      case 'timestampType':
+        return this.#text({ name, ...text, ...required }, (view) => view.context.timestampType)
+      case 'key':
+      case 'value':
+        return this.#part(name)
+      case 'headers':
+        return this.#headers()
+      case 'partitionLeaderEpoch':
+        return this.#plain({ name, ...int32, ...required }, (to, { context }) =>
+          to.addInt32(context.partitionLeaderEpoch),
+        )
+      case 'producerId':
+        return this.#producer({ name, ...int64 }, (to, view) =>
+          to.addInt64(view.context.producerId),
+        )
+      case 'producerEpoch':
+        return this.#producer({ name, ...int32 }, (to, { context }) =>
+          to.addInt32(context.producerEpoch),
+        )
+      case 'sequence':
+        return this.#producer({ name, ...int32 }, (to, view) => to.addInt32(view.sequence))
+      case 'isTransactional':
+        return this.#producer({ name, ...boolean }, (to, { context }) =>
+          to.addBoolean(context.isTransactional),
+        )
+      case 'isControl':
+        return this.#plain({ name, ...boolean, ...required }, (to, { context }) =>
+          to.addBoolean(context.isControl),
+        )
+      case 'controlType':
+        return this.#text({ name, ...text, ...optional }, (view) => view.context.controlType)
     }
   }
-}
 
-function bufferOf(page: Uint8Array): Buffer {
-  return Buffer.from(page.buffer, page.byteOffset, page.length)
-}
+  /** The column for the bytes of keys, or of values, that could not be decoded. */
+  undecoded(part: Part): TableColumn {
+    return this.#plain({ name: UNDECODED[part], ...bytes, ...optional }, (to, view) =>
+      isUndecoded(view.toRecord(), part) ? to.addBytes(view[part]) : to.addNull(),
+    )
+  }
 
-/** What was written since the last call, valid until the next one; positions in the file continue. */
-function take(writer: ByteWriter): Uint8Array {
-  const taken = new Uint8Array(writer.buffer, 0, writer.index)
-  writer.index = 0
-  return taken
-}
-
-/** The value of a column for a record, as the library takes it. */
-type Cell = (view: RecordView, from: PartitionColumns | undefined) => unknown
-
-/** What a cell of `key` or `value` holds. */
-interface PartColumn {
-  readonly schema: Schema
-  readonly cell: Cell
-}
-
-function partColumn(
-  part: 'key' | 'value',
-  kind: ColumnKind,
-  types: DecodedTypes,
-  arena: Arena,
-): PartColumn {
-  const name = part
-  switch (kind) {
-    case 'bytes':
-      return { schema: ELEMENTS[part], cell: (view) => arena.copyOf(view[part]) }
-    case 'utf8':
-      return {
-        schema: [{ name, ...text, ...optional }],
-        cell: (view) => checkedText(arena.copyOf(view[part]), view, part),
+  #part(name: Part): TableColumn {
+    switch (this.#options[name]) {
+      case 'bytes':
+        return this.#plain({ name, ...bytes, ...optional }, (to, view) => to.addBytes(view[name]))
+      case 'utf8':
+        return this.#plain({ name, ...text, ...optional }, (to, view) =>
+          to.addBytes(checkedText(view, name)),
+        )
+      case 'json':
+        return this.#text({ name, ...text, ...optional }, (view) =>
+          view.context.isControl ? undefined : jsonOf(view, name),
+        )
+      case 'decoded': {
+        const { schema, cell } = typedColumn(name, this.#types[name])
+        const column = new this.#library.ObjectColumn(name)
+        const add = ({ record }: RecordView): void =>
+          void column.values.push(cell(record?.decoded?.[name]))
+        return { schema, values: [column], add }
       }
-    case 'json':
-      return {
-        schema: [{ name, ...text, ...optional }],
-        cell: (view) => (view.context.isControl ? null : jsonOf(view, part)),
-      }
-    case 'decoded': {
-      const { schema, cell } = typedColumn(name, types[part])
-      return { schema: [...schema], cell: ({ record }) => cell(record?.decoded?.[part]) }
     }
   }
-}
 
-function cellsOf(
-  parts: Readonly<Record<'key' | 'value', PartColumn>>,
-  arena: Arena,
-): Readonly<Record<Column | UndecodedColumn, Cell>> {
-  const copyOf = (buffer: Buffer | null): Uint8Array | null => arena.copyOf(ByteRange.of(buffer))
-  const undecoded =
-    (part: 'key' | 'value'): Cell =>
-    (view) =>
-      isUndecoded(view.toRecord(), part) ? arena.copyOf(view[part]) : null
-  return {
-    topic: (_, from) => from?.topic,
-    partition: (_, from) => from?.partition,
-    offset: ({ offset }) => BigInt(offset),
-    timestamp: ({ timestamp }) => BigInt(timestamp),
-    timestampType: ({ context }) => context.timestampType,
-    key: parts.key.cell,
-    value: parts.value.cell,
-    headers: ({ headers }) =>
-      headers.length === 0
-        ? headers
-        : headers.map(({ key, value }) => ({ key: copyOf(key), value: copyOf(value) })),
-    partitionLeaderEpoch: ({ context }) => context.partitionLeaderEpoch,
-    producerId: ({ context }) => (context.producerId < 0n ? null : context.producerId),
-    producerEpoch: ({ context }) => (context.producerId < 0n ? null : context.producerEpoch),
-    sequence: ({ context, sequence }) => (context.producerId < 0n ? null : sequence),
-    isTransactional: ({ context }) => (context.producerId < 0n ? null : context.isTransactional),
-    isControl: ({ context }) => context.isControl,
-    controlType: ({ context }) => context.controlType ?? null,
-    undecodedKey: undecoded('key'),
-    undecodedValue: undecoded('value'),
-  }
-}
-
-/** Holds the bytes of a row group, because those of a record are valid only until the next batch. */
-class Arena {
-  readonly #memory = new ArrayBuffer(GROUP_BYTES)
-  readonly #bytes = new Uint8Array(this.#memory)
-  #length = 0
-
-  copyOf({ source, start, end, length }: ByteRange): Uint8Array | null {
-    if (length < 0) return null
-    const at = this.#length
-    // A record that does not fit completes its row group, which is then written at once.
-    if (at + length > GROUP_BYTES) return source.subarray(start, end)
-    this.#length += source.copy(this.#bytes, at, start, end)
-    return new Uint8Array(this.#memory, at, length)
+  #headers(): TableColumn {
+    const list: readonly SchemaElement[] = [
+      { name: 'headers', converted_type: 'LIST', num_children: 1, ...required },
+      { name: 'list', repetition_type: 'REPEATED', num_children: 1 },
+      { name: 'element', num_children: 2, ...required },
+    ]
+    const key = { name: 'key', ...bytes, ...required }
+    const value = { name: 'value', ...bytes, ...optional }
+    const keys = new this.#library.PlainColumn([...list, key], this.#options.codec)
+    const values = new this.#library.PlainColumn([...list, value], this.#options.codec)
+    const add = ({ headers }: RecordView): void => {
+      if (headers.length === 0) {
+        keys.addNull()
+        values.addNull()
+      }
+      headers.forEach((header, index) => {
+        keys.addBytes(ByteRange.of(header.key), index > 0)
+        values.addBytes(ByteRange.of(header.value), index > 0)
+      })
+    }
+    return { schema: [...list, key, value], values: [keys, values], add }
   }
 
-  clear(): void {
-    this.#length = 0
+  /** A column that is null for the records of a batch without a producer id. */
+  #producer(element: SchemaElement, add: (to: PlainColumn, view: RecordView) => void): TableColumn {
+    return this.#plain({ ...element, ...optional }, (to, view) =>
+      view.context.producerId < 0n ? to.addNull() : add(to, view),
+    )
+  }
+
+  /** A column of texts, which are often those of the record before. */
+  #text(
+    element: SchemaElement,
+    textOf: (view: RecordView, from: PartitionColumns | undefined) => string | undefined,
+  ): TableColumn {
+    let last: string | undefined
+    let range = new ByteRange()
+    return this.#plain(element, (to, view, from) => {
+      const next = textOf(view, from)
+      if (next !== last) range = ByteRange.of(next === undefined ? null : Buffer.from(next))
+      last = next
+      to.addBytes(range)
+    })
+  }
+
+  #plain(
+    element: SchemaElement,
+    add: (to: PlainColumn, view: RecordView, from: PartitionColumns | undefined) => void,
+  ): TableColumn {
+    const column = new this.#library.PlainColumn([element], this.#options.codec)
+    return { schema: [element], values: [column], add: (view, from) => add(column, view, from) }
   }
 }
 
 /** Throws InvalidInputError for bytes that could not be decoded. */
-function jsonOf(view: RecordView, part: 'key' | 'value'): string | null {
+function jsonOf(view: RecordView, part: Part): string | undefined {
   const record = view.toRecord()
-  const bytes = record[part]
-  if (bytes === null) return null
+  if (record[part] === null) return undefined
   const json = part === 'key' ? record.keyJson : record.valueJson
-  if (json === 'text') return JSON.stringify(checkedText(bytes, view, part)?.toString())
+  if (json === 'text') return JSON.stringify(checkedText(view, part).toBuffer()?.toString())
   if (json !== undefined) return json.toString()
   throw new InvalidInputError(`the ${part} at offset ${record.offset} cannot be decoded`, {
     offset: record.offset,
@@ -266,14 +250,11 @@ function jsonOf(view: RecordView, part: 'key' | 'value'): string | null {
 }
 
 /** Throws InvalidInputError for bytes that are not text: they would not come back. */
-function checkedText<T extends Uint8Array>(
-  bytes: T | null,
-  { offset }: RecordView,
-  part: 'key' | 'value',
-): T | null {
-  if (bytes === null || isUtf8(bytes)) return bytes
-  throw new InvalidInputError(`the ${part} at offset ${offset} is not UTF-8`, {
-    offset: BigInt(offset),
+function checkedText(view: RecordView, part: Part): ByteRange {
+  const cell = view[part].toBuffer()
+  if (cell === null || isUtf8(cell)) return view[part]
+  throw new InvalidInputError(`the ${part} at offset ${view.offset} is not UTF-8`, {
+    offset: BigInt(view.offset),
     hint: `--${part}-as bytes exports any ${part}`,
   })
 }

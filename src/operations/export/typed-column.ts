@@ -7,6 +7,9 @@ const text = { type: 'BYTE_ARRAY', converted_type: 'UTF8' } as const
 /** The most digits that readers take for a number. */
 const MAX_PRECISION = 38
 
+/** The prototype of rows. With it a field may have any name, and V8 keeps its compact layout, which a null prototype loses. */
+const NO_FIELDS = Object.create(null) as object
+
 /** A column of a Parquet file: its schema, and what the library takes for a decoded value. */
 export interface TypedColumn {
   readonly schema: readonly SchemaElement[]
@@ -133,9 +136,11 @@ function recordColumn(name: string, types: ReadonlyMap<string, ColumnType>): Typ
       { name, num_children: fields.length, ...optional },
       ...fields.flatMap(([, { schema }]) => schema),
     ],
-    cell: (value) =>
-      Object.fromEntries(
-        fields.map(([field, { cell }]) => [field, cell((value as Record<string, unknown>)[field])]),
-      ),
+    cell: (value) => {
+      const row = Object.create(NO_FIELDS) as Record<string, unknown>
+      for (const [field, { cell }] of fields)
+        row[field] = cell((value as Record<string, unknown>)[field])
+      return row
+    },
   }
 }
