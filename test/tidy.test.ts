@@ -20,7 +20,7 @@ const ENGINE = [...BASE, 'bytes', 'records', 'storage']
 /** The engine, and the formats of what Kafka keeps in its internal topics. */
 const FORMATS = [...ENGINE, 'protocol', 'internal-topics']
 
-/** A layer is a directory of src, or a file in src itself. */
+/** A layer is a directory of src, or a single file: one in src itself, or an entry point of the package. */
 const LAYERS: Readonly<Record<string, readonly string[]>> = {
   'error-codes.ts': [],
   'errors.ts': ['error-codes.ts'],
@@ -46,7 +46,19 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   mirror: [...FORMATS, 'client', 'server'],
   // A broker of a cluster: the server's parts, led by controllers that it reaches with the client.
   'cluster-broker': [...FORMATS, 'client', 'server'],
-  cli: [...BASE, 'render', 'operations', 'cluster-broker', 'server'],
+  // A controller for tests, which shares the admin handlers of a single node.
+  controller: [...FORMATS, 'server'],
+  'test-cluster': [...FORMATS, 'client', 'server', 'cluster-broker', 'controller'],
+  'server/index.ts': [...FORMATS, 'server', 'test-cluster'],
+  cli: [
+    ...BASE,
+    'render',
+    'operations',
+    'cluster-broker',
+    'server',
+    'server/index.ts',
+    'test-cluster',
+  ],
   commands: [
     ...FORMATS,
     'cli',
@@ -56,6 +68,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     'cluster-broker',
     'operations',
     'server',
+    'server/index.ts',
   ],
   'index.ts': [...ENGINE, 'assignors'],
 }
@@ -107,7 +120,7 @@ interface Import {
 const slashed = (path: string): string => path.split(sep).join('/')
 
 function layerOf(file: string): string {
-  return file.split('/')[0] ?? file
+  return file in LAYERS ? file : (file.split('/')[0] ?? file)
 }
 
 /** Relative to the directory, with `/`. */

@@ -1,12 +1,12 @@
 import { ERROR_CODES } from '../error-codes.ts'
-import { InvalidArgumentError, InvalidConfigError } from '../errors.ts'
+import { InvalidArgumentError } from '../errors.ts'
+import type { AccessControlList } from '../internal-topics/metadata/access-control-list.ts'
 import type { BrokerConfig } from '../server/config/broker-config.ts'
-import { Authorizer } from '../server/security/authorizer.ts'
+import { type Authorizer, configuredAuthorizer } from '../server/security/authorizer.ts'
 import type { ControllerChannel } from './controller-channel.ts'
 import { DESCRIBE_ACLS } from './exchanges.ts'
 import type { ClusterImage } from './metadata.ts'
 
-const STANDARD_AUTHORIZER = 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'
 const ANSWER_MS = 5000
 const ANY = 1
 
@@ -21,19 +21,11 @@ export async function authorizerOf(
   now: () => ClusterImage,
   channel: ControllerChannel,
 ): Promise<Authorizer | undefined> {
-  const name = config.get('authorizer.class.name')
-  if (name !== '' && name !== STANDARD_AUTHORIZER) {
-    throw new InvalidConfigError(`authorizer.class.name is ${name}, which kafkats does not have`, {
-      hint: `it has ${STANDARD_AUTHORIZER}`,
-    })
-  }
-  const authorizer = new Authorizer({
-    list: () => now().accessControl,
-    superUsers: config.get('super.users'),
-    allowsUnlisted: config.boolean('allow.everyone.if.no.acl.found'),
-  })
-  const isNeeded = name !== '' || now().accessControl.size > 0 || (await haveAuthorizer(channel))
-  return isNeeded ? authorizer : undefined
+  const list = (): AccessControlList => now().accessControl
+  return (
+    configuredAuthorizer(config, list) ??
+    configuredAuthorizer(config, list, list().size > 0 || (await haveAuthorizer(channel)))
+  )
 }
 
 /** Controllers with an authorizer may refuse to tell their lists. */

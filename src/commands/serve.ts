@@ -30,7 +30,8 @@ When it accepts connections, it prints "listening on HOST:PORT" on stdout. SIGTE
 cleanly; a second signal ends it at once. Over a directory that was not closed, a start recovers as a \
 broker does: it cuts each log at the first damage and removes what follows. stderr says what was \
 lost, and a copy of it is kept in the directory of the partition. A start that would lose more than it \
-keeps is refused without --accept-loss, and a directory that is refused keeps every byte.
+keeps is refused without --accept-loss, and a directory that is refused keeps every byte. A broker of a \
+cluster is not refused for that, because it fetches the records from the leader again.
 
 With --read-only nothing is written and no lock is taken: DIR may be a backup, a copy, a read-only \
 mount, or a directory with some partitions in it. Records up to the high watermark of its checkpoint are \
@@ -39,6 +40,9 @@ served; partitions without one are served to their end, and with --to-end all ar
 After "--" comes a command: it runs with the broker's address in KAFKA_BOOTSTRAP_SERVERS and \
 KAFKA_BROKERS, by default on a free port. When it ends, the broker stops, and the exit status is that \
 of the command.
+
+With --brokers it runs a cluster for tests: that many brokers with real replication, and a controller. \
+stderr shows its elections and changes of the ISR, and --control lets a test make brokers fail.
 
 With --config-file the settings come from a server.properties as Kafka reads it: process.roles=broker \
 joins a cluster, process.roles=broker,controller is a node of its own. stderr names what has no effect here.
@@ -54,6 +58,10 @@ verifier instead of the password.`
     {
       description: 'A broker with a topic for as long as a command runs.',
       command: '<%= config.bin %> serve new --topic orders:3 -- npm test',
+    },
+    {
+      description: 'Three brokers, which the tests can kill over HTTP.',
+      command: '<%= config.bin %> serve new --brokers 3 --control 127.0.0.1:0 -- pytest',
     },
     {
       description: 'A backup, for any consumer.',
@@ -96,6 +104,20 @@ verifier instead of the password.`
     const { dir, moreDirs = [], notes = [], advertise } = settings
     for (const note of notes) lines.tell(note, 'warn')
     warnOfReaders(lines, [flags['sasl-users'], settings.secretsFile])
+    const listen = command === undefined ? DEFAULT_LISTEN : FREE_PORT
+    const print = (line: string): void => this.print(line)
+    if (flags.brokers !== undefined) {
+      const { serveTestCluster } = await import('../cli/serve/test-cluster.ts')
+      const onStarted = (): void => void (this.#hasStarted = true)
+      return serveTestCluster(settings, flags, {
+        command,
+        readyFile,
+        listen,
+        lines,
+        print,
+        onStarted,
+      })
+    }
     for (const each of [dir, ...moreDirs]) requireDataRoot(each)
     // The file of an earlier run would announce this one. That of a broker that runs stays.
     const isRefused = (): boolean =>
@@ -108,7 +130,6 @@ verifier instead of the password.`
       this.setExitStatus(EXIT.failed)
       fail()
     }
-    const listen = command === undefined ? DEFAULT_LISTEN : FREE_PORT
     const broker = await startServed(settings, flags, { listen, lines, onFatal })
     this.#hasStarted = true
     if ([dir, ...moreDirs, readyFile ?? dir].every((path) => isAbsolute(path)))
@@ -123,7 +144,6 @@ verifier instead of the password.`
         reasonOf,
       })
       for (const { text, level } of opened) lines.tell(text, level)
-      const print = (line: string): void => this.print(line)
       await runServed(broker, { command, readyFile, advertise, metrics, lines, print, failed })
     } finally {
       process.off('worker', leaveRemovedFolder)

@@ -1,9 +1,13 @@
-/** The broker as a library: `kafkats/server`. */
+/** The broker and the test cluster as a library: `kafkats/server`. As an entry point, this file stands above both. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { InvalidArgumentError } from '../errors.ts'
+import type { TestCluster } from '../test-cluster/cluster.ts'
+import type { ClusterOptions, ClusterTopic } from '../test-cluster/options.ts'
 import { Broker } from './broker.ts'
 import type { BrokerOptions } from './broker-options.ts'
+import { BROKER_OPTION_TYPES, checkedOptions } from './start/option-types.ts'
 
 export {
   adopt,
@@ -34,6 +38,8 @@ export {
   type ScramVerifier,
 } from './security/scram.ts'
 export { parseUsers, type SaslUser } from './security/users.ts'
+export type { BrokerStatus, PartitionStatus, TestCluster } from '../test-cluster/cluster.ts'
+export type { ClusterOptions, ClusterTopic } from '../test-cluster/options.ts'
 export type { MarkerHold } from './transactions/completion.ts'
 
 /** Options of {@link startBroker}. */
@@ -54,7 +60,9 @@ const TEMPORARY_DEFAULTS = {
  * the start; a partition that turns out to be damaged then is reported with {@link BrokerOptions.onOffline}.
  * {@link Broker.close}, or `await using`, stops it cleanly.
  */
-export async function startBroker(options: StartOptions = {}): Promise<Broker> {
+export async function startBroker(given: StartOptions = {}): Promise<Broker> {
+  const options = checkedOptions(given, 'startBroker', BROKER_OPTION_TYPES)
+  refuseReplicas(options)
   const { port = 0, dir, brokerConfig, onClosed } = options
   if (dir !== undefined) return Broker.start({ ...options, dir, port })
   const temporary = mkdtempSync(join(tmpdir(), 'kafkats-'))
@@ -74,4 +82,28 @@ export async function startBroker(options: StartOptions = {}): Promise<Broker> {
     remove()
     throw error
   }
+}
+
+/** A topic that was written for a cluster would silently have one replica. */
+function refuseReplicas({ topics = {}, lenientReplication = false }: StartOptions): void {
+  for (const [name, { replicationFactor = 1 }] of Object.entries<ClusterTopic>(topics)) {
+    if (replicationFactor === 1 || lenientReplication) continue
+    throw new InvalidArgumentError(
+      `the topic ${name} cannot have ${replicationFactor} replicas on one broker`,
+      {
+        hint: 'startCluster starts several brokers; with lenientReplication the topic gets one replica',
+      },
+    )
+  }
+}
+
+/**
+ * Starts several brokers and a controller in this process, by default three on free ports of 127.0.0.1, and resolves
+ * when every partition has a leader and all its replicas in sync. It is for tests: the controller is a single one,
+ * and everything listens on loopback. {@link TestCluster.close}, or `await using`, stops it.
+ */
+export async function startCluster(options: ClusterOptions = {}): Promise<TestCluster> {
+  // Loaded on first use, so that a program with one broker does not pay for it.
+  const loaded = await import('../test-cluster/cluster.ts')
+  return loaded.TestCluster.start(options)
 }

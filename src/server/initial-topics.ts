@@ -1,22 +1,34 @@
 import { InvalidArgumentError } from '../errors.ts'
+import type { ConfigValues } from '../internal-topics/metadata/image.ts'
 import { isValidTopicName, parseLogConfig } from '../storage/index.ts'
 import type { InitialTopic } from './broker-options.ts'
-import type { BrokerServices } from './services.ts'
+import type { AdminServices } from './services.ts'
+import type { TopicManager } from './topics/topic-manager.ts'
 
 /**
  * Creates the topics that are missing; existing ones stay as they are.
  * @throws InvalidArgumentError or InvalidConfigError for a topic that cannot be created
  */
 export function createInitialTopics(
-  {
-    topics,
-    metadata,
-    config,
-    readOnly,
-  }: Pick<BrokerServices, 'topics' | 'metadata' | 'config' | 'readOnly'>,
-  wanted: Readonly<Record<string, InitialTopic>>,
+  services: Pick<AdminServices, 'config' | 'metadata'> & {
+    readonly topics: Pick<TopicManager, 'collision'> & {
+      create(
+        name: string,
+        partitionCount: number,
+        configs: ConfigValues,
+        replicationFactor?: number,
+      ): unknown
+    }
+    readonly readOnly?: boolean
+  },
+  wanted: Readonly<
+    Record<string, InitialTopic & { readonly replicationFactor?: number | undefined }>
+  >,
 ): void {
-  for (const [name, { partitions, config: own = {} }] of Object.entries(wanted)) {
+  const { topics, metadata, config, readOnly = false } = services
+  for (const [name, { partitions, replicationFactor, config: own = {} }] of Object.entries(
+    wanted,
+  )) {
     if (metadata.image.topics.has(name)) continue
     const count = partitions ?? config.number('num.partitions')
     if (readOnly)
@@ -30,6 +42,7 @@ export function createInitialTopics(
       throw new InvalidArgumentError(`${name} cannot have ${count} partitions`)
     }
     parseLogConfig({ ...config.topicDefaults, ...own })
-    topics.create(name, count, new Map(Object.entries(own)))
+    const replicas = replicationFactor ?? config.number('default.replication.factor')
+    topics.create(name, count, new Map(Object.entries(own)), replicas)
   }
 }

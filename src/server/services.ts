@@ -1,3 +1,4 @@
+import type { Steps } from '../concurrency/steps.ts'
 import type { BrokerLogs } from '../storage/index.ts'
 import type { BrokerOptions } from './broker-options.ts'
 import type { BrokerConfig } from './config/broker-config.ts'
@@ -5,13 +6,18 @@ import { ConfigDescriber } from './topics/config-description.ts'
 import { ConfigManager } from './topics/config-manager.ts'
 import { type FetchSessionCache, fetchSessionsOf } from './replicas/fetch-session.ts'
 import { GroupCoordinator } from './groups/coordinator.ts'
-import type { MetadataImage, MetadataStore } from '../internal-topics/metadata/image.ts'
+import type {
+  MetadataImage,
+  MetadataStore,
+  NewTopic,
+  TopicImage,
+} from '../internal-topics/metadata/image.ts'
 import type { Nodes } from './nodes.ts'
 import type { ProducerIdManager } from './replicas/producer-id-manager.ts'
 import { type ClientQuotas, clientQuotas } from './quotas/client-quotas.ts'
 import type { ReplicaManager } from './replicas/replica-manager.ts'
 import type { Authorizer } from './security/authorizer.ts'
-import type { TopicManager } from './topics/topic-manager.ts'
+import type { Growth, TopicManager } from './topics/topic-manager.ts'
 import { TransactionCoordinator } from './transactions/coordinator.ts'
 import type { WriteMarkers } from './transactions/markers.ts'
 import {
@@ -48,6 +54,28 @@ export interface BrokerServices {
   readonly verification: TransactionVerification
   /** A mount: nothing may be written. */
   readonly readOnly: boolean
+}
+
+/** Creates, grows and deletes topics. See `TopicManager`, which does so for a single node. */
+export interface TopicChanges extends Pick<TopicManager, 'collision'> {
+  createInSteps(topic: NewTopic): Steps<TopicImage | undefined>
+  addPartitionsInSteps(topic: TopicImage, partitionCount: number, how?: Growth): Steps<boolean>
+  deleteInSteps(topic: TopicImage): Steps<boolean>
+}
+
+/** What the handlers of a controller's admin APIs use. A single node has these services, and so has the controller of a test cluster. */
+export interface AdminServices extends Pick<
+  BrokerServices,
+  'authorizer' | 'config' | 'configs' | 'descriptions' | 'lenientReplication' | 'metadata'
+> {
+  readonly logs: Pick<BrokerLogs, 'syncRoot'>
+  readonly topics: TopicChanges
+  /** The brokers that can hold replicas. Without it the node itself is the only one. */
+  readonly brokerIds?: () => readonly number[]
+}
+
+export function brokerIdsOf({ brokerIds, metadata }: AdminServices): readonly number[] {
+  return brokerIds?.() ?? [metadata.image.nodeId]
 }
 
 /** The services that differ between a single node and a broker of a cluster. */

@@ -64,6 +64,25 @@ export const serveFlags = {
     helpValue: 'RELEASE',
     exclusive: ['read-only'],
   }),
+  brokers: Flags.integer({
+    summary: 'Run a test cluster of N brokers and a controller in this process.',
+    description:
+      'The brokers listen on loopback, on the port of --listen and the following ones. DIR gets the log directories broker1, broker2, and so on. Topics have three replicas, or N if that is fewer.',
+    helpValue: 'N',
+    helpGroup: 'TEST CLUSTER',
+    min: 1,
+    exclusive: [
+      ...['accept-loss', 'adopt', 'advertise', 'allow-anonymous', 'bootstrap-controller'],
+      ...['config-file', 'metrics', 'no-backup', 'read-only', 'release-version'],
+    ],
+  }),
+  control: addressFlag({
+    summary: 'Serve an HTTP endpoint on loopback that stops, kills and isolates brokers.',
+    description:
+      'It also moves leaders and makes requests fail; docs/test-broker.md lists its paths. A command after "--" finds it in KAFKATS_CONTROL_URL.',
+    helpGroup: 'TEST CLUSTER',
+    dependsOn: ['brokers'],
+  }),
   'bootstrap-controller': Flags.string({
     summary: 'Join the cluster of these controllers, separated by commas.',
     helpValue: 'HOST:PORT',

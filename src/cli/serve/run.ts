@@ -22,24 +22,34 @@ export interface RunOptions {
 
 /** Announces a broker, and resolves at a signal, a failure of the broker, or the end of the command, whose exit status becomes ours. */
 export async function runServed(broker: Broker, options: RunOptions): Promise<void> {
-  const { command, readyFile, advertise = broker.address, metrics, lines } = options
+  const { advertise: { host, port } = broker.address, metrics, lines } = options
   if (metrics !== undefined) await serveMetrics(broker, metrics, lines)
+  const advertised = formatHostPort({ host, port: port === 0 ? broker.address.port : port })
+  await runAnnounced({ bound: formatHostPort(broker.address), advertised }, options)
+}
+
+/** {@link runServed} for whatever listens on the addresses. @param options.env further variables for the command */
+export async function runAnnounced(
+  { bound, advertised }: { readonly bound: string; readonly advertised: string },
+  options: Pick<RunOptions, 'command' | 'lines' | 'print' | 'readyFile'> & {
+    readonly failed?: Promise<void>
+    readonly env?: Readonly<Record<string, string>> | undefined
+  },
+): Promise<void> {
+  const { command, readyFile, lines, failed } = options
   lines.stopWaiting()
-  // Listened for before the address is announced.
+  // A signal that follows the announcement at once must already stop the broker cleanly.
   const stopped = command === undefined ? stopSignal() : undefined
-  const address = formatHostPort(broker.address)
   if (readyFile !== undefined) {
-    writeFileSync(`${readyFile}.tmp`, `${address}\n`)
+    writeFileSync(`${readyFile}.tmp`, `${bound}\n`)
     renameSync(`${readyFile}.tmp`, readyFile)
   }
   if (command === undefined) {
-    options.print(`listening on ${address}`)
-    await Promise.race([stopped, options.failed])
+    options.print(`listening on ${bound}`)
+    await Promise.race(failed === undefined ? [stopped] : [stopped, failed])
     return
   }
-  const { host, port } = advertise
-  const reached = formatHostPort({ host, port: port === 0 ? broker.address.port : port })
-  const env = { KAFKA_BOOTSTRAP_SERVERS: reached, KAFKA_BROKERS: reached }
+  const env = { KAFKA_BOOTSTRAP_SERVERS: advertised, KAFKA_BROKERS: advertised, ...options.env }
   process.exitCode = await runChild(command, env, (reason) => lines.tell(reason, 'error'))
 }
 

@@ -1,4 +1,6 @@
 import type { ClusterBrokerOptions } from '../../cluster-broker/options.ts'
+import type { ErrorName } from '../../error-codes.ts'
+import { BrokerUnreachableError, KafkatsError } from '../../errors.ts'
 import type { Broker, BrokerOptions, BrokerSettings } from '../../server/index.ts'
 import { reasonOf } from '../errors.ts'
 import { formatHostPort, parseHostPort } from '../../text/host-port.ts'
@@ -72,7 +74,7 @@ export async function startServed(
 }
 
 /** What the broker has to say while it runs. */
-function observersOf(
+export function observersOf(
   lines: LogLines,
 ): Pick<BrokerOptions, 'onFailure' | 'onOffline' | 'onTaskFailure' | 'onWritability'> {
   return {
@@ -83,10 +85,29 @@ function observersOf(
     },
     onOffline: (partition, reason) =>
       lines.say(`${partition} is offline: ${reasonOf(reason)}`, 'error'),
-    onTaskFailure: (task, error) => lines.say(`${task}: ${reasonOf(error)}`, 'error'),
+    onTaskFailure: (task, error) =>
+      lines.say(`${task}: ${reasonOf(error)}`, isPartOfFailover(error) ? 'warn' : 'error'),
     onWritability: (partition, failure) => {
       if (failure === undefined) lines.say(`${partition}: accepts writes again`, 'info')
       else lines.say(`${partition}: refuses writes: ${reasonOf(failure)}`, 'error')
     },
   }
+}
+
+/** The errors that a broker gets from others while a leader, a coordinator or the active controller changes. It tries again. */
+const FAILOVER_ERRORS: readonly (ErrorName | undefined)[] = [
+  'COORDINATOR_NOT_AVAILABLE',
+  'FENCED_LEADER_EPOCH',
+  'LEADER_NOT_AVAILABLE',
+  'NOT_CONTROLLER',
+  'NOT_COORDINATOR',
+  'NOT_ENOUGH_REPLICAS',
+  'NOT_LEADER_OR_FOLLOWER',
+  'REQUEST_TIMED_OUT',
+  'UNKNOWN_LEADER_EPOCH',
+]
+
+function isPartOfFailover(error: unknown): boolean {
+  if (error instanceof BrokerUnreachableError) return true
+  return error instanceof KafkatsError && FAILOVER_ERRORS.includes(error.kafkaError)
 }

@@ -1,5 +1,6 @@
 import { textKey } from '../../collections/safe-key.ts'
 import type { Steps } from '../../concurrency/steps.ts'
+import type { AccessControlEntryRecord } from '../../protocol/messages/access-control-entry-record.ts'
 
 /** A partition as the cluster knows it. On a single node leader, replicas and ISR are always that node. */
 export interface PartitionImage {
@@ -83,6 +84,10 @@ export type MetadataChange =
       readonly topicId: string
       readonly partitionCount: number
       readonly configs: ConfigValues
+      /** 1 unless given. A single node ignores it, and the assignments too. */
+      readonly replicationFactor?: number
+      /** The replicas of each partition, if the controller is not to choose them. */
+      readonly assignments?: readonly (readonly number[])[] | undefined
     }
   | { readonly kind: 'delete-topic'; readonly topicId: string }
   /** `partitionCount` is the new total. */
@@ -117,6 +122,9 @@ export type MetadataChange =
       readonly mechanism: number
       readonly credential: ScramCredential | undefined
     }
+  /** ACLs are not in the image: the caller also applies these two to its `AccessControlList`. */
+  | { readonly kind: 'add-acl'; readonly entry: AccessControlEntryRecord }
+  | { readonly kind: 'remove-acl'; readonly id: string }
   /** Removes the registration of another broker. */
   | { readonly kind: 'unregister-broker'; readonly brokerId: number; readonly brokerEpoch: bigint }
   /** Level 0 removes the feature. */

@@ -22,6 +22,9 @@ export function recordVersion(record: MetadataRecord, level: number): number {
     case 'RegisterBrokerRecord':
       if (level >= cordonedDirectories) return 4
       return level >= directories ? 3 : level >= migrations ? 2 : 1
+    case 'BrokerRegistrationChangeRecord':
+      // Kafka writes the oldest version that has a field for the change.
+      return record.value.logDirs.length > 0 ? 2 : record.value.inControlledShutdown !== 0 ? 1 : 0
     default:
       return 0
   }

@@ -73,7 +73,6 @@ const REFUSED: Readonly<Record<string, readonly [reason: string, harmless?: stri
 const SECRET = /(password|sasl\.jaas\.config|ssl\.keystore\.key)$/
 /** What a broker leaves to the controllers, or has from them. */
 const REFUSED_OF_CONTROLLERS: typeof REFUSED = {
-  'authorizer.class.name': ['it has no access control, and everybody could do everything'],
   'alter.config.policy.class.name': ['it runs no policies, and every setting would be accepted'],
   'create.topic.policy.class.name': ['it runs no policies, and every topic would be accepted'],
 }

@@ -1,4 +1,6 @@
+import { randomUuid } from '../../bytes/uuid.ts'
 import { textKey } from '../../collections/safe-key.ts'
+import type { MetadataChange, MetadataStore } from '../../internal-topics/metadata/image.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import { CREATE_ACLS_REQUEST } from '../../protocol/messages/create-acls-request.ts'
 import { CREATE_ACLS_RESPONSE } from '../../protocol/messages/create-acls-response.ts'
@@ -16,20 +18,36 @@ import {
 } from '../../protocol/messages/describe-acls-response.ts'
 import { ERROR_CODES } from '../../error-codes.ts'
 import type { AccessControlEntryRecord } from '../../protocol/messages/access-control-entry-record.ts'
-import { apiError, CLUSTER_REFUSED } from '../replicas/api-error.ts'
+import {
+  apiError,
+  type ApiError,
+  attemptedInSteps,
+  CLUSTER_REFUSED,
+  isRefusal,
+} from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { PATTERNS, WILDCARD } from '../../internal-topics/metadata/access-control-list.ts'
-import { eachInSteps, type Steps } from '../../concurrency/steps.ts'
-import type { BrokerServices } from '../services.ts'
+import {
+  DENY,
+  OPERATIONS,
+  PATTERNS,
+  RESOURCES,
+  WILDCARD,
+} from '../../internal-topics/metadata/access-control-list.ts'
+import { eachInSteps, mapStepByStep, type Steps } from '../../concurrency/steps.ts'
+import { type Authorizer, CLUSTER_NAME } from '../security/authorizer.ts'
+import type { AdminServices } from '../services.ts'
 
 /** In a filter: whatever the type, the operation or the permission is. */
 const ANY = 1
+const ALLOW = 3
+/** The type of users, who are a resource for delegation tokens. */
+const LAST_RESOURCE_TYPE = 7
 
 /** What a broker without an authorizer answers. Kafka: core/server/AclApis.scala */
 const DESCRIBE_REFUSED = apiError('SECURITY_DISABLED', 'No Authorizer is configured on the broker')
 const ALTER_REFUSED = apiError('SECURITY_DISABLED', 'No Authorizer is configured.')
 
-export function describeAclsHandler({ authorizer }: BrokerServices): ApiHandler {
+export function describeAclsHandler({ authorizer }: AdminServices): ApiHandler {
   return serveApi({
     api: APIS.DescribeAcls,
     request: DESCRIBE_ACLS_REQUEST,
@@ -95,28 +113,116 @@ function* described(
   }
 }
 
-export function createAclsHandler(): ApiHandler {
+/** Kafka: controller/AclControlManager.java, createAcls */
+export function createAclsHandler({ authorizer, metadata }: AdminServices): ApiHandler {
   return serveApi({
     api: APIS.CreateAcls,
     request: CREATE_ACLS_REQUEST,
     response: CREATE_ACLS_RESPONSE,
     writes: true,
-    handle: ({ creations }) => ({
-      throttleTimeMs: 0,
-      results: creations.map(() => ALTER_REFUSED),
-    }),
+    *handle({ creations }, { rights }) {
+      const isAllowed = rights.may('alter', 'cluster')
+      if (!isAllowed || authorizer === undefined) {
+        const refusal = isAllowed ? ALTER_REFUSED : CLUSTER_REFUSED
+        return { throttleTimeMs: 0, results: creations.map(() => refusal) }
+      }
+      const entries = creations.map(({ resourcePatternType: patternType, ...entry }) => {
+        return { ...entry, patternType, id: randomUuid() }
+      })
+      const faults = entries.map(entryFault)
+      const valid = entries.filter((_, i) => faults[i] === undefined)
+      const written = yield* changeAcls(metadata, authorizer, () => {
+        const wanted = new Map(valid.map((entry) => [contentOf(entry), entry]))
+        for (const entry of authorizer.entries) wanted.delete(contentOf(entry))
+        return Array.from(wanted.values(), (entry) => ({ kind: 'add-acl', entry }))
+      })
+      const results = faults.map((fault) => (fault ? apiError('INVALID_REQUEST', fault) : written))
+      return { throttleTimeMs: 0, results }
+    },
   })
 }
 
-export function deleteAclsHandler(): ApiHandler {
+/** Kafka: controller/AclControlManager.java, deleteAcls */
+export function deleteAclsHandler({ authorizer, metadata }: AdminServices): ApiHandler {
   return serveApi({
     api: APIS.DeleteAcls,
     request: DELETE_ACLS_REQUEST,
     response: DELETE_ACLS_RESPONSE,
     writes: true,
-    handle: ({ filters }) => ({
-      throttleTimeMs: 0,
-      filterResults: filters.map(() => ({ ...ALTER_REFUSED, matchingAcls: [] })),
-    }),
+    *handle({ filters }, { rights }) {
+      const isAllowed = rights.may('alter', 'cluster')
+      let outcome = isAllowed ? ALTER_REFUSED : CLUSTER_REFUSED
+      let matched: readonly (readonly AccessControlEntryRecord[])[] = []
+      if (isAllowed && authorizer !== undefined) {
+        const entries = [...authorizer.entries]
+        matched = yield* mapStepByStep(filters, (filter) =>
+          entries.filter((each) => matches(each, filter)),
+        )
+        const ids = new Set(matched.flat().map(({ id }) => id))
+        // Another request may have been first, and Kafka does not start on a log that removes an ACL twice.
+        outcome = yield* changeAcls(metadata, authorizer, () =>
+          [...authorizer.entries].flatMap(({ id }) =>
+            ids.has(id) ? [{ kind: 'remove-acl', id }] : [],
+          ),
+        )
+      }
+      const filterResults = filters.map((_, i) => ({
+        ...outcome,
+        matchingAcls: (matched[i] ?? []).map((entry) => ({ ...entry, ...outcome })),
+      }))
+      return { throttleTimeMs: 0, filterResults }
+    },
   })
+}
+
+/** Writes changes to the metadata, and puts them into effect once they are durable. */
+function* changeAcls(
+  metadata: MetadataStore,
+  { acls }: Authorizer,
+  decide: () => readonly Extract<MetadataChange, { kind: 'add-acl' | 'remove-acl' }>[],
+): Steps<ApiError> {
+  let changes: ReturnType<typeof decide> = []
+  const written = yield* attemptedInSteps(metadata.change(() => (changes = decide())))
+  for (const change of isRefusal(written) ? [] : changes) {
+    if (change.kind === 'add-acl') acls.add(change.entry)
+    else acls.delete(change.id)
+  }
+  return written
+}
+
+/** The same text for two ACLs that differ only in their ids. */
+function contentOf(entry: AccessControlEntryRecord): string {
+  const { resourceType, resourceName, patternType, principal, host, operation, permissionType } =
+    entry
+  return textKey(
+    JSON.stringify([
+      resourceType,
+      resourceName,
+      patternType,
+      principal,
+      host,
+      operation,
+      permissionType,
+    ]),
+  )
+}
+
+/** Kafka: core/server/AclApis.scala and controller/AclControlManager.java, validateNewAcl */
+function entryFault(entry: AccessControlEntryRecord): string | undefined {
+  const { resourceType, resourceName, patternType, principal, operation, permissionType } = entry
+  if (resourceType <= ANY || resourceType > LAST_RESOURCE_TYPE)
+    return `Invalid resourceType ${resourceType}`
+  if (patternType !== PATTERNS.literal && patternType !== PATTERNS.prefixed)
+    return `Invalid patternType ${patternType}`
+  if (!Object.values<number>(OPERATIONS).includes(operation))
+    return `Invalid operation ${operation}`
+  if (permissionType !== DENY && permissionType !== ALLOW)
+    return `Invalid permissionType ${permissionType}`
+  if (resourceName === '') return 'Invalid empty resource name'
+  if (resourceType === RESOURCES.cluster && resourceName !== CLUSTER_NAME) {
+    return `The only valid name for the CLUSTER resource is ${CLUSTER_NAME}`
+  }
+  return principal.includes(':')
+    ? undefined
+    : `The principal ${principal} has no type, as in User:${principal}`
 }

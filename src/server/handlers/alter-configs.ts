@@ -3,21 +3,21 @@ import { ALTER_CONFIGS_REQUEST } from '../../protocol/messages/alter-configs-req
 import { ALTER_CONFIGS_RESPONSE } from '../../protocol/messages/alter-configs-response.ts'
 import { alterResources } from './alter-resources.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import type { BrokerServices } from '../services.ts'
+import type { AdminServices } from '../services.ts'
 
 /**
  * Sets the settings that a request names, and removes all others.
  *
  * Kafka: core/server/ConfigAdminManager.scala; controller/ConfigurationControlManager.java, legacyAlterConfigs
  */
-export function alterConfigsHandler(services: BrokerServices): ApiHandler {
+export function alterConfigsHandler(services: AdminServices): ApiHandler {
   return serveApi({
     api: APIS.AlterConfigs,
     request: ALTER_CONFIGS_REQUEST,
     response: ALTER_CONFIGS_RESPONSE,
     writes: true,
-    handle: ({ resources, validateOnly }) =>
-      alterResources(services, resources, validateOnly, (target, { configs }) => {
+    handle: (request, { rights }) =>
+      alterResources(services, request, rights, (target, { configs }) => {
         const changes = new Map<string, string | undefined>()
         for (const name of services.configs.own(target).keys()) changes.set(name, undefined)
         for (const { name, value } of configs) changes.set(name, value ?? undefined)

@@ -1,5 +1,13 @@
-import { apiError, isRefusal, type ApiError } from '../replicas/api-error.ts'
-import type { BrokerServices } from '../services.ts'
+import {
+  apiError,
+  type ApiError,
+  CLUSTER_REFUSED,
+  DEFAULT_MESSAGES,
+  isRefusal,
+  TOPIC_REFUSED,
+} from '../replicas/api-error.ts'
+import type { Rights } from '../security/authorizer.ts'
+import type { AdminServices } from '../services.ts'
 import type { AlterableResource, Alteration, ConfigChanges } from '../topics/config-manager.ts'
 import { RESOURCE_TYPES } from '../config/resource.ts'
 import { eachInSteps, type Steps } from '../../concurrency/steps.ts'
@@ -37,9 +45,12 @@ export interface AlteredResources {
 export function alterResources<
   Config extends { readonly name: string; readonly value: string | null },
 >(
-  services: BrokerServices,
-  resources: readonly Resource<Config>[],
-  validateOnly: boolean,
+  services: AdminServices,
+  {
+    resources,
+    validateOnly,
+  }: { readonly resources: readonly Resource<Config>[]; readonly validateOnly: boolean },
+  rights: Rights,
   changesOf: (target: AlterableResource, resource: Resource<Config>) => ConfigChanges | ApiError,
   needsValue: (config: Config) => boolean = () => true,
 ): Steps<AlteredResources> {
@@ -71,6 +82,8 @@ export function alterResources<
     target: AlterableResource | ApiError,
   ): Alteration | ApiError {
     if ('errorCode' in target) return target
+    const refusal = authorizationFault(rights, target)
+    if (refusal !== undefined) return refusal
     const changes = changesOf(target, resource)
     if ('errorCode' in changes) return changes
     const checked = services.configs.check(target, changes)
@@ -82,6 +95,17 @@ export function alterResources<
     )
     return written.size === 0 ? checked : { resource: target, changes: written }
   }
+}
+
+/** Kafka: core/server/ControllerApis.scala, authorizeAlterResource */
+function authorizationFault(
+  rights: Rights,
+  { type, name }: AlterableResource,
+): ApiError | undefined {
+  if (type === 'topic') return rights.may('alterConfigs', type, name) ? undefined : TOPIC_REFUSED
+  if (type !== 'group') return rights.may('alterConfigs', 'cluster') ? undefined : CLUSTER_REFUSED
+  if (rights.may('alterConfigs', type, name)) return undefined
+  return apiError('GROUP_AUTHORIZATION_FAILED', DEFAULT_MESSAGES.GROUP_AUTHORIZATION_FAILED)
 }
 
 export function keyOf({ resourceType, resourceName }: Omit<Resource<never>, 'configs'>): string {
@@ -122,7 +146,7 @@ export function* targetsOf<Config extends { readonly name: string; readonly valu
 
 /** The resources from one on that are altered at once. What a broker is set to may count for those after it. */
 function nextOf<Each extends Resource<{ readonly name: string; readonly value: string | null }>>(
-  { configs: stored, metadata }: BrokerServices,
+  { configs: stored, metadata }: AdminServices,
   resources: readonly Each[],
   from: number,
 ): readonly Each[] {

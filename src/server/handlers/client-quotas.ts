@@ -47,7 +47,7 @@ import {
   NO_ERROR,
   type ApiError,
 } from '../replicas/api-error.ts'
-import type { BrokerServices } from '../services.ts'
+import type { AdminServices } from '../services.ts'
 
 /** Kafka: common/requests/DescribeClientQuotasRequest.java */
 const MATCH = { exact: 0, default: 1, specified: 2 } as const
@@ -62,16 +62,19 @@ const MAX_ENTITY_PARTS = 20
  *
  * Kafka: controller/ClientQuotaControlManager.java
  */
-export function alterClientQuotasHandler({ metadata }: BrokerServices): ApiHandler {
+export function alterClientQuotasHandler({ metadata }: AdminServices): ApiHandler {
   return serveApi({
     api: APIS.AlterClientQuotas,
     request: ALTER_CLIENT_QUOTAS_REQUEST,
     response: ALTER_CLIENT_QUOTAS_RESPONSE,
     writes: true,
-    handle: (request) =>
-      request.entries.some(({ entity }) => entity.length > MAX_ENTITY_PARTS)
-        ? CLOSE_CONNECTION
-        : altered(metadata, request),
+    handle: (request, { rights }) => {
+      if (request.entries.some(({ entity }) => entity.length > MAX_ENTITY_PARTS))
+        return CLOSE_CONNECTION
+      if (rights.may('alterConfigs', 'cluster')) return altered(metadata, request)
+      const entries = request.entries.map(({ entity }) => ({ entity, ...CLUSTER_REFUSED }))
+      return { throttleTimeMs: 0, entries }
+    },
   })
 }
 
@@ -141,7 +144,7 @@ function isEntity(filter: QuotaFilter): filter is QuotaEntity {
 }
 
 /** Kafka: image/ClientQuotasImage.java */
-export function describeClientQuotasHandler({ metadata }: BrokerServices): ApiHandler {
+export function describeClientQuotasHandler({ metadata }: AdminServices): ApiHandler {
   return serveApi({
     api: APIS.DescribeClientQuotas,
     request: DESCRIBE_CLIENT_QUOTAS_REQUEST,

@@ -9,10 +9,16 @@ import {
   type CreatePartitionsTopicResult,
 } from '../../protocol/messages/create-partitions-response.ts'
 import type { Steps } from '../../concurrency/steps.ts'
-import { apiError, attemptedInSteps, NO_ERROR, type ApiError } from '../replicas/api-error.ts'
+import {
+  apiError,
+  type ApiError,
+  attemptedInSteps,
+  NO_ERROR,
+  TOPIC_REFUSED,
+} from '../replicas/api-error.ts'
 import { isInternalTopic } from '../replicas/partition.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import type { BrokerServices } from '../services.ts'
+import { type AdminServices, brokerIdsOf } from '../services.ts'
 import { assignmentFault } from '../topics/replica-assignment.ts'
 import { MAX_PARTITIONS, TOO_MANY_PARTITIONS } from './create-topics.ts'
 
@@ -21,14 +27,14 @@ import { MAX_PARTITIONS, TOO_MANY_PARTITIONS } from './create-topics.ts'
  *
  * Kafka: core/server/ControllerApis.scala and controller/ReplicationControlManager.java, createPartitions
  */
-export function createPartitionsHandler(services: BrokerServices): ApiHandler {
+export function createPartitionsHandler(services: AdminServices): ApiHandler {
   return serveApi({
     api: APIS.CreatePartitions,
     request: CREATE_PARTITIONS_REQUEST,
     response: CREATE_PARTITIONS_RESPONSE,
     writes: true,
     cost: { namesPartitions: true },
-    handle: ({ topics, validateOnly }) => {
+    handle: ({ topics, validateOnly }, { rights }) => {
       const wanted = new Map<string, CreatePartitionsTopic | undefined>()
       for (const topic of topics) {
         wanted.set(topic.name, wanted.has(topic.name) ? undefined : topic)
@@ -39,7 +45,9 @@ export function createPartitionsHandler(services: BrokerServices): ApiHandler {
           const outcome =
             topic === undefined
               ? apiError('INVALID_REQUEST', 'Duplicate topic name.')
-              : yield* add(services, topic, validateOnly)
+              : rights.may('alter', 'topic', name)
+                ? yield* add(services, topic, validateOnly)
+                : TOPIC_REFUSED
           results.push({ name, ...outcome })
           yield
         }
@@ -51,7 +59,7 @@ export function createPartitionsHandler(services: BrokerServices): ApiHandler {
 }
 
 function* add(
-  services: BrokerServices,
+  services: AdminServices,
   wanted: CreatePartitionsTopic,
   validateOnly: boolean,
 ): Steps<ApiError> {
@@ -85,15 +93,17 @@ function* add(
       )
     }
     for (const { brokerIds } of assignments) {
-      const fault = assignmentFault(brokerIds, metadata.image.nodeId)
+      const fault = assignmentFault(brokerIds, brokerIdsOf(services))
       if (fault !== undefined) return apiError('INVALID_REPLICA_ASSIGNMENT', fault)
     }
   }
   // Kafka's own limit; Kafka answers UNKNOWN_SERVER_ERROR above it.
   if (added > MAX_PARTITIONS) return apiError('POLICY_VIOLATION', TOO_MANY_PARTITIONS)
   if (validateOnly) return NO_ERROR
-  const outcome = yield* attemptedInSteps(topics.addPartitionsInSteps(topic, count), (isAdded) =>
-    isAdded ? NO_ERROR : undefined,
+  const how = { assignments: assignments?.map(({ brokerIds }) => brokerIds) }
+  const outcome = yield* attemptedInSteps(
+    topics.addPartitionsInSteps(topic, count, how),
+    (isAdded) => (isAdded ? NO_ERROR : undefined),
   )
   // Another request may have changed the topic meanwhile.
   return outcome ?? (yield* add(services, wanted, false))

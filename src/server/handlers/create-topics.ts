@@ -1,3 +1,4 @@
+import type { NewTopic } from '../../internal-topics/metadata/image.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import {
   CREATE_TOPICS_REQUEST,
@@ -14,13 +15,15 @@ import type { Steps } from '../../concurrency/steps.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import {
   apiError,
+  type ApiError,
   attemptedInSteps,
   isRefusal,
   NO_ERROR,
-  type ApiError,
+  TOPIC_REFUSED,
 } from '../replicas/api-error.ts'
-import type { BrokerServices } from '../services.ts'
-import { assignmentFault } from '../topics/replica-assignment.ts'
+import type { Rights } from '../security/authorizer.ts'
+import { type AdminServices, brokerIdsOf } from '../services.ts'
+import { assignmentFault, unequalAssignment } from '../topics/replica-assignment.ts'
 import { newTopic } from '../topics/topic-manager.ts'
 import { topicNameFault } from '../topics/names.ts'
 import { int32Key } from '../../collections/safe-key.ts'
@@ -31,9 +34,8 @@ export const TOO_MANY_PARTITIONS = 'Excessively large number of partitions per r
 const USE_DEFAULT = -1
 
 /** A topic that can be created. */
-interface Plan {
-  readonly partitionCount: number
-  readonly configs: ReadonlyMap<string, string>
+type Plan = Pick<NewTopic, 'assignments' | 'configs' | 'partitionCount'> & {
+  readonly replicationFactor: number
 }
 
 /**
@@ -41,32 +43,35 @@ interface Plan {
  *
  * Kafka: core/server/ControllerApis.scala, createTopics; controller/ReplicationControlManager.java, createTopics
  */
-export function createTopicsHandler(services: BrokerServices): ApiHandler {
+export function createTopicsHandler(services: AdminServices): ApiHandler {
   return serveApi({
     api: APIS.CreateTopics,
     request: CREATE_TOPICS_REQUEST,
     response: CREATE_TOPICS_RESPONSE,
     writes: true,
     cost: { namesPartitions: true },
-    handle: (request) => answered(services, request),
+    handle: (request, { rights }) => answered(services, request, rights),
   })
 }
 
 function* answered(
-  services: BrokerServices,
+  services: AdminServices,
   request: CreateTopicsRequest,
+  rights: Rights,
 ): Steps<CreateTopicsResponse> {
   // All topics are checked before the first is created: names of one request do not collide with each other.
   const plans = new Map<string, Plan | ApiError>()
   const check = planner(services, request, plans)
+  const mayCreateAny = rights.may('create', 'cluster')
   for (const topic of request.topics) {
-    check(topic)
+    if (mayCreateAny || rights.may('create', 'topic', topic.name)) check(topic)
+    else plans.set(topic.name, apiError('TOPIC_AUTHORIZATION_FAILED', 'Authorization failed.'))
     yield
   }
   const topics: CreatableTopicResult[] = []
   for (const [name, plan] of plans) {
-    const isRefused = 'errorCode' in plan
-    topics.push(isRefused ? { name, ...plan } : yield* created(services, name, plan, request))
+    const how = { ...request, mayDescribe: rights.may('describeConfigs', 'topic', name) }
+    topics.push('errorCode' in plan ? { name, ...plan } : yield* created(services, name, plan, how))
     yield
   }
   return { topics }
@@ -74,7 +79,7 @@ function* answered(
 
 /** @returns a function that checks one topic of the request, and adds the outcome to `plans` */
 function planner(
-  services: BrokerServices,
+  services: AdminServices,
   { topics }: CreateTopicsRequest,
   plans: Map<string, Plan | ApiError>,
 ): (topic: CreatableTopic) => void {
@@ -94,7 +99,7 @@ function countOf(topic: CreatableTopic, defaultCount: number): number {
   return topic.numPartitions === USE_DEFAULT ? defaultCount : topic.numPartitions
 }
 
-function plan(services: BrokerServices, topic: CreatableTopic): Plan | ApiError {
+function plan(services: AdminServices, topic: CreatableTopic): Plan | ApiError {
   const { metadata, topics, config, configs } = services
   const { name } = topic
   if (name === METADATA_TOPIC) {
@@ -125,8 +130,29 @@ function plan(services: BrokerServices, topic: CreatableTopic): Plan | ApiError 
     layoutFault(services, topic) ?? {
       partitionCount: countOf(topic, config.number('num.partitions')),
       configs: own,
+      ...layoutOf(services, topic),
     }
   )
+}
+
+/** With `lenientReplication` a topic has one replica, however many it asks for. */
+function layoutOf(
+  services: AdminServices,
+  topic: CreatableTopic,
+): Pick<Plan, 'assignments' | 'replicationFactor'> {
+  const assignments = topic.assignments
+    .toSorted((a, b) => a.partitionIndex - b.partitionIndex)
+    .map(({ brokerIds }) => brokerIds)
+  const [first] = assignments
+  if (first !== undefined) return { assignments, replicationFactor: first.length }
+  const { length } = brokerIdsOf(services)
+  return { replicationFactor: Math.min(replicasOf(topic, services), length) }
+}
+
+function replicasOf({ replicationFactor }: CreatableTopic, { config }: AdminServices): number {
+  return replicationFactor === USE_DEFAULT
+    ? config.number('default.replication.factor')
+    : replicationFactor
 }
 
 function existing(name: string): ApiError {
@@ -134,9 +160,9 @@ function existing(name: string): ApiError {
 }
 
 /** What is wrong with the number of partitions and replicas, or with their assignment. */
-function layoutFault(services: BrokerServices, topic: CreatableTopic): ApiError | undefined {
-  const { config, lenientReplication, metadata } = services
-  if (topic.assignments.length > 0) return assignmentsFault(topic, metadata.image.nodeId)
+function layoutFault(services: AdminServices, topic: CreatableTopic): ApiError | undefined {
+  const brokers = brokerIdsOf(services)
+  if (topic.assignments.length > 0) return assignmentsFault(topic, brokers)
   const { numPartitions, replicationFactor } = topic
   if (replicationFactor < USE_DEFAULT || replicationFactor === 0) {
     return apiError(
@@ -150,18 +176,15 @@ function layoutFault(services: BrokerServices, topic: CreatableTopic): ApiError 
       'Number of partitions was set to an invalid non-positive value.',
     )
   }
-  const replicas =
-    replicationFactor === USE_DEFAULT
-      ? config.number('default.replication.factor')
-      : replicationFactor
-  if (replicas <= 1 || lenientReplication) return undefined
+  const replicas = replicasOf(topic, services)
+  if (replicas <= brokers.length || services.lenientReplication) return undefined
   return apiError(
     'INVALID_REPLICATION_FACTOR',
-    `Unable to replicate the partition ${replicas} time(s): The target replication factor of ${replicas} cannot be reached because only 1 broker(s) are registered.`,
+    `Unable to replicate the partition ${replicas} time(s): The target replication factor of ${replicas} cannot be reached because only ${brokers.length} broker(s) are registered.`,
   )
 }
 
-function assignmentsFault(topic: CreatableTopic, nodeId: number): ApiError | undefined {
+function assignmentsFault(topic: CreatableTopic, brokers: readonly number[]): ApiError | undefined {
   const refused = (message: string): ApiError => apiError('INVALID_REPLICA_ASSIGNMENT', message)
   if (topic.replicationFactor !== USE_DEFAULT) {
     return apiError(
@@ -176,12 +199,14 @@ function assignmentsFault(topic: CreatableTopic, nodeId: number): ApiError | und
     )
   }
   const seen = new Set<number>()
+  const replicas = topic.assignments[0]?.brokerIds.length ?? 0
   for (const { partitionIndex, brokerIds } of topic.assignments) {
     if (seen.has(int32Key(partitionIndex))) {
       return refused(`Found multiple manual partition assignments for partition ${partitionIndex}`)
     }
-    const fault = assignmentFault(brokerIds, nodeId)
+    const fault = assignmentFault(brokerIds, brokers)
     if (fault !== undefined) return refused(fault)
+    if (brokerIds.length !== replicas) return refused(unequalAssignment(brokerIds.length, replicas))
     seen.add(int32Key(partitionIndex))
   }
   for (let i = 0; i < seen.size; i++) {
@@ -193,12 +218,13 @@ function assignmentsFault(topic: CreatableTopic, nodeId: number): ApiError | und
 }
 
 function* created(
-  { topics, descriptions, metadata }: BrokerServices,
+  { topics, descriptions, metadata }: AdminServices,
   name: string,
-  { partitionCount, configs }: Plan,
-  { validateOnly }: Pick<CreateTopicsRequest, 'validateOnly'>,
+  plan: Plan,
+  { validateOnly, mayDescribe }: { readonly validateOnly: boolean; readonly mayDescribe: boolean },
 ): Steps<CreatableTopicResult> {
-  const change = newTopic(name, partitionCount, configs)
+  const { partitionCount, configs, replicationFactor } = plan
+  const change = { ...newTopic(name, partitionCount, configs), ...plan }
   // Another request may have created it since it was planned, or does so while this one waits for its turn.
   if (metadata.image.topics.has(name)) return { name, ...existing(name) }
   if (!validateOnly) {
@@ -207,14 +233,13 @@ function* created(
     )
     if (isRefusal(made)) return { name, ...made }
   }
+  // With validateOnly Kafka returns an id, too.
+  const result = { name, topicId: change.topicId, ...NO_ERROR }
+  if (!mayDescribe) return { ...result, topicConfigErrorCode: TOPIC_REFUSED.errorCode }
   return {
-    name,
-    // With validateOnly Kafka returns an id, too.
-    topicId: change.topicId,
-    errorCode: 0,
-    errorMessage: null,
+    ...result,
     numPartitions: partitionCount,
-    replicationFactor: 1,
+    replicationFactor,
     configs: descriptions.topic(configs).map((each) => ({
       name: each.name,
       value: configs.get(each.name) ?? each.value,

@@ -11,13 +11,15 @@ import {
 import { ZERO_UUID } from '../../protocol/reader.ts'
 import {
   apiError,
+  type ApiError,
   attemptedInSteps,
   DEFAULT_MESSAGES,
   NO_ERROR,
-  type ApiError,
+  TOPIC_REFUSED,
 } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import type { BrokerServices } from '../services.ts'
+import type { Rights } from '../security/authorizer.ts'
+import type { AdminServices } from '../services.ts'
 import type { TopicImage } from '../../internal-topics/metadata/image.ts'
 import { awaitInSteps, type Steps } from '../../concurrency/steps.ts'
 
@@ -31,13 +33,13 @@ const DISABLED_VERSION = 3
  *
  * Kafka: core/server/ControllerApis.scala, deleteTopics
  */
-export function deleteTopicsHandler(services: BrokerServices): ApiHandler {
+export function deleteTopicsHandler(services: AdminServices): ApiHandler {
   return serveApi({
     api: APIS.DeleteTopics,
     request: DELETE_TOPICS_REQUEST,
     response: DELETE_TOPICS_RESPONSE,
     writes: true,
-    handle: (request, { apiVersion }) => {
+    handle: (request, { apiVersion, rights }) => {
       const wanted = wantedTopics(request, apiVersion)
       const responses: DeletableTopicResult[] = []
       if (!services.config.boolean('delete.topic.enable')) {
@@ -47,7 +49,7 @@ export function deleteTopicsHandler(services: BrokerServices): ApiHandler {
             : apiError('TOPIC_DELETION_DISABLED', 'Topic deletion is disabled.')
         return { responses: wanted.map(({ name, topicId }) => result(name, topicId, refusal)) }
       }
-      const found = resolve(services, wanted, responses)
+      const found = resolve(services, authorized(services, wanted, rights, responses), responses)
       return answered(services, found, responses)
     },
   })
@@ -64,9 +66,27 @@ function wantedTopics(request: DeleteTopicsRequest, apiVersion: number): readonl
     : request.topics
 }
 
+/** Refuses the topics that the client may not delete. One that it may not even describe is refused whether it exists or not. */
+function authorized(
+  { metadata }: AdminServices,
+  wanted: readonly Wanted[],
+  rights: Rights,
+  responses: DeletableTopicResult[],
+): readonly Wanted[] {
+  if (rights.may('delete', 'cluster')) return wanted
+  return wanted.filter(({ name: given, topicId }) => {
+    const name = given ?? metadata.image.topicsById.get(topicId)?.name
+    if (name === undefined || rights.may('delete', 'topic', name)) return true
+    const isVisible = rights.may('describe', 'topic', name)
+    if (isVisible && !metadata.image.topics.has(name)) return true
+    responses.push(result(isVisible ? name : given, topicId, TOPIC_REFUSED))
+    return false
+  })
+}
+
 /** The topics to delete. Each refused one is added to `responses` once. */
 function resolve(
-  { metadata }: BrokerServices,
+  { metadata }: AdminServices,
   wanted: readonly Wanted[],
   responses: DeletableTopicResult[],
 ): readonly TopicImage[] {
@@ -111,7 +131,7 @@ function resolve(
 
 /** Deletes the topics in steps. */
 function* answered(
-  services: BrokerServices,
+  services: AdminServices,
   found: readonly TopicImage[],
   responses: DeletableTopicResult[],
 ): Steps<DeleteTopicsResponse> {
@@ -122,7 +142,7 @@ function* answered(
   return { responses }
 }
 
-function* deleted({ topics, logs }: BrokerServices, topic: TopicImage): Steps<ApiError> {
+function* deleted({ topics, logs }: AdminServices, topic: TopicImage): Steps<ApiError> {
   const steps = function* (): Steps<boolean> {
     // Another request may have deleted it since it was found.
     if (!(yield* topics.deleteInSteps(topic))) return false

@@ -238,7 +238,7 @@ function factsOf({ metadata, logs, node }: BrokerServices, advertised: Endpoint)
 
 /** Whether a request for a few resources names long values, each of which is parsed. One for more has a lane for its size. */
 export function hasLongSettings(
-  { metadata }: BrokerServices,
+  { metadata }: Pick<BrokerServices, 'metadata'>,
   resources: readonly { readonly resourceType: number; readonly resourceName: string }[],
 ): boolean {
   if (resources.length > FEW_ELEMENTS) return false

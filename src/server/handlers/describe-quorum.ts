@@ -9,7 +9,7 @@ import {
 import { ZERO_UUID } from '../../protocol/reader.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { DEFAULT_MESSAGES } from '../replicas/api-error.ts'
-import type { BrokerServices } from '../services.ts'
+import type { AdminServices } from '../services.ts'
 
 /** Kafka: common/protocol/Errors.java */
 const MESSAGES = {
@@ -28,12 +28,15 @@ const NODES_VERSION = 2
  *
  * Kafka: raft/KafkaRaftClient.java, handleDescribeQuorumRequest
  */
-export function describeQuorumHandler({ metadata }: BrokerServices): ApiHandler {
+export function describeQuorumHandler({ metadata }: AdminServices): ApiHandler {
   return serveApi({
     api: APIS.DescribeQuorum,
     request: DESCRIBE_QUORUM_REQUEST,
     response: DESCRIBE_QUORUM_RESPONSE,
-    handle: ({ topics }, { apiVersion }) => {
+    handle: ({ topics }, { apiVersion, rights }) => {
+      if (!rights.may('describe', 'cluster')) {
+        return { errorCode: ERROR_CODES.CLUSTER_AUTHORIZATION_FAILED, topics: [], nodes: [] }
+      }
       const failed = (partitionIndex: number, error: keyof typeof MESSAGES): PartitionData => ({
         partitionIndex,
         errorCode: ERROR_CODES[error],

@@ -5,7 +5,12 @@ import {
   ELECT_LEADERS_RESPONSE,
   type ElectLeadersResponse,
 } from '../../protocol/messages/elect-leaders-response.ts'
-import { apiError, DEFAULT_MESSAGES, type ApiError } from '../replicas/api-error.ts'
+import {
+  apiError,
+  type ApiError,
+  CLUSTER_REFUSED,
+  DEFAULT_MESSAGES,
+} from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { mapInSteps, mapStepByStep } from '../../concurrency/steps.ts'
 import { shortenedName } from '../topics/names.ts'
@@ -37,24 +42,28 @@ export function electLeadersHandler({ metadata }: BrokerServices): ApiHandler {
     response: ELECT_LEADERS_RESPONSE,
     writes: true,
     cost: { namesPartitions: true, listsAll: ({ topicPartitions }) => topicPartitions === null },
-    *handle({ topicPartitions, electionType }, { apiVersion }) {
+    *handle({ topicPartitions, electionType }, { apiVersion, rights }) {
       const hasType = apiVersion >= ELECTION_TYPE_VERSION
       const isUnknown = hasType && (electionType < 0 || electionType > UNCLEAN)
-      const refusal = apiError('INVALID_REQUEST', `Unknown election type ${electionType}`)
+      const isAllowed = rights.may('alter', 'cluster')
+      const isRefused = isUnknown || !isAllowed
+      const refusal = !isAllowed
+        ? CLUSTER_REFUSED
+        : apiError('INVALID_REQUEST', `Unknown election type ${electionType}`)
       const answer = (replicaElectionResults: Results): ElectLeadersResponse => ({
         throttleTimeMs: 0,
-        errorCode: isUnknown ? refusal.errorCode : ERROR_CODES.NONE,
+        errorCode: isRefused ? refusal.errorCode : ERROR_CODES.NONE,
         replicaElectionResults,
       })
       // If all partitions are asked for, the response holds only those whose leader changed.
       if (topicPartitions === null) {
-        const names = metadata.image.topics.keys()
+        const names = isAllowed ? metadata.image.topics.keys() : []
         return answer(yield* mapInSteps(names, (topic) => ({ topic, partitionResult: [] })))
       }
       const results = []
       for (const { topic, partitions } of topicPartitions) {
         const partitionResult = yield* mapStepByStep(partitions, (partitionId) => {
-          const { errorCode, errorMessage } = isUnknown ? refusal : elect(topic, partitionId)
+          const { errorCode, errorMessage } = isRefused ? refusal : elect(topic, partitionId)
           return { partitionId, errorCode, errorMessage }
         })
         results.push({ topic, partitionResult })

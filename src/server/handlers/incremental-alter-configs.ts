@@ -9,7 +9,7 @@ import { apiError, type ApiError } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import { BROKER_CONFIGS } from '../config/broker-config-table.ts'
 import type { ConfigKey } from '../config/type.ts'
-import type { BrokerServices } from '../services.ts'
+import type { AdminServices } from '../services.ts'
 import { hasLongSettings } from './describe-configs.ts'
 import type { AlterableResource, ConfigChanges } from '../topics/config-manager.ts'
 import { TOPIC_CONFIGS } from '../config/topic-config-table.ts'
@@ -22,18 +22,18 @@ export const OPERATIONS = { set: 0, delete: 1, append: 2, subtract: 3 } as const
  *
  * Kafka: core/server/ConfigAdminManager.scala; controller/ConfigurationControlManager.java, incrementalAlterConfigs
  */
-export function incrementalAlterConfigsHandler(services: BrokerServices): ApiHandler {
+export function incrementalAlterConfigsHandler(services: AdminServices): ApiHandler {
   return serveApi({
     api: APIS.IncrementalAlterConfigs,
     request: INCREMENTAL_ALTER_CONFIGS_REQUEST,
     response: INCREMENTAL_ALTER_CONFIGS_RESPONSE,
     writes: true,
     cost: { takesLong: ({ resources }) => hasLongSettings(services, resources) },
-    handle: ({ resources, validateOnly }) =>
+    handle: (request, { rights }) =>
       alterResources(
         services,
-        resources,
-        validateOnly,
+        request,
+        rights,
         (target, { configs }) => changesOf(services, target, configs),
         ({ configOperation }) => configOperation !== OPERATIONS.delete,
       ),
@@ -47,7 +47,7 @@ const TABLES: Readonly<Record<string, ReadonlyMap<string, ConfigKey>>> = {
 }
 
 function changesOf(
-  services: BrokerServices,
+  services: AdminServices,
   target: AlterableResource,
   configs: readonly AlterableConfig[],
 ): ConfigChanges | ApiError {
@@ -88,7 +88,7 @@ function changesOf(
 
 /** The current value of a list, or its default if it is not set. */
 function listOf(
-  { configs, config }: BrokerServices,
+  { configs, config }: AdminServices,
   target: AlterableResource,
   name: string,
   defaultValue: string | null,

@@ -2,33 +2,23 @@ import type { ApiHandler } from '../network/api-handler.ts'
 import type { Authentication } from '../security/authentication.ts'
 import { addOffsetsToTxnHandler } from './add-offsets-to-txn.ts'
 import { addPartitionsToTxnHandler } from './add-partitions-to-txn.ts'
-import { createAclsHandler, deleteAclsHandler, describeAclsHandler } from './acls.ts'
-import { alterConfigsHandler } from './alter-configs.ts'
+import { adminHandlers } from './admin.ts'
 import { alterReplicaLogDirsHandler } from './alter-replica-log-dirs.ts'
-import { alterClientQuotasHandler, describeClientQuotasHandler } from './client-quotas.ts'
+import { describeClientQuotasHandler } from './client-quotas.ts'
 import {
   createDelegationTokenHandler,
   describeDelegationTokenHandler,
   expireDelegationTokenHandler,
   renewDelegationTokenHandler,
 } from './delegation-tokens.ts'
-import { describeQuorumHandler } from './describe-quorum.ts'
-import {
-  alterUserScramCredentialsHandler,
-  describeUserScramCredentialsHandler,
-} from './scram-credentials.ts'
-import { unregisterBrokerHandler } from './unregister-broker.ts'
-import { updateFeaturesHandler } from './update-features.ts'
+import { describeUserScramCredentialsHandler } from './scram-credentials.ts'
 import { apiVersionsHandler } from './api-versions.ts'
 import type { BrokerServices } from '../services.ts'
 import { consumerGroupDescribeHandler } from './consumer-group-describe.ts'
 import { consumerGroupHeartbeatHandler } from './consumer-group-heartbeat.ts'
 import { afterCoordinatorLog } from './coordinator-logs.ts'
-import { createPartitionsHandler } from './create-partitions.ts'
-import { createTopicsHandler } from './create-topics.ts'
 import { deleteGroupsHandler } from './delete-groups.ts'
 import { deleteRecordsHandler } from './delete-records.ts'
-import { deleteTopicsHandler } from './delete-topics.ts'
 import { describeClusterHandler } from './describe-cluster.ts'
 import { describeConfigsHandler } from './describe-configs.ts'
 import { describeGroupsHandler } from './describe-groups.ts'
@@ -41,7 +31,6 @@ import { endTxnHandler } from './end-txn.ts'
 import { fetchHandler } from './fetch.ts'
 import { findCoordinatorHandler } from './find-coordinator.ts'
 import { heartbeatHandler } from './heartbeat.ts'
-import { incrementalAlterConfigsHandler } from './incremental-alter-configs.ts'
 import { initProducerIdHandler } from './init-producer-id.ts'
 import { joinGroupHandler } from './join-group.ts'
 import { leaveGroupHandler } from './leave-group.ts'
@@ -80,28 +69,20 @@ export function apiHandlers(
 ): readonly ApiHandler[] {
   const hasSasl = authentication !== undefined
   const own: readonly ApiHandler[] = [
+    ...adminHandlers(services),
     addOffsetsToTxnHandler(services),
     addPartitionsToTxnHandler(services),
-    alterClientQuotasHandler(services),
-    alterConfigsHandler(services),
     alterPartitionReassignmentsHandler(services),
     alterReplicaLogDirsHandler(services),
-    alterUserScramCredentialsHandler(services),
     apiVersionsHandler(
       () => served,
       () => services.metadata,
     ),
     consumerGroupDescribeHandler(services),
     consumerGroupHeartbeatHandler(services),
-    createAclsHandler(),
     createDelegationTokenHandler(hasSasl),
-    createPartitionsHandler(services),
-    createTopicsHandler(services),
-    deleteAclsHandler(),
     deleteGroupsHandler(services),
     deleteRecordsHandler(services),
-    deleteTopicsHandler(services),
-    describeAclsHandler(services),
     describeClientQuotasHandler(services),
     describeClusterHandler(services),
     describeConfigsHandler(services),
@@ -109,7 +90,6 @@ export function apiHandlers(
     describeGroupsHandler(services),
     describeLogDirsHandler(services),
     describeProducersHandler(services),
-    describeQuorumHandler(services),
     describeTopicPartitionsHandler(services),
     describeTransactionsHandler(services),
     describeUserScramCredentialsHandler(services),
@@ -119,7 +99,6 @@ export function apiHandlers(
     fetchHandler(services),
     findCoordinatorHandler(services),
     heartbeatHandler(services),
-    incrementalAlterConfigsHandler(services),
     initProducerIdHandler(services),
     joinGroupHandler(services),
     leaveGroupHandler(services),
@@ -140,8 +119,6 @@ export function apiHandlers(
     ...shareGroupHandlers(),
     syncGroupHandler(services),
     txnOffsetCommitHandler(services),
-    unregisterBrokerHandler(services),
-    updateFeaturesHandler(services),
     writeTxnMarkersHandler(services),
   ]
   const maxElements = services.config.number('kafkats.max.request.partitions')

@@ -1,5 +1,4 @@
 import { APIS } from '../../protocol/api-keys.ts'
-import { ERROR_CODES } from '../../error-codes.ts'
 import {
   ALTER_PARTITION_REASSIGNMENTS_REQUEST,
   type ReassignablePartition,
@@ -7,7 +6,13 @@ import {
 import { ALTER_PARTITION_REASSIGNMENTS_RESPONSE } from '../../protocol/messages/alter-partition-reassignments-response.ts'
 import { LIST_PARTITION_REASSIGNMENTS_REQUEST } from '../../protocol/messages/list-partition-reassignments-request.ts'
 import { LIST_PARTITION_REASSIGNMENTS_RESPONSE } from '../../protocol/messages/list-partition-reassignments-response.ts'
-import { apiError, NO_ERROR, type ApiError } from '../replicas/api-error.ts'
+import {
+  apiError,
+  type ApiError,
+  CLUSTER_REFUSED,
+  isRefusal,
+  NO_ERROR,
+} from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { BrokerServices } from '../services.ts'
 import { assignmentFault } from '../topics/replica-assignment.ts'
@@ -20,10 +25,9 @@ export function listPartitionReassignmentsHandler(): ApiHandler {
     api: APIS.ListPartitionReassignments,
     request: LIST_PARTITION_REASSIGNMENTS_REQUEST,
     response: LIST_PARTITION_REASSIGNMENTS_RESPONSE,
-    handle: () => ({
+    handle: (_, { rights }) => ({
       throttleTimeMs: 0,
-      errorCode: ERROR_CODES.NONE,
-      errorMessage: null,
+      ...(rights.may('describe', 'cluster') ? NO_ERROR : CLUSTER_REFUSED),
       topics: [],
     }),
   })
@@ -49,7 +53,7 @@ export function alterPartitionReassignmentsHandler({ metadata }: BrokerServices)
       return apiError('UNKNOWN_TOPIC_OR_PARTITION', text)
     }
     if (replicas === null) return apiError('NO_REASSIGNMENT_IN_PROGRESS')
-    const fault = assignmentFault(replicas, nodeId)
+    const fault = assignmentFault(replicas, [nodeId])
     return fault === undefined ? NO_ERROR : apiError('INVALID_REPLICA_ASSIGNMENT', fault)
   }
   return serveApi({
@@ -58,11 +62,12 @@ export function alterPartitionReassignmentsHandler({ metadata }: BrokerServices)
     response: ALTER_PARTITION_REASSIGNMENTS_RESPONSE,
     writes: true,
     cost: { namesPartitions: true },
-    *handle({ topics, allowReplicationFactorChange }, { apiVersion }) {
+    *handle({ topics, allowReplicationFactorChange }, { apiVersion, rights }) {
+      const outcome = rights.may('alter', 'cluster') ? NO_ERROR : CLUSTER_REFUSED
       const responses = []
       for (const { name, partitions } of topics) {
         const results = yield* mapStepByStep(partitions, (partition) => {
-          const { errorCode, errorMessage } = answer(name, partition)
+          const { errorCode, errorMessage } = isRefusal(outcome) ? outcome : answer(name, partition)
           return { partitionIndex: partition.partitionIndex, errorCode, errorMessage }
         })
         responses.push({ name, partitions: results })
@@ -71,8 +76,7 @@ export function alterPartitionReassignmentsHandler({ metadata }: BrokerServices)
       return {
         throttleTimeMs: 0,
         ...(apiVersion >= 1 && { allowReplicationFactorChange }),
-        errorCode: ERROR_CODES.NONE,
-        errorMessage: null,
+        ...outcome,
         responses,
       }
     },

@@ -45,7 +45,7 @@ import {
 } from '../security/scram.ts'
 import { mapInSteps, type Steps } from '../../concurrency/steps.ts'
 import type { RequestContext } from '../network/request-context.ts'
-import type { BrokerServices } from '../services.ts'
+import type { AdminServices } from '../services.ts'
 
 /** Kafka: ScramControlManager.MAX_ITERATIONS */
 const MAX_ITERATIONS = 16_384
@@ -64,13 +64,18 @@ type Outcome = MetadataChange | ApiError
  *
  * Kafka: controller/ScramControlManager.java
  */
-export function alterUserScramCredentialsHandler({ metadata }: BrokerServices): ApiHandler {
+export function alterUserScramCredentialsHandler({ metadata }: AdminServices): ApiHandler {
   return serveApi({
     api: APIS.AlterUserScramCredentials,
     request: ALTER_USER_SCRAM_CREDENTIALS_REQUEST,
     response: ALTER_USER_SCRAM_CREDENTIALS_RESPONSE,
     writes: true,
-    handle: ({ deletions, upsertions }) => altered(metadata, [...deletions, ...upsertions]),
+    handle: ({ deletions, upsertions }, { rights }) => {
+      const users = [...deletions, ...upsertions]
+      if (rights.may('alter', 'cluster')) return altered(metadata, users)
+      const names = [...new Set(users.map(({ name }) => name))]
+      return { throttleTimeMs: 0, results: names.map((user) => ({ user, ...CLUSTER_REFUSED })) }
+    },
   })
 }
 
@@ -172,7 +177,7 @@ function upserted(
 }
 
 /** Kafka: image/ScramImage.java */
-export function describeUserScramCredentialsHandler({ metadata }: BrokerServices): ApiHandler {
+export function describeUserScramCredentialsHandler({ metadata }: AdminServices): ApiHandler {
   return serveApi({
     api: APIS.DescribeUserScramCredentials,
     request: DESCRIBE_USER_SCRAM_CREDENTIALS_REQUEST,

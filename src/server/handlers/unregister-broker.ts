@@ -5,9 +5,14 @@ import {
   type UnregisterBrokerResponse,
 } from '../../protocol/messages/unregister-broker-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { apiError, attemptedInSteps, type ApiError } from '../replicas/api-error.ts'
+import {
+  apiError,
+  type ApiError,
+  attemptedInSteps,
+  CLUSTER_REFUSED,
+} from '../replicas/api-error.ts'
 import type { Steps } from '../../concurrency/steps.ts'
-import type { BrokerServices } from '../services.ts'
+import type { AdminServices } from '../services.ts'
 
 /**
  * Removes the registration of a broker that was here once. This node stays registered as long as it runs, where Kafka
@@ -15,13 +20,16 @@ import type { BrokerServices } from '../services.ts'
  *
  * Kafka: controller/ReplicationControlManager.java, unregisterBroker
  */
-export function unregisterBrokerHandler({ metadata }: BrokerServices): ApiHandler {
+export function unregisterBrokerHandler({ metadata }: AdminServices): ApiHandler {
   return serveApi({
     api: APIS.UnregisterBroker,
     request: UNREGISTER_BROKER_REQUEST,
     response: UNREGISTER_BROKER_RESPONSE,
     writes: true,
-    handle: ({ brokerId }) => answered(brokerId),
+    handle: ({ brokerId }, { rights }) =>
+      rights.may('alter', 'cluster')
+        ? answered(brokerId)
+        : { throttleTimeMs: 0, ...CLUSTER_REFUSED },
   })
 
   function* answered(brokerId: number): Steps<UnregisterBrokerResponse> {

@@ -9,10 +9,16 @@ import {
 } from '../../protocol/messages/update-features-response.ts'
 import { featureChanges } from '../metadata/feature-update.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { apiError, type ApiError, attemptedInSteps, isRefusal } from '../replicas/api-error.ts'
+import {
+  apiError,
+  type ApiError,
+  attemptedInSteps,
+  CLUSTER_REFUSED,
+  isRefusal,
+} from '../replicas/api-error.ts'
 import type { MetadataChange } from '../../internal-topics/metadata/image.ts'
 import type { Steps } from '../../concurrency/steps.ts'
-import type { BrokerServices } from '../services.ts'
+import type { AdminServices } from '../services.ts'
 
 /** The message of success, which Kafka's results have. */
 const DONE = apiError('NONE', 'NONE')
@@ -20,13 +26,16 @@ const DONE = apiError('NONE', 'NONE')
 const RESULTS_VERSION = 1
 
 /** Kafka: controller/QuorumController.java, updateFeatures; controller/FeatureControlManager.java */
-export function updateFeaturesHandler({ metadata, config }: BrokerServices): ApiHandler {
+export function updateFeaturesHandler({ metadata, config }: AdminServices): ApiHandler {
   return serveApi({
     api: APIS.UpdateFeatures,
     request: UPDATE_FEATURES_REQUEST,
     response: UPDATE_FEATURES_RESPONSE,
     writes: true,
-    handle: (request, { apiVersion }) => updated(request, apiVersion),
+    handle: (request, { apiVersion, rights }) =>
+      rights.may('alter', 'cluster')
+        ? updated(request, apiVersion)
+        : { throttleTimeMs: 0, ...CLUSTER_REFUSED, results: [] },
   })
 
   function* updated(

@@ -155,6 +155,9 @@ export function applyChange(
       else scramCredentials.set(user, own)
       return { ...image, scramCredentials }
     }
+    case 'add-acl':
+    case 'remove-acl':
+      return image
     case 'unregister-broker': {
       const otherBrokers = new Map(image.otherBrokers)
       otherBrokers.delete(change.brokerId)

@@ -73,6 +73,10 @@ export function recordsOfChange(
           : { type: 'UserScramCredentialRecord', value: { name, mechanism, ...credential } },
       ]
     }
+    case 'add-acl':
+      return [{ type: 'AccessControlEntryRecord', value: change.entry }]
+    case 'remove-acl':
+      return [{ type: 'RemoveAccessControlEntryRecord', value: { id: change.id } }]
     case 'unregister-broker': {
       const { brokerId, brokerEpoch } = change
       return [{ type: 'UnregisterBrokerRecord', value: { brokerId, brokerEpoch } }]

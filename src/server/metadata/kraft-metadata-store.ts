@@ -5,7 +5,6 @@ import { randomUuid } from '../../bytes/uuid.ts'
 import { StorageIoError } from '../../errors.ts'
 import { OFFSET_POSITION } from '../../records/layout.ts'
 import {
-  DescriptorPool,
   diskFileSystem,
   DisplacedSegments,
   type FileSystem,
@@ -28,18 +27,16 @@ import {
 } from './change-records.ts'
 import type { FolderTopics } from './folder-image.ts'
 import { leaderChangeBatch, metadataBatch } from '../../internal-topics/metadata/kraft-control.ts'
-import { MAX_METADATA_BATCH_BYTES } from '../../internal-topics/metadata/file.ts'
 import type { MetadataChange, MetadataImage } from '../../internal-topics/metadata/image.ts'
 import {
   imageOfLog,
-  METADATA_FOLDER,
-  METADATA_TOPIC_ID,
   readMetadataLog,
   readMetadataLogInSteps,
   replayAppended,
   type MetadataLog,
 } from '../../internal-topics/metadata/log.ts'
 import { MetadataState, RESOURCE_TYPES } from '../../internal-topics/metadata/state.ts'
+import { nextEpoch, openMetadataLog } from './open-log.ts'
 import { BOOTSTRAP_TRANSACTION, RECORDS_PER_STEP, writeOf } from './write.ts'
 import type { FallibleStore } from './reopening-metadata-store.ts'
 import { planMetadata, type MetadataPlanOptions } from './plan.ts'
@@ -67,8 +64,6 @@ export interface KraftMetadataStoreOptions extends MetadataPlanOptions {
 
 /** The name of the transactions of this broker. */
 const OWN_TRANSACTION = 'kafkats'
-
-const MAX_OPEN_FILES = 16
 
 /** Who waits for the disk: the caller, or other threads between its steps. */
 type Syncs = 'at once' | 'aside'
@@ -139,7 +134,7 @@ export class KraftMetadataStore implements FallibleStore {
     if (writesIdentity) {
       writeMetaProperties(fs, join(root, META_PROPERTIES_NAME), identity, Number(now()))
     }
-    const log = yield* openLog(fs, root, found, options)
+    const log = yield* openMetadataLog(fs, root, found, options)
     try {
       const epoch = nextEpoch(found)
       const { nodeId } = identity
@@ -461,50 +456,3 @@ const [CLUSTER_MIN_ISR] = configRecords(
   '',
   new Map([['min.insync.replicas', '1']]),
 ) as [MetadataRecord]
-
-/** A log whose first batch never became durable has not lived in its epoch. */
-function nextEpoch(found: MetadataLog | undefined): number {
-  const reached = Math.max(found?.quorumState?.leaderEpoch ?? 0, found?.lastEpoch ?? 0)
-  return found?.endOffset === 0n && reached > 0 ? reached : reached + 1
-}
-
-function* openLog(
-  fs: FileSystem,
-  root: string,
-  found: MetadataLog | undefined,
-  options: KraftMetadataStoreOptions,
-): Steps<Log> {
-  const dir = join(root, METADATA_FOLDER)
-  const log = yield* Log.openInSteps(dir, {
-    // It frees the blocks of a large segment in the background.
-    fs: new DescriptorPool(fs, MAX_OPEN_FILES),
-    topicId: METADATA_TOPIC_ID,
-    acceptLoss: true,
-    cleanShutdown: false, // as Kafka: it is read anyway
-    config: {
-      'max.message.bytes': String(MAX_METADATA_BATCH_BYTES),
-      'retention.ms': '-1',
-      'retention.bytes': '-1',
-    },
-    now: options.now,
-    lock: options.lock,
-    // Who waits for a sync learns of its failure.
-    backgroundSync: { run: (job) => job(), onFailure: () => undefined },
-  })
-  try {
-    // The names of a new log and its directory must be as durable as the entry for it in `quorum-state`.
-    fs.syncDirectory(dir)
-    fs.syncDirectory(root)
-    const end = found?.endOffset ?? 0n
-    if (found?.snapshotOffset !== undefined && log.logEndOffset < found.snapshotOffset) {
-      log.truncateFullyAndStartAt(found.snapshotOffset)
-    }
-    if (log.logEndOffset !== end) {
-      throw new Error(`the metadata log ends at offset ${log.logEndOffset}, not at ${end}`)
-    }
-    return log
-  } catch (error) {
-    log.abandon()
-    throw error
-  }
-}

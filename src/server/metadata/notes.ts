@@ -21,13 +21,20 @@ export function damagedMetadataNotes({ notes, error }: ReadableMetadata): readon
 }
 
 /** What an operator should know of the metadata of a directory, one sentence each. */
-export function metadataNotes(root: string, found: FoundMetadata | undefined): readonly string[] {
+export function metadataNotes(
+  root: string,
+  found: FoundMetadata | undefined,
+  hasAuthorizer = false,
+): readonly string[] {
   if (found !== undefined) {
     const { newerRecords, accessControlEntries: entries } = found
     const newer = `a newer Kafka wrote metadata records that are left out: ${newerRecords.toString()}`
     const count = `${entries} access control ${entries === 1 ? 'entry' : 'entries'}`
     const open = `the metadata has ${count} without effect here: every client that can connect may do everything`
-    return [...(newerRecords.isEmpty ? [] : [newer]), ...(entries === 0 ? [] : [open])]
+    return [
+      ...(newerRecords.isEmpty ? [] : [newer]),
+      ...(entries === 0 || hasAuthorizer ? [] : [open]),
+    ]
   }
   const path = join(root, META_PROPERTIES_NAME)
   const isUnknown =

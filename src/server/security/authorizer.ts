@@ -1,5 +1,6 @@
 import { InvalidConfigError } from '../../errors.ts'
 import type { AccessControlEntryRecord } from '../../protocol/messages/access-control-entry-record.ts'
+import type { BrokerConfig } from '../config/broker-config.ts'
 import { clientHost } from '../groups/client-host.ts'
 import {
   type AccessControlList,
@@ -22,7 +23,7 @@ export interface Rights {
 export const ALL_RIGHTS: Rights = { may: () => true, mayToAny: () => atOnce(true) }
 
 /** The one resource of its type. */
-const CLUSTER_NAME = 'kafka-cluster'
+export const CLUSTER_NAME = 'kafka-cluster'
 
 /** Kafka: security/authorizer/AclEntry.java, supportedOperations */
 const SUPPORTED: Readonly<Record<'cluster' | 'group' | 'topic', readonly Operation[]>> = {
@@ -86,6 +87,10 @@ export class Authorizer {
     this.#allowsUnlisted = options.allowsUnlisted
   }
 
+  get acls(): AccessControlList {
+    return this.#list()
+  }
+
   get entries(): Iterable<AccessControlEntryRecord> {
     return this.#list().values()
   }
@@ -109,6 +114,29 @@ export class Authorizer {
             ),
     }
   }
+}
+
+const STANDARD_AUTHORIZER = 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'
+
+/**
+ * The authorizer that `authorizer.class.name` switches on; undefined without that config.
+ * @param isRequired returns one even without the config
+ * @throws InvalidConfigError for a class that is not Kafka's own
+ */
+export function configuredAuthorizer(
+  config: BrokerConfig,
+  list: () => AccessControlList,
+  isRequired = false,
+): Authorizer | undefined {
+  const name = config.get('authorizer.class.name')
+  if (name !== '' && name !== STANDARD_AUTHORIZER) {
+    throw new InvalidConfigError(`authorizer.class.name is ${name}, which kafkats does not have`, {
+      hint: `it has ${STANDARD_AUTHORIZER}`,
+    })
+  }
+  if (name === '' && !isRequired) return undefined
+  const allowsUnlisted = config.boolean('allow.everyone.if.no.acl.found')
+  return new Authorizer({ list, superUsers: config.get('super.users'), allowsUnlisted })
 }
 
 /** @throws InvalidConfigError for one without a type */

@@ -1,6 +1,7 @@
 import { statfsSync } from 'node:fs'
 import { join } from 'node:path'
 import { createSecureContext } from 'node:tls'
+import { AccessControlList } from '../../internal-topics/metadata/access-control-list.ts'
 import {
   diskFileSystem,
   folderInode,
@@ -9,8 +10,8 @@ import {
   UntouchedFileSystem,
 } from '../../storage/index.ts'
 import { awaitInSteps } from '../../concurrency/steps.ts'
-import { InvalidConfigError } from '../../errors.ts'
 import { BackgroundWork } from '../scheduling/background-work.ts'
+import { configuredAuthorizer } from '../security/authorizer.ts'
 import { createServices } from '../services.ts'
 import { createInitialTopics } from '../initial-topics.ts'
 import { Interceptors } from '../interceptors/interceptors.ts'
@@ -61,11 +62,6 @@ export async function startSingleNode(options: BrokerOptions): Promise<BrokerPar
 
 async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
   const config = brokerConfigOf(options)
-  if (config.get('authorizer.class.name') !== '') {
-    throw new InvalidConfigError('only a broker of a cluster has an authorizer', {
-      hint: 'without authorizer.class.name every user may do everything',
-    })
-  }
   const readOnly = options.readOnly === true
   checkListener({
     host: options.host ?? DEFAULT_HOST,
@@ -87,6 +83,8 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
     : { found: readMetadata(options.dir, disk, metadataLog), notes: [], error: undefined }
   const found = readable.found?.image
   if (!readOnly) ensureWholeNode(options.dir, node, options.acceptLoss === true)
+  const acls = readable.found?.state.accessControl ?? new AccessControlList()
+  const authorizer = configuredAuthorizer(config, () => acls)
   let metadata: MetadataStore | undefined
   let isOpen = false
   let onLateFailure: LogManagerOptions['onLateFailure']
@@ -155,7 +153,7 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
     const isLed = (topic: string, partition: number): boolean =>
       replicas.isAvailable(topic, partition) || (!readOnly && manager.isChanging(topic, partition))
     const services = createServices(options, {
-      ...{ config, logs, replicas, producerIds },
+      ...{ authorizer, config, logs, replicas, producerIds },
       metadata: store,
       node: { roles: 'broker,controller', listenerName: securityProtocolOf(options) },
       nodes: new SingleNode(isLed, () => store.image),
@@ -210,7 +208,7 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
     })
     const { onClosed } = options
     const notes = [
-      ...metadataNotes(options.dir, readable.found),
+      ...metadataNotes(options.dir, readable.found, authorizer !== undefined),
       ...damagedMetadataNotes(readable),
       ...(readOnly ? [...sideFileNotes(logs), ...unservedNotes(node, logs)] : []),
       ...(hasUnknownTopics ? [UNKNOWN_TOPICS] : []),

@@ -45,12 +45,12 @@ const MIN_INSYNC_REPLICAS = 'min.insync.replicas'
 export class ConfigManager {
   readonly #config: BrokerConfig
   readonly #metadata: MetadataStore
-  readonly #logs: BrokerLogs
+  readonly #logs: Pick<BrokerLogs, 'updateConfig'>
 
   constructor(options: {
     readonly config: BrokerConfig
     readonly metadata: MetadataStore
-    readonly logs: BrokerLogs
+    readonly logs: Pick<BrokerLogs, 'updateConfig'>
   }) {
     this.#config = options.config
     this.#metadata = options.metadata

@@ -1,18 +1,28 @@
 /**
- * Why a partition cannot be on the given brokers, in Kafka's words; undefined if this node is the only one of them.
+ * Why a partition cannot be on the wanted brokers, in Kafka's words; undefined if it can.
  *
  * Kafka: controller/ReplicationControlManager.java, validateManualPartitionAssignment
  */
-export function assignmentFault(brokerIds: readonly number[], nodeId: number): string | undefined {
-  if (brokerIds.length === 0) {
+export function assignmentFault(
+  wanted: readonly number[],
+  registered: readonly number[],
+): string | undefined {
+  if (wanted.length === 0) {
     return 'The manual partition assignment includes an empty replica list.'
   }
-  const sorted = [...brokerIds].sort((a, b) => a - b)
+  const sorted = [...wanted].sort((a, b) => a - b)
   for (const [i, id] of sorted.entries()) {
-    if (id !== nodeId) {
+    if (!registered.includes(id)) {
       return `The manual partition assignment includes broker ${id}, but no such broker is registered.`
     }
-    if (i > 0) return `The manual partition assignment includes the broker ${id} more than once.`
+    if (id === sorted[i - 1]) {
+      return `The manual partition assignment includes the broker ${id} more than once.`
+    }
   }
   return undefined
+}
+
+/** Kafka's message for a partition with another number of replicas than the earlier ones of its topic. */
+export function unequalAssignment(count: number, before: number): string {
+  return `The manual partition assignment includes a partition with ${count} replica(s), but this is not consistent with previous partitions, which have ${before} replica(s).`
 }

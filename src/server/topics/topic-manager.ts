@@ -35,6 +35,13 @@ const UNSYNCED_AT_ONCE = 64
  */
 type Durability = 'at once' | 'awaited' | 'later'
 
+/** How partitions are added to a topic. */
+export interface Growth {
+  readonly durability?: Durability
+  /** The replicas of each new partition, if the request names them. A single node has no choice. */
+  readonly assignments?: readonly (readonly number[])[] | undefined
+}
+
 /** Controllers, which create topics some time after they were asked to. */
 export interface TopicControllers {
   /** @param client in whose name they are asked; undefined for what the broker itself needs */
@@ -342,7 +349,7 @@ export class TopicManager {
 
   /** @param partitionCount the new total, above the old one */
   addPartitions(topic: TopicImage, partitionCount: number): void {
-    runToCompletion(this.addPartitionsInSteps(topic, partitionCount, 'at once'))
+    runToCompletion(this.addPartitionsInSteps(topic, partitionCount, { durability: 'at once' }))
   }
 
   /**
@@ -352,7 +359,7 @@ export class TopicManager {
   *addPartitionsInSteps(
     topic: TopicImage,
     partitionCount: number,
-    durability: Durability = 'awaited',
+    { durability = 'awaited' }: Growth = {},
   ): Steps<boolean> {
     const { topicId } = topic
     const change = { kind: 'create-partitions', topicId, partitionCount } as const

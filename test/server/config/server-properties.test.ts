@@ -226,7 +226,6 @@ describe('a server.properties', () => {
       [...ALONE, 'listeners=SASL_PLAINTEXT://:1', 'sasl.enabled.mechanisms=PLAIN'],
       'listener.name.sasl_plaintext.plain.sasl.jaas.config is missing',
     ],
-    ['an authorizer', [...ALONE, 'authorizer.class.name=X'], 'authorizer.class.name'],
     ['a policy', [...ALONE, 'create.topic.policy.class.name=X'], 'it runs no policies'],
     [
       'metadata elsewhere',

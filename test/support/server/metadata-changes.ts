@@ -4,7 +4,7 @@ import { randomUuid } from '../../../src/bytes/uuid.ts'
 
 /** A change drawn without looking at the image; {@link changeFor} makes one of it that fits. */
 export interface Draw {
-  readonly kind: Exclude<MetadataChange['kind'], 'unregister-broker'>
+  readonly kind: Exclude<MetadataChange['kind'], 'add-acl' | 'remove-acl' | 'unregister-broker'>
   readonly pick: number
   readonly count: number
   readonly key: string

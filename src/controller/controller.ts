@@ -1,0 +1,154 @@
+import assert from 'node:assert/strict'
+import { featuresAt, levelOfRelease } from '../internal-topics/metadata/releases.ts'
+import { RESOURCE_TYPES } from '../internal-topics/metadata/state.ts'
+import type { MetadataRecord } from '../protocol/messages/metadata-records.ts'
+import type { BrokerOptions } from '../server/broker-options.ts'
+import { BrokerConfig } from '../server/config/broker-config.ts'
+import { adminHandlers } from '../server/handlers/admin.ts'
+import { apiVersionsHandler } from '../server/handlers/api-versions.ts'
+import { Interceptors } from '../server/interceptors/interceptors.ts'
+import { listen } from '../server/listen.ts'
+import { configRecords } from '../server/metadata/change-records.ts'
+import type { ApiHandler } from '../server/network/api-handler.ts'
+import type { Endpoint, Listener } from '../server/network/listener.ts'
+import { RequestDispatcher } from '../server/network/request-dispatcher.ts'
+import { type Authorizer, configuredAuthorizer } from '../server/security/authorizer.ts'
+import type { AdminServices } from '../server/services.ts'
+import { ConfigDescriber } from '../server/topics/config-description.ts'
+import { ConfigManager } from '../server/topics/config-manager.ts'
+import { brokerApis } from './broker-apis.ts'
+import { ClusterControl, type SessionOptions } from './cluster-control.ts'
+import { envelopeHandler } from './envelope.ts'
+import { CONTROLLER_ID, ControllerLog } from './metadata-log.ts'
+import { ControllerMetadataStore, type Controls } from './metadata-store.ts'
+import { partitionApis } from './partition-apis.ts'
+import { ReplicationControl } from './replication-control.ts'
+import { TopicControl } from './topic-control.ts'
+
+/** The release whose controller this one decides like. It also sets the features of a new cluster. */
+const RELEASE = '4.1'
+/** How often in one session timeout the controller looks for brokers whose session is over. */
+const CHECKS_PER_SESSION = 8
+
+export interface ControllerOptions extends SessionOptions, Pick<BrokerOptions, 'onTaskFailure'> {
+  /** The directory of the metadata log; created if it is missing. */
+  readonly dir: string
+  /** Has the defaults of topics, such as `num.partitions`, and the authorizer's configs. */
+  readonly config: BrokerConfig
+  /** Receives a line for each registration, fencing, election and change of an ISR. */
+  readonly onLog?: ((text: string) => void) | undefined
+}
+
+/**
+ * A KRaft controller for tests: the only voter of its quorum, listening on loopback without
+ * authentication. Brokers talk to it over Kafka's protocol, exactly as they do to Kafka's own.
+ *
+ * Kafka: controller/QuorumController.java
+ */
+export class Controller implements Controls {
+  readonly log: ControllerLog
+  readonly cluster: ClusterControl
+  readonly replication: ReplicationControl
+  readonly topics: TopicControl
+  /** For tests of brokers: lets them see, delay and drop what the brokers send. */
+  readonly interceptors = new Interceptors()
+  readonly #options: ControllerOptions
+  readonly #authorizer: Authorizer | undefined
+  #listener: Listener | undefined
+  #sessionTimer: NodeJS.Timeout | undefined
+
+  private constructor(log: ControllerLog, options: ControllerOptions) {
+    const { config, onLog = () => undefined } = options
+    this.#options = options
+    this.log = log
+    if (log.state.features.size === 0) log.write(bootstrapRecords(config))
+    config.useDynamic(() => log.image().brokerConfigs)
+    this.#authorizer = configuredAuthorizer(config, () => log.state.accessControl)
+    this.replication = new ReplicationControl(log, config)
+    this.cluster = new ClusterControl(log, this.replication, options, onLog)
+    this.topics = new TopicControl(log, this.replication)
+  }
+
+  /** Resolves when the controller accepts connections, on a free port. */
+  static async start(options: ControllerOptions): Promise<Controller> {
+    const log = new ControllerLog(options.dir, options.onLog ?? (() => undefined))
+    try {
+      const controller = new Controller(log, options)
+      await controller.#listen()
+      return controller
+    } catch (error) {
+      log.close()
+      throw error
+    }
+  }
+
+  async #listen(): Promise<void> {
+    const { onTaskFailure, sessionTimeoutMs } = this.#options
+    const onFailure = (error: unknown): void => onTaskFailure?.('controller', error)
+    const services = this.adminServices()
+    const admin = this.#adminHandlers(services)
+    const handlersFor = (nodeId: number): readonly ApiHandler[] =>
+      nodeId === CONTROLLER_ID ? admin : this.#adminHandlers(this.adminServices(nodeId))
+    const handlers: readonly ApiHandler[] = [
+      ...admin,
+      ...brokerApis(this),
+      envelopeHandler(handlersFor, this.#authorizer),
+      apiVersionsHandler(
+        () => handlers,
+        () => services.metadata,
+      ),
+    ]
+    const dispatcher = new RequestDispatcher(handlers, { interceptors: this.interceptors })
+    // The limits that a test sets for its clients' connections must not lock out the brokers.
+    this.#listener = await listen({ port: 0, onFailure }, new BrokerConfig(), dispatcher)
+    this.#sessionTimer = setInterval(() => {
+      try {
+        this.cluster.fenceExpired()
+      } catch (error) {
+        onFailure(error)
+      }
+    }, sessionTimeoutMs / CHECKS_PER_SESSION)
+  }
+
+  get address(): Endpoint {
+    return this.#listener?.address ?? assert.fail('the controller has started')
+  }
+
+  /** What the admin handlers of a single node need in order to work on this cluster. */
+  adminServices(nodeId = CONTROLLER_ID): AdminServices {
+    const { config } = this.#options
+    const metadata = new ControllerMetadataStore(this, nodeId)
+    // The controller has no partitions. Brokers change their logs when they see its records.
+    const logs = { updateConfig: () => undefined, syncRoot: () => Promise.resolve() }
+    return {
+      ...{ config, metadata, logs, topics: this.topics, lenientReplication: false },
+      authorizer: this.#authorizer,
+      configs: new ConfigManager({ config, metadata, logs }),
+      descriptions: new ConfigDescriber(config, () => metadata.image),
+      brokerIds: () => [...this.log.state.brokers.keys()],
+    }
+  }
+
+  #adminHandlers(services: AdminServices): readonly ApiHandler[] {
+    return [...adminHandlers(services), ...partitionApis(this)]
+  }
+
+  async close(): Promise<void> {
+    clearInterval(this.#sessionTimer)
+    this.interceptors.stop()
+    for (const connection of this.#listener?.connections ?? []) connection.close()
+    await this.#listener?.close(0)
+    this.log.close()
+  }
+}
+
+/** What `kafka-storage format` and the first controller write: the features, and the cluster's `min.insync.replicas`, which ELR needs. */
+function bootstrapRecords(config: BrokerConfig): MetadataRecord[] {
+  const minIsr = config.topicDefaults['min.insync.replicas'] ?? '1'
+  return [
+    ...featuresAt(levelOfRelease(RELEASE)).map(([name, featureLevel]): MetadataRecord => {
+      return { type: 'FeatureLevelRecord', value: { name, featureLevel } }
+    }),
+    ...configRecords(RESOURCE_TYPES.broker, '', new Map([['min.insync.replicas', minIsr]])),
+  ]
+}

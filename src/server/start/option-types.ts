@@ -1,0 +1,191 @@
+import { inspect } from 'node:util'
+import { InvalidArgumentError } from '../../errors.ts'
+import { editDistance } from '../../text/edit-distance.ts'
+import type { BrokerOptions } from '../broker-options.ts'
+
+/** What the value of an option has to be. */
+export type OptionType =
+  | 'boolean'
+  | 'function'
+  | 'integer'
+  | 'string'
+  /** An object that is checked where it is used. */
+  | 'object'
+  /** Kafka's configs by name. Numbers and booleans are turned into strings. */
+  | 'configs'
+  | 'port'
+  | 'topics'
+
+type OptionTypes = Readonly<Record<string, OptionType>>
+
+export const BROKER_OPTION_TYPES: Readonly<Record<keyof BrokerOptions, OptionType>> = {
+  acceptLoss: 'boolean',
+  advertised: 'object',
+  allowAnonymous: 'boolean',
+  backup: 'boolean',
+  brokerConfig: 'configs',
+  clock: 'object',
+  config: 'configs',
+  dir: 'string',
+  host: 'string',
+  lenientReplication: 'boolean',
+  nodeId: 'integer',
+  onClosed: 'function',
+  onFailure: 'function',
+  onOffline: 'function',
+  onTaskFailure: 'function',
+  onWritability: 'function',
+  port: 'port',
+  readOnly: 'boolean',
+  releaseVersion: 'string',
+  sasl: 'object',
+  tls: 'object',
+  toEnd: 'boolean',
+  topics: 'topics',
+}
+
+const TOPIC_OPTION_TYPES: OptionTypes = {
+  config: 'configs',
+  partitions: 'integer',
+  replicationFactor: 'integer',
+}
+
+/** The fields without which an option of the type `object` would fail much later, and what it looks like. */
+const SHAPES: Readonly<
+  Record<string, readonly [example: string, isRight: (value: Record<string, unknown>) => boolean]>
+> = {
+  advertised: [
+    '{ host, port }',
+    ({ host, port }) => typeof host === 'string' && port !== undefined,
+  ],
+  clock: [
+    '{ now(), after(ms, run) }',
+    ({ now, after }) => [now, after].every((each) => typeof each === 'function'),
+  ],
+  sasl: [
+    '{ users: [{ name, password }] }',
+    ({ users }) =>
+      Array.isArray(users) &&
+      users.every((user) => isObject(user) && typeof user['name'] === 'string'),
+  ],
+  tls: ['{ cert, key }', ({ cert, key }) => cert !== undefined && key !== undefined],
+}
+
+const EXPECTED: Readonly<Record<Exclude<OptionType, 'object'>, string>> = {
+  boolean: 'true or false',
+  configs: "an object such as { 'min.insync.replicas': '2' }",
+  function: 'a function',
+  integer: 'a whole number',
+  port: 'a port from 0 to 65535',
+  string: 'a string',
+  topics: 'an object such as { orders: { partitions: 3 } }',
+}
+
+/** Options that other libraries and Kafka's admin clients have, and what to use here. */
+const HINTS: Readonly<Record<string, string>> = {
+  acls: "brokerConfig switches ACLs on, with 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'",
+  brokers: 'startCluster({ brokers: 3 }) starts several brokers',
+}
+const MAX_TYPOS = 3
+
+/**
+ * Checks the options of a public function for callers without a type checker.
+ * @param owner what has the options, for messages
+ * @returns the options, with all values of configs as strings
+ * @throws InvalidArgumentError for an unknown option, or a value of the wrong type
+ */
+export function checkedOptions<Options>(
+  options: Options,
+  owner: string,
+  types: OptionTypes,
+): Options {
+  if (!isObject(options)) {
+    throw new InvalidArgumentError(`${owner} takes an object of options, not ${shown(options)}`, {
+      hint: `its options are ${Object.keys(types).sort().join(', ')}`,
+    })
+  }
+  const entries = Object.entries(options).map(([name, value]) => {
+    if (value === undefined) return [name, value]
+    const type = Object.hasOwn(types, name) ? types[name] : undefined
+    if (type === undefined) throw unknownOption(name, owner, Object.keys(types))
+    return [name, checkedValue(value, type, name, owner)]
+  })
+  return Object.fromEntries(entries) as Options
+}
+
+function checkedValue(value: unknown, type: OptionType, name: string, owner: string): unknown {
+  const wrong = (expected: string): InvalidArgumentError =>
+    new InvalidArgumentError(
+      `the option ${name} of ${owner} must be ${expected}, not ${shown(value)}`,
+    )
+  switch (type) {
+    case 'object': {
+      const [example = 'an object', isRight = () => true] = SHAPES[name] ?? []
+      if (isObject(value) && isRight(value)) return value
+      // The value is not shown, because it may hold a key or a password.
+      throw new InvalidArgumentError(`the option ${name} of ${owner} must be ${example}`)
+    }
+    case 'configs':
+      if (!isObject(value)) throw wrong(EXPECTED[type])
+      return mapValues(value, (each, key) => configValue(each, key, owner))
+    case 'topics':
+      if (!isObject(value)) throw wrong(EXPECTED[type])
+      return mapValues(value, (each, key) =>
+        checkedOptions(each, `the topic ${key}`, TOPIC_OPTION_TYPES),
+      )
+    case 'port': {
+      // A port often comes from an environment variable.
+      const port = typeof value === 'string' && /^\d+$/.test(value) ? Number(value) : value
+      if (typeof port === 'number' && port === (port & 0xffff)) return port
+      throw wrong(EXPECTED[type])
+    }
+    case 'integer':
+    case 'boolean':
+    case 'function':
+    case 'string':
+      if (type === 'integer' ? Number.isInteger(value) : typeof value === type) return value
+      throw wrong(EXPECTED[type])
+  }
+}
+
+function configValue(value: unknown, name: string, owner: string): string {
+  if (['string', 'number', 'bigint', 'boolean'].includes(typeof value)) return String(value)
+  throw new InvalidArgumentError(
+    `the config ${name} of ${owner} must be a string, not ${shown(value)}`,
+  )
+}
+
+function unknownOption(
+  name: string,
+  owner: string,
+  known: readonly string[],
+): InvalidArgumentError {
+  const typosOf = (option: string): number => editDistance(name.toLowerCase(), option.toLowerCase())
+  const [nearest] = known
+    .filter((option) => typosOf(option) <= Math.min(MAX_TYPOS, name.length / 2))
+    .sort((a, b) => typosOf(a) - typosOf(b))
+  const others =
+    nearest === undefined
+      ? `its options are ${known.toSorted().join(', ')}`
+      : `did you mean ${nearest}?`
+  return new InvalidArgumentError(`${owner} has no option ${name}`, {
+    hint: Object.hasOwn(HINTS, name) ? HINTS[name] : others,
+  })
+}
+
+/** Also true of objects from another realm, such as Jest's sandbox. Arrays and maps are not meant. */
+function isObject(value: unknown): value is Record<string, unknown> {
+  return Object.prototype.toString.call(value) === '[object Object]'
+}
+
+function mapValues(
+  object: Record<string, unknown>,
+  map: (value: unknown, key: string) => unknown,
+): object {
+  const given = Object.entries(object).filter(([, value]) => value !== undefined)
+  return Object.fromEntries(given.map(([key, value]) => [key, map(value, key)]))
+}
+
+function shown(value: unknown): string {
+  return inspect(value, { depth: 0, maxArrayLength: 3, maxStringLength: 50, breakLength: Infinity })
+}

@@ -1,0 +1,124 @@
+import { InvalidArgumentError, InvalidConfigError } from '../errors.ts'
+import type { BrokerOptions, InitialTopic } from '../server/broker-options.ts'
+import { DEFAULT_HOST } from '../server/listen.ts'
+import { isLoopback } from '../server/security/listener-rules.ts'
+import {
+  BROKER_OPTION_TYPES,
+  checkedOptions,
+  type OptionType,
+} from '../server/start/option-types.ts'
+import type { ConfigProperties } from '../storage/index.ts'
+
+/** A topic that a cluster creates at its start. */
+export interface ClusterTopic extends InitialTopic {
+  /** `default.replication.factor` unless given, which is 3 or the number of brokers if there are fewer. */
+  readonly replicationFactor?: number | undefined
+}
+
+/** Options of `startCluster`. Those shared with `startBroker` apply to every broker. */
+export interface ClusterOptions extends Pick<
+  BrokerOptions,
+  'brokerConfig' | 'clock' | 'config' | 'onFailure' | 'onTaskFailure' | 'sasl' | 'tls'
+> {
+  /** How many brokers there are; 3 unless given. Their ids count from 1. */
+  readonly brokers?: number | undefined
+  /** Created at the start if missing. */
+  readonly topics?: Readonly<Record<string, ClusterTopic>> | undefined
+  /**
+   * Gets the log directories `broker1`, `broker2`, … and `controller`. A later cluster continues with them.
+   * Without it the cluster uses a temporary directory that `close()` removes.
+   */
+  readonly dir?: string | undefined
+  /** A loopback address; 127.0.0.1 unless given. */
+  readonly host?: string | undefined
+  /** The port of broker 1; the others take the following ones. Free ports unless given. */
+  readonly port?: number | undefined
+  /** Receives a line for each election, change of an ISR, fencing and truncation. */
+  readonly onLog?: ((line: string, level: 'info' | 'warn') => void) | undefined
+}
+
+/** All brokers share one event loop and the process's file descriptors. */
+const MAX_BROKERS = 16
+const MAX_PORT = 65_535
+
+const SHARED = [
+  'brokerConfig',
+  'clock',
+  'config',
+  'dir',
+  'host',
+  'onFailure',
+  'onTaskFailure',
+  'port',
+  'sasl',
+  'tls',
+  'topics',
+] as const
+
+const OPTION_TYPES: Readonly<Record<keyof ClusterOptions, OptionType>> = {
+  ...(Object.fromEntries(SHARED.map((name) => [name, BROKER_OPTION_TYPES[name]])) as Record<
+    (typeof SHARED)[number],
+    OptionType
+  >),
+  brokers: 'integer',
+  onLog: 'function',
+}
+
+/** The options of a cluster after they were checked, with their defaults. */
+export interface ClusterSetup extends ClusterOptions {
+  readonly brokers: number
+  readonly brokerConfig: ConfigProperties
+  /** `broker.session.timeout.ms`, which only the controller uses. */
+  readonly sessionTimeoutMs: number
+}
+
+/** @throws InvalidArgumentError, InvalidConfigError */
+export function clusterSetupOf(given: ClusterOptions): ClusterSetup {
+  const options = checkedOptions(given, 'startCluster', OPTION_TYPES)
+  const { brokers = 3, host = DEFAULT_HOST, port = 0 } = options
+  if (brokers < 1 || brokers > MAX_BROKERS) {
+    throw new InvalidArgumentError(`a test cluster has 1 to ${MAX_BROKERS} brokers, not ${brokers}`)
+  }
+  if (!isLoopback(host)) {
+    throw new InvalidArgumentError(`a test cluster listens on loopback only, not on ${host}`, {
+      hint: "for several machines, run brokers with Kafka's controllers: see docs/cluster.md",
+    })
+  }
+  if (Number(port) + brokers - 1 > MAX_PORT) {
+    throw new InvalidArgumentError(`${brokers} brokers do not fit on the ports from ${port} on`)
+  }
+  for (const [name, { replicationFactor = 1 }] of Object.entries(options.topics ?? {})) {
+    if (replicationFactor >= 1 && replicationFactor <= brokers) continue
+    throw new InvalidArgumentError(
+      `the topic ${name} cannot have ${replicationFactor} replicas on ${brokers} brokers`,
+    )
+  }
+  const { 'broker.session.timeout.ms': timeout = '300', ...brokerConfig } = {
+    ...defaultsFor(brokers),
+    ...options.brokerConfig,
+  }
+  if (!/^\s*[1-9]\d{0,8}\s*$/.test(timeout)) {
+    const text = JSON.stringify(timeout)
+    throw new InvalidConfigError(`broker.session.timeout.ms is ${text}, not a positive integer`)
+  }
+  return { ...options, brokers, brokerConfig, sessionTimeoutMs: Number(timeout) }
+}
+
+/** Short timers, small internal topics, and as many replicas as in production where there are enough brokers. */
+function defaultsFor(brokers: number): ConfigProperties {
+  const replicas = String(Math.min(3, brokers))
+  return {
+    'broker.heartbeat.interval.ms': '100',
+    'replica.lag.time.max.ms': '5000',
+    'replica.fetch.wait.max.ms': '100',
+    'replica.fetch.backoff.ms': '20',
+    // A test may then choose a short session for its consumers, which bounds a rebalance after a crash.
+    'group.min.session.timeout.ms': '100',
+    'default.replication.factor': replicas,
+    'offsets.topic.num.partitions': '1',
+    'offsets.topic.replication.factor': replicas,
+    'transaction.state.log.num.partitions': '1',
+    'transaction.state.log.replication.factor': replicas,
+    'transaction.state.log.min.isr': brokers >= 3 ? '2' : '1',
+  }
+}
