@@ -31,8 +31,8 @@ async function tryWriters(dir: string, own: string, prices: string, other: strin
   const refused = [
     [Append, twin],
     [Append, dir, '--topic', 'orders'],
-    [Import, csv, twin],
-    [Import, csv, dir, '--topic', 'orders'],
+    [Import, twin, csv],
+    [Import, dir, csv, '--topic', 'orders'],
     [Copy, other, twin],
     [Copy, other, dir, '--topic', 'orders'],
     [Redact, other, '--output', twin],
@@ -62,7 +62,7 @@ async function tryWriters(dir: string, own: string, prices: string, other: strin
     expect(exitStatus, output).toBe(0)
   }
   await succeeds(Append, own)
-  await succeeds(Import, csv, own)
+  await succeeds(Import, own, csv)
   await succeeds(Erase, own, '--offset', '3')
   await succeeds(
     Restore,

@@ -148,7 +148,7 @@ async function writeEverything(): Promise<void> {
   for (const { group } of RESETS) {
     const offsets = async (): Promise<unknown> =>
       (await consumers.ask({ cmd: 'offsets', bootstrap, group }))['offsets']
-    await expect.poll(offsets, WITHIN).toEqual({ 'events-0': 10 })
+    await vi.waitFor(async () => expect(await offsets()).toEqual({ 'events-0': 10 }), WITHIN)
     await consumers.ask({ cmd: 'stop', name: group })
   }
   await send('events', ['10', '11'])
