@@ -75,11 +75,15 @@ function useLibrary(env: NodeJS.ProcessEnv, modules: string, cwd: string): void 
     import assert from 'node:assert/strict'
     import manifest from 'kafkats/package.json' with { type: 'json' }
     import { Log } from 'kafkats'
+    import { exportRecords, verify } from 'kafkats/operations'
     import { startBroker } from 'kafkats/server'
     for (const [path, { types }] of Object.entries(manifest.exports)) if (types) await import('kafkats' + path.slice(1))
     const log = Log.open(process.argv[1], { readOnly: true })
     assert.equal(log.logEndOffset, 2001n)
     log.close()
+    assert((await verify(process.argv[1], { threads: 2 })).ok)
+    const output = process.argv[1] + '/../../orders.parquet'
+    assert((await exportRecords(process.argv[1], { output, where: 'qty > 3' })).records > 0)
     await (await startBroker()).close()`
   const argv = [
     '--no-warnings',
@@ -89,6 +93,37 @@ function useLibrary(env: NodeJS.ProcessEnv, modules: string, cwd: string): void 
     join(cwd, 'data/orders-none-0'),
   ]
   execFileSync('node', argv, { cwd: dirname(modules), env, stdio: 'inherit' })
+}
+
+/** A TypeScript program sees the types of every entry point, and the declarations behind them are complete. */
+function checkTypes(modules: string): void {
+  const file = join(dirname(modules), 'types.mts')
+  const program = `
+    import type { Log } from 'kafkats'
+    import type { startBroker } from 'kafkats/server'
+    import { verify } from 'kafkats/operations'
+    export type Others = [Log, typeof startBroker]
+    // @ts-expect-error it is a boolean
+    export const ok: string = (await verify('data')).ok`
+  fs.writeFileSync(file, program)
+  const options = [
+    '--noEmit',
+    '--strict',
+    '--module',
+    'nodenext',
+    '--target',
+    'es2023',
+    '--types',
+    'node',
+  ]
+  const [tsc, types] = [
+    join(ROOT, 'node_modules/typescript/bin/tsc'),
+    join(ROOT, 'node_modules/@types'),
+  ]
+  execFileSync(process.execPath, [tsc, ...options, '--typeRoots', types, file], {
+    cwd: dirname(modules),
+    stdio: 'inherit',
+  })
 }
 
 function checkFiles(modules: string): void {
@@ -138,6 +173,7 @@ try {
         `${source}, ${how}, Node ${execFileSync('node', ['-v'], { env, encoding: 'utf8' }).trim()}: works`,
       )
     }
+    checkTypes(modules)
     checkFiles(modules)
   }
 } finally {

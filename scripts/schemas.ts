@@ -140,8 +140,8 @@ for (const name of files) {
   const title = `kafkats ${id.replace('-', ' ').replace(/^(dump index|partition of)$/, id)} --json`
   await write(id, title, new SchemaWriter(checker).of(type))
 }
-const errors = program.getSourceFile(join(ROOT, 'src/cli/errors.ts'))
-if (errors === undefined) throw new Error('src/cli/errors.ts is not imported by any command')
+const errors = program.getSourceFile(join(ROOT, 'src/operations/error-json.ts'))
+if (errors === undefined) throw new Error('src/operations/error-json.ts is not imported by any command')
 await write('error', 'kafkats COMMAND --json, if the command failed', {
   type: 'object',
   properties: { error: new SchemaWriter(checker).of(exportedType(checker, errors, 'ErrorJson')) },

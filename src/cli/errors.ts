@@ -16,14 +16,9 @@ import {
 } from '../errors.ts'
 import { isDamage } from '../operations/read/damage.ts'
 import { paint } from '../render/color.ts'
-import { hintFor } from '../operations/locate/hint-for.ts'
 import { wrap, wrapHint } from '../render/wrap.ts'
-import {
-  errorCodeOf,
-  isSystemError,
-  messageOf,
-  systemErrorReason,
-} from '../platform/system-errors.ts'
+import { errorCodeOf } from '../platform/system-errors.ts'
+import { type ErrorJson, errorJsonOf } from '../operations/error-json.ts'
 
 /** How a command ends. Scripts depend on these, so they are a contract. */
 export const EXIT = { ok: 0, failed: 1, usage: 2, corrupt: 3, different: 4 } as const
@@ -63,28 +58,15 @@ export function withSkipHint<E>(error: E): E {
   return Object.assign(error, { hint: error.hint === undefined ? hint : `${error.hint}; ${hint}` })
 }
 
-/** What `--json` prints as `error`; fields that are not known are absent. */
-export interface ErrorJson {
-  readonly code: string
-  readonly kafkaError?: string
-  readonly message: string
-  readonly file?: string
-  readonly position?: number
-  readonly offset?: bigint
-  readonly hint?: string
-}
-
+/** What `--json` prints of an error, which may be one of oclif's parser. */
 export function errorToJson(error: unknown): ErrorJson {
-  const { code, kafkaError, message, file, position, offset, hint } = describe(error)
-  return {
-    code,
-    ...(kafkaError !== undefined && { kafkaError }),
-    message,
-    ...(file !== undefined && { file }),
-    ...(position !== undefined && { position }),
-    ...(offset !== undefined && { offset }),
-    ...(hint !== undefined && { hint }),
+  if (error instanceof Errors.CLIError) {
+    const hint = 'hint' in error && typeof error.hint === 'string' ? error.hint : undefined
+    const message = withoutFrame(error.message.replace(OCLIF_STYLES, ''))
+    return { code: 'KAFKATS_INVALID_ARGUMENT', message, ...(hint !== undefined && { hint }) }
   }
+  const json = errorJsonOf(error)
+  return error instanceof KafkatsError ? { ...json, message: withoutFrame(json.message) } : json
 }
 
 /** The error in human-readable form: the fact and its place, Kafka's name for it, and on a separate line what to do. */
@@ -93,7 +75,7 @@ export function renderError(
   options: { readonly color?: boolean; readonly width?: number; readonly debug?: boolean } = {},
 ): string {
   const { color = false, width = 80, debug = false } = options
-  const { kafkaError, message, file, position, offset, hint } = describe(error)
+  const { kafkaError, message, file, position, offset, hint } = errorToJson(error)
   const place = [
     file !== undefined && !message.includes(file) ? file : undefined,
     position === undefined ? undefined : `byte ${position}`,
@@ -119,46 +101,6 @@ export function renderError(
 function holds(text: string, part: string): boolean {
   const at = text.indexOf(part)
   return at !== -1 && !/\d/.test(text.charAt(at + part.length))
-}
-
-interface Description {
-  readonly code: string
-  readonly kafkaError?: string | undefined
-  readonly message: string
-  readonly file?: string | undefined
-  readonly position?: number | undefined
-  readonly offset?: bigint | undefined
-  readonly hint?: string | undefined
-}
-
-function describe(error: unknown): Description {
-  if (error instanceof KafkatsError) {
-    const { code, kafkaError, file, position, offset } = error
-    const hint =
-      file === undefined || error.hint === undefined ? error.hint : hintFor(file, error.hint)
-    return { code, kafkaError, message: withoutFrame(error.message), file, position, offset, hint }
-  }
-  if (error instanceof Errors.CLIError) {
-    const hint = 'hint' in error && typeof error.hint === 'string' ? error.hint : undefined
-    const message = withoutFrame(error.message.replace(OCLIF_STYLES, ''))
-    return { code: 'KAFKATS_INVALID_ARGUMENT', message, hint }
-  }
-  if (isSystemError(error)) {
-    const reason = systemErrorReason(error)
-    const subject = error.path ?? error.syscall ?? 'the operating system'
-    return {
-      code: error.code,
-      message: `${subject}: ${reason}`,
-      ...(error.path !== undefined && { file: error.path }),
-    }
-  }
-  const message =
-    messageOf(error) || (error instanceof Error ? error.name : 'an error without a message')
-  return {
-    code: 'KAFKATS_INTERNAL',
-    message,
-    hint: 'This is unexpected. Run it again with DEBUG=* to see where it happened.',
-  }
 }
 
 /** oclif colours parts of its own messages. */
@@ -194,7 +136,7 @@ function missingArguments(list: string): string {
 /** One line for stderr: the message, its file and Kafka's name; with DEBUG set, everything. */
 export function reasonOf(error: unknown): string {
   if ((process.env['DEBUG'] ?? '') !== '') return inspect(error)
-  const { message, file, kafkaError } = describe(error)
+  const { message, file, kafkaError } = errorToJson(error)
   const place = file === undefined || message.includes(file) ? '' : ` (${file})`
   return `${message}${place}${kafkaError === undefined ? '' : ` [${kafkaError}]`}`
 }

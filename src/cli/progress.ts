@@ -1,15 +1,15 @@
 import type { Ora } from 'ora'
-import { yieldEvery } from '../concurrency/yield-every.ts'
 import { formatBytes, formatDuration } from '../render/format.ts'
 import { wantsColor } from './output.ts'
 import { escapeLine } from '../text/escape.ts'
+import { walkToEnd } from '../operations/library/operation.ts'
 
 const SHOW_AFTER_MS = 300
 const RENDER_EVERY_MS = 80
 
 export interface Progress {
-  /** Reports how many bytes are done. Cheap: it checks the clock and seldom draws. */
-  update(doneBytes: number): void
+  /** Reports how many bytes are done, and of how many if that was not known at the start. Cheap: it checks the clock and seldom draws. */
+  update(doneBytes: number, totalBytes?: number): void
   /** Takes the line away. */
   stop(): void
 }
@@ -66,12 +66,14 @@ class TerminalProgress implements Progress {
     this.#options = options
   }
 
-  update(doneBytes: number): void {
+  update(doneBytes: number, totalBytes = this.#options.totalBytes): void {
     const now = performance.now()
     const elapsedMs = now - this.#startedAt
     if (elapsedMs < SHOW_AFTER_MS || now - this.#drawnAt < RENDER_EVERY_MS) return
     this.#drawnAt = now
-    this.#spinner.text = escapeLine(progressText({ ...this.#options, doneBytes, elapsedMs }))
+    this.#spinner.text = escapeLine(
+      progressText({ ...this.#options, totalBytes, doneBytes, elapsedMs }),
+    )
     if (this.#spinner.isSpinning) this.#spinner.render()
     else this.#spinner.start()
   }
@@ -104,20 +106,15 @@ export function progressText(
   return parts.join('  ')
 }
 
-/** Handles signals and stream events, at most every 50 ms: `await yieldToEventLoop()` inside a long synchronous loop. */
-export const yieldToEventLoop = yieldEvery(50)
+export { yieldToEventLoop } from '../operations/library/operation.ts'
 
 /** Runs a walk that yields the bytes it has passed, shows them after the `before` bytes of earlier walks, and returns its result. */
-export async function runWalk<T>(
+export function runWalk<T>(
   walk: Generator<number, T, void>,
   progress: Progress,
   before = 0,
 ): Promise<T> {
-  for (let step = walk.next(); ; step = walk.next()) {
-    if (step.done === true) return step.value
-    progress.update(before + step.value)
-    await yieldToEventLoop()
-  }
+  return walkToEnd(walk, { onProgress: ({ doneBytes }) => progress.update(before + doneBytes) })
 }
 
 /** Runs `work` with a signal that SIGINT and SIGTERM abort, instead of ending the process. */

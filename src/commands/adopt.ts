@@ -4,7 +4,6 @@ import { BaseCommand } from '../cli/base/base-command.ts'
 import { errorToJson } from '../cli/errors.ts'
 import { configFlag } from '../cli/flags/common.ts'
 import { parseConfig } from '../cli/flags/parse.ts'
-import type { PartitionError } from '../cli/base/partitions-command.ts'
 import { withConsent } from '../cli/question.ts'
 import { partitionsIn, requireDataRoot } from '../operations/locate/data-root.ts'
 import { resolvePath } from '../operations/locate/resolve-path.ts'
@@ -13,6 +12,7 @@ import { plural } from '../render/format.ts'
 import type { AdoptedPartition, Adoption } from '../server/index.ts'
 import { DELETE_FOLDER_SUFFIX, STRAY_FOLDER_SUFFIX } from '../storage/index.ts'
 import { shellQuoted } from '../text/shell-quoted.ts'
+import type { PartitionError } from '../operations/error-json.ts'
 
 /** An adoption as it is printed: among the partitions are those that could not be adopted. */
 interface PrintedAdoption extends Omit<Adoption, 'partitions'> {

@@ -1,7 +1,6 @@
 import { Args } from '@oclif/core'
 import { BaseCommand, EXIT } from '../cli/base/base-command.ts'
 import { errorToJson } from '../cli/errors.ts'
-import type { PartitionError } from '../cli/base/partitions-command.ts'
 import { runWalk, startProgress } from '../cli/progress.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import {
@@ -20,6 +19,7 @@ import { type ReplicaPair, replicaPairs } from '../operations/summary/replica-pa
 import { diffText, rootDiffText } from '../render/summary/diff.ts'
 import { diskFileSystem } from '../storage/index.ts'
 import { remoteOffsetNotes } from '../operations/locate/left-out.ts'
+import type { PartitionError } from '../operations/error-json.ts'
 
 type DiffResult = ReplicaDiff | readonly (PartitionDiff | PartitionError)[]
 

@@ -1,7 +1,8 @@
-import { PartitionsCommand, type PartitionError } from '../cli/base/partitions-command.ts'
+import { PartitionsCommand } from '../cli/base/partitions-command.ts'
 import { inspectLog, partitionsOf } from '../operations/locate/partition-log.ts'
 import { epochsOf, type EpochRange } from '../operations/summary/epoch-ends.ts'
 import { epochsText } from '../render/summary/epochs.ts'
+import type { PartitionError } from '../operations/error-json.ts'
 
 type Result = readonly EpochRange[]
 

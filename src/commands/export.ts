@@ -7,7 +7,6 @@ import { encodingFlags, encodingsOf } from '../cli/flags/common.ts'
 import { decoderFlags, decodingOf } from '../cli/flags/value-decoder.ts'
 import { filterFlags, filterOf, recordArgs } from '../cli/flags/filter.ts'
 import { Output } from '../cli/output.ts'
-import { namesList } from '../cli/base/partitions-command.ts'
 import { yieldToEventLoop, withProgress, withSignal } from '../cli/progress.ts'
 import { emptyRangeNote, isWholeRange, rangeFlags, selectionOf } from '../cli/flags/range.ts'
 import { InvalidArgumentError, NotAPartitionError } from '../errors.ts'
@@ -19,7 +18,7 @@ import {
   type ExportResult,
 } from '../operations/export/destination.ts'
 import { withFolderSources } from '../operations/read/folder-sources.ts'
-import { sizeOfSources, type RecordSource } from '../operations/read/record-source.ts'
+import { namesList, type RecordSource, sizeOfSources } from '../operations/read/record-source.ts'
 import { exportText, uncommittedNote } from '../render/export-text.ts'
 import { shellQuoted } from '../text/shell-quoted.ts'
 

@@ -2,8 +2,8 @@ import { Args, Flags } from '@oclif/core'
 import { RootCommand } from '../cli/base/root-command.ts'
 import { nowFlag, nowOf } from '../cli/flags/common.ts'
 import { InvalidArgumentError } from '../errors.ts'
-import { groupsOf, type GroupSummary } from '../operations/summary/groups.ts'
-import { plural } from '../render/format.ts'
+import { groups } from '../operations/library/groups.ts'
+import type { GroupSummary } from '../operations/summary/groups.ts'
 import { shellQuoted } from '../text/shell-quoted.ts'
 import { groupsText, groupText, resetText } from '../render/summary/groups.ts'
 import { resetFlags, resetRequestOf } from '../cli/flags/reset-offsets.ts'
@@ -62,29 +62,25 @@ to one replica are lost when another one leads.`
       for (const text of reset.notes) this.note(text)
       return reset
     }
-    const { groups, errors, unreadable, notes } = groupsOf(
-      this.nodeAt(argv as string[]),
-      nowOf(flags.now),
-    )
-    for (const text of notes) this.note(text)
-    const shown = flags.group?.map((id) => groupNamed(groups, id))
     const { width, color } = this
-    if (shown === undefined) this.print(groupsText(groups, { width, color }))
-    else this.print(shown.map((group) => groupText(group, { width, color })).join('\n'))
-    if (unreadable > 0) {
-      this.note(
-        `${plural(unreadable, 'record of a group is', 'records of groups are')} of a newer Kafka, or not valid`,
-      )
-    }
-    for (const error of errors) this.reportError(error)
-    return shown ?? groups
+    const { group: ids, now } = flags
+    return this.printSummary(
+      async (options) => {
+        const all = await groups(argv as string[], { ...options, now })
+        return ids?.map((id) => groupNamed(all, id)) ?? all
+      },
+      (shown) =>
+        ids === undefined
+          ? groupsText(shown, { width, color })
+          : shown.map((group) => groupText(group, { width, color })).join('\n'),
+    )
   }
 }
 
-function groupNamed(groups: readonly GroupSummary[], id: string): GroupSummary {
-  const found = groups.find(({ groupId }) => groupId === id)
+function groupNamed(all: readonly GroupSummary[], id: string): GroupSummary {
+  const found = all.find(({ groupId }) => groupId === id)
   if (found !== undefined) return found
-  const names = groups.slice(0, 10).map(({ groupId }) => shellQuoted(groupId))
+  const names = all.slice(0, 10).map(({ groupId }) => shellQuoted(groupId))
   throw new InvalidArgumentError(`there is no group ${id}`, {
     hint: names.length === 0 ? 'no group ever committed here' : `there are ${names.join(', ')}`,
   })

@@ -1,6 +1,7 @@
 import { Args } from '@oclif/core'
 import { BaseCommand, EXIT } from '../cli/base/base-command.ts'
-import { checkedInfoOf, type CheckedInfo } from '../operations/summary/info.ts'
+import { info } from '../operations/library/info.ts'
+import type { CheckedInfo } from '../operations/summary/info.ts'
 import { infoText } from '../render/summary/info.ts'
 
 export default class Info extends BaseCommand<CheckedInfo> {
@@ -29,12 +30,11 @@ glance is checked, and "kafkats verify" checks everything. The command is read-o
 
   override async run(): Promise<CheckedInfo> {
     const { args } = await this.parse(Info)
-    const info = checkedInfoOf(args.path)
-    if (info.found !== null && info.found.fatal + info.found.error > 0) {
-      this.setExitStatus(EXIT.corrupt)
-    }
+    const result = await info(args.path)
+    const { found } = result
+    if (found !== null && found.fatal + found.error > 0) this.setExitStatus(EXIT.corrupt)
     const { width, color } = this
-    this.print(infoText(info, { width, color }))
-    return info
+    this.print(infoText(result, { width, color }))
+    return result
   }
 }

@@ -1,9 +1,5 @@
 import { Flags } from '@oclif/core'
-import {
-  namesList,
-  PartitionsCommand,
-  type PartitionError,
-} from '../cli/base/partitions-command.ts'
+import { PartitionsCommand } from '../cli/base/partitions-command.ts'
 import { parseTime } from '../cli/flags/parse.ts'
 import { inspectLog, partitionsOf } from '../operations/locate/partition-log.ts'
 import {
@@ -16,6 +12,8 @@ import { hasOffsets } from '../render/summary/root.ts'
 import { offsetsText } from '../render/summary/offsets.ts'
 import { namesText, REMOTE_HINT } from '../internal-topics/placement/notes.ts'
 import { EXIT } from '../cli/base/base-command.ts'
+import { namesList } from '../operations/read/record-source.ts'
+import type { PartitionError } from '../operations/error-json.ts'
 
 interface NamedOffsets extends PartitionOffsets {
   readonly partition: string

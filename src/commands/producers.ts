@@ -1,12 +1,10 @@
-import {
-  namesList,
-  PartitionsCommand,
-  type PartitionError,
-} from '../cli/base/partitions-command.ts'
+import { PartitionsCommand } from '../cli/base/partitions-command.ts'
 import { inspectLog, partitionsOf } from '../operations/locate/partition-log.ts'
 import { producersOf, type ProducerRow } from '../operations/summary/producers.ts'
 import { producersOverview } from '../render/summary/root.ts'
 import { producersText } from '../render/summary/producers.ts'
+import { namesList } from '../operations/read/record-source.ts'
+import type { PartitionError } from '../operations/error-json.ts'
 
 type Result = readonly ProducerRow[]
 

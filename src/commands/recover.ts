@@ -1,15 +1,10 @@
 import { Flags } from '@oclif/core'
-import { basename, join, resolve } from 'node:path'
+import { join, resolve } from 'node:path'
 import { EXIT } from '../cli/base/base-command.ts'
 import { offsetFlag } from '../cli/flags/common.ts'
-import type { PartitionError } from '../cli/base/partitions-command.ts'
 import { PartitionsRepairCommand } from '../cli/base/repair-command.ts'
 import { cutFlags } from '../cli/flags/repair.ts'
-import { METADATA_FOLDER } from '../internal-topics/metadata/log.ts'
-import { strayProblem } from '../operations/loading/strays.ts'
-import { resolvePath } from '../operations/locate/resolve-path.ts'
-import { recoverPartition } from '../operations/repair/recover.ts'
-import type { RepairResult } from '../operations/repair/result.ts'
+import type { RepairResult, RepairTarget } from '../operations/repair/result.ts'
 import {
   requireEmpty,
   salvagedName,
@@ -18,19 +13,13 @@ import {
 } from '../operations/repair/salvage.ts'
 import type { RepairOptions } from '../operations/repair/run.ts'
 import { repairTargets } from '../operations/repair/target.ts'
-import { isDamagedPartition, startProblems } from '../operations/verify/run.ts'
+import { isDamagedPartition } from '../operations/verify/run.ts'
 import { salvageText } from '../render/repair/salvage.ts'
-import { shellQuoted } from '../text/shell-quoted.ts'
-import { diskFileSystem } from '../storage/index.ts'
+import type { PartitionError } from '../operations/error-json.ts'
+import { eachPartition } from '../operations/repair/each.ts'
+import { recover } from '../operations/library/recover.ts'
 
 type Result = RepairResult | SalvageResult
-
-/** What was just cut from the metadata log still has settings of the topics. */
-function settingsHint(results: readonly (Result | PartitionError)[]): string {
-  const metadata = results.find(({ partition }) => basename(partition) === METADATA_FOLDER)
-  if (metadata === undefined || !('backup' in metadata) || metadata.backup === null) return ''
-  return `. First "kafkats restore ${shellQuoted(metadata.backup)}": the records that were removed have the settings of the topics`
-}
 
 export default class Recover extends PartitionsRepairCommand<Result> {
   static override summary = 'Repair a partition as a broker does after a crash.'
@@ -86,16 +75,13 @@ removed or rebuilt; what a broker does at every start does not count.`
     const { salvage: folder } = flags
     const options = { ...this.optionsOf(flags), recoveryPoint: flags['recovery-point'] }
     if (folder !== undefined) return this.#salvage(paths, folder, options)
-    const results = await this.repairEach(paths, options, recoverPartition)
-    const roots = paths.filter((path) => resolvePath(path).kind === 'data-root')
-    for (const root of roots) {
-      for (const { message, file, hint } of startProblems(diskFileSystem, root, roots)) {
-        const cure = hint === undefined ? '' : `; ${hint}`
-        this.note(`a broker still does not start on ${root}: ${message} (${file})${cure}`)
-      }
-      const strays = strayProblem(diskFileSystem, root)
-      if (strays !== undefined) this.note(`${strays}${settingsHint([results].flat())}`)
-    }
+    // What still keeps a broker from starting is said last.
+    const lastNotes: string[] = []
+    const onNote = (text: string): void => void lastNotes.push(text)
+    const results = await this.printRepairs(options, (observers) =>
+      recover(paths, { onNote, command: { options, observers } }),
+    )
+    for (const text of lastNotes) this.note(text)
     return results
   }
 
@@ -119,12 +105,13 @@ removed or rebuilt; what a broker does at every start does not count.`
       this.setExitStatus(EXIT.failed)
     } else if (intact > 0) this.note(`intact partitions, not copied: ${intact}`)
     const isOne = paths.length === 1 && targets[0] !== undefined && named.has(targets[0].dir)
-    return this.each(paths, targets, (target) => {
+    const salvage = (target: RepairTarget): SalvageResult => {
       const to = isOne ? folder : join(folder, salvagedName(target))
       const result = salvagePartition(target, to, options)
       this.print(salvageText(result))
       if (result.batches === 0 && result.lostBytes.length > 0) this.setExitStatus(EXIT.corrupt)
       return result
-    })
+    }
+    return this.printFailures((onFailure) => eachPartition(paths, targets, salvage, { onFailure }))
   }
 }

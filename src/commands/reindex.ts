@@ -1,7 +1,6 @@
 import { Flags } from '@oclif/core'
 import { dirname, resolve } from 'node:path'
 import { errorToJson } from '../cli/errors.ts'
-import type { PartitionError } from '../cli/base/partitions-command.ts'
 import { PartitionsRepairCommand } from '../cli/base/repair-command.ts'
 import { repairFlags } from '../cli/flags/repair.ts'
 import { rootsBeside } from '../operations/loading/log-directories.ts'
@@ -18,6 +17,8 @@ import {
 import { ensureTopicId, needsTopicId, type TopicIdSource } from '../operations/repair/side-files.ts'
 import { repairTargets } from '../operations/repair/target.ts'
 import { dataRootOf, diskFileSystem } from '../storage/index.ts'
+import type { PartitionError } from '../operations/error-json.ts'
+import { repairEach } from '../operations/repair/each.ts'
 
 export default class Reindex extends PartitionsRepairCommand<RepairResult> {
   static override summary = 'Rebuild indexes, snapshots and damaged side files.'
@@ -83,7 +84,9 @@ results. The exit status of a dry run is 3 if something would change.`
     }
     const isRootNamed = paths.some((path) => resolvePath(path).kind === 'data-root')
     const options = { ...this.optionsOf(flags), ...topicIds, ...identity, isRootNamed }
-    const results = await this.repairEach(paths, options, reindexPartition)
+    const results = await this.printRepairs(options, (observers) =>
+      repairEach(paths, options, reindexPartition, observers),
+    )
     const errors = this.#rootErrors(paths, options)
     return errors.length === 0 ? results : [results, errors].flat()
   }

@@ -1,7 +1,7 @@
 import { Args, Flags } from '@oclif/core'
 import { RootCommand } from '../cli/base/root-command.ts'
-import { runWalk, startProgress } from '../cli/progress.ts'
-import { topicsOf, type TopicSummary } from '../operations/summary/topics.ts'
+import { topics } from '../operations/library/topics.ts'
+import type { TopicSummary } from '../operations/summary/topics.ts'
 import { topicsText } from '../render/summary/topics.ts'
 
 export default class Topics extends RootCommand<readonly TopicSummary[]> {
@@ -42,19 +42,13 @@ that are only in remote storage are counted apart.`
 
   override async run(): Promise<readonly TopicSummary[]> {
     const { argv, flags } = await this.parse(Topics)
-    const named = this.nodeAt(argv as string[])
-    const progress = await startProgress({ text: 'Reading', totalBytes: 0 })
-    try {
-      const walk = topicsOf(named, { count: !flags.fast, internal: flags.internal })
-      const { topics, errors, leftOut, notes } = await runWalk(walk, progress)
-      progress.stop()
-      const { width, color } = this
-      this.print(topicsText(topics, { leftOut, width, color }))
-      for (const text of notes) this.note(text)
-      for (const error of errors) this.reportError(error)
-      return topics
-    } finally {
-      progress.stop()
-    }
+    const { fast, internal } = flags
+    const { width, color } = this
+    let leftOut = 0
+    const onLeftOut = (count: number): void => void (leftOut = count)
+    return this.printSummary(
+      (options) => topics(argv as string[], { ...options, fast, internal, onLeftOut }),
+      (found) => topicsText(found, { leftOut, width, color }),
+    )
   }
 }

@@ -1,9 +1,5 @@
 import { Flags } from '@oclif/core'
-import {
-  namesList,
-  PartitionsCommand,
-  type PartitionError,
-} from '../cli/base/partitions-command.ts'
+import { PartitionsCommand } from '../cli/base/partitions-command.ts'
 import { runWalk, startProgress } from '../cli/progress.ts'
 import { partitionsOf } from '../operations/locate/partition-log.ts'
 import type { PartitionPath } from '../operations/locate/resolve-path.ts'
@@ -25,6 +21,8 @@ import { plural } from '../render/format.ts'
 import { transactionsOverview } from '../render/summary/root.ts'
 import { transactionsText } from '../render/summary/transactions.ts'
 import { escapeLine } from '../text/escape.ts'
+import { namesList } from '../operations/read/record-source.ts'
+import type { PartitionError } from '../operations/error-json.ts'
 
 const SHOWN = 20
 

@@ -1,27 +1,17 @@
 import { Args, Flags } from '@oclif/core'
-import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { BaseCommand, EXIT } from '../cli/base/base-command.ts'
 import { findingsText } from '../render/findings-text.ts'
 import { stringify } from '../render/json.ts'
 import { Output } from '../cli/output.ts'
-import { yieldToEventLoop, startProgress } from '../cli/progress.ts'
+import { startProgress } from '../cli/progress.ts'
 import { METADATA_FOLDER } from '../internal-topics/metadata/log.ts'
 import { isOfZooKeeper } from '../operations/loading/data-root.ts'
 import { resolvePath } from '../operations/locate/resolve-path.ts'
-import { THREADS_FROM_BYTES } from '../operations/parallel/chunks.ts'
 import { isAtLeast, type Finding } from '../operations/finding.ts'
-import { bytesToVerify } from '../operations/verify/plan.ts'
-import { verifyInThreads } from '../operations/verify/threads.ts'
-import { verify, type VerifyTotals } from '../operations/verify/run.ts'
+import type { Progress } from '../operations/library/operation.ts'
+import { verify, type VerifyResult } from '../operations/library/verify.ts'
 import { diskFileSystem, isDataRoot } from '../storage/index.ts'
-
-export interface VerifyResult extends VerifyTotals {
-  /** Nothing was found that `--fail-on` names. */
-  readonly ok: boolean
-  readonly seconds: number
-  readonly findings: readonly Finding[]
-}
 
 export default class Verify extends BaseCommand<VerifyResult> {
   static override summary = 'Check bytes, checksums and all relations between files.'
@@ -89,50 +79,38 @@ docs/verify.md lists all findings.`
     const findings: Finding[] = []
     const output = new Output('data')
     const lines = flags.format === 'ndjson'
-    let ok = true
-    let isDamaged = false
-    let sent: Promise<void> | undefined
-    const onFinding = (finding: Finding): void => {
-      if (isAtLeast(finding.severity, flags['fail-on'])) {
-        ok = false
-        if (finding.code !== 'N5-unreadable') isDamaged = true
-      }
-      if (lines && !isAtLeast(finding.severity, flags['min-severity'])) return
-      if (lines) sent = output.write(`${stringify(finding)}\n`) ?? sent
-      else findings.push(finding)
+    const { deep, threads, 'fail-on': failOn, 'min-severity': least } = flags
+    const readerGone = new AbortController()
+    const takeFinding = (finding: Finding): Promise<void> | undefined => {
+      // What cannot be read is not known to be damaged.
+      const status = finding.code === 'N5-unreadable' ? EXIT.failed : EXIT.corrupt
+      if (isAtLeast(finding.severity, failOn)) this.setExitStatus(status)
+      if (!lines) findings.push(finding)
+      else if (isAtLeast(finding.severity, least)) return output.write(`${stringify(finding)}\n`)
+      return undefined
     }
-    const startedAt = performance.now()
-    const totalBytes = bytesToVerify(diskFileSystem, paths)
-    const progress = await startProgress({ text: 'Verifying', totalBytes })
-    const { deep } = flags
-    const threads =
-      flags.threads ??
-      (totalBytes < THREADS_FROM_BYTES[deep ? 'deep' : 'plain'] ? 1 : availableParallelism())
-    const walk =
-      threads === 1
-        ? verify(paths, { fileSystem: diskFileSystem, deep, onFinding })
-        : verifyInThreads(paths, { deep, onFinding, threads })
-    let totals = NOTHING
+    const progress = await startProgress({ text: 'Verifying' })
+    const onProgress = ({ doneBytes, totalBytes }: Progress): void => {
+      progress.update(doneBytes, totalBytes)
+      if (output.closed) readerGone.abort()
+    }
+    let result: VerifyResult
     try {
-      let step = await walk.next()
-      for (; step.done !== true && !output.closed; step = await walk.next()) {
-        progress.update(step.value)
-        await sent
-        await yieldToEventLoop()
-      }
-      if (step.done === true) totals = step.value
-      else await walk.return(NOTHING)
+      const { signal } = readerGone
+      result = await verify(paths, { deep, threads, failOn, takeFinding, onProgress, signal })
+    } catch (error) {
+      if (!readerGone.signal.aborted) throw error
+      result = NOTHING
     } finally {
       progress.stop()
       await output.end()
     }
-    const seconds = Math.round(performance.now() - startedAt) / 1000
-    // What cannot be read is not known to be damaged.
-    if (!ok) this.setExitStatus(isDamaged ? EXIT.corrupt : EXIT.failed)
     const { color, width } = this
-    const result = { ok, ...totals, seconds, findings }
-    const least = flags['min-severity']
-    if (!lines) this.print(findingsText(result, { color, width, least, root: rootOf(paths) }))
+    if (!lines) {
+      this.print(
+        findingsText({ ...result, findings }, { color, width, least, root: rootOf(paths) }),
+      )
+    }
     return { ...result, findings: findings.filter(({ severity }) => isAtLeast(severity, least)) }
   }
 }
@@ -151,4 +129,14 @@ function hasMetadata(root: string): boolean {
   return diskFileSystem.exists(join(root, METADATA_FOLDER)) || isOfZooKeeper(diskFileSystem, root)
 }
 
-const NOTHING: VerifyTotals = { partitions: 0, segments: 0, bytes: 0, batches: 0, records: 0 }
+/** Stands for a result that nobody reads any more. */
+const NOTHING: VerifyResult = {
+  ok: false,
+  partitions: 0,
+  segments: 0,
+  bytes: 0,
+  batches: 0,
+  records: 0,
+  seconds: 0,
+  findings: [],
+}

@@ -3,6 +3,7 @@ import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, expect, it, test } from 'vitest'
 import { livePartitions, nodeAt } from '../../src/operations/locate/nodes.ts'
+import { walkToEnd } from '../../src/operations/library/operation.ts'
 import { groupsOf } from '../../src/operations/summary/groups.ts'
 import { topicsOf, type TopicsOfRoot } from '../../src/operations/summary/topics.ts'
 import { transactionState } from '../../src/operations/summary/transactions.ts'
@@ -68,7 +69,7 @@ test.each(part(ROOTS, 2))(
     const root = join(folder, 'data')
     cpSync(dir, root, { recursive: true })
     const path = nodeAt([dir])
-    const { groups, errors } = groupsOf(path, 0n)
+    const { groups, errors } = await walkToEnd(groupsOf(path, 0n))
     expect(errors).toEqual([])
     const partitions = livePartitions(path).filter(({ topic }) => topic !== '__cluster_metadata')
     const ids = partitions
@@ -140,7 +141,9 @@ it('a share group is where its broker says, with the same lag', async () => {
   const folder = temporaryFolder()
   const root = join(folder, 'data')
   cpSync(join(FIXTURES, 'share-groups'), root, { recursive: true })
-  const group = groupsOf(nodeAt([root]), 0n).groups.find(({ type }) => type === 'Share')
+  const group = (await walkToEnd(groupsOf(nodeAt([root]), 0n))).groups.find(
+    ({ type }) => type === 'Share',
+  )
   broker = await KafkaBroker.over(folder, root, '4.4.0', { settings: SETTINGS })
   await broker.start()
   const client = await RawClient.connect(Number(broker.bootstrap.split(':')[1]))

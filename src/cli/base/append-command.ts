@@ -8,7 +8,8 @@ import { unknownPartitionsNote } from '../../operations/append/unknown-partition
 import { appendText } from '../../render/append-text.ts'
 import { BaseCommand, EXIT, exitStatusFor } from './base-command.ts'
 import type { Destination } from '../flags/append.ts'
-import { errorToJson, type ErrorJson } from '../errors.ts'
+import { errorToJson } from '../errors.ts'
+import type { ErrorJson } from '../../operations/error-json.ts'
 
 /** Totals, and the error that ended the append early if there was one. */
 export type AppendResult =

@@ -1,20 +1,14 @@
 import { Args } from '@oclif/core'
-import { resolvePath } from '../../operations/locate/resolve-path.ts'
-import type { TopicChoice } from '../../operations/read/record-source.ts'
+import { namesList } from '../../operations/read/record-source.ts'
 import { BaseCommand } from './base-command.ts'
-import { errorToJson, type ErrorJson } from '../errors.ts'
+import { errorToJson } from '../errors.ts'
 import { escapeLine } from '../../text/escape.ts'
+import type { ErrorJson, PartitionError } from '../../operations/error-json.ts'
 
 /** The result of one partition, or why it has none. */
 export type PartitionOutcome<R> =
   | { readonly partition: string; readonly result: R }
   | { readonly partition: string; readonly error: ErrorJson }
-
-/** In a list of results: a partition that could not be read. */
-export interface PartitionError {
-  readonly partition: string
-  readonly error: ErrorJson
-}
 
 /** What a command over partitions takes. */
 export const partitionArgs = {
@@ -23,18 +17,6 @@ export const partitionArgs = {
     required: true,
     ignoreStdin: true,
   }),
-}
-
-/**
- * Whether a list of partitions is named: several paths, a log directory or a topic of a cluster, however many partitions it has.
- *
- * @param only the topic and the partition that are chosen among them
- */
-export function namesList(paths: readonly string[], only: TopicChoice = {}): boolean {
-  const [path, ...others] = paths
-  if (others.length > 0) return true
-  if (only.partition !== undefined) return false
-  return path === undefined || resolvePath(path).kind === 'data-root'
 }
 
 /**

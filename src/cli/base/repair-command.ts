@@ -1,6 +1,6 @@
 import { Args } from '@oclif/core'
 import { availableParallelism } from 'node:os'
-import { dirname, resolve } from 'node:path'
+import { dirname } from 'node:path'
 import { KafkatsError } from '../../errors.ts'
 import { topicSettings } from '../../operations/locate/topic-settings.ts'
 import {
@@ -9,26 +9,17 @@ import {
   type RepairTarget,
   takesRecords,
 } from '../../operations/repair/result.ts'
-import {
-  carryingDryRun,
-  onDisk,
-  RepairRefusedError,
-  type RepairOptions,
-} from '../../operations/repair/run.ts'
-import {
-  refuseRunningBrokers,
-  repairTarget,
-  repairTargets,
-} from '../../operations/repair/target.ts'
+import { onDisk, RepairRefusedError, type RepairOptions } from '../../operations/repair/run.ts'
+import { repairTarget } from '../../operations/repair/target.ts'
+import type { EachObservers, OneOrList, RepairObservers } from '../../operations/repair/each.ts'
 import { repairSummary, repairText, type TextLength } from '../../render/repair/result.ts'
 import { settingsText } from '../../render/repair/settings.ts'
 import { plural } from '../../render/format.ts'
 import { wrap } from '../../render/wrap.ts'
 import { BaseCommand, EXIT, exitStatusFor, type ExitStatus } from './base-command.ts'
-import { errorToJson } from '../errors.ts'
 import { nowOf } from '../flags/common.ts'
 import { parseConfig } from '../flags/parse.ts'
-import { partitionArgs, type PartitionError } from './partitions-command.ts'
+import { partitionArgs } from './partitions-command.ts'
 import type { RepairFlags } from '../flags/repair.ts'
 import { agrees, isLossAccepted, withConsent } from '../question.ts'
 
@@ -130,75 +121,55 @@ export abstract class PartitionRepairCommand<R extends RepairResult> extends Rep
  */
 export abstract class PartitionsRepairCommand<
   R extends { readonly partition: string },
-> extends RepairCommand<R | readonly (R | PartitionError)[]> {
+> extends RepairCommand<OneOrList<R>> {
   static override strict = false
   static override args = partitionArgs
 
-  /** Repairs each partition. A dry run that finds work ends with status 3. */
-  protected async repairEach<O extends RepairOptions>(
-    paths: readonly string[],
-    options: O,
-    repair: (target: RepairTarget, options: O) => R & RepairResult,
-  ): Promise<R | readonly (R | PartitionError)[]> {
-    const settingsOf = topicSettings(options.fs)
-    const done: RepairResult[] = []
-    const targets = paths.flatMap((path) => repairTargets(path))
-    if (targets.length > 1) refuseRunningBrokers(targets, options)
-    this.noteAbsent(paths)
+  /**
+   * Runs the repair of all partitions with observers that ask before records go, and print each result. A dry run that finds
+   * work ends with status 3.
+   */
+  protected async printRepairs(
+    options: RepairOptions,
+    repairAll: (observers: RepairObservers) => Promise<OneOrList<RepairResult>>,
+  ): Promise<OneOrList<RepairResult>> {
     const question = options.backup
       ? 'Remove these records, and keep them in a backup?'
       : 'Remove these records for good?'
-    const carrying = isList(paths, targets) ? carryingDryRun(options) : options
-    const results = await this.each(paths, targets, async (target) => {
-      const config = { ...settingsOf(target.dir), ...options.config }
-      const result = await withConsent(options.acceptLoss, question, (acceptLoss) =>
-        repair(target, { ...carrying, config, acceptLoss }),
-      )
+    const done: RepairResult[] = []
+    const around: RepairObservers['around'] = async (repair) => {
+      const result = await withConsent(options.acceptLoss, question, repair)
       this.print(repairText(result, { width: this.width }))
       if (options.dryRun && hasWork(result)) this.setExitStatus(EXIT.corrupt)
       done.push(result)
       return result
-    })
-    if (isList(paths, targets)) {
-      this.print(`\n${wrap(repairSummary(done, targets.length - done.length), this.width)}\n`)
+    }
+    const onNote = (text: string): void => this.note(text)
+    const results = await this.printFailures((onFailure) =>
+      repairAll({ onFailure, onNote, around }),
+    )
+    if ('length' in results) {
+      this.print(`\n${wrap(repairSummary(done, results.length - done.length), this.width)}\n`)
     }
     return results
   }
 
-  /**
-   * Does some work on each partition. In a list, a failing one does not stop the others, and what is wrong with a file of their log directory is
-   * printed once.
-   */
-  protected async each<T>(
-    paths: readonly string[],
-    targets: readonly RepairTarget[],
-    work: (target: RepairTarget) => T | Promise<T>,
-  ): Promise<T | readonly (T | PartitionError)[]> {
-    const [only] = targets
-    if (only !== undefined && !isList(paths, targets)) return work(only)
-    const results: (T | PartitionError)[] = []
+  /** Prints the errors of the partitions of a list. What is wrong with a file of their log directory is printed once. */
+  protected async printFailures<T>(
+    work: (onFailure: EachObservers['onFailure']) => Promise<T>,
+  ): Promise<T> {
     const inRoot = new Map<string, number>()
-    for (const target of targets) {
-      try {
-        results.push(await work(target))
-      } catch (error) {
-        const file = (error instanceof KafkatsError && error.file) || ''
-        const before = inRoot.get(file) ?? 0
-        if (dirname(file) === dirname(target.dir)) inRoot.set(file, before + 1)
-        if (!this.jsonEnabled() && before === 0) this.reportError(error)
-        this.setExitStatus(this.exitStatusOf(error))
-        results.push({ partition: target.shown, error: errorToJson(error) })
-      }
-    }
+    const results = await work((error, target) => {
+      const file = (error instanceof KafkatsError && error.file) || ''
+      const before = inRoot.get(file) ?? 0
+      if (dirname(file) === dirname(target.dir)) inRoot.set(file, before + 1)
+      if (!this.jsonEnabled() && before === 0) this.reportError(error)
+      this.setExitStatus(this.exitStatusOf(error))
+    })
     for (const [file, count] of inRoot) {
       if (count > 1 && !this.jsonEnabled())
         this.note(`${file} is in the way of ${plural(count - 1, 'other partition')}, too`)
     }
     return results
   }
-}
-
-/** Whether a list of partitions was named: several paths, or a log directory, however many partitions it holds. */
-function isList(paths: readonly string[], targets: readonly RepairTarget[]): boolean {
-  return paths.length > 1 || targets[0]?.dir !== resolve(paths[0] ?? '')
 }

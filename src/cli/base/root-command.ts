@@ -1,12 +1,36 @@
-import { nodeAt, type NodePaths, rootDamageNotes } from '../../operations/locate/nodes.ts'
+import type { KafkatsError } from '../../errors.ts'
+import type { SummaryOptions } from '../../operations/library/operation.ts'
+import { type NodePaths, notedNodeAt } from '../../operations/locate/nodes.ts'
 import { BaseCommand } from './base-command.ts'
+import { withProgress } from '../progress.ts'
 
 /** A command that looks at the log directories of a node and at its metadata. */
 export abstract class RootCommand<T> extends BaseCommand<T> {
   /** The log directories at paths. Notes which files are damaged and done without. Throws InvalidArgumentError for other paths. */
   protected nodeAt(paths: readonly string[]): NodePaths {
-    const named = nodeAt(paths)
-    for (const text of named.roots.flatMap(rootDamageNotes)) this.note(text)
-    return named
+    return notedNodeAt(paths, (text) => this.note(text))
+  }
+
+  /** Prints a summary, and below it the notes and errors that came up. */
+  protected async printSummary<R>(
+    summarize: (options: SummaryOptions) => Promise<R>,
+    text: (result: R) => string,
+  ): Promise<R> {
+    const notes: string[] = []
+    const errors: KafkatsError[] = []
+    try {
+      const result = await withProgress({ text: 'Reading' }, (update) =>
+        summarize({
+          onProgress: ({ doneBytes }) => update(doneBytes),
+          onNote: (note) => notes.push(note),
+          onError: (error) => errors.push(error),
+        }),
+      )
+      this.print(text(result))
+      return result
+    } finally {
+      for (const note of notes) this.note(note)
+      for (const error of errors) this.reportError(error)
+    }
   }
 }

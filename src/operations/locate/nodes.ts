@@ -36,6 +36,16 @@ export function nodeAt(paths: readonly string[], fs: FileSystem = diskFileSystem
   })
 }
 
+/** {@link nodeAt}, and a note for each of their files that is damaged and done without. */
+export function notedNodeAt(
+  paths: readonly string[],
+  onNote: ((text: string) => void) | undefined,
+): NodePaths {
+  const named = nodeAt(paths)
+  for (const text of named.roots.flatMap(rootDamageNotes)) onNote?.(text)
+  return named
+}
+
 /** Sorts log directories into nodes. Those of one node have its ids, and none of them is a copy of another. */
 export function groupByNode(
   roots: readonly DataRootPath[],

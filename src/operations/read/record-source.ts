@@ -90,6 +90,18 @@ export function sourcesOf(
 
 const MAX_LISTED = 10
 
+/**
+ * Whether a list of partitions is named: several paths, a log directory or a topic of a cluster, however many partitions it has.
+ *
+ * @param only the topic and the partition that are chosen among them
+ */
+export function namesList(paths: readonly string[], only: TopicChoice = {}): boolean {
+  const [path, ...others] = paths
+  if (others.length > 0) return true
+  if (only.partition !== undefined) return false
+  return path === undefined || resolvePath(path).kind === 'data-root'
+}
+
 /** One partition, those of a log directory, or one segment of a partition. */
 function sourcesOfPath(path: string, threads?: SearchThreads): RecordSource[] {
   const resolved = resolvePath(path)

@@ -99,7 +99,7 @@ export async function collectReport(path: string, options: ReportOptions): Promi
     topics = counted.topics.map((topic) => {
       return { ...topic, rate: rateStats(rates.get(topic.topic) ?? newRate()) }
     })
-    groups = groupsOf(nodeOfRoot(target), now)
+    groups = await run({ text: 'Reading groups', totalBytes: 0 }, groupsOf(nodeOfRoot(target), now))
     errors.push(...counted.errors, ...groups.errors)
   }
   const all = target.kind === 'partition' ? [target] : target.partitions

@@ -85,26 +85,26 @@ export interface GroupsOfRoot {
 
 /**
  * The groups of a node's log directories, from `__consumer_offsets` and `__share_group_state` alone, with the lag against the logs beside them.
+ * Yields the bytes of those two topics that it has read.
  * @param now in milliseconds, for offsets that expire
  */
-export function groupsOf(named: NodePaths, now: bigint): GroupsOfRoot {
+export function* groupsOf(named: NodePaths, now: bigint): Generator<number, GroupsOfRoot, void> {
   const partitions = livePartitions(named)
   const replay = new GroupReplay()
   const errors: KafkatsError[] = []
   const shareState = new ShareStateReplay()
-  const replayed = (topic: string, add: (partition: number, batch: Batch) => void): void => {
-    for (const partition of partitions.filter((each) => each.topic === topic)) {
-      attempt(errors, () => {
-        for (const batch of intactBatches(partition, errors)) add(partition.partition, batch)
-      })
-    }
+  let doneBytes = 0
+  for (const each of partitions) {
+    if (each.topic !== OFFSETS_TOPIC && each.topic !== SHARE_STATE_TOPIC) continue
+    attempt(errors, () => {
+      for (const batch of intactBatches(each, errors)) {
+        if (each.topic === OFFSETS_TOPIC) replay.add(each.partition, batch)
+        else shareState.add(batch)
+        doneBytes += batch.sizeInBytes
+      }
+    })
+    yield doneBytes
   }
-  replayed(OFFSETS_TOPIC, (partition, batch) => {
-    replay.add(partition, batch)
-  })
-  replayed(SHARE_STATE_TOPIC, (_, batch) => {
-    shareState.add(batch)
-  })
   const { found, error } = named.node.metadata
   if (error !== undefined) errors.push(error)
   const ends = new LogEnds(partitions, errors)

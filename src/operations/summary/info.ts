@@ -68,8 +68,11 @@ const VERIFIED_BYTES = 64 * 1024 * 1024
 const VERIFIED_PARTITIONS = 500
 const SHOWN_FINDINGS = 5
 
-/** {@link infoOf}, with what verify finds if that takes but a moment. */
-export function checkedInfoOf(path: string, fs: FileSystem = diskFileSystem): CheckedInfo {
+/** {@link infoOf}, with what verify finds if that takes but a moment. Yields the bytes that are verified. */
+export function* checkedInfoOf(
+  path: string,
+  fs: FileSystem = diskFileSystem,
+): Generator<number, CheckedInfo, void> {
   const info = infoOf(path, fs)
   const hasLogs = info.kind !== 'file' || info.facts['fileKind'] === 'log'
   if (!hasLogs || Number(info.facts['partitions'] ?? 1) > VERIFIED_PARTITIONS) {
@@ -77,8 +80,7 @@ export function checkedInfoOf(path: string, fs: FileSystem = diskFileSystem): Ch
   }
   if (bytesToVerify(fs, [path]) > VERIFIED_BYTES) return { ...info, found: null }
   const list = new FindingList()
-  const walk = verify([path], { fileSystem: fs, deep: false, onFinding: list.add.bind(list) })
-  while (walk.next().done !== true);
+  yield* verify([path], { fileSystem: fs, deep: false, onFinding: list.add.bind(list) })
   const worst = ['fatal', 'error', 'warning'].flatMap((severity) =>
     list.findings.filter((finding) => finding.severity === severity),
   )

@@ -3,6 +3,7 @@ import { expect, it, test } from 'vitest'
 import type { KafkatsError } from '../../../src/errors.ts'
 import { partitionsOf } from '../../../src/operations/locate/partition-log.ts'
 import { findSegments } from '../../../src/operations/locate/segment-files.ts'
+import { walkToEnd } from '../../../src/operations/library/operation.ts'
 import { checkedInfoOf } from '../../../src/operations/summary/info.ts'
 import { diskFileSystem } from '../../../src/storage/files/disk.ts'
 import type { FileStat, OpenFile, OpenMode } from '../../../src/storage/files/file-system.ts'
@@ -76,7 +77,7 @@ it.each([
   ])
 })
 
-test('commands over a log directory show the other partitions', () => {
+test('commands over a log directory show the other partitions', async () => {
   const fs = new DeniedFileSystem('keyed-1')
   const errors: KafkatsError[] = []
   const folders = new Set(findSegments(fs, ROOT, errors).map(({ folder }) => folder))
@@ -86,7 +87,7 @@ test('commands over a log directory show the other partitions', () => {
   ])
   // It may have a log, and opening that says why it has no row.
   expect(partitionsOf([ROOT], fs)).toHaveLength(17)
-  expect(checkedInfoOf(ROOT, fs)).toMatchObject({
+  expect(await walkToEnd(checkedInfoOf(ROOT, fs))).toMatchObject({
     facts: { partitions: 17 },
     found: { fatal: 0, error: 1, warning: 0 },
   })

@@ -1,0 +1,50 @@
+import { KafkatsError } from '../errors.ts'
+import { isSystemError, messageOf, systemErrorReason } from '../platform/system-errors.ts'
+import { hintFor } from './locate/hint-for.ts'
+
+/** What `--json` prints as `error`; fields that are not known are absent. */
+export interface ErrorJson {
+  readonly code: string
+  readonly kafkaError?: string
+  readonly message: string
+  readonly file?: string
+  readonly position?: number
+  readonly offset?: bigint
+  readonly hint?: string
+}
+
+/** In a list of results: a partition that has none. */
+export interface PartitionError {
+  readonly partition: string
+  readonly error: ErrorJson
+}
+
+/** Describes any error, with a hint that works on its file. */
+export function errorJsonOf(error: unknown): ErrorJson {
+  if (error instanceof KafkatsError) {
+    const { code, kafkaError, message, file, position, offset, hint } = error
+    return {
+      code,
+      ...(kafkaError !== undefined && { kafkaError }),
+      message,
+      ...(file !== undefined && { file }),
+      ...(position !== undefined && { position }),
+      ...(offset !== undefined && { offset }),
+      ...(hint !== undefined && { hint: file === undefined ? hint : hintFor(file, hint) }),
+    }
+  }
+  if (isSystemError(error)) {
+    const subject = error.path ?? error.syscall ?? 'the operating system'
+    return {
+      code: error.code,
+      message: `${subject}: ${systemErrorReason(error)}`,
+      ...(error.path !== undefined && { file: error.path }),
+    }
+  }
+  return {
+    code: 'KAFKATS_INTERNAL',
+    message:
+      messageOf(error) || (error instanceof Error ? error.name : 'an error without a message'),
+    hint: 'This is unexpected. Run it again with DEBUG=* to see where it happened.',
+  }
+}

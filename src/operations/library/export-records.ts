@@ -1,0 +1,54 @@
+import { InvalidArgumentError } from '../../errors.ts'
+import {
+  EXPORT_FORMATS,
+  type ExportFormat,
+  type ExportResult,
+  exportToFile,
+  formatOfOutput,
+} from '../export/destination.ts'
+import { withFolderSources } from '../read/folder-sources.ts'
+import { yieldToEventLoop } from './operation.ts'
+import { recordRequestOf, type RecordsOptions } from './record-selection.ts'
+
+export interface ExportOptions extends RecordsOptions {
+  /** The file to write. */
+  readonly output: string
+  /** By default the one that the name of `output` ends with. */
+  readonly format?: ExportFormat | undefined
+  /** Overwrite the file if it exists. */
+  readonly force?: boolean | undefined
+  /** Continue after the last record of the file; not with Parquet and `json`. */
+  readonly resume?: boolean | undefined
+}
+
+/**
+ * Writes records to a Parquet, CSV, TSV or JSON file, which is named `output.partial` until it is complete. After damage or the
+ * signal it rejects, and that file stays if `resume` can continue it.
+ */
+export async function exportRecords(
+  path: string | readonly string[],
+  options: ExportOptions,
+): Promise<ExportResult> {
+  const { paths, ...request } = recordRequestOf(path, options)
+  const { output, force = false, resume = false, signal, onProgress } = options
+  const { format = formatOfOutput(output) } = options
+  if (typeof output !== 'string' || !EXPORT_FORMATS.includes(format)) {
+    throw new InvalidArgumentError(
+      `name an output, and a format among ${EXPORT_FORMATS.join(', ')}`,
+    )
+  }
+  if (force && resume) throw new InvalidArgumentError('force and resume exclude each other')
+  const isSearch = request.selection.filter !== undefined
+  const result = await withFolderSources(paths, options, isSearch, (sources) =>
+    exportToFile(sources, {
+      ...request,
+      ...{ path: output, format, force, resume, signal, yieldToEventLoop },
+      parquet: { key: 'bytes', value: 'bytes', codec: 'snappy' },
+      maxRecords: Infinity,
+      maxTotal: Infinity,
+      onProgress: (doneBytes) => onProgress?.({ doneBytes, totalBytes: undefined }),
+    }),
+  )
+  if (result.interrupted === true) signal?.throwIfAborted()
+  return result
+}

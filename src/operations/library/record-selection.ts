@@ -1,0 +1,86 @@
+import { InvalidArgumentError } from '../../errors.ts'
+import { damageNotes } from '../locate/damage-notes.ts'
+import { absentPartitionNotes } from '../locate/left-out.ts'
+import { parseCondition } from '../read/condition.ts'
+import { RecordFilter } from '../read/filter.ts'
+import type { Encodings } from '../read/record-json.ts'
+import { namesList, type SourceSelection } from '../read/record-source.ts'
+import { type OperationOptions, pathsOf } from './operation.ts'
+
+/** Which records are read, and how their bytes become text. The names are those of the flags of `kafkats read`. */
+export interface RecordsOptions extends OperationOptions {
+  /** Only this topic of a log directory. */
+  readonly topic?: string | undefined
+  /** Only this partition of `topic`. */
+  readonly partition?: number | undefined
+  /** Begin at this offset; at the log start by default. */
+  readonly offset?: bigint | undefined
+  /** Stop before this offset. */
+  readonly untilOffset?: bigint | undefined
+  /** Only records of this time or later, in milliseconds. */
+  readonly timestamp?: bigint | undefined
+  /** Only records before this time. */
+  readonly untilTimestamp?: bigint | undefined
+  /** Only records with this key. A string stands for its UTF-8. */
+  readonly key?: string | Uint8Array | undefined
+  /** Only records whose JSON value fulfils this, such as `customer.id = 42`. */
+  readonly where?: string | undefined
+  /** `read_uncommitted` by default, which includes open and aborted transactions. */
+  readonly isolation?: 'read_uncommitted' | 'read_committed' | undefined
+  /** Continue after damage, and tell `onNote` what was left out. Without it the operation rejects there. */
+  readonly skipDamaged?: boolean | undefined
+  /** Of keys and values; `utf8` by default. */
+  readonly encoding?: 'utf8' | 'base64' | 'hex' | undefined
+}
+
+/** What `readRecords` and `exportRecords` make of their arguments. */
+interface RecordRequest {
+  readonly paths: readonly string[]
+  readonly selection: SourceSelection
+  readonly encodings: Encodings
+  readonly isLabelled: boolean
+  readonly skipDamaged: boolean
+  readonly onNote: (text: string) => void
+}
+
+/** Also notes the files and partitions that reading does without. Throws InvalidArgumentError for an invalid option. */
+export function recordRequestOf(
+  path: string | readonly string[],
+  options: RecordsOptions,
+): RecordRequest {
+  const paths = pathsOf(path)
+  const { key, where, encoding = 'utf8', skipDamaged = false } = options
+  const onNote = (text: string): void => options.onNote?.(text)
+  options.signal?.throwIfAborted()
+  if (options.partition !== undefined && options.topic === undefined) {
+    throw new InvalidArgumentError('the option partition needs the option topic')
+  }
+  const selection = {
+    startAt: int64Option(options, 'offset'),
+    endOffset: int64Option(options, 'untilOffset'),
+    startTimestamp: int64Option(options, 'timestamp'),
+    endTimestamp: int64Option(options, 'untilTimestamp'),
+    isolation: options.isolation,
+    corrects: skipDamaged,
+    filter: RecordFilter.from({
+      key: key === undefined ? undefined : Buffer.from(key),
+      conditions: where === undefined ? [] : [parseCondition(where, onNote)],
+      headers: [],
+      transactional: false,
+      tombstones: false,
+    }),
+  }
+  for (const text of [...damageNotes(paths), ...absentPartitionNotes(paths, options)]) onNote(text)
+  const encodings = { key: encoding, value: encoding }
+  return { paths, selection, encodings, isLabelled: namesList(paths, options), skipDamaged, onNote }
+}
+
+/** A program without types may pass a number. */
+function int64Option(
+  options: RecordsOptions,
+  name: 'offset' | 'untilOffset' | 'timestamp' | 'untilTimestamp',
+): bigint | undefined {
+  const value = options[name]
+  if (value === undefined || typeof value === 'bigint') return value
+  throw new InvalidArgumentError(`the option ${name} must be a bigint, such as 42n`)
+}

@@ -1,0 +1,77 @@
+import { resolve } from 'node:path'
+import { errorJsonOf, type PartitionError } from '../error-json.ts'
+import { absentPartitionNotes } from '../locate/left-out.ts'
+import { topicSettings } from '../locate/topic-settings.ts'
+import type { RepairResult, RepairTarget } from './result.ts'
+import { carryingDryRun, type RepairOptions } from './run.ts'
+import { refuseRunningBrokers, repairTargets } from './target.ts'
+
+/** The result itself for one partition directory, and a list for a log directory or several paths. */
+export type OneOrList<R> = R | readonly (R | PartitionError)[]
+
+/** What the caller of work on several partitions learns of its course. */
+export interface EachObservers {
+  readonly signal?: AbortSignal | undefined
+  /** Runs before each partition, and after the last one, with how many are done. */
+  readonly between?: ((targets: readonly RepairTarget[], done: number) => Promise<void>) | undefined
+  /** Takes the error of a partition in a list. */
+  readonly onFailure?: ((error: unknown, target: RepairTarget) => void) | undefined
+}
+
+export interface RepairObservers extends EachObservers {
+  readonly onNote?: ((text: string) => void) | undefined
+  /** Runs the repair of a partition. It may run it again with `acceptLoss`, once somebody has agreed. */
+  readonly around?:
+    | ((repair: (acceptLoss: boolean | undefined) => RepairResult) => Promise<RepairResult>)
+    | undefined
+}
+
+/** Repairs each partition of the paths, with the settings that the metadata log has for its topic. */
+export function repairEach<O extends RepairOptions>(
+  paths: readonly string[],
+  options: O,
+  repair: (target: RepairTarget, options: O) => RepairResult,
+  observers: RepairObservers,
+): Promise<OneOrList<RepairResult>> {
+  const { onNote, around = (run) => run(options.acceptLoss) } = observers
+  const settingsOf = topicSettings(options.fs)
+  const targets = paths.flatMap((path) => repairTargets(path))
+  if (targets.length > 1) refuseRunningBrokers(targets, options)
+  for (const text of absentPartitionNotes(paths)) onNote?.(text)
+  const carrying = isList(paths, targets) ? carryingDryRun(options) : options
+  const work = (target: RepairTarget): RepairResult | Promise<RepairResult> => {
+    const config = { ...settingsOf(target.dir), ...options.config }
+    return around((acceptLoss) => repair(target, { ...carrying, config, acceptLoss }))
+  }
+  return eachPartition(paths, targets, work, observers)
+}
+
+/** Does some work on each partition. In a list, a failing one does not stop the others. */
+export async function eachPartition<R>(
+  paths: readonly string[],
+  targets: readonly RepairTarget[],
+  work: (target: RepairTarget) => R | Promise<R>,
+  { signal, between, onFailure }: EachObservers,
+): Promise<OneOrList<R>> {
+  const results: (R | PartitionError)[] = []
+  let only: R | undefined
+  for (const target of targets) {
+    await between?.(targets, results.length)
+    signal?.throwIfAborted()
+    try {
+      only = await work(target)
+      results.push(only)
+    } catch (error) {
+      if (!isList(paths, targets)) throw error
+      onFailure?.(error, target)
+      results.push({ partition: target.shown, error: errorJsonOf(error) })
+    }
+  }
+  await between?.(targets, results.length)
+  return only === undefined || isList(paths, targets) ? results : only
+}
+
+/** Whether a list of partitions was named: several paths, or a log directory, however many partitions it holds. */
+function isList(paths: readonly string[], targets: readonly RepairTarget[]): boolean {
+  return paths.length > 1 || targets[0]?.dir !== resolve(paths[0] ?? '')
+}

@@ -1,0 +1,273 @@
+import { build } from 'esbuild'
+import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, test, vi } from 'vitest'
+import { WORKERS } from '../../scripts/bundled-workers.ts'
+import Export from '../../src/commands/export.ts'
+import Groups from '../../src/commands/groups.ts'
+import Info from '../../src/commands/info.ts'
+import Read from '../../src/commands/read.ts'
+import Recover from '../../src/commands/recover.ts'
+import Topics from '../../src/commands/topics.ts'
+import Verify from '../../src/commands/verify.ts'
+import {
+  CorruptBatchError,
+  InvalidArgumentError,
+  LossNotAcceptedError,
+  NotAPartitionError,
+} from '../../src/index.ts'
+import {
+  exportRecords,
+  groups,
+  info,
+  type OperationOptions,
+  type Progress,
+  readRecords,
+  type RecordJson,
+  recover,
+  topics,
+  verify,
+} from '../../src/operations/index.ts'
+import { stringify } from '../../src/render/json.ts'
+import { copyFixture, FIXTURES } from '../support/fixtures.ts'
+import { folderState } from '../support/folders/state.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { jbodNode } from '../support/folders/unpacked.ts'
+import { runCommand } from '../support/run-command.ts'
+
+const ROOT = join(FIXTURES, 'broker-4.1.0')
+const ORDERS = join(ROOT, 'orders-zstd-0')
+const DAMAGED = join(FIXTURES, 'damaged/flip-mid-segment/before/ledger-0')
+
+async function printed(
+  command: Parameters<typeof runCommand>[0],
+  ...args: string[]
+): Promise<string> {
+  return (await runCommand(command, [...args, '--json'])).stdout.trimEnd()
+}
+
+async function all(
+  records: AsyncIterable<RecordJson>,
+  into: RecordJson[] = [],
+): Promise<RecordJson[]> {
+  for await (const record of records) into.push(record)
+  return into
+}
+
+const outputFile = (name: string): string => join(temporaryFolder(), name)
+
+describe('the result is what --json prints', () => {
+  test.each([ROOT, DAMAGED])('of verify in %s', async (path) => {
+    const result = await verify(path, { deep: true })
+    const timeless = (text: string): string => text.replace(/"seconds": .*/, '')
+    expect(result.ok).toBe(path === ROOT)
+    expect(timeless(stringify(result, 2))).toBe(timeless(await printed(Verify, path, '--deep')))
+  })
+
+  test('of info, topics and groups', async () => {
+    expect(stringify(await info(ORDERS), 2)).toBe(await printed(Info, ORDERS))
+    expect(stringify(await topics(ROOT, { internal: true }), 2)).toBe(
+      await printed(Topics, ROOT, '--internal'),
+    )
+    expect(stringify(await groups(ROOT), 2)).toBe(await printed(Groups, ROOT))
+  })
+
+  test('of recover', async () => {
+    const result = await recover(DAMAGED, { dryRun: true })
+    expect(stringify(result, 2)).toBe(await printed(Recover, DAMAGED, '--dry-run'))
+  })
+
+  test.each([
+    [{}, []],
+    [
+      { topic: 'payments', isolation: 'read_committed' },
+      ['--topic', 'payments', '--isolation', 'read_committed'],
+    ],
+    [
+      { topic: 'keyed', partition: 1, encoding: 'hex' },
+      ['--topic', 'keyed', '--partition', '1', '--encoding', 'hex'],
+    ],
+    [{ key: 'customer-5', where: 'qty > 3' }, ['--key', 'customer-5', '--where', 'qty > 3']],
+    [
+      { topic: 'orders-lz4', offset: 7n, untilOffset: 90n },
+      ['--topic', 'orders-lz4', '--offset', '7', '--until-offset', '90'],
+    ],
+    [
+      { timestamp: 1767225600000n, untilTimestamp: 1767225609000n },
+      ['--timestamp', '1767225600000', '--until-timestamp', '1767225609000'],
+    ],
+  ] as const)('of readRecords with %o', async (options, flags) => {
+    const lines = (await all(readRecords(ROOT, options))).map((record) => stringify(record))
+    expect(lines.length).toBeGreaterThan(0)
+    expect(lines.join('\n')).toBe(await printed(Read, ROOT, '--decoder', 'none', ...flags))
+  })
+
+  test.each(['parquet', 'csv', 'ndjson'])(
+    'of exportRecords to %s, and the file is the same',
+    async (format) => {
+      const output = outputFile(`payments.${format}`)
+      const result = await exportRecords(ROOT, { output, topic: 'payments' })
+      const bytes = readFileSync(output)
+      expect(stringify(result, 2)).toBe(
+        await printed(Export, ROOT, '--topic', 'payments', '-o', output, '--force'),
+      )
+      expect(readFileSync(output).equals(bytes)).toBe(true)
+    },
+  )
+})
+
+describe.each<[string, (root: string, options: OperationOptions) => Promise<unknown>]>([
+  ['verify', verify],
+  ['verify in threads', (root, options) => verify(root, { ...options, threads: 2 })],
+  ['info', info],
+  ['topics', topics],
+  ['groups', groups],
+  ['recover', (root, options) => recover(root, { ...options, dryRun: true })],
+  ['readRecords', (root, options) => all(readRecords(root, options))],
+  [
+    'exportRecords',
+    (root, options) => exportRecords(root, { ...options, output: outputFile('all.csv') }),
+  ],
+])('%s', (_, operation) => {
+  test('reports progress, and prints nothing', async () => {
+    const writes = [vi.spyOn(process.stdout, 'write'), vi.spyOn(process.stderr, 'write')]
+    const seen: Progress[] = []
+    await operation(jbodNode().second, {})
+    await operation(ROOT, { onProgress: (progress) => seen.push(progress) })
+    const written = writes.flatMap((write) => write.mock.calls.map(([text]) => String(text)))
+    for (const write of writes) write.mockRestore()
+    expect(written.join('')).toBe('')
+    const done = seen.map(({ doneBytes }) => doneBytes)
+    expect(done).toEqual(done.toSorted((a, b) => a - b))
+    expect(done.at(-1)).toBeGreaterThan(0)
+    expect(done.at(-1)).toBeLessThanOrEqual(seen[0]?.totalBytes ?? Infinity)
+  })
+
+  test('rejects with the reason of its signal, before it begins and on the way', async () => {
+    const reason = new Error('enough')
+    await expect(operation(ROOT, { signal: AbortSignal.abort(reason) })).rejects.toBe(reason)
+    const stop = new AbortController()
+    const onProgress = vi.fn(() => stop.abort(reason))
+    await expect(operation(ROOT, { signal: stop.signal, onProgress })).rejects.toBe(reason)
+    expect(onProgress).toHaveBeenCalledOnce()
+  })
+
+  test("rejects with the library's errors", async () => {
+    await expect(operation(join(ROOT, 'nothing'), {})).rejects.toThrow(NotAPartitionError)
+  })
+})
+
+test('an empty list of paths is not sound', async () => {
+  await expect(verify([])).rejects.toThrow(InvalidArgumentError)
+})
+
+test('failOn decides what is ok', async () => {
+  const path = join(FIXTURES, 'damaged/no-indexes/before/ledger-0')
+  expect((await verify(path)).ok).toBe(true)
+  expect((await verify(path, { failOn: 'warning' })).ok).toBe(false)
+})
+
+test('notes go to onNote', async () => {
+  const onNote = vi.fn()
+  await topics(jbodNode().first, { onNote })
+  expect(onNote).toHaveBeenCalledWith(expect.stringContaining('orders-1'))
+})
+
+test('a summary that would be incomplete rejects, unless onError takes the damage', async () => {
+  const root = copyFixture(ROOT)
+  const dir = join(root, '__consumer_offsets-0')
+  const log = join(dir, readdirSync(dir).find((name) => name.endsWith('.log')) ?? '')
+  writeFileSync(log, readFileSync(log).fill(0xff, 70, 74))
+  await expect(groups(root)).rejects.toThrow(CorruptBatchError)
+  const onError = vi.fn()
+  expect(await groups(root, { onError })).not.toEqual([])
+  expect(onError).toHaveBeenCalledWith(expect.any(CorruptBatchError))
+})
+
+describe('recover', () => {
+  test('removes valid records only with acceptLoss, and keeps them in a backup', async () => {
+    const dir = copyFixture(DAMAGED)
+    const before = folderState(dir)
+    await expect(recover(dir)).rejects.toThrow(LossNotAcceptedError)
+    expect(folderState(dir)).toEqual(before)
+    expect(await recover(dir, { acceptLoss: true })).toMatchObject({
+      backup: expect.stringContaining('kafkats-cut-') as unknown,
+    })
+    expect((await verify(dir)).ok).toBe(true)
+  })
+
+  test('continues after a partition of a list that it refuses', async () => {
+    const root = temporaryFolder()
+    cpSync(DAMAGED, join(root, 'ledger-0'), { recursive: true })
+    cpSync(ORDERS, join(root, 'orders-0'), { recursive: true })
+    expect(await recover(root)).toMatchObject([
+      { error: { code: 'KAFKATS_LOSS_NOT_ACCEPTED' } },
+      { logEndOffset: 2000n },
+    ])
+  })
+})
+
+describe('readRecords', () => {
+  test('throws at damage after the records before it, or skips it with a note', async () => {
+    const before: RecordJson[] = []
+    await expect(all(readRecords(DAMAGED), before)).rejects.toThrow(CorruptBatchError)
+    const onNote = vi.fn()
+    const rest = await all(readRecords(DAMAGED, { skipDamaged: true, onNote }))
+    expect(before.length).toBeGreaterThan(0)
+    expect(rest.length).toBeGreaterThan(before.length)
+    expect(onNote).toHaveBeenCalledWith(expect.stringContaining('skipped'))
+  })
+
+  test.runIf(existsSync('/proc/self/fd'))('closes its files when the loop is left', async () => {
+    const openFiles = (): number => readdirSync('/proc/self/fd').length
+    const before = openFiles()
+    for await (const { offset } of readRecords(ORDERS)) if (offset === 3n) break
+    expect(openFiles()).toBeLessThanOrEqual(before)
+  })
+
+  test.each([{ offset: 3 as unknown as bigint }, { partition: 0 }, { where: '=' }])(
+    'refuses %o',
+    async (options) => {
+      await expect(all(readRecords(ROOT, options))).rejects.toThrow(InvalidArgumentError)
+    },
+  )
+})
+
+test('an export that was aborted can be resumed', async () => {
+  const output = outputFile('orders.ndjson')
+  const stop = new AbortController()
+  const options = { output, signal: stop.signal, onProgress: () => stop.abort() }
+  await expect(exportRecords(ORDERS, options)).rejects.toThrow('aborted')
+  expect(existsSync(output)).toBe(false)
+  await exportRecords(ORDERS, { output, resume: true })
+  expect(readFileSync(output, 'utf8').trimEnd()).toBe(await printed(Read, ORDERS))
+})
+
+test('it loads only files and packages that are installed with kafkats', async () => {
+  const project = join(FIXTURES, '..')
+  const { files, dependencies } = JSON.parse(
+    readFileSync(join(project, 'package.json'), 'utf8'),
+  ) as {
+    files: string[]
+    dependencies: Record<string, string>
+  }
+  const workers = Object.keys(WORKERS).filter((path) => /^operations\/(verify|read)\//.test(path))
+  const { metafile } = await build({
+    absWorkingDir: project,
+    entryPoints: ['operations/index', ...workers].map((path) => `src/${path}.ts`),
+    ...{ bundle: true, platform: 'node', format: 'esm', packages: 'external' },
+    ...{ outdir: 'unwritten', write: false, metafile: true },
+  })
+  const leftOut = files
+    .filter((path) => path.startsWith('!'))
+    .map((path) => `${path.replace('!dist', 'src')}/`)
+  expect(
+    Object.keys(metafile.inputs).filter((path) => leftOut.some((dir) => path.startsWith(dir))),
+  ).toEqual([])
+  const packages = Object.values(metafile.outputs).flatMap(({ imports }) =>
+    imports.map(({ path }) => /^(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? path),
+  )
+  expect(packages.filter((name) => !name.startsWith('node:') && !(name in dependencies))).toEqual(
+    [],
+  )
+})
