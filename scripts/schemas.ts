@@ -141,7 +141,8 @@ for (const name of files) {
   await write(id, title, new SchemaWriter(checker).of(type))
 }
 const errors = program.getSourceFile(join(ROOT, 'src/operations/error-json.ts'))
-if (errors === undefined) throw new Error('src/operations/error-json.ts is not imported by any command')
+if (errors === undefined)
+  throw new Error('src/operations/error-json.ts is not imported by any command')
 await write('error', 'kafkats COMMAND --json, if the command failed', {
   type: 'object',
   properties: { error: new SchemaWriter(checker).of(exportedType(checker, errors, 'ErrorJson')) },

@@ -36,6 +36,7 @@ export type Instead = Readonly<Partial<Record<Remedy, string>>>
 
 interface Kind {
   readonly severity: Severity
+  /** @internal */
   readonly cure?: Cure | undefined
 }
 

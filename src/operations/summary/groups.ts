@@ -1,4 +1,8 @@
-import { GroupReplay, type ReplayedGroup } from '../../internal-topics/groups/replay.ts'
+import {
+  GroupReplay,
+  type GroupType,
+  type ReplayedGroup,
+} from '../../internal-topics/groups/replay.ts'
 import type { CommittedOffset } from '../../internal-topics/groups/offset-store.ts'
 import {
   ShareStateReplay,
@@ -61,7 +65,7 @@ export interface GroupMember {
 
 export interface GroupSummary {
   readonly groupId: string
-  readonly type: ReplayedGroup['type']
+  readonly type: GroupType
   readonly state: string
   readonly protocolType: string | null
   readonly assignor: string | null
