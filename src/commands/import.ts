@@ -1,6 +1,6 @@
 import { Args, Flags } from '@oclif/core'
 import { AppendCommand, type AppendResult } from '../cli/base/append-command.ts'
-import type { ErrorJson } from '../cli/errors.ts'
+import type { ErrorJson } from '../operations/error-json.ts'
 import {
   appendTargetOf,
   batchFlags,
