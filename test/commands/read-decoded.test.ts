@@ -146,7 +146,7 @@ describe('schemas', () => {
     }
     server = createServer((request, response) => {
       asked.push(request.url ?? '')
-      const answer = answers[request.url ?? '']
+      const answer = answers[request.url?.split('?')[0] ?? '']
       response.statusCode = answer === undefined ? 404 : 200
       response.end(JSON.stringify(answer ?? { error_code: 40403, message: 'Schema not found' }))
     })

@@ -1,6 +1,6 @@
 import { Flags } from '@oclif/core'
-import { DECODERS, decoderOf, type Decoder } from '../../operations/decode/decoder.ts'
-import { decodedSource } from '../../operations/decode/source.ts'
+import { DECODERS, decoderOf } from '../../operations/decode/decoder.ts'
+import { decodedSource, type DecoderFactory } from '../../operations/decode/source.ts'
 import type { RecordSource } from '../../operations/read/record-source.ts'
 import { printNote } from '../note.ts'
 
@@ -17,7 +17,7 @@ export const decoderFlags = {
     helpGroup: 'FORMAT',
   }),
   'value-schema': Flags.string({
-    summary: 'Schema of values: a file, or a directory with a file for each id.',
+    summary: 'Schema of values: a file, a directory with a file for each id, or _schemas-0.',
     helpValue: 'PATH',
     helpGroup: 'FORMAT',
     dependsOn: ['value-decoder'],
@@ -51,10 +51,11 @@ export async function decodingOf(
   const create = (
     name: string | undefined,
     schema: string | undefined,
-  ): Promise<Decoder> | undefined =>
+  ): Promise<DecoderFactory> | undefined =>
     name === undefined ? undefined : decoderOf(name, { schema, registry, onNote: printNote })
   const key = await create(flags['key-decoder'], flags['key-schema'])
   const value = await create(flags['value-decoder'], flags['value-schema'])
   if (key === undefined && value === undefined) return (sources) => sources
-  return (sources) => sources.map((source) => decodedSource(source, { key, value }))
+  return (sources) =>
+    sources.map((source) => decodedSource(source, { key: key?.(source), value: value?.(source) }))
 }

@@ -1,11 +1,15 @@
 import type avsc from 'avsc'
+import { encodeVarint, sizeOfVarint } from '../../bytes/varint.ts'
 import { InvalidInputError } from '../../errors.ts'
-import { avroColumnType } from './avro-type.ts'
-import { type ColumnType, JSON_TYPE, TypedValue } from './column-type.ts'
+import { CONVERTED, PlainSchemas } from './avro-schema.ts'
+import { type ColumnType, TypedValue } from './column-type.ts'
 import type { Schema } from './schemas.ts'
 
+/** @param isFramed the id of a schema came with the bytes, as Confluent's serializers write it */
+export type AvroDecoder = (bytes: Buffer, isFramed: boolean) => TypedValue
+
 /** Decodes Avro's binary encoding by the schema that it was written with. Loads the library. */
-export async function avroDecoder(schema: Schema): Promise<(bytes: Buffer) => TypedValue> {
+export async function avroDecoder(schema: Schema): Promise<AvroDecoder> {
   const { default: avro } = await import('avsc')
   const long = avro.types.LongType.__with({
     fromBuffer: (bytes: Buffer) => bytes.readBigInt64LE(),
@@ -20,26 +24,35 @@ export async function avroDecoder(schema: Schema): Promise<(bytes: Buffer) => Ty
     compare: (a: bigint, b: bigint) => (a === b ? 0 : a < b ? -1 : 1),
   })
   const registry: Record<string, avsc.Type> = { long: long }
-  const logicalTypes = { decimal: decimalType(avro) }
+  const logicalTypes = { [CONVERTED]: convertedType(avro) }
   const Union = unionType(avro)
   const typeHook = (each: avsc.Schema, options: unknown): avsc.Type | undefined =>
     Array.isArray(each) ? new Union(each, options) : undefined
-  const names = new Map<string, ColumnType>()
-  let columnType = JSON_TYPE
-  const isAdded = new Set<string>()
-  const typeOf = ({ text, references }: Schema): avsc.Type => {
-    for (const each of references) {
+  const plain = new PlainSchemas()
+  const isAdded = new Set<Schema>()
+  const typeOf = ({ text, references }: Schema): { type: avsc.Type; column: ColumnType } => {
+    for (const { schema: each } of references) {
       // Two schemas may refer to the same one.
-      if (isAdded.has(each.name)) continue
-      isAdded.add(each.name)
-      typeOf(each.schema)
+      if (!isAdded.has(each)) typeOf(each)
+      isAdded.add(each)
     }
-    const parsed = /^\s*[{["]/.test(text) ? (JSON.parse(text) as avsc.Schema) : text
-    columnType = avroColumnType(parsed, names)
-    return avro.Type.forSchema(parsed, { registry, logicalTypes, typeHook })
+    const { schema: reduced, column } = plain.of(
+      /^\s*[{["]/.test(text) ? JSON.parse(text) : text.trim(),
+    )
+    const options = { registry, logicalTypes, typeHook, assertLogicalTypes: true }
+    return { type: avro.Type.forSchema(reduced as avsc.Schema, options), column }
   }
-  const type = typeOf(schema)
-  return (bytes) => new TypedValue(type.fromBuffer(bytes), columnType)
+  const { type, column } = typeOf(schema)
+  // Confluent's serializers write a value that is nothing but bytes without its length.
+  const isBytes = type.branchName === 'bytes'
+  return (bytes, isFramed) =>
+    new TypedValue(type.fromBuffer(isBytes && isFramed ? withLength(bytes) : bytes), column)
+}
+
+function withLength(bytes: Buffer): Buffer {
+  const length = Buffer.alloc(sizeOfVarint(bytes.length))
+  encodeVarint(length, 0, bytes.length)
+  return Buffer.concat([length, bytes])
 }
 
 interface Branch {
@@ -58,31 +71,23 @@ function unionType(avro: typeof avsc): new (schema: avsc.Schema, options: unknow
   }
 }
 
-/** Decimals as texts with all their digits. */
-function decimalType(avro: typeof avsc): new () => avsc.types.LogicalType {
-  class Decimal extends avro.types.LogicalType {
-    readonly #scale: number
+/** The values of a type through the function that its schema has. */
+function convertedType(avro: typeof avsc): new () => avsc.types.LogicalType {
+  class Converted extends avro.types.LogicalType {
+    readonly #convert: (value: unknown) => unknown
 
-    constructor(schema: avsc.Schema, options?: unknown) {
+    constructor(schema: avsc.Schema & { convert: (value: unknown) => unknown }, options?: unknown) {
       super(schema, options)
-      this.#scale = Number((schema as { scale?: number }).scale ?? 0)
+      this.#convert = schema.convert
     }
 
-    protected override _fromValue(value: unknown): string {
-      const bytes = value as Buffer
-      const bits = bytes.length * 8
-      const unscaled = bits === 0 ? 0n : BigInt.asIntN(bits, BigInt(`0x${bytes.toString('hex')}`))
-      const digits = (unscaled < 0n ? -unscaled : unscaled)
-        .toString()
-        .padStart(this.#scale + 1, '0')
-      const point = digits.length - this.#scale
-      const fraction = this.#scale === 0 ? '' : `.${digits.slice(point)}`
-      return `${unscaled < 0n ? '-' : ''}${digits.slice(0, point)}${fraction}`
+    protected override _fromValue(value: unknown): unknown {
+      return this.#convert(value)
     }
 
     protected override _toValue(): undefined {
       return undefined
     }
   }
-  return Decimal as unknown as new () => avsc.types.LogicalType
+  return Converted as unknown as new () => avsc.types.LogicalType
 }

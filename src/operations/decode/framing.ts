@@ -3,8 +3,11 @@ import type { RecordHeader } from '../../records/record.ts'
 /**
  * How Confluent's serializers name the schema of a key or value.
  *
- *   in front of the bytes:  0, id int32                      Protobuf: then the indexes of the message
- *   in a header:            __key_schema_id, __value_schema_id: 0, id int32, or 1, 16 bytes of a GUID; Protobuf: then the indexes
+ *   0, id int32             Protobuf: then the indexes of the message
+ *   1, 16 bytes of a GUID   Protobuf: likewise
+ *
+ * Either stands in front of the bytes, or in a header `__key_schema_id` or `__value_schema_id`. A serializer adds its header to those of
+ * a record that is passed on, so the last one counts.
  *
  * The indexes are zigzag varints: how many, then each; a single 0 stands for the first message.
  */
@@ -29,12 +32,12 @@ export function unframe(
   part: 'key' | 'value',
 ): FramedBytes {
   const name = `__${part}_schema_id`
-  const header = headers.find(({ key }) => key.toString() === name)?.value
+  const header = headers.findLast(({ key }) => key.toString() === name)?.value
   if (header !== undefined && header !== null) {
     const found = idOf(header)
     if (found !== undefined) return { schema: found.schema, bytes, indexes: found.rest }
   }
-  const found = bytes[0] === ID_MAGIC ? idOf(bytes) : undefined
+  const found = idOf(bytes)
   return found === undefined
     ? { schema: undefined, bytes, indexes: bytes }
     : { schema: found.schema, bytes: found.rest, indexes: found.rest }
@@ -45,8 +48,14 @@ function idOf(bytes: Buffer): { readonly schema: string; readonly rest: Buffer }
     return { schema: String(bytes.readInt32BE(1)), rest: bytes.subarray(ID_BYTES) }
   }
   if (bytes[0] !== GUID_MAGIC || bytes.length < GUID_BYTES) return undefined
-  const guid = bytes
-    .toString('hex', 1, GUID_BYTES)
-    .replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, '$1-$2-$3-$4-$5')
-  return { schema: guid, rest: bytes.subarray(GUID_BYTES) }
+  return { schema: uuidText(bytes.subarray(1, GUID_BYTES)), rest: bytes.subarray(GUID_BYTES) }
+}
+
+export function isGuid(id: string): boolean {
+  return !/^-?\d+$/.test(id)
+}
+
+/** 16 bytes in the usual form with four hyphens. */
+export function uuidText(bytes: Buffer): string {
+  return bytes.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, '$1-$2-$3-$4-$5')
 }

@@ -1,5 +1,6 @@
 import type protobuf from 'protobufjs'
 import { type ColumnType, JSON_TYPE } from './column-type.ts'
+import { CONFLUENT_DECIMAL } from './protobuf-imports.ts'
 
 const SCALARS: Readonly<Record<string, ColumnType>> = {
   bool: { kind: 'boolean' },
@@ -34,6 +35,7 @@ export function protobufColumnType(
   const found = known.get(message)
   if (found !== undefined) return found
   if (message.fullName === '.google.protobuf.Timestamp') return TIMESTAMP
+  if (message.fullName === CONFLUENT_DECIMAL) return { kind: 'string' }
   known.set(message, JSON_TYPE)
   const fields = message.fieldsArray.map((field) => {
     const item = fieldType(field, known)

@@ -1,103 +1,99 @@
 import type protobuf from 'protobufjs'
 import { InvalidInputError } from '../../errors.ts'
-import { decodeVarint } from '../../bytes/varint.ts'
 import { type ColumnType, TypedValue } from './column-type.ts'
+import { decimalText } from './decimal-text.ts'
+import { builtInImport, CONFLUENT_DECIMAL } from './protobuf-imports.ts'
+import { messagesOf, namesAt } from './protobuf-indexes.ts'
 import { protobufColumnType } from './protobuf-type.ts'
 import type { Schema } from './schemas.ts'
 
-const MAX_DEPTH = 100
+/** @param path the indexes of the message; a message that was named goes before them */
+export type ProtobufDecoder = (bytes: Buffer, path: readonly number[]) => TypedValue
 
-/** Decodes Protobuf by a `.proto` text. Loads the library. */
-export interface ProtobufDecoder {
-  /** @param indexes bytes that begin with the indexes of the message; the name counts without them */
-  decode(bytes: Buffer, indexes: Buffer | undefined): unknown
-  /** How many bytes the indexes take. */
-  indexesLength(bytes: Buffer): number
-}
-
-/** @param message full name of the message; the first one by default */
+/**
+ * Decodes Protobuf by a `.proto` text. Loads the library.
+ * @param message full name of the message of all records
+ */
 export async function protobufDecoder(
   schema: Schema,
   message: string | undefined,
+  onNote?: (text: string) => void,
 ): Promise<ProtobufDecoder> {
   const { default: library } = await import('protobufjs')
-  const root = new library.Root()
-  const isAdded = new Set<string>()
-  const types = new Map<protobuf.Type, ColumnType>()
-  /** Two files may import the same one. */
-  const parseOnce = (reference: Schema['references'][number]): void => {
-    if (isAdded.has(reference.name)) return
-    isAdded.add(reference.name)
-    parse(reference.schema)
-  }
-  const parse = ({ text, references }: Schema): protobuf.IParserResult => {
-    references.forEach(parseOnce)
-    const parsed = library.parse(text, root, { keepCase: true })
-    // The types that come with Protobuf, such as google/protobuf/timestamp.proto.
-    for (const path of parsed.imports ?? []) {
-      const known = isAdded.has(path) ? null : library.common.get(path)
-      isAdded.add(path)
-      if (known?.nested !== undefined) root.addJSON(known.nested)
+  Object.assign(library.wrappers, { [CONFLUENT_DECIMAL]: DECIMAL_AS_TEXT })
+  const { root, package: name } = await parseAll(schema, library)
+  root.resolveAll()
+  const messages = messagesOf(schema.text)
+  const named = message === undefined ? undefined : root.lookupType(message)
+  const byPath = new Map<string, protobuf.Type>()
+  const typeAt = (path: readonly number[]): protobuf.Type => {
+    const indexes = path.join('.')
+    const known = byPath.get(indexes)
+    if (known !== undefined) return known
+    const [first, other] = namesAt(messages, path).map((each) => (name ? `${name}.${each}` : each))
+    if (first === undefined) throw new InvalidInputError(`the schema has no message ${indexes}`)
+    if (other !== undefined) {
+      onNote?.(
+        `the indexes ${indexes} are taken for the message ${first}, but a serializer that normalizes schemas means ${other} by them; a schema given as FILE#${other} chooses that one`,
+      )
     }
+    const type = root.lookupType(`.${first}`)
+    byPath.set(indexes, type)
+    return type
+  }
+  const columns = new Map<protobuf.Type, ColumnType>()
+  return (bytes, path) => {
+    const type = named ?? typeAt(path)
+    const value = type.toObject(type.decode(bytes), {
+      longs: BigInt,
+      enums: String,
+      defaults: true,
+    })
+    return new TypedValue(value, protobufColumnType(type, columns))
+  }
+}
+
+/** The library calls `toObject` for each message of the type, and needs `fromObject` to exist. */
+const DECIMAL_AS_TEXT = {
+  fromObject: (): undefined => undefined,
+  toObject: ({ value, scale }: { value: Uint8Array; scale: number }): string =>
+    decimalText(value, scale),
+}
+
+/** Parses a schema and all that it imports into one root. */
+async function parseAll(schema: Schema, library: typeof protobuf): Promise<protobuf.IParserResult> {
+  const root = new library.Root()
+  /** Two files may import the same one. */
+  const isAdded = new Set<string>()
+  const imports = new Set<string>()
+  const parse = ({ text, references }: Schema): protobuf.IParserResult => {
+    for (const { name, schema: each } of references) {
+      if (isAdded.has(name)) continue
+      isAdded.add(name)
+      parse(each)
+    }
+    const parsed = library.parse(text, root, { keepCase: true })
+    for (const path of [...(parsed.imports ?? []), ...(parsed.weakImports ?? [])]) imports.add(path)
     return parsed
   }
-  // Other files may have messages of the same package, which the indexes do not count.
-  for (const each of schema.references) parseOnce(each)
-  const imported = new Set(messagesBelow(root, library))
-  const { package: name } = parse(schema)
-  root.resolveAll()
-  const file = name === undefined || name === null ? root : root.lookup(name)
-  const messagesIn = (each: protobuf.ReflectionObject | null | undefined): protobuf.Type[] =>
-    each instanceof library.Namespace
-      ? each.nestedArray
-          .filter((nested) => nested instanceof library.Type)
-          .filter((nested) => !imported.has(nested))
-      : []
-  const typeAt = (path: readonly number[]): protobuf.Type => {
-    let found: protobuf.ReflectionObject | null | undefined = file
-    for (const index of path) found = messagesIn(found)[index]
-    if (found instanceof library.Type) return found
-    throw new InvalidInputError(`the schema has no message ${path.join('.')}`)
+  const parsed = parse(schema)
+  // The loop also gets to what the built-in files import.
+  for (const path of imports) {
+    const builtIn = isAdded.has(path) ? undefined : await builtInImport(path, library)
+    if (typeof builtIn === 'string') parse({ text: builtIn, references: [] })
+    else if (builtIn !== undefined) addMissing(root.define('google.protobuf'), builtIn)
   }
-  const named = message === undefined ? undefined : root.lookupType(message)
-  return {
-    decode: (bytes, indexes) => {
-      const type = named ?? typeAt(indexes === undefined ? [0] : readIndexes(indexes).path)
-      const value = type.toObject(type.decode(bytes), {
-        longs: BigInt,
-        enums: String,
-        defaults: true,
-      })
-      return new TypedValue(value, protobufColumnType(type, types))
-    },
-    indexesLength: (bytes) => readIndexes(bytes).length,
-  }
+  return parsed
 }
 
-/** The messages of all packages. */
-function messagesBelow(
-  namespace: protobuf.NamespaceBase,
-  library: typeof protobuf,
-): readonly protobuf.ReflectionObject[] {
-  return namespace.nestedArray.flatMap((each) => {
-    if (each instanceof library.Type) return each
-    return each instanceof library.Namespace ? messagesBelow(each, library) : []
-  })
-}
-
-function readIndexes(bytes: Buffer): { readonly path: readonly number[]; readonly length: number } {
-  const count = decodeVarint(bytes, 0, bytes.length)
-  if (count === undefined || count.value < 0 || count.value > MAX_DEPTH) {
-    throw new InvalidInputError('no indexes of a message follow the id of the schema')
-  }
-  if (count.value === 0) return { path: [0], length: count.next }
-  const path: number[] = []
-  let at = count.next
-  while (path.length < count.value) {
-    const index = decodeVarint(bytes, at, bytes.length)
-    if (index === undefined) throw new InvalidInputError('the indexes of the message are cut off')
-    path.push(index.value)
-    at = index.next
-  }
-  return { path, length: at }
+/** Some of the library's files have copies of the types that they import. */
+function addMissing(namespace: protobuf.Namespace, file: protobuf.INamespace): void {
+  const inside = (
+    outer: protobuf.INamespace | undefined,
+    name: string,
+  ): protobuf.INamespace | undefined => outer?.nested?.[name]
+  const types = inside(inside(file, 'google'), 'protobuf')?.nested ?? {}
+  namespace.addJSON(
+    Object.fromEntries(Object.entries(types).filter(([name]) => !namespace.get(name))),
+  )
 }

@@ -1,21 +1,24 @@
 import { existsSync, readdirSync, statSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../errors.ts'
-import { messageOf } from '../../platform/system-errors.ts'
 import { readTextFile } from '../../text/text-file.ts'
 
 /** A schema as text, with those that it refers to. */
 export interface Schema {
   readonly text: string
+  /** `AVRO`, `PROTOBUF` or `JSON`, if a registry says so. */
+  readonly type?: string | undefined
   /** By the names that the schema uses for them. */
   readonly references: readonly { readonly name: string; readonly schema: Schema }[]
 }
 
-/** Finds the schema of an id; `undefined` asks for that of bytes that name none. Throws InvalidArgumentError if there is none. */
-export type SchemaSource = (id: string | undefined) => Promise<Schema>
-
-const TIMEOUT_MS = 30_000
-const MAX_REFERENCES = 100
+/**
+ * Finds the schema of an id; `undefined` asks for that of bytes that name none. Throws InvalidArgumentError if there is none, and
+ * SchemaRegistryError if that cannot be found out.
+ *
+ * @param subject such as `orders-value`; it tells apart the contexts of a registry, each of which has its own ids
+ */
+export type SchemaSource = (id: string | undefined, subject: string) => Promise<Schema>
 
 /**
  * A file for all records, or a directory with a file for each id, such as `7.avsc`. What a `.proto` file imports is looked for in its directory
@@ -35,7 +38,7 @@ export function schemasIn(path: string, onNote?: (text: string) => void): Schema
   }
 }
 
-const IMPORT = /(?:^|;)\s*import\s+(?:public\s+|weak\s+)?"([^"]+)"/gm
+const IMPORT = /(?:^|;)\s*import\s+(?:public\s+|weak\s+)?["']([^"']+)["']/gm
 
 /** @param importedBy files that wait for this one, which it does not read again */
 function readSchema(
@@ -62,63 +65,4 @@ function findImport(folder: string, name: string): string | undefined {
   if (existsSync(path)) return path
   const above = dirname(folder)
   return above === folder ? undefined : findImport(above, name)
-}
-
-/** Asks Confluent's Schema Registry, or another with its REST API, once for each id. A user and password may be in the URL. */
-export function schemasAt(url: string): SchemaSource {
-  let base: URL
-  try {
-    base = new URL(url.endsWith('/') ? url : `${url}/`)
-  } catch (error) {
-    throw new InvalidArgumentError(`"${url}" is not the URL of a schema registry`, { cause: error })
-  }
-  const { username, password } = base
-  const headers: Record<string, string> = { accept: 'application/vnd.schemaregistry.v1+json' }
-  if (username !== '') {
-    const login = `${decodeURIComponent(username)}:${decodeURIComponent(password)}`
-    headers['authorization'] = `Basic ${Buffer.from(login).toString('base64')}`
-  }
-  base.username = ''
-  base.password = ''
-  const ask = async (path: string): Promise<RegistryAnswer> => {
-    const from = new URL(path, base)
-    let response: Response
-    try {
-      response = await fetch(from, { headers, signal: AbortSignal.timeout(TIMEOUT_MS) })
-    } catch (error) {
-      const cause = error instanceof Error && error.cause !== undefined ? error.cause : error
-      throw new InvalidArgumentError(`${from.href} cannot be reached: ${messageOf(cause)}`, {
-        cause: error,
-      })
-    }
-    const answer = (await response.json().catch(() => ({}))) as RegistryAnswer
-    if (response.ok && typeof answer.schema === 'string') return answer
-    const reason = answer.message ?? response.statusText
-    throw new InvalidArgumentError(`${from.href} answered ${response.status}: ${reason}`)
-  }
-  let left = MAX_REFERENCES
-  const resolve = async ({ schema = '', references = [] }: RegistryAnswer): Promise<Schema> => {
-    const found: { name: string; schema: Schema }[] = []
-    for (const { name, subject, version } of references) {
-      if (left-- === 0) throw new InvalidArgumentError('a schema has too many references')
-      const path = `subjects/${encodeURIComponent(subject)}/versions/${version}`
-      found.push({ name, schema: await resolve(await ask(path)) })
-    }
-    return { text: schema, references: found }
-  }
-  return async (id) => {
-    if (id === undefined) throw new InvalidArgumentError('it names no schema')
-    left = MAX_REFERENCES
-    return resolve(await ask(id.includes('-') ? `schemas/guids/${id}` : `schemas/ids/${id}`))
-  }
-}
-
-interface RegistryAnswer {
-  readonly schema?: string
-  readonly message?: string
-  readonly references?: readonly {
-    readonly name: string
-    readonly subject: string
-    readonly version: number
-  }[]
 }

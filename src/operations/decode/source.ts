@@ -2,11 +2,24 @@ import { isDamage } from '../read/damage.ts'
 import type { RecordFilter } from '../read/filter.ts'
 import type { ReadEvent, SelectedBatch, SourcePass } from '../read/record-pass.ts'
 import { derivedSource, type RecordSource } from '../read/record-source.ts'
-import type { LogRecord } from '../../records/record.ts'
+import type { LogRecord, RecordHeader } from '../../records/record.ts'
 import { messageOf } from '../../platform/system-errors.ts'
 import { TypedValue } from './column-type.ts'
-import type { Decoder } from './decoder.ts'
 import { decodedBytesOf } from './json-text.ts'
+import { SchemaRegistryError } from './registry-error.ts'
+
+/** What the function of a decoder module gets beside the bytes. */
+export interface DecoderContext {
+  readonly topic: string
+  readonly part: 'key' | 'value'
+  readonly headers: readonly RecordHeader[]
+}
+
+/** Returns anything that JSON can show; a bigint, a Date, a Map and bytes too. Throws for bytes that it cannot read. */
+export type Decoder = (bytes: Buffer, context: DecoderContext) => unknown
+
+/** Returns the decoder for a partition, whose schemas may lie beside it. Throws InvalidArgumentError if it has none. */
+export type DecoderFactory = (source: Pick<RecordSource, 'dir'>) => Decoder
 
 /** How keys and values are decoded; what has no decoder stays as it is. */
 export interface Decoders {
@@ -131,6 +144,8 @@ class DecodedPass implements SourcePass {
     if (bytes === null || decode === undefined) return undefined
     const { topic, name } = this.#source
     const failed = (error: unknown): undefined => {
+      // The record is not at fault, and a search without it would give a wrong result.
+      if (error instanceof SchemaRegistryError) throw error
       this.#problem ??= `the ${part} at offset ${record.offset} of ${name} cannot be decoded, and is left as it is, as others may be: ${messageOf(error)}`
       return undefined
     }

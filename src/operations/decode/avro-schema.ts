@@ -1,0 +1,188 @@
+import { decodeVarint } from '../../bytes/varint.ts'
+import { InvalidInputError } from '../../errors.ts'
+import { type ColumnType, JSON_TYPE, unifiedType } from './column-type.ts'
+import { decimalText } from './decimal-text.ts'
+import { uuidText } from './framing.ts'
+
+const PRIMITIVES = ['null', 'boolean', 'int', 'long', 'float', 'double', 'bytes', 'string'] as const
+/** What the library takes for the name of a field or a symbol. */
+const VALID_NAME = /^(?!__proto__$)[A-Za-z_]\w*$/
+const CONNECT_DECIMAL = 'org.apache.kafka.connect.data.Decimal'
+const STRING: ColumnType = { kind: 'string' }
+
+/** The parts of an Avro schema that decide how it is read. */
+interface AvroObject {
+  readonly type?: unknown
+  readonly name?: string
+  readonly namespace?: string | null
+  readonly logicalType?: string
+  readonly precision?: number
+  readonly scale?: number
+  readonly size?: number
+  readonly fields?: readonly { readonly name: string; readonly type: unknown }[]
+  readonly symbols?: readonly string[]
+  readonly items?: unknown
+  readonly values?: unknown
+  readonly 'connect.name'?: string
+  readonly 'connect.parameters'?: { readonly scale?: string }
+}
+
+/** The logical type of a plain schema whose values go through its function `convert`. */
+export const CONVERTED = 'converted'
+
+/** A schema as the library gets it, and the type of a column for its values. */
+export interface PlainSchema {
+  readonly schema: string | object
+  readonly column: ColumnType
+}
+
+/**
+ * Reduces Avro schemas to what reading needs. The library checks defaults and names, and Confluent's registry does not, so the schemas of
+ * Connect and Debezium often fail there. A reader needs no default, and each name that the library might refuse is replaced and put back.
+ */
+export class PlainSchemas {
+  /** The types that have a name, by their full names. */
+  readonly #named = new Map<string, PlainSchema>()
+  #namedCount = 0
+
+  /** The types that it defines are known to later calls. Throws InvalidInputError. */
+  of(schema: unknown, namespace = ''): PlainSchema {
+    if (typeof schema === 'string') return this.#byName(schema, namespace)
+    if (Array.isArray(schema)) {
+      const branches = schema.map((each) => this.of(each, namespace))
+      const column = branches.map((each) => each.column).reduce(unifiedType, { kind: 'null' })
+      return { schema: branches.map((each) => each.schema), column }
+    }
+    if (typeof schema !== 'object' || schema === null) {
+      throw new InvalidInputError(`${JSON.stringify(schema)} is not a type of Avro`)
+    }
+    const object = schema as AvroObject
+    switch (object.type) {
+      case 'record':
+      case 'error':
+      case 'enum':
+      case 'fixed':
+        return this.#define(object, namespace)
+      case 'array': {
+        const { schema: items, column: item } = this.of(object.items, namespace)
+        return { schema: { type: 'array', items }, column: { kind: 'list', item } }
+      }
+      case 'map':
+        return {
+          schema: { type: 'map', values: this.of(object.values, namespace).schema },
+          column: JSON_TYPE,
+        }
+      case 'bytes':
+        return ofBytes({ type: 'bytes' }, object)
+      default: {
+        const plain = this.of(object.type, namespace)
+        return { ...plain, column: timeColumn(object) ?? plain.column }
+      }
+    }
+  }
+
+  #byName(name: string, namespace: string): PlainSchema {
+    const kind = PRIMITIVES.find((each) => each === name)
+    if (kind !== undefined) return { schema: kind, column: { kind } }
+    const found = this.#named.get(fullName(name, namespace)) ?? this.#named.get(name)
+    if (found === undefined) throw new InvalidInputError(`the type ${name} is not defined`)
+    return found
+  }
+
+  #define(object: AvroObject, outer: string): PlainSchema {
+    const full = fullName(object.name ?? '', object.namespace ?? outer)
+    const name = `Type${this.#namedCount++}`
+    // A type inside itself is JSON.
+    this.#named.set(full, { schema: name, column: JSON_TYPE })
+    const plain =
+      object.type === 'fixed'
+        ? ofBytes({ type: 'fixed', name, size: object.size }, object)
+        : object.type === 'enum'
+          ? ofEnum(name, object.symbols ?? [])
+          : this.#ofRecord(name, object, full.slice(0, Math.max(full.lastIndexOf('.'), 0)))
+    this.#named.set(full, { schema: name, column: plain.column })
+    return plain
+  }
+
+  #ofRecord(name: string, object: AvroObject, namespace: string): PlainSchema {
+    if (object.fields === undefined)
+      throw new InvalidInputError(`the record ${object.name} has no fields`)
+    const own = object.fields.map((field) => ({
+      name: field.name,
+      ...this.of(field.type, namespace),
+    }))
+    const isValid = own.every((field) => VALID_NAME.test(field.name))
+    const fields = own.map((field, i) => ({
+      name: isValid ? field.name : `f${i}`,
+      type: field.schema,
+    }))
+    const renamed = (value: Record<string, unknown>): object =>
+      Object.fromEntries(own.map((field, i) => [field.name, value[`f${i}`]]))
+    const schema = { type: 'record', name, fields }
+    return {
+      schema: isValid ? schema : converted(schema, renamed),
+      column: { kind: 'record', fields: new Map(own.map((field) => [field.name, field.column])) },
+    }
+  }
+}
+
+function fullName(name: string, namespace: string): string {
+  return name.includes('.') || namespace === '' ? name : `${namespace}.${name}`
+}
+
+function converted<T>(schema: object, convert: (value: T) => unknown): object {
+  return { ...schema, logicalType: CONVERTED, convert }
+}
+
+function ofEnum(name: string, symbols: readonly string[]): PlainSchema {
+  const schema = { type: 'enum', name, symbols: symbols.map((_, i) => `s${i}`) }
+  return {
+    schema: converted(schema, (symbol: string) => symbols[Number(symbol.slice(1))]),
+    column: STRING,
+  }
+}
+
+/** `bytes` or `fixed`, with the logical types that they can have. */
+function ofBytes(schema: object, object: AvroObject): PlainSchema {
+  const { logicalType, size, precision } = object
+  if (logicalType === 'decimal' || object['connect.name'] === CONNECT_DECIMAL) {
+    const scale = Number(object.scale ?? object['connect.parameters']?.scale ?? 0)
+    const fits = precision !== undefined && scale >= 0 && scale <= precision
+    return {
+      schema: converted(schema, (bytes: Buffer) => decimalText(bytes, scale)),
+      column: fits ? { kind: 'decimal', precision, scale } : STRING,
+    }
+  }
+  if (logicalType === 'big-decimal')
+    return { schema: converted(schema, bigDecimalText), column: STRING }
+  if (logicalType === 'uuid' && size === 16)
+    return { schema: converted(schema, uuidText), column: STRING }
+  if (logicalType !== 'duration' || size !== 12) return { schema, column: { kind: 'bytes' } }
+  const parts = ['months', 'days', 'milliseconds']
+  const duration = (bytes: Buffer): object =>
+    Object.fromEntries(parts.map((part, i) => [part, bytes.readUInt32LE(4 * i)]))
+  return {
+    schema: converted(schema, duration),
+    column: { kind: 'record', fields: new Map(parts.map((part) => [part, { kind: 'integer' }])) },
+  }
+}
+
+/** The unscaled value as Avro's `bytes`, and then the scale as its `int`. */
+function bigDecimalText(bytes: Buffer): string {
+  const length = decodeVarint(bytes, 0, bytes.length)
+  const end = length === undefined || length.value < 0 ? bytes.length : length.next + length.value
+  const scale = end < bytes.length ? decodeVarint(bytes, end, bytes.length) : undefined
+  if (scale === undefined) throw new InvalidInputError('a big-decimal is cut off')
+  return decimalText(bytes.subarray(length?.next, end), scale.value)
+}
+
+function timeColumn({ type, logicalType = '' }: AvroObject): ColumnType | undefined {
+  if (type === 'int' && logicalType === 'date') return { kind: 'date' }
+  const [, local, unit] = /^(local-)?timestamp-(millis|micros)$/.exec(logicalType) ?? []
+  if (type !== 'long' || unit === undefined) return undefined
+  return {
+    kind: 'timestamp',
+    unit: unit === 'millis' ? 'MILLIS' : 'MICROS',
+    isUtc: local === undefined,
+  }
+}

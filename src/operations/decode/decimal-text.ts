@@ -1,0 +1,18 @@
+import { InvalidInputError } from '../../errors.ts'
+
+/** No database has more; a damaged scale must not fill the memory with zeros. */
+const MAX_SCALE = 16_384
+
+/**
+ * A decimal with all its digits, as Java's BigDecimal has it.
+ * @param unscaled a big-endian integer in two's complement
+ * @param scale how many of its digits follow the point; below 0, how many zeros follow it
+ */
+export function decimalText(unscaled: Uint8Array, scale: number): string {
+  if (Math.abs(scale) > MAX_SCALE) throw new InvalidInputError(`a decimal has the scale ${scale}`)
+  const hex = `0x0${Buffer.from(unscaled).toString('hex')}`
+  const value = BigInt.asIntN(8 * unscaled.length, BigInt(hex))
+  if (scale <= 0) return String(value * 10n ** BigInt(-scale))
+  const digits = String(value < 0n ? -value : value).padStart(scale + 1, '0')
+  return `${value < 0n ? '-' : ''}${digits.slice(0, -scale)}.${digits.slice(-scale)}`
+}

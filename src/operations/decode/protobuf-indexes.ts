@@ -1,0 +1,73 @@
+import { decodeVarint } from '../../bytes/varint.ts'
+import { InvalidInputError } from '../../errors.ts'
+
+const MAX_DEPTH = 100
+
+/** A message of a file with those inside it, in the order of the file. */
+export interface MessageNode {
+  /** Undefined for the message that a compiler makes for the entries of a map. */
+  readonly name: string | undefined
+  readonly nested: MessageNode[]
+}
+
+const COMMENT_OR_STRING = /\/\/.*|\/\*[^]*?\*\/|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'/g
+const STRUCTURE = /\bmessage\s+(\w+)\s*\{|\bgroup\s+([A-Z]\w*)\s*=[^{;]*\{|\bmap\s*<|[{}]/g
+
+/** The messages of a valid `.proto` text. The library's own list lacks the entries of maps, and has the messages of other files. */
+export function messagesOf(text: string): MessageNode[] {
+  const top: MessageNode[] = []
+  const open = [top]
+  for (const [token, message, group] of text.replace(COMMENT_OR_STRING, ' ').matchAll(STRUCTURE)) {
+    const inside = open.at(-1) ?? top
+    if (token === '}') open.pop()
+    else if (token === '{') open.push(inside)
+    else {
+      const node = { name: message ?? group, nested: [] }
+      inside.push(node)
+      if (node.name !== undefined) open.push(node.nested)
+    }
+  }
+  return top
+}
+
+/**
+ * The names of the messages that indexes can stand for. Serializers that go by the descriptor, such as Python's, count the entries of
+ * maps among nested messages; Java's leaves them out if it normalizes the schema.
+ *
+ * @returns at most two, that of the descriptor first
+ */
+export function namesAt(messages: readonly MessageNode[], path: readonly number[]): string[] {
+  const nameAt = (countsEntries: boolean): string | undefined => {
+    const names: string[] = []
+    let nested = messages
+    for (const index of path) {
+      const found = nested.filter(({ name }) => countsEntries || name !== undefined)[index]
+      if (found?.name === undefined) return undefined
+      names.push(found.name)
+      nested = found.nested
+    }
+    return names.join('.')
+  }
+  return [...new Set([nameAt(true), nameAt(false)])].filter((name) => name !== undefined)
+}
+
+/** Reads the indexes of a message, and says how many bytes they take. */
+export function readIndexes(bytes: Buffer): {
+  readonly path: readonly number[]
+  readonly length: number
+} {
+  const count = decodeVarint(bytes, 0, bytes.length)
+  if (count === undefined || count.value < 0 || count.value > MAX_DEPTH) {
+    throw new InvalidInputError('no indexes of a message follow the id of the schema')
+  }
+  if (count.value === 0) return { path: [0], length: count.next }
+  const path: number[] = []
+  let at = count.next
+  while (path.length < count.value) {
+    const index = decodeVarint(bytes, at, bytes.length)
+    if (index === undefined) throw new InvalidInputError('the indexes of the message are cut off')
+    path.push(index.value)
+    at = index.next
+  }
+  return { path, length: at }
+}

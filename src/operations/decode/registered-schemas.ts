@@ -1,0 +1,57 @@
+import { InvalidArgumentError } from '../../errors.ts'
+import type { Schema } from './schemas.ts'
+
+/** A schema as a registry gives it out, and as its topic `_schemas` holds it. */
+export interface RegisteredSchema {
+  readonly schema: string
+  /** With its context, as in `:.staging:orders-value`. Older registries leave it out when they are asked for an id. */
+  readonly subject?: string | undefined
+  readonly schemaType?: string | undefined
+  readonly references?: readonly SchemaReference[] | null | undefined
+}
+
+export interface SchemaReference {
+  readonly name: string
+  readonly subject: string
+  readonly version: number
+}
+
+const MAX_REFERENCES = 1000
+
+/** The prefix of a subject that names its context; empty for the default context. */
+export function contextOf(subject: string): string {
+  const [prefix = ''] = /^:\.[^:]*:/.exec(subject) ?? []
+  return prefix === ':.:' ? '' : prefix
+}
+
+export function withoutContext(subject: string): string {
+  return subject.replace(/^:\.[^:]*:/, '')
+}
+
+/**
+ * A schema with all that it refers to. A reference without a context is in the context of the schema that has it.
+ * @param versionOf is called once for each version of a subject
+ */
+export function withReferences(
+  registered: RegisteredSchema,
+  versionOf: (subject: string, version: number) => RegisteredSchema | Promise<RegisteredSchema>,
+): Promise<Schema> {
+  const found = new Map<string, Schema>()
+  let left = MAX_REFERENCES
+  const resolve = async (each: RegisteredSchema, context: string): Promise<Schema> => {
+    const references: { name: string; schema: Schema }[] = []
+    for (const { name, subject, version } of each.references ?? []) {
+      const qualified = subject.startsWith(':.') ? subject : context + subject
+      const key = `${version} ${qualified}`
+      let schema = found.get(key)
+      if (schema === undefined) {
+        if (left-- === 0) throw new InvalidArgumentError('a schema has too many references')
+        schema = await resolve(await versionOf(qualified, version), contextOf(qualified))
+        found.set(key, schema)
+      }
+      references.push({ name, schema })
+    }
+    return { text: each.schema, type: each.schemaType, references }
+  }
+  return resolve(registered, contextOf(registered.subject ?? ''))
+}
