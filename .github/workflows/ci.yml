@@ -27,3 +27,23 @@ jobs:
           path: ~/.cache/kafkats-oracle
           key: kafka-oracle-${{ hashFiles('test/interop/oracle/**') }}
       - run: .ci/run
+
+  # Most tests need the tools of Linux. These need only Node, and run the commands that write on the real file system.
+  other-systems:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [macos-latest, windows-latest]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 20
+          cache: npm
+      - run: npm ci
+      - run: npm run build
+      - run: node bin/run.js verify fixtures/broker-4.1.0
+      - run: npx vitest run test/platform/other-systems.test.ts -t "this system"
+      - run: npx vitest run test/bytes test/client/retries.test.ts test/commands/read-schemas.test.ts

@@ -1,4 +1,4 @@
-import { join, resolve } from 'node:path'
+import { basename, join, resolve } from 'node:path'
 import { InvalidArgumentError } from '../../errors.ts'
 import {
   MAGIC_POSITION,
@@ -93,7 +93,7 @@ function redactLog(
 ): ReadonlyMap<number, number> {
   const source = diskFileSystem.open(from, 'read')
   const target = diskFileSystem.open(to, 'create-new')
-  const base = offsetOfFileName(from.slice(from.lastIndexOf('/') + 1)) ?? 0n
+  const base = offsetOfFileName(basename(from)) ?? 0n
   let first = base
   const walk = new LogWalk(source, {
     read: 'checked',

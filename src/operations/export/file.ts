@@ -14,6 +14,7 @@ import {
 } from 'node:fs'
 import { dirname } from 'node:path'
 import { InvalidArgumentError } from '../../errors.ts'
+import { diskFileSystem } from '../../storage/index.ts'
 
 /** Ends the name of an export that is not complete. */
 const PARTIAL_SUFFIX = '.partial'
@@ -108,12 +109,7 @@ export class ExportFile {
     fsyncSync(this.#fd)
     this.close()
     renameSync(this.partialPath, this.path)
-    const folder = openSync(dirname(this.path), 'r')
-    try {
-      fsyncSync(folder)
-    } finally {
-      closeSync(folder)
-    }
+    diskFileSystem.syncDirectory(dirname(this.path))
   }
 
   /** Keeps `NAME.partial`. */

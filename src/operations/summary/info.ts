@@ -1,11 +1,13 @@
 import { basename, dirname, join } from 'node:path'
 import { type KafkatsError, NotAPartitionError } from '../../errors.ts'
 import { levelName, METADATA_VERSION_FEATURE } from '../../internal-topics/metadata/releases.ts'
+import { showsLocks } from '../../platform/system.ts'
 import {
   CLEAN_SHUTDOWN_NAME,
   diskFileSystem,
   type FileSystem,
   hasLiveWriter,
+  rootLockState,
   isLivePartitionFolder,
   type Log,
   META_PROPERTIES_NAME,
@@ -128,9 +130,14 @@ function rootInfo(root: DataRootPath, fs: FileSystem, now: bigint): PathInfo {
   const isBroker = meta !== undefined
   const wasClosed = fs.exists(join(dir, CLEAN_SHUTDOWN_NAME))
   const isRunning = readable.some((partition) => hasLiveWriter(fs, partition.dir, dir))
+  const mayRun = !isRunning && !wasClosed && !showsLocks() && rootLockState(fs, dir) === 'unknown'
   const problems = [...metadataFileNotes(dir, fs), ...errors.map(({ message }) => message)]
   if (isBroker && !wasClosed && !isRunning) {
-    problems.push('the broker was not stopped in order: logs may end inside a batch')
+    problems.push(
+      mayRun
+        ? 'it is unknown whether a broker runs here or has crashed, because this system does not show locks: logs may end inside a batch'
+        : 'the broker was not stopped in order: logs may end inside a batch',
+    )
   }
   return {
     path: shown,
@@ -140,7 +147,7 @@ function rootInfo(root: DataRootPath, fs: FileSystem, now: bigint): PathInfo {
       nodeId: meta?.nodeId ?? null,
       kafkaRelease: zooKeeperReleases(fs, dir, meta) ?? null,
       metadataVersion: level === undefined ? null : levelName(level),
-      isRunning,
+      isRunning: mayRun ? null : isRunning,
       closedCleanly: wasClosed,
       topics: new Set(partitions.map(({ topic }) => topic)).size,
       internalTopics: new Set(own.map(({ topic }) => topic)).size,

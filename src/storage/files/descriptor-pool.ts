@@ -1,4 +1,5 @@
 import { StorageIoError } from '../../errors.ts'
+import { renamesOpenFiles } from '../../platform/system.ts'
 import type { FileSystem, FolderEntries, OpenDisk, OpenFile, OpenMode } from './file-system.ts'
 import { replaceFileAside, syncAside, tryOpen } from './file-operations.ts'
 import { ForwardingFileSystem } from './forwarding.ts'
@@ -95,8 +96,8 @@ export class DescriptorPool extends ForwardingFileSystem {
 
   /** Gives up a log. If it has thousands of files, most descriptors are closed in later turns, or when they are needed. */
   closeInTurns(work: () => void): void {
-    // Windows renames no directory with open files.
-    if (process.platform !== 'win32') this.#closesLeft = CLOSED_AT_ONCE
+    // The directory may be renamed next.
+    if (renamesOpenFiles()) this.#closesLeft = CLOSED_AT_ONCE
     try {
       work()
     } finally {

@@ -2,6 +2,7 @@
 import { dirname } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { StorageIoError } from '../../errors.ts'
+import { renamesOpenFiles } from '../../platform/system.ts'
 import { TMP_SUFFIX } from './names.ts'
 import type { FileSystem, FolderEntries, OpenFile } from './file-system.ts'
 
@@ -53,8 +54,8 @@ export async function replaceFileAside(
     file.close()
   }
   if (!isWanted()) return false
-  // The disk frees the old file's blocks with its last descriptor, which may take as long as a sync. Windows replaces no open file.
-  const isHeld = file.closeAside !== undefined && process.platform !== 'win32'
+  // The disk frees the old file's blocks with its last descriptor, which may take as long as a sync.
+  const isHeld = file.closeAside !== undefined && renamesOpenFiles()
   const old = isHeld ? tryOpen(fileSystem, path) : undefined
   try {
     fileSystem.rename(temporary, path)

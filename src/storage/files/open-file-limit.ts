@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs'
+import { readProc } from '../../platform/system.ts'
 
 /** No system lets a process that has no limit open more. */
 const MAX_FILES = 1_048_576
@@ -14,11 +14,7 @@ export function openFileLimit(): number {
 }
 
 function fromProc(): unknown {
-  try {
-    return /^Max open files\s+(\S+)/m.exec(readFileSync('/proc/self/limits', 'utf8'))?.[1]
-  } catch {
-    return undefined
-  }
+  return /^Max open files\s+(\S+)/m.exec(readProc('self/limits') ?? '')?.[1]
 }
 
 /** The report takes several ms, and no other call of Node.js has the limit. */

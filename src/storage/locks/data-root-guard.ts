@@ -1,6 +1,7 @@
-import { readFileSync, statSync } from 'node:fs'
+import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import { PartitionLockedError } from '../../errors.ts'
+import { readProc } from '../../platform/system.ts'
 import { CLEAN_SHUTDOWN_NAME, ROOT_LOCK_NAME } from './data-root.ts'
 import type { FileSystem, OpenFile } from '../files/file-system.ts'
 import { isOwnerAlive, PARTITION_LOCK_NAME, readLockOwner } from './partition-lock.ts'
@@ -20,13 +21,7 @@ export interface LockProbe {
 
 const SYSTEM: LockProbe = {
   isLocked: isPosixLocked,
-  locks: () => {
-    try {
-      return readFileSync('/proc/locks', 'utf8')
-    } catch {
-      return undefined
-    }
-  },
+  locks: () => readProc('locks'),
   inode: (path) => statSync(path, { bigint: true }).ino,
   lock: tryPosixLock,
 }
@@ -141,7 +136,10 @@ export function holdEmptyRootLock(
   return undefined
 }
 
-/** Whether a process is writing to a partition directory: a running kafkats, or the broker of its log directory. */
+/**
+ * Whether a process is known to write to a partition directory: a running kafkats, or the broker of its log directory. Where the system
+ * does not show locks, a running broker looks like the copy of a crashed one, and both count as no writer.
+ */
 export function hasLiveWriter(
   fs: FileSystem,
   dir: string,
@@ -152,9 +150,7 @@ export function hasLiveWriter(
   if (root !== undefined) locks.push(join(root, ROOT_LOCK_NAME))
   const namesLiving = locks.some((path) => namesLivingWriter(fs, path))
   if (namesLiving || root === undefined) return namesLiving
-  const state = rootLockState(fs, root, probe)
-  // If the system lists its locks and this one is not held, its broker has died.
-  return state === 'held' || (state === 'unknown' && probe.locks() === undefined)
+  return rootLockState(fs, root, probe) === 'held'
 }
 
 /** The last but two fields of a line of /proc/locks is `major:minor:inode`; device numbers differ on some file systems. */

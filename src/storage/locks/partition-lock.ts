@@ -1,7 +1,8 @@
-import { closeSync, readFileSync } from 'node:fs'
+import { closeSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { PartitionLockedError } from '../../errors.ts'
+import { lacksHardLinks, readProc } from '../../platform/system.ts'
 import { osErrorCode } from '../files/io-errors.ts'
 import type { FileSystem, OpenFile } from '../files/file-system.ts'
 import { isOnLocalDisk, isPosixLocked, lockOnLocalDisk, tryPosixLock } from './posix-lock.ts'
@@ -229,7 +230,7 @@ function takeOver(
   fs.rename(path, aside)
   if (readLock(fs, aside).equals(judged)) return writeLock(fs, path, owner)
   // Another process took the dead lock over meanwhile: this is its own, and is put back.
-  fs.link(aside, path)
+  if (!tryLink(fs, aside, path)) fs.copy(aside, path)
   fs.remove(aside)
   return undefined
 }
@@ -242,20 +243,48 @@ function writeLock(fs: FileSystem, path: string, owner: LockOwner): WrittenLock 
   const fd = file.fd >= 0 && isThisProcess ? lockOnLocalDisk(staged) : undefined
   const text = lockText({ ...owner, ...(fd !== undefined && { hasOsLock: true }) })
   try {
-    try {
-      file.write(text, 0)
-      file.sync()
-    } finally {
-      file.close()
-    }
-    fs.link(staged, path)
-    return { text, fd } // what was staged is removed with all such leftovers
+    writeNew(file, text)
+    // What was staged is removed with all such leftovers.
+    if (tryLink(fs, staged, path)) return { text, fd }
+    const written = writeInPlace(fs, path, lockText(owner))
+    if (fd !== undefined) closeSync(fd)
+    return written
   } catch (error) {
     if (fd !== undefined) closeSync(fd)
     fs.remove(staged)
     // ENOENT: the owner of the lock has just removed what was staged for it
     if (osErrorCode(error) === 'EEXIST' || osErrorCode(error) === 'ENOENT') return undefined
     throw error
+  }
+}
+
+/** False if the file system has no hard links. */
+function tryLink(fs: FileSystem, from: string, to: string): boolean {
+  try {
+    fs.link(from, to)
+    return true
+  } catch (error) {
+    if (lacksHardLinks(osErrorCode(error))) return false
+    throw error
+  }
+}
+
+/**
+ * Creates the lock under its own name. It is empty for a moment, so another writer may take it for a dead one's and put it aside; then
+ * the name no longer has our text, and the result is undefined.
+ */
+function writeInPlace(fs: FileSystem, path: string, text: Buffer): WrittenLock | undefined {
+  writeNew(fs.open(path, 'create-new'), text)
+  return lockAt(fs, path)?.equals(text) === true ? { text, fd: undefined } : undefined
+}
+
+/** Makes the text durable, and closes the file. */
+function writeNew(file: OpenFile, text: Buffer): void {
+  try {
+    file.write(text, 0)
+    file.sync()
+  } finally {
+    file.close()
   }
 }
 
@@ -323,11 +352,7 @@ export function isOwnerAlive(owner: LockOwner, path: string): boolean | 'unknown
 function statOf(
   pid: number,
 ): { readonly state: string | undefined; readonly startTime: string | undefined } | undefined {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
-    const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-    return { state: fields[0], startTime: fields[19] }
-  } catch {
-    return undefined
-  }
+  const stat = readProc(`${pid}/stat`)
+  const fields = stat?.slice(stat.lastIndexOf(')') + 2).split(' ')
+  return fields && { state: fields[0], startTime: fields[19] }
 }

@@ -91,7 +91,7 @@ describe('a live writer', () => {
     const partition = temporaryFolder()
     expect(hasLiveWriter(diskFileSystem, partition, dir, HELD)).toBe(true)
     expect(hasLiveWriter(diskFileSystem, partition, dir, NOT_HELD)).toBe(false)
-    expect(hasLiveWriter(diskFileSystem, partition, dir, NO_LIST)).toBe(true)
+    expect(hasLiveWriter(diskFileSystem, partition, dir, NO_LIST)).toBe(false)
   })
 })
 

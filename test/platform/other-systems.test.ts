@@ -1,0 +1,102 @@
+import { readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, test, vi } from 'vitest'
+import Append from '../../src/commands/append.ts'
+import Compact from '../../src/commands/compact.ts'
+import Export from '../../src/commands/export.ts'
+import Info from '../../src/commands/info.ts'
+import Read from '../../src/commands/read.ts'
+import Recover from '../../src/commands/recover.ts'
+import Redact from '../../src/commands/redact.ts'
+import Reindex from '../../src/commands/reindex.ts'
+import Truncate from '../../src/commands/truncate.ts'
+import Verify from '../../src/commands/verify.ts'
+import { startBroker } from '../../src/server/index.ts'
+import { Log } from '../../src/storage/index.ts'
+import { IMITATIONS } from '../support/folders/other-systems.ts'
+import { temporaryFolder } from '../support/folders/temporary.ts'
+import { runCommand } from '../support/run-command.ts'
+
+// The module is loaded once, so it has to be taken away whenever another system is imitated.
+vi.mock('../../src/platform/linux.ts', async (original) => {
+  const linux = await original<{ linuxCalls: () => unknown }>()
+  return {
+    ...linux,
+    linuxCalls: () => (process.platform === 'linux' ? linux.linuxCalls() : undefined),
+  }
+})
+
+const LOG = '00000000000000000000.log'
+
+async function succeeds(
+  ...[command, argv, options]: Parameters<typeof runCommand>
+): Promise<string> {
+  const run = await runCommand(command, argv, options)
+  expect(run.exitStatus, run.output).toBe(0)
+  return run.stdout
+}
+
+const values = (...argv: string[]): Promise<string> => succeeds(Read, [...argv, '--template', '%s'])
+
+describe.each(Object.entries(IMITATIONS))('on %s', (_, imitate) => {
+  test('the commands that write do their work', async () => {
+    imitate()
+    const folder = temporaryFolder()
+    const [dir, csv] = [join(folder, 't-0'), join(folder, 'out.csv')]
+    const rolling = ['-K', ':', '--batch-size', '1', '--config', 'segment.ms=1']
+    for (const [i, stdin] of ['k:a\nk:b\n', 'l:c\nl:d\n', 'm:e\nm:f\n'].entries()) {
+      await succeeds(Append, [dir, ...rolling, '--now', String(1_767_225_600_000 + 1000 * i)], {
+        stdin,
+      })
+    }
+    await succeeds(Export, [dir, '-o', csv])
+    expect(readFileSync(csv, 'utf8').trim().split('\n')).toHaveLength(7)
+    await succeeds(Redact, [dir, '--output', join(folder, 'redacted')])
+    await succeeds(Reindex, [dir])
+    await succeeds(Truncate, [dir, '--to-offset', '5', '--yes'])
+    await succeeds(Compact, [dir, '--config', 'cleanup.policy=compact', '--yes'])
+    await succeeds(Verify, [dir])
+    expect(await values(dir)).toBe('bde')
+  })
+
+  test("a dead writer's lock is taken over, and a living one's is not", async () => {
+    imitate()
+    const dir = join(temporaryFolder(), 't-0')
+    const log = Log.open(dir)
+    expect((await runCommand(Append, [dir], { stdin: 'a\n' })).stderr).toContain('is being written')
+    log.close()
+    writeFileSync(join(dir, '.lock'), '')
+    await succeeds(Append, [dir], { stdin: 'b\n' })
+    expect(await values(dir)).toBe('b')
+  })
+
+  test('a broker keeps its records', async () => {
+    imitate()
+    const dir = temporaryFolder()
+    for (const stdin of ['a\n', 'b\n']) {
+      const broker = await startBroker({ dir, port: 0 })
+      const topic = ['--bootstrap-server', `127.0.0.1:${broker.address.port}`, '--topic', 't']
+      await succeeds(Append, topic, { stdin })
+      await broker.close()
+    }
+    expect(await values(dir, '--topic', 't')).toBe('ab')
+  })
+
+  test("the copy of a crashed broker's directory does not count as running", async () => {
+    imitate()
+    const root = temporaryFolder()
+    const dir = join(root, 't-0')
+    await succeeds(Append, [dir], { stdin: 'a\n' })
+    writeFileSync(
+      join(root, 'meta.properties'),
+      'version=1\nnode.id=1\ncluster.id=AAAAAAAAAAAAAAAAAAAAAQ\n',
+    )
+    writeFileSync(join(root, '.lock'), '')
+    truncateSync(join(dir, LOG), statSync(join(dir, LOG)).size - 5)
+    expect((await runCommand(Read, [dir])).exitStatus).toBe(3)
+    const { stdout } = await runCommand(Info, [root])
+    expect(stdout).not.toMatch(/is running +yes/)
+    expect(stdout.includes('unknown whether a broker')).toBe(process.platform !== 'linux')
+    await succeeds(Recover, [dir, '--broker-is-stopped'])
+  })
+})
