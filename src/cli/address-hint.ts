@@ -14,11 +14,14 @@ export function addressHint(
   if (!(error instanceof NotAPartitionError)) return undefined
   const { file: address = '' } = error
   if (!isHostPort(address) || existsSync(address)) return undefined
-  if ('bootstrap-server' in flags) {
-    return `"--bootstrap-server ${shellQuoted(address)} --topic NAME" names a topic of a running cluster`
-  }
   if ('bootstrap-controller' in flags) {
-    return '"--bootstrap-controller HOST:PORT" asks the controllers of a running cluster'
+    return '"--bootstrap-controller HOST:PORT" asks the controllers of a running cluster, and --bootstrap-server its brokers'
+  }
+  if ('bootstrap-server' in flags) {
+    const { dependsOn } = flags['bootstrap-server'] as { readonly dependsOn?: readonly string[] }
+    return dependsOn?.includes('topic') === true
+      ? `"--bootstrap-server ${address} --topic NAME" names a topic of a running cluster`
+      : `"--bootstrap-server ${address}" asks a running cluster`
   }
   return `this command reads the directory of a broker, which may be running; "kafkats mirror DIR --bootstrap-server ${shellQuoted(address)} --once" copies a cluster into a directory`
 }

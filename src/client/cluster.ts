@@ -294,6 +294,19 @@ export class Cluster {
   }
 }
 
+/** Connects to a cluster while `work` runs. Throws as {@link Cluster.connect}. */
+export async function withCluster<T>(
+  options: ClusterOptions,
+  work: (cluster: Cluster) => Promise<T>,
+): Promise<T> {
+  const cluster = await Cluster.connect(options)
+  try {
+    return await work(cluster)
+  } finally {
+    await cluster.close()
+  }
+}
+
 const NO_TOPIC = {
   errorCode: ERROR_CODES.UNKNOWN_TOPIC_OR_PARTITION,
   partitions: [],

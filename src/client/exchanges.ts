@@ -1,6 +1,8 @@
 import type { Message } from '../protocol/message.ts'
 import { API_VERSIONS_REQUEST } from '../protocol/messages/api-versions-request.ts'
 import { API_VERSIONS_RESPONSE } from '../protocol/messages/api-versions-response.ts'
+import { DESCRIBE_CLUSTER_REQUEST } from '../protocol/messages/describe-cluster-request.ts'
+import { DESCRIBE_CLUSTER_RESPONSE } from '../protocol/messages/describe-cluster-response.ts'
 import { DESCRIBE_CONFIGS_REQUEST } from '../protocol/messages/describe-configs-request.ts'
 import { DESCRIBE_CONFIGS_RESPONSE } from '../protocol/messages/describe-configs-response.ts'
 import { FETCH_REQUEST } from '../protocol/messages/fetch-request.ts'
@@ -65,6 +67,12 @@ export const API_VERSIONS = {
   response: API_VERSIONS_RESPONSE,
   lastVersion: 3,
 } as const
+export const API_VERSIONS_QUERY = {
+  clientSoftwareName: 'kafkats',
+  clientSoftwareVersion: '1',
+  clusterId: null,
+  nodeId: -1,
+}
 /** After version 0 the messages of a login would follow without requests around them. Kafka 1.0 has version 1. */
 export const SASL_HANDSHAKE = {
   request: SASL_HANDSHAKE_REQUEST,
@@ -106,6 +114,12 @@ export const METADATA = {
 } as const
 /** {@link METADATA} with the ids of topics. */
 export const METADATA_WITH_IDS = { ...METADATA, firstVersion: 10 } as const
+export const DESCRIBE_CLUSTER = {
+  request: DESCRIBE_CLUSTER_REQUEST,
+  response: DESCRIBE_CLUSTER_RESPONSE,
+  firstVersion: 1,
+  lastVersion: 2,
+} as const
 export const DESCRIBE_CONFIGS = {
   request: DESCRIBE_CONFIGS_REQUEST,
   response: DESCRIBE_CONFIGS_RESPONSE,

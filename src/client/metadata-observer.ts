@@ -4,19 +4,17 @@ import { METADATA_TOPIC, METADATA_TOPIC_ID } from '../internal-topics/metadata/l
 import { type LogEnd, ObservedLog } from '../internal-topics/metadata/observed-log.ts'
 import { ERROR_CODES, errorName, type ErrorName } from '../error-codes.ts'
 import { BrokerRefusedError, BrokerUnreachableError, type KafkatsError } from '../errors.ts'
-import { DESCRIBE_CLUSTER_REQUEST } from '../protocol/messages/describe-cluster-request.ts'
-import { DESCRIBE_CLUSTER_RESPONSE } from '../protocol/messages/describe-cluster-response.ts'
 import type { FetchResponse, PartitionData } from '../protocol/messages/fetch-response.ts'
 import { FETCH_SNAPSHOT_REQUEST } from '../protocol/messages/fetch-snapshot-request.ts'
 import { FETCH_SNAPSHOT_RESPONSE } from '../protocol/messages/fetch-snapshot-response.ts'
 import { runToCompletion, type Steps } from '../concurrency/steps.ts'
-import type { Credentials } from './credentials.ts'
-import { FETCH_BY_ID } from './exchanges.ts'
+import type { ClientCredentials } from './credentials.ts'
+import { DESCRIBE_CLUSTER, FETCH_BY_ID } from './exchanges.ts'
 import type { Address, NodeConnection } from './node-connection.ts'
 import { type OpenConnection, openConnection } from './open-connection.ts'
 import { refusal } from './refusal.ts'
 
-export interface ObserverOptions extends Credentials {
+export interface ObserverOptions extends ClientCredentials {
   /** Controllers to ask first, at least one. */
   readonly controllers: readonly Address[]
   /** How long {@link MetadataObserver.open} waits for a controller that leads; 5 seconds by default. */
@@ -26,12 +24,6 @@ export interface ObserverOptions extends Credentials {
   readonly replay?: ((steps: Steps<void>) => void | Promise<void>) | undefined
 }
 
-const DESCRIBE_CLUSTER = {
-  request: DESCRIBE_CLUSTER_REQUEST,
-  response: DESCRIBE_CLUSTER_RESPONSE,
-  firstVersion: 1,
-  lastVersion: 2,
-} as const
 const FETCH_SNAPSHOT = {
   request: FETCH_SNAPSHOT_REQUEST,
   response: FETCH_SNAPSHOT_RESPONSE,

@@ -5,7 +5,13 @@ import { readResponse, readResponseInSteps, writeRequest } from '../protocol/fra
 import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
 import { formatHostPort, type HostPort } from '../text/host-port.ts'
 import type { ClientCredentials } from './credentials.ts'
-import { API_VERSIONS, commonVersion, type Exchange, type ServedVersions } from './exchanges.ts'
+import {
+  API_VERSIONS,
+  API_VERSIONS_QUERY,
+  commonVersion,
+  type Exchange,
+  type ServedVersions,
+} from './exchanges.ts'
 import { FrameSocket } from './frame-socket.ts'
 import { HostNames } from './host-names.ts'
 import { logIn } from './login.ts'
@@ -177,9 +183,7 @@ export class NodeConnection {
 
   /** A Kafka before 2.4 does not know our version of the request, and says so in version 0, which every one knows. */
   async #servedVersions(version: number = API_VERSIONS.lastVersion): Promise<ServedVersions> {
-    const software = { clientSoftwareName: CLIENT_ID, clientSoftwareVersion: '1' }
-    const request = { ...software, clusterId: null, nodeId: -1 }
-    const frame = await this.#frameFor(API_VERSIONS, version, request)
+    const frame = await this.#frameFor(API_VERSIONS, version, API_VERSIONS_QUERY)
     const isTooNew =
       frame.length >= ERROR_CODE_POSITION + 2 &&
       frame.readInt16BE(ERROR_CODE_POSITION) === ERROR_CODES.UNSUPPORTED_VERSION

@@ -6,8 +6,13 @@ import { mayBeInTime } from '../operations/read/time-range.ts'
 import type { Batch } from '../records/batch.ts'
 import { BatchFetcher, type OffsetRange } from './batch-fetcher.ts'
 import type { Cluster } from './cluster.ts'
-import { refusal } from './refusal.ts'
-import { EARLIEST, LATEST, TopicPartition, type Isolation } from './topic-partition.ts'
+import {
+  EARLIEST,
+  LATEST,
+  partitionsOfTopic,
+  type Isolation,
+  type TopicPartition,
+} from './topic-partition.ts'
 
 /**
  * The partitions of a topic as sources of records.
@@ -19,24 +24,15 @@ export async function topicSources(
   topic: string,
   partition?: number,
 ): Promise<RecordSource[]> {
-  const leaders = await cluster.leadersOf(topic)
-  if (partition !== undefined && leaders[partition] === undefined) {
-    throw refusal(
-      'UNKNOWN_TOPIC_OR_PARTITION',
-      `${topic} has ${leaders.length} partitions on ${cluster.bootstrap}, and no partition ${partition}`,
-    )
-  }
-  return leaders
-    .map((leader, index) => new TopicPartition(cluster, { topic, partition: index, leader }))
-    .filter((each) => partition === undefined || each.partition === partition)
-    .map((each) => ({
-      name: each.name,
-      topic,
-      partition: each.partition,
-      open: (selection) => PartitionReader.open(each, selection),
-      isBeingWritten: () => false,
-      sizeInBytes: undefined,
-    }))
+  const partitions = await partitionsOfTopic(cluster, topic, { partition })
+  return partitions.map((each) => ({
+    name: each.name,
+    topic,
+    partition: each.partition,
+    open: (selection) => PartitionReader.open(each, selection),
+    isBeingWritten: () => false,
+    sizeInBytes: undefined,
+  }))
 }
 
 /** Reads a partition of a cluster with the selection, and in the order and form, of a directory that is read. */

@@ -62,7 +62,7 @@ const none = (): undefined => undefined
 
 const TLS_EXPECTED: Mismatch = [
   'expects TLS',
-  'add --tls, or --tls-ca FILE for an authority of your own; in the file of --command-config, set security.protocol to SSL or SASL_SSL',
+  'add --tls, or --tls-ca FILE for a CA of your own; in the file of --command-config, set security.protocol to SSL or SASL_SSL',
 ]
 const NO_TLS: Mismatch = [
   'does not use TLS',

@@ -223,6 +223,31 @@ export class TopicPartition {
   }
 }
 
+/**
+ * The partitions of a topic, in order. Throws BrokerRefusedError for a topic or a partition that does not exist.
+ * @param options.partition only this one
+ * @param options.create creates a missing topic, if the cluster allows it
+ */
+export async function partitionsOfTopic(
+  cluster: Cluster,
+  topic: string,
+  {
+    partition,
+    create = false,
+  }: { readonly partition?: number | undefined; readonly create?: boolean } = {},
+): Promise<TopicPartition[]> {
+  const leaders = await cluster.leadersOf(topic, { create })
+  if (partition !== undefined && leaders[partition] === undefined) {
+    throw refusal(
+      'UNKNOWN_TOPIC_OR_PARTITION',
+      `${topic} has ${leaders.length} partitions on ${cluster.bootstrap}, and no partition ${partition}`,
+    )
+  }
+  return leaders
+    .map((leader, index) => new TopicPartition(cluster, { topic, partition: index, leader }))
+    .filter((each) => partition === undefined || each.partition === partition)
+}
+
 /** What a broker adds to the error of a produce. */
 function reasonOf(answer: Partial<PartitionProduceResponse> = {}): string {
   const { errorMessage, recordErrors = [] } = answer

@@ -1,5 +1,5 @@
 import type { RecordSource } from '../operations/read/record-source.ts'
-import { Cluster, type ClusterOptions } from './cluster.ts'
+import { type ClusterOptions, withCluster } from './cluster.ts'
 import { topicSources } from './partition-reader.ts'
 
 /**
@@ -7,14 +7,11 @@ import { topicSources } from './partition-reader.ts'
  *
  * Throws BrokerUnreachableError, and BrokerRefusedError for a topic or partition that does not exist.
  */
-export async function withTopicSources<T>(
+export function withTopicSources<T>(
   target: ClusterOptions & { readonly topic: string; readonly partition?: number | undefined },
   work: (sources: readonly RecordSource[]) => Promise<T>,
 ): Promise<T> {
-  const cluster = await Cluster.connect(target)
-  try {
-    return await work(await topicSources(cluster, target.topic, target.partition))
-  } finally {
-    await cluster.close()
-  }
+  return withCluster(target, async (cluster) =>
+    work(await topicSources(cluster, target.topic, target.partition)),
+  )
 }

@@ -43,7 +43,7 @@ function tlsProblem(
   if (UNTRUSTED.test(code)) {
     return [
       `has a certificate that is not trusted: ${message}`,
-      'name the authority that signed it with --tls-ca, or with ssl.truststore.location in a file',
+      'name the CA certificate that signed it with --tls-ca, or with ssl.truststore.location in a file',
     ]
   }
   if (code === 'CERT_HAS_EXPIRED') return ['has a certificate that has expired']
@@ -74,6 +74,6 @@ export function certificateProblem({
       ]
     : [
         'rejected the client certificate',
-        "the certificate must be valid now, and signed by an authority in the broker's truststore",
+        "the certificate must be valid now, and signed by a CA in the broker's truststore",
       ]
 }

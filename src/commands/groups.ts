@@ -1,5 +1,6 @@
 import { Args, Flags } from '@oclif/core'
 import { RootCommand } from '../cli/base/root-command.ts'
+import { connectionInsteadOf, summaryFlags } from '../cli/flags/cluster.ts'
 import { nowFlag, nowOf } from '../cli/flags/common.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import { groups } from '../operations/library/groups.ts'
@@ -18,6 +19,8 @@ has done do not count. Transaction markers and aborted records have offsets too:
 
 Offsets of deleted topics, offsets that a broker is about to remove for their age, and offsets whose \
 records are gone are named. --group shows one group with its members and partitions. Name all log directories of a node that has several.
+
+--bootstrap-server asks the coordinators of a running cluster instead. They do not tell when an offset was committed.
 
 --reset-offsets moves the offsets of a group while the broker is stopped, with the options of kafka-consumer-groups.sh. \
 It prints the plan, and writes only with --execute; without that the command is read-only. An offset outside of a log becomes its \
@@ -43,7 +46,6 @@ to one replica are lost when another one leads.`
   static override args = {
     root: Args.string({
       description: 'A log directory; the other log directories of the node may follow.',
-      required: true,
       ignoreStdin: true,
     }),
   }
@@ -51,11 +53,21 @@ to one replica are lost when another one leads.`
     group: Flags.string({ summary: 'Show or reset this group.', helpValue: 'ID', multiple: true }),
     ...resetFlags,
     now: nowFlag,
+    ...summaryFlags,
   }
 
   override async run(): Promise<readonly GroupSummary[] | OffsetReset> {
     const { argv, flags } = await this.parse(Groups)
+    const connection = connectionInsteadOf(argv, flags)
     if (flags['reset-offsets']) {
+      if (connection !== undefined) {
+        throw new InvalidArgumentError(
+          '--reset-offsets works on the log directory of a stopped broker',
+          {
+            hint: 'on a running cluster, kafka-consumer-groups.sh takes the same options',
+          },
+        )
+      }
       const request = resetRequestOf(flags, nowOf(flags.now))
       const reset = resetOffsets(this.nodeAt(argv as string[]), request)
       this.print(resetText(reset, { width: this.width, color: this.color }))
@@ -66,7 +78,12 @@ to one replica are lost when another one leads.`
     const { group: ids, now } = flags
     return this.printSummary(
       async (options) => {
-        const all = await groups(argv as string[], { ...options, now })
+        const all =
+          connection === undefined
+            ? await groups(argv as string[], { ...options, now })
+            : await (
+                await import('../client/summary/groups.ts')
+              ).groupsOfCluster(connection, { ...options, only: ids })
         return ids?.map((id) => groupNamed(all, id)) ?? all
       },
       (shown) =>

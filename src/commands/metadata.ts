@@ -1,7 +1,6 @@
 import { Args, Flags } from '@oclif/core'
 import { RootCommand } from '../cli/base/root-command.ts'
-import { controllerFlags, credentialsOf } from '../cli/flags/cluster.ts'
-import { parseHostPort } from '../text/host-port.ts'
+import { connectionOf, controllerFlags } from '../cli/flags/cluster.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import {
   type ClusterMetadata,
@@ -20,7 +19,8 @@ replicas in sync, from the metadata log of a log directory. The root of any Kafk
 one: it shows the whole cluster as that node last knew it, also if no node runs any more.
 
 --bootstrap-controller reads the metadata log of a running cluster from its controllers instead, up to the last \
-record that is committed. The command is read-only.`
+record that is committed. --bootstrap-server asks its brokers, which do not tell the names of listeners and the \
+epochs of brokers. The command is read-only.`
   static override examples = [
     {
       description: 'What a stopped broker knew.',
@@ -41,36 +41,35 @@ record that is committed. The command is read-only.`
 
   override async run(): Promise<MetadataSummary> {
     const { args, flags } = await this.parse(Metadata)
-    const { 'bootstrap-controller': controllers, internal } = flags
-    if ((args.root === undefined) === (controllers === undefined)) {
-      throw new InvalidArgumentError('give either a log directory or --bootstrap-controller')
+    const { 'bootstrap-controller': controllers, 'bootstrap-server': brokers, internal } = flags
+    if ((args.root === undefined) === ((controllers ?? brokers) === undefined)) {
+      throw new InvalidArgumentError(
+        'give either a log directory or --bootstrap-controller or --bootstrap-server',
+      )
     }
-    const metadata =
-      args.root === undefined
-        ? await fromControllers(controllers ?? '', credentialsOf(flags))
-        : metadataOfRoot(this.nodeAt([args.root]))
+    let summary: MetadataSummary
+    if (args.root !== undefined)
+      summary = this.#summaryOf(metadataOfRoot(this.nodeAt([args.root])), internal)
+    else if (controllers !== undefined) {
+      const { metadataOfControllers } = await import('../client/summary/controllers.ts')
+      const connection = connectionOf(controllers, flags, 'bootstrap-controller')
+      summary = this.#summaryOf(await metadataOfControllers(connection), internal)
+    } else {
+      const { metadataOfCluster } = await import('../client/summary/metadata.ts')
+      summary = await metadataOfCluster(connectionOf(brokers ?? '', flags), { internal })
+    }
+    const { width, color } = this
+    this.print(metadataText(summary, { width, color }))
+    return summary
+  }
+
+  #summaryOf(metadata: ClusterMetadata, internal: boolean): MetadataSummary {
     const { newerRecords } = metadata
     if (!newerRecords.isEmpty) {
       this.note(
         `a newer Kafka wrote metadata records that are left out: ${newerRecords.toString()}`,
       )
     }
-    const summary = summaryOfMetadata(metadata, { internal })
-    const { width, color } = this
-    this.print(metadataText(summary, { width, color }))
-    return summary
+    return summaryOfMetadata(metadata, { internal })
   }
-}
-
-async function fromControllers(
-  addresses: string,
-  credentials: ReturnType<typeof credentialsOf>,
-): Promise<ClusterMetadata> {
-  const controllers = addresses.split(',').map(parseHostPort)
-  const { MetadataObserver } = await import('../client/metadata-observer.ts')
-  const observer = await MetadataObserver.open({ controllers, ...credentials })
-  const { clusterId, leaderId, log } = observer
-  await observer.close()
-  const { committed: end, state, newerRecords } = log
-  return { clusterId, leaderId, end, state, newerRecords }
 }

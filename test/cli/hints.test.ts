@@ -28,7 +28,7 @@ it('damage that ends read or export names the flag that continues after it', asy
 
 it.each([
   [Read, '--topics', 'did you mean --topic? '],
-  [Offsets, '--topic', 'name the directories of its partitions'],
+  [Verify, '--topic', 'name the directories of its partitions'],
   [Offsets, '--xyz', 'see "'],
 ])('the error for an unknown flag says what to use: %o %s', async (command, flag, hint) => {
   const { stderr, exitStatus } = await runCommand(command, [DAMAGED, flag, 'orders'])
@@ -51,11 +51,11 @@ it.each([
 )
 
 it.each([
+  [Groups, '"--bootstrap-server localhost:9092" asks a running cluster'],
   [
-    Groups,
+    Verify,
     'this command reads the directory of a broker, which may be running; "kafkats mirror DIR --bootstrap-server localhost:9092 --once" ',
   ],
-  [Verify, 'this command reads the directory of a broker, '],
   [Info, 'this command reads the directory of a broker, '],
   [Read, '"--bootstrap-server localhost:9092 --topic NAME" '],
   [Metadata, '"--bootstrap-controller HOST:PORT" asks the controllers '],

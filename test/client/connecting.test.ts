@@ -196,7 +196,7 @@ describe('SASL', () => {
     for (const host of ['127.0.0.1', 'localhost']) {
       await (await NodeConnection.open({ host, port }, settings)).close()
     }
-    const login: unknown = expect.stringMatching(/^n,,\|auth=Bearer ey\S+\.\|pool=7\|\|$/)
+    const login: unknown = expect.stringMatching(/^n,,\|auth=Bearer ey[\w.-]+\|pool=7\|\|$/)
     expect(logins.map((each) => each.replaceAll('\x01', '|'))).toEqual([login, login])
     expect(requests).toEqual(Array(2).fill('grant_type=client_credentials&scope=a+b'))
   })

@@ -1,5 +1,5 @@
-import { Args } from '@oclif/core'
-import { namesList } from '../../operations/read/record-source.ts'
+import { Args, type Interfaces } from '@oclif/core'
+import { namesList, type TopicChoice } from '../../operations/read/record-source.ts'
 import { BaseCommand } from './base-command.ts'
 import { errorToJson } from '../errors.ts'
 import { escapeLine } from '../../text/escape.ts'
@@ -28,7 +28,7 @@ export abstract class PartitionsCommand<R, Named> extends BaseCommand<
 > {
   static override enableJsonFlag = true
   static override strict = false
-  static override args = partitionArgs
+  static override args: Interfaces.ArgInput = partitionArgs
 
   /** Asks each partition in turn. In a list, a failing partition does not stop the others. */
   protected async outcomes<P extends { readonly name: string }>(
@@ -44,13 +44,18 @@ export abstract class PartitionsCommand<R, Named> extends BaseCommand<
       try {
         outcomes.push({ partition: name, result: await ask(partition) })
       } catch (error) {
-        if (!namesList(paths)) throw error
-        if (!this.jsonEnabled()) this.reportError(error)
-        this.setExitStatus(this.exitStatusOf(error))
-        outcomes.push({ partition: name, error: errorToJson(error) })
+        outcomes.push(this.failed(name, error, namesList(paths)))
       }
     }
     return outcomes
+  }
+
+  /** Reports the error of a partition in a list, and throws that of a single one. */
+  protected failed(partition: string, error: unknown, isList: boolean): PartitionError {
+    if (!isList) throw error
+    if (!this.jsonEnabled()) this.reportError(error)
+    this.setExitStatus(this.exitStatusOf(error))
+    return { partition, error: errorToJson(error) }
   }
 
   /** What `run()` returns. */
@@ -58,9 +63,10 @@ export abstract class PartitionsCommand<R, Named> extends BaseCommand<
     paths: readonly string[],
     outcomes: readonly PartitionOutcome<R>[],
     named: (partition: string, result: R) => Named,
+    chosen: TopicChoice = {},
   ): R | readonly (Named | PartitionError)[] {
     const [only] = outcomes
-    if (!namesList(paths) && only !== undefined && 'result' in only) return only.result
+    if (!namesList(paths, chosen) && only !== undefined && 'result' in only) return only.result
     return outcomes.map((outcome) =>
       'error' in outcome ? outcome : named(outcome.partition, outcome.result),
     )

@@ -23,7 +23,7 @@ const beside = (addresses: readonly AddressFlag[]) =>
 /** How a client or a broker connects and logs in. */
 const loginFlagsFor = (...addresses: AddressFlag[]) => ({
   'tls-ca': Flags.string({
-    summary: 'Connect with TLS and trust the authorities in FILE (PEM).',
+    summary: 'Connect with TLS and trust the CA certificates in FILE (PEM).',
     helpValue: 'FILE',
     helpGroup: 'CLUSTER',
     ...beside(addresses),
@@ -58,13 +58,13 @@ const clientFlagsFor = (...addresses: AddressFlag[]) => ({
     ...beside(addresses),
   }),
   tls: Flags.boolean({
-    summary: "Connect with TLS and trust the system's authorities.",
+    summary: "Connect with TLS and trust the system's CAs.",
     helpGroup: 'CLUSTER',
     ...beside(addresses),
   }),
   ...loginFlagsFor(...addresses),
   'retry-timeout': Flags.integer({
-    summary: 'Repeat a failed request for so long [default: 60].',
+    summary: 'Retry a failed request this long [default: 60].',
     helpValue: 'SECONDS',
     helpGroup: 'CLUSTER',
     min: 0,
@@ -75,13 +75,26 @@ const clientFlagsFor = (...addresses: AddressFlag[]) => ({
 
 /** How to connect to the cluster of `--bootstrap-server`; spread them into `flags`. */
 export const connectionFlags = clientFlagsFor('bootstrap-server')
+
+const clusterInsteadFlag = Flags.string({
+  summary: 'Ask this running cluster instead of reading a directory.',
+  helpValue: 'HOST:PORT',
+  helpGroup: 'CLUSTER',
+})
+
+/** For a command that describes a log directory or a whole cluster; spread them into `flags`. */
+export const summaryFlags = { 'bootstrap-server': clusterInsteadFlag, ...connectionFlags }
+
+/** The same for a command that can ask the controllers too. */
 export const controllerFlags = {
+  'bootstrap-server': clusterInsteadFlag,
   'bootstrap-controller': Flags.string({
     summary: 'Ask the controllers of this running cluster.',
     helpValue: 'HOST:PORT',
     helpGroup: 'CLUSTER',
+    exclusive: ['bootstrap-server'],
   }),
-  ...loginFlagsFor('bootstrap-controller'),
+  ...clientFlagsFor('bootstrap-server', 'bootstrap-controller'),
 }
 
 /** How a broker connects to the other nodes of its cluster; spread them into `flags`. */
@@ -186,12 +199,28 @@ export function clusterTargetOf(flags: ClusterFlags): ClusterTarget | undefined 
   return { ...connectionOf(bootstrap, flags), topic, partition }
 }
 
+/** The cluster that {@link summaryFlags} name; undefined for paths. Throws InvalidArgumentError unless exactly one of the two is named. */
+export function connectionInsteadOf(
+  paths: readonly unknown[],
+  flags: Omit<ClusterFlags, 'topic' | 'partition'>,
+): Connection | undefined {
+  const { 'bootstrap-server': bootstrap } = flags
+  if ((paths.length === 0) === (bootstrap === undefined)) {
+    throw new InvalidArgumentError('give either a directory or --bootstrap-server')
+  }
+  return bootstrap === undefined ? undefined : connectionOf(bootstrap, flags)
+}
+
 /** Throws InvalidArgumentError for an invalid address. */
-export function connectionOf(bootstrap: string, flags: ConnectionFlags): Connection {
+export function connectionOf(
+  bootstrap: string,
+  flags: ConnectionFlags,
+  flag: AddressFlag = 'bootstrap-server',
+): Connection {
   const addresses = commaList(bootstrap)
   if (addresses.length === 0 || !addresses.every(isHostPort)) {
     throw new InvalidArgumentError(
-      `"${bootstrap}" is not the address of a broker: give --bootstrap-server HOST:PORT`,
+      `"${bootstrap}" is not the address of a ${flag === 'bootstrap-server' ? 'broker' : 'controller'}: give --${flag} HOST:PORT`,
     )
   }
   const { tlsCa, sasl } = credentialsOf(flags)

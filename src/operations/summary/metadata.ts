@@ -29,7 +29,8 @@ export interface ClusterMetadata {
 }
 
 export interface ListenerSummary {
-  readonly name: string
+  /** Null from --bootstrap-server: a client learns only the address of the listener that it uses. */
+  readonly name: string | null
   readonly host: string
   readonly port: number
 }
@@ -40,22 +41,28 @@ export interface BrokerSummary {
   readonly state: 'active' | 'stopping' | 'fenced'
   readonly rack: string | null
   readonly listeners: readonly ListenerSummary[]
-  /** Of its registration. */
-  readonly epoch: bigint
+  /** Of its registration; null from --bootstrap-server. */
+  readonly epoch: bigint | null
 }
 
-export interface PartitionSummary extends Omit<PartitionState, 'leader'> {
+/** What only the metadata log has is null from --bootstrap-server. */
+type OfLogAlone = 'directories' | 'leaderRecoveryState' | 'partitionEpoch'
+
+export interface PartitionSummary extends Omit<PartitionState, 'leader' | OfLogAlone> {
   readonly topic: string
   readonly partition: number
   /** Null for none. */
   readonly leader: number | null
+  readonly directories: readonly string[] | null
+  readonly leaderRecoveryState: number | null
+  readonly partitionEpoch: number | null
 }
 
 export interface MetadataSummary {
   readonly clusterId: string | null
-  /** The offset after the last metadata record. */
-  readonly endOffset: bigint
-  readonly epoch: number
+  /** The offset after the last metadata record; null like `epoch` if a cluster does not describe its controllers. */
+  readonly endOffset: bigint | null
+  readonly epoch: number | null
   readonly features: Readonly<Record<string, number>>
   readonly controllers: readonly {
     readonly id: number

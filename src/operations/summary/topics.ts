@@ -42,6 +42,15 @@ export interface TopicSummary {
   readonly settings: Readonly<Record<string, string>> | null
 }
 
+/** A topic of a log directory or of a running cluster, whose brokers do not tell everything. */
+export interface ListedTopic extends Omit<TopicSummary, 'bytes' | 'segments'> {
+  /** Null if the cluster does not tell. */
+  readonly bytes: number | null
+  readonly segments: number | null
+  /** `records` is the number of offsets, of which transaction markers and compaction leave some without a record. */
+  readonly recordsAreEstimated?: true
+}
+
 export interface TopicsOfRoot {
   readonly topics: readonly TopicSummary[]
   /** What could not be read; the rows hold the rest. */

@@ -17,7 +17,7 @@ export function metadataText(
   const facts = [
     `Cluster ${clusterId ?? 'of unknown id'}`,
     ...(level === undefined ? [] : [`${METADATA_VERSION_FEATURE} ${levelName(level)}`]),
-    `metadata up to offset ${endOffset} in epoch ${epoch}`,
+    ...(endOffset === null ? [] : [`metadata up to offset ${endOffset} in epoch ${epoch}`]),
   ]
   const nodes = [
     ...controllers.map(({ id, isLeader, listeners }) => {
@@ -53,7 +53,9 @@ export function metadataText(
 }
 
 function listenersText(listeners: readonly ListenerSummary[]): string {
-  return listeners.map(({ name, host, port }) => `${name}://${host}:${port}`).join('\n')
+  return listeners
+    .map(({ name, host, port }) => `${name === null ? '' : `${name}://`}${host}:${port}`)
+    .join('\n')
 }
 
 /** What a partition has only during changes and after failures. */

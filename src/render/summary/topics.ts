@@ -1,10 +1,10 @@
-import type { TopicSummary } from '../../operations/summary/topics.ts'
+import type { ListedTopic } from '../../operations/summary/topics.ts'
 import { formatBytes, formatCount, formatMinute, renderTable } from '../table.ts'
 import { wrap } from '../wrap.ts'
 
 /** A row for each topic, its settings below the table, and how many of Kafka's own are not there. */
 export function topicsText(
-  topics: readonly TopicSummary[],
+  topics: readonly ListedTopic[],
   options: { readonly leftOut?: number; readonly width?: number; readonly color?: boolean } = {},
 ): string {
   const { leftOut = 0 } = options
@@ -19,8 +19,8 @@ export function topicsText(
       topic.topic,
       partitionsText(topic),
       recordsText(topic),
-      formatBytes(topic.bytes),
-      formatCount(topic.segments),
+      topic.bytes === null ? '' : formatBytes(topic.bytes),
+      topic.segments === null ? '' : formatCount(topic.segments),
       topic.leaderEpoch < 0 ? '' : String(topic.leaderEpoch),
       [topic.firstTimestamp, topic.lastTimestamp].map(formatMinute).join('\n').trimEnd(),
     ]),
@@ -37,12 +37,19 @@ export function topicsText(
     ])
     parts.push(renderTable({ head: ['topic', 'settings'], rows, ...options }))
   } else if (topics.every((topic) => topic.settings === null)) {
-    parts.push('The settings are not known, because there is no metadata log that can be read.')
+    // Only a running cluster leaves out the segments.
+    const reason = topics.every(({ segments }) => segments === null)
+      ? 'the user is not authorized to describe them'
+      : 'there is no metadata log that can be read'
+    parts.push(`The settings are not known, because ${reason}.`)
   }
   const hasRemote = topics.some(({ remoteOffsets = 0n }) => remoteOffsets > 0n)
   const notes = [
     ...hidden,
     ...(isCounted ? [] : ['Records were not counted.']),
+    ...(topics.some((each) => each.recordsAreEstimated)
+      ? [wrap(ESTIMATE_NOTE, options.width ?? 80)]
+      : []),
     ...(hasRemote ? [wrap(REMOTE_NOTE, options.width ?? 80)] : []),
   ]
   if (notes.length > 0) parts.push(notes.join('\n'))
@@ -52,8 +59,11 @@ export function topicsText(
 const REMOTE_NOTE =
   '"remote" counts the offsets that are only in remote storage. All other figures are those of the local segments.'
 
-function recordsText({ records, remoteOffsets = 0n }: TopicSummary): string {
-  const local = records === null ? [] : [formatCount(records)]
+const ESTIMATE_NOTE =
+  '"~" marks a number of offsets in place of a count. Transaction markers and compaction leave fewer records than that.'
+
+function recordsText({ records, recordsAreEstimated, remoteOffsets = 0n }: ListedTopic): string {
+  const local = records === null ? [] : [`${recordsAreEstimated ? '~' : ''}${formatCount(records)}`]
   if (remoteOffsets === 0n) return local.join('')
   return [...local.map((count) => `${count} local`), `${formatCount(remoteOffsets)} remote`].join(
     '\n',
@@ -61,6 +71,6 @@ function recordsText({ records, remoteOffsets = 0n }: TopicSummary): string {
 }
 
 /** `3`, or `3 of 12` where the rest is elsewhere. */
-function partitionsText({ partitions, partitionsOfCluster: all }: TopicSummary): string {
+function partitionsText({ partitions, partitionsOfCluster: all }: ListedTopic): string {
   return all === null || all === partitions ? String(partitions) : `${partitions} of ${all}`
 }

@@ -1,0 +1,35 @@
+import { BrokerUnreachableError } from '../../errors.ts'
+import type { ClusterMetadata } from '../../operations/summary/metadata.ts'
+import { parseHostPort } from '../../text/host-port.ts'
+import { type ClusterOptions, reworded } from '../cluster.ts'
+import { MetadataObserver } from '../metadata-observer.ts'
+import { protocolMismatch } from '../protocol-mismatch.ts'
+import { resolveSettings } from '../resolve-settings.ts'
+
+/**
+ * Reads the metadata log of a running cluster up to its last committed record.
+ * @param options.bootstrap names controllers
+ */
+export async function metadataOfControllers(options: ClusterOptions): Promise<ClusterMetadata> {
+  const controllers = options.bootstrap.split(',').map(parseHostPort)
+  const settings = await resolveSettings(options)
+  let observer: MetadataObserver
+  try {
+    observer = await MetadataObserver.open({
+      ...settings,
+      controllers,
+      giveUpMs: options.retryTimeoutMs,
+    })
+  } catch (error) {
+    if (!(error instanceof BrokerUnreachableError) || error.hint !== undefined) throw error
+    const mismatches = await Promise.all(
+      controllers.map((each) => protocolMismatch(each, settings, error)),
+    )
+    const hint = 'give --bootstrap-controller the address of a running controller, HOST:PORT'
+    throw mismatches.find((each) => each !== undefined) ?? reworded(error, error.message, hint)
+  }
+  const { clusterId, leaderId, log } = observer
+  await observer.close()
+  const { committed: end, state, newerRecords } = log
+  return { clusterId, leaderId, end, state, newerRecords }
+}

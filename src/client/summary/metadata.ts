@@ -1,0 +1,153 @@
+import { ERROR_CODES } from '../../error-codes.ts'
+import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
+import type { MetadataSummary } from '../../operations/summary/metadata.ts'
+import type { Cursor } from '../../protocol/messages/describe-topic-partitions-request.ts'
+import type { DescribeTopicPartitionsResponsePartition } from '../../protocol/messages/describe-topic-partitions-response.ts'
+import { type ClusterOptions, withCluster } from '../cluster.ts'
+import { API_VERSIONS, API_VERSIONS_QUERY, DESCRIBE_CLUSTER, type Exchange } from '../exchanges.ts'
+import {
+  DESCRIBE_QUORUM,
+  DESCRIBE_TOPIC_PARTITIONS,
+  LIST_PARTITION_REASSIGNMENTS,
+} from './exchanges.ts'
+import { readTopics, unlessRefused } from './partitions.ts'
+
+const BROKERS = 1
+const PARTITIONS_PER_RESPONSE = 2000
+
+/** Sends a request to any broker; undefined if the cluster is too old for it. */
+type Send = <Q, A>(exchange: Exchange<Q, A>, value: Q) => Promise<A | undefined>
+
+/**
+ * The nodes and partitions of a cluster as its brokers tell them to a client. What only the metadata log has is null. Controllers and
+ * reassignments need the right to DESCRIBE the cluster.
+ */
+export function metadataOfCluster(
+  connection: ClusterOptions,
+  options: { readonly internal: boolean },
+): Promise<MetadataSummary> {
+  return withCluster(connection, async (cluster) => {
+    const send: Send = (exchange, value) =>
+      unlessRefused(cluster.retrying(() => cluster.sendToAny(exchange, value)))
+    const { clusterId = null, brokers: active, topics } = await readTopics(cluster)
+    const { finalizedFeatures = [] } = (await send(API_VERSIONS, API_VERSIONS_QUERY)) ?? {}
+    const described = await send(
+      { ...DESCRIBE_CLUSTER, firstVersion: 2 },
+      {
+        includeClusterAuthorizedOperations: false,
+        endpointType: BROKERS,
+        includeFencedBrokers: true,
+      },
+    )
+    const brokers = [
+      ...active.map((broker) => ({ ...broker, id: broker.nodeId, state: 'active' as const })),
+      ...(described?.brokers ?? [])
+        .filter(
+          ({ isFenced, brokerId }) => isFenced && !active.some(({ nodeId }) => nodeId === brokerId),
+        )
+        .map((broker) => ({ ...broker, id: broker.brokerId, state: 'fenced' as const })),
+    ]
+    const { endOffset, epoch, controllers } = await quorumOf(send)
+    const moving = await send(LIST_PARTITION_REASSIGNMENTS, {
+      timeoutMs: cluster.settings.requestTimeoutMs,
+      topics: null,
+    })
+    const moves = byName(moving?.topics ?? [])
+    const eligible = await eligibleReplicas(send)
+    return {
+      ...{ clusterId, endOffset, epoch },
+      features: Object.fromEntries(
+        finalizedFeatures
+          .map(({ name, maxVersionLevel }) => [name, maxVersionLevel] as const)
+          .sort(),
+      ),
+      controllers,
+      brokers: brokers
+        .map(({ id, state, rack = null, host, port }) => ({
+          id,
+          state,
+          rack,
+          listeners: [{ name: null, host, port }],
+          epoch: null,
+        }))
+        .sort((a, b) => a.id - b.id),
+      partitions: topics
+        .filter(({ name }) => options.internal || !isKafkasOwn(name))
+        .flatMap(({ name: topic, partitions }) =>
+          partitions.map(
+            ({ partitionIndex: partition, leaderId, leaderEpoch = -1, replicaNodes, isrNodes }) => {
+              const [move, state] = [
+                moves.get(`${topic}-${partition}`),
+                eligible.get(`${topic}-${partition}`),
+              ]
+              return {
+                topic,
+                partition,
+                leader: leaderId < 0 ? null : leaderId,
+                replicas: replicaNodes,
+                directories: null,
+                isr: isrNodes,
+                removingReplicas: move?.removingReplicas ?? [],
+                addingReplicas: move?.addingReplicas ?? [],
+                leaderRecoveryState: null,
+                leaderEpoch,
+                partitionEpoch: null,
+                eligibleLeaderReplicas: state?.eligibleLeaderReplicas ?? [],
+                lastKnownElr: state?.lastKnownElr ?? [],
+              }
+            },
+          ),
+        ),
+    }
+  })
+}
+
+async function quorumOf(
+  send: Send,
+): Promise<Pick<MetadataSummary, 'endOffset' | 'epoch' | 'controllers'>> {
+  const response = await send(DESCRIBE_QUORUM, {
+    topics: [{ topicName: '__cluster_metadata', partitions: [{ partitionIndex: 0 }] }],
+  })
+  const quorum = response?.topics[0]?.partitions[0]
+  if (quorum?.errorCode !== ERROR_CODES.NONE)
+    return { endOffset: null, epoch: null, controllers: [] }
+  const controllers = quorum.currentVoters.map(({ replicaId: id }) => ({
+    id,
+    isLeader: id === quorum.leaderId,
+    listeners: response?.nodes.find(({ nodeId }) => nodeId === id)?.listeners ?? [],
+  }))
+  return {
+    endOffset: quorum.highWatermark,
+    epoch: quorum.leaderEpoch,
+    controllers: controllers.sort((a, b) => a.id - b.id),
+  }
+}
+
+/** Only DescribeTopicPartitions has them, in pages. */
+async function eligibleReplicas(
+  send: Send,
+): Promise<Map<string, DescribeTopicPartitionsResponsePartition>> {
+  const pages = []
+  let cursor: Cursor | null = null
+  do {
+    const request: Parameters<typeof DESCRIBE_TOPIC_PARTITIONS.request.write>[1] = {
+      topics: [],
+      responsePartitionLimit: PARTITIONS_PER_RESPONSE,
+      cursor,
+    }
+    const page = await send(DESCRIBE_TOPIC_PARTITIONS, request)
+    pages.push(page?.topics ?? [])
+    cursor = page?.nextCursor ?? null
+  } while (cursor !== null)
+  return byName(pages.flat())
+}
+
+function byName<P extends { readonly partitionIndex: number }>(
+  topics: readonly { readonly name: string | null; readonly partitions: readonly P[] }[],
+): Map<string, P> {
+  return new Map(
+    topics.flatMap(({ name, partitions }) =>
+      partitions.map((each) => [`${name}-${each.partitionIndex}`, each] as const),
+    ),
+  )
+}

@@ -1,0 +1,61 @@
+import { KafkatsError } from '../../errors.ts'
+import type { TopicChoice } from '../../operations/read/record-source.ts'
+import type { PartitionOffsets } from '../../operations/summary/offsets.ts'
+import { type ClusterOptions, withCluster } from '../cluster.ts'
+import { partitionsOfTopic } from '../topic-partition.ts'
+import {
+  HIGH_WATERMARK,
+  LAST_STABLE,
+  type ListedOffsets,
+  listOffsets,
+  LOCAL_LOG_START,
+  LOG_END,
+  LOG_START,
+  nameOf,
+  type OffsetTarget,
+  placesOf,
+  readTopics,
+} from './partitions.ts'
+
+/**
+ * The offsets of a cluster's partitions, or why a partition has none, by their names and in order.
+ * @param timestamp a time to look up, as for a log
+ */
+export function offsetsOfCluster(
+  connection: ClusterOptions,
+  { topic, partition }: TopicChoice,
+  timestamp: bigint | undefined,
+): Promise<readonly (readonly [name: string, offsets: PartitionOffsets | KafkatsError])[]> {
+  return withCluster(connection, async (cluster) => {
+    const places =
+      topic === undefined
+        ? (await readTopics(cluster)).topics.flatMap(placesOf)
+        : await partitionsOfTopic(cluster, topic, { partition })
+    const time = timestamp === undefined ? undefined : { timestamp }
+    // In this order the offsets keep their order among each other while a log grows.
+    const targets = [LOG_START, LOCAL_LOG_START, LAST_STABLE, HIGH_WATERMARK, LOG_END]
+    const listed = await listOffsets(
+      cluster,
+      places,
+      time === undefined ? targets : [...targets, time],
+    )
+    return places.map(nameOf).flatMap((name) => {
+      const found = listed.get(name)
+      if (found === undefined) return []
+      return [[name, found instanceof KafkatsError ? found : offsetsOf(found, time)] as const]
+    })
+  })
+}
+
+function offsetsOf(at: ListedOffsets, time: OffsetTarget | undefined): PartitionOffsets {
+  const [logStartOffset, localLogStartOffset] = [at(LOG_START).offset, at(LOCAL_LOG_START).offset]
+  const found = time && at(time)
+  return {
+    logStartOffset,
+    ...(localLogStartOffset > logStartOffset && { localLogStartOffset }),
+    highWatermark: at(HIGH_WATERMARK).offset,
+    lastStableOffset: at(LAST_STABLE).offset,
+    logEndOffset: at(LOG_END).offset,
+    ...(found && { found: found.offset < 0n ? null : found }),
+  }
+}

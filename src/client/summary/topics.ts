@@ -1,0 +1,200 @@
+import { ZERO_UUID } from '../../bytes/uuid.ts'
+import { KafkatsError } from '../../errors.ts'
+import { isKafkasOwn } from '../../internal-topics/internal-topics.ts'
+import { isTiered } from '../../internal-topics/placement/tiering.ts'
+import { passErrors } from '../../operations/library/operation.ts'
+import type { TopicsOptions } from '../../operations/library/topics.ts'
+import { firstTimestampOf } from '../../operations/summary/segment-stats.ts'
+import { differingSettings, type ListedTopic } from '../../operations/summary/topics.ts'
+import { MAX_TIMESTAMP } from '../../storage/index.ts'
+import { BatchFetcher } from '../batch-fetcher.ts'
+import { readSettings } from '../catalog.ts'
+import { type Cluster, type ClusterOptions, withCluster } from '../cluster.ts'
+import { TopicPartition } from '../topic-partition.ts'
+import { DESCRIBE_LOG_DIRS } from './exchanges.ts'
+import {
+  HIGH_WATERMARK,
+  type ListedOffsets,
+  listOffsets,
+  LOCAL_LOG_START,
+  LOG_START,
+  type NamedTopic,
+  nameOf,
+  type OffsetTarget,
+  placesOf,
+  readTopics,
+  unlessRefused,
+} from './partitions.ts'
+
+/** A broker does not know how many records it has, so they are fetched to be counted. All topics together may cost so much. */
+const MAX_COUNTED_BYTES = 64 * 1024 * 1024
+const OLDEST: OffsetTarget = { timestamp: 0n, isOptional: true }
+const NEWEST: OffsetTarget = { timestamp: MAX_TIMESTAMP, isOptional: true }
+
+/** A partition whose leader has answered. */
+interface Known {
+  readonly partition: TopicPartition
+  readonly at: ListedOffsets
+}
+
+type Count = Pick<
+  ListedTopic,
+  'records' | 'recordsAreEstimated' | 'firstTimestamp' | 'lastTimestamp'
+>
+
+/**
+ * A row for each topic of a cluster that the user may see, with the figures of the partitions' leaders.
+ * The records of small topics are counted, and those of the others estimated from their offsets.
+ */
+export function topicsOfCluster(
+  connection: ClusterOptions,
+  options: TopicsOptions,
+): Promise<readonly ListedTopic[]> {
+  const { fast = false, internal = false } = options
+  return withCluster(connection, async (cluster) => {
+    const all = (await readTopics(cluster)).topics
+    const shown = all.filter(({ name }) => internal || !isKafkasOwn(name))
+    const targets = [LOG_START, LOCAL_LOG_START, HIGH_WATERMARK, ...(fast ? [] : [OLDEST, NEWEST])]
+    const listed = await listOffsets(cluster, shown.flatMap(placesOf), targets)
+    const names = shown.map(({ name }) => name)
+    const settings = await cluster.retrying(() => readSettings(cluster, names))
+    const sizes = await sizesOf(cluster, shown)
+    const counted = smallest(sizes)
+    const topics: ListedTopic[] = []
+    for (const { name: topic, topicId = ZERO_UUID, partitions } of shown) {
+      const known = partitions.flatMap(({ partitionIndex: partition, leaderId: leader }) => {
+        const at = listed.get(nameOf({ topic, partition }))
+        if (typeof at !== 'function') return []
+        return { at, partition: new TopicPartition(cluster, { topic, partition, leader }) }
+      })
+      const own = settings.get(topic)?.filter(({ isOwn }) => isOwn)
+      const configs = own && new Map(own.map(({ name, value }) => [name, value]))
+      const remoteOffsets = sum(known.map(({ at }) => localStartOf(at) - at(LOG_START).offset))
+      const exact =
+        !fast && counted.has(topic) ? await unlessRefused(countRecords(known)) : undefined
+      topics.push({
+        topic,
+        topicId: topicId === ZERO_UUID ? null : topicId,
+        internal: isKafkasOwn(topic),
+        partitions: known.length,
+        partitionsOfCluster: partitions.length,
+        ...(exact ?? (fast ? NOT_COUNTED : estimate(known))),
+        ...((remoteOffsets > 0n || isTiered(configs)) && { remoteOffsets }),
+        bytes: sizes.get(topic) ?? null,
+        segments: null,
+        leaderEpoch: partitions.reduce(
+          (latest, { leaderEpoch = -1 }) => Math.max(latest, leaderEpoch),
+          -1,
+        ),
+        settings: configs === undefined ? null : differingSettings(configs),
+      })
+    }
+    const errors = new Set([...listed.values()].filter((each) => each instanceof KafkatsError))
+    options.onLeftOut?.(all.length - shown.length)
+    passErrors([...errors], options)
+    return topics
+  })
+}
+
+const NOT_COUNTED: Count = { records: null, firstTimestamp: null, lastTimestamp: null }
+
+function sum(values: readonly bigint[]): bigint {
+  return values.reduce((total, each) => total + each, 0n)
+}
+
+function localStartOf(at: ListedOffsets): bigint {
+  const [start, local] = [at(LOG_START).offset, at(LOCAL_LOG_START).offset]
+  return local > start ? local : start
+}
+
+/** The bytes of each topic at the leaders of its partitions. A topic is missing if a leader does not tell, as without the right to DESCRIBE the cluster. */
+async function sizesOf(
+  cluster: Cluster,
+  topics: readonly NamedTopic[],
+): Promise<Map<string, number>> {
+  const leaders = new Set(
+    topics.flatMap(({ partitions }) => partitions.map(({ leaderId }) => leaderId)),
+  )
+  leaders.delete(-1)
+  const ofReplica = new Map<string, number>()
+  const readAt = async (leader: number): Promise<void> => {
+    // A leader that is away has been reported with its offsets.
+    const response = await cluster
+      .send(leader, DESCRIBE_LOG_DIRS, { topics: null })
+      .catch((error: unknown) => {
+        if (!(error instanceof KafkatsError)) throw error
+      })
+    for (const { name, partitions } of response?.results.flatMap((dir) => dir.topics) ?? []) {
+      for (const { partitionIndex, partitionSize, isFutureKey } of partitions) {
+        if (!isFutureKey)
+          ofReplica.set(`${name}-${partitionIndex} ${leader}`, Number(partitionSize))
+      }
+    }
+  }
+  await Promise.all(Array.from(leaders, readAt))
+  const sizes = topics.map(({ name, partitions }) => {
+    const bytes = partitions
+      .filter(({ leaderId }) => leaderId >= 0)
+      .map((each) => ofReplica.get(`${name}-${each.partitionIndex} ${each.leaderId}`) ?? Number.NaN)
+    return [name, bytes.reduce((total, each) => total + each, 0)] as const
+  })
+  return new Map(sizes.filter(([, bytes]) => !Number.isNaN(bytes)))
+}
+
+/** The smallest topics that fit into {@link MAX_COUNTED_BYTES} together. */
+function smallest(sizes: ReadonlyMap<string, number>): ReadonlySet<string> {
+  let total = 0
+  const fitting = [...sizes]
+    .sort(([, a], [, b]) => a - b)
+    .filter(([, bytes]) => (total += bytes) <= MAX_COUNTED_BYTES)
+  return new Set(fitting.map(([name]) => name))
+}
+
+async function countRecords(known: readonly Known[]): Promise<Count> {
+  const span = new TimeSpan()
+  let records = 0n
+  const countIn = async ({ partition, at }: Known): Promise<void> => {
+    const range = { startOffset: localStartOf(at), endOffset: at(HIGH_WATERMARK).offset }
+    const batches = new BatchFetcher(partition, range, 'read_uncommitted')
+    let isFirst = true
+    for (let found = await batches.next(); found !== undefined; found = await batches.next()) {
+      const { batch, error } = found
+      if (error !== undefined) throw error
+      if (batch.isControl) continue
+      if (batch.count !== undefined && batch.baseOffset >= range.startOffset)
+        records += BigInt(batch.count)
+      else for (const { offset } of batch.records()) if (offset >= range.startOffset) records++
+      if (isFirst) span.add(firstTimestampOf(batch, range.startOffset))
+      isFirst = false
+      span.add(batch.maxTimestamp)
+    }
+  }
+  await Promise.all(known.map(countIn))
+  return { records, firstTimestamp: span.first, lastTimestamp: span.last }
+}
+
+function estimate(known: readonly Known[]): Count {
+  const span = new TimeSpan()
+  for (const { at } of known) for (const target of [OLDEST, NEWEST]) span.add(at(target).timestamp)
+  const records = sum(known.map(({ at }) => at(HIGH_WATERMARK).offset - localStartOf(at)))
+  // A Kafka before 3.0 does not tell the newest time.
+  const hasLast = known.some(({ at }) => at(NEWEST).timestamp >= 0n)
+  return {
+    records,
+    ...(records > 0n && { recordsAreEstimated: true }),
+    firstTimestamp: span.first,
+    lastTimestamp: hasLast ? span.last : null,
+  }
+}
+
+class TimeSpan {
+  first: bigint | null = null
+  last: bigint | null = null
+
+  /** A negative time is none. */
+  add(timestamp: bigint): void {
+    if (timestamp < 0n) return
+    if (this.first === null || timestamp < this.first) this.first = timestamp
+    if (this.last === null || timestamp > this.last) this.last = timestamp
+  }
+}
