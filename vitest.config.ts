@@ -1,7 +1,11 @@
 import { fileURLToPath } from 'node:url'
 import { defineConfig } from 'vitest/config'
+import { LONG_TESTS } from './test/long-tests.ts'
+import { compiledSources } from './test/support/compiled-sources.ts'
 
-export default defineConfig({
+// `npm test` is the mode quick, and `npm run test:long` the mode long. Without a mode all files run.
+export default defineConfig(({ mode }) => ({
+  plugins: [compiledSources()],
   resolve: {
     alias: [
       {
@@ -11,8 +15,15 @@ export default defineConfig({
     ],
   },
   test: {
-    include: ['test/**/*.test.ts'],
-    exclude: ['test/interop/**', 'test/versions/**', 'node_modules/**'],
+    include: mode === 'long' ? LONG_TESTS : ['test/**/*.test.ts'],
+    exclude: [
+      'test/interop/**',
+      'test/versions/**',
+      'node_modules/**',
+      ...(mode === 'quick' ? LONG_TESTS : []),
+    ],
+    // Many tests damage a log on purpose.
+    execArgv: ['--disable-warning=KAFKATS_RECORDS_LOST'],
     globalSetup: ['test/support/before-all.ts', 'scripts/dev-bundle.js'],
     setupFiles: ['test/support/setup.ts'],
     // Tests end in seconds. The limits only end what hangs, on a machine with other work too.
@@ -24,4 +35,4 @@ export default defineConfig({
     // Files share what is loaded: a third of the time would go into loading it again for each.
     isolate: false,
   },
-})
+}))

@@ -65,7 +65,10 @@ export class Broker {
     this.upcoming = options.upcoming ?? []
   }
 
-  /** A broker whose parts were started already. */
+  /**
+   * A broker whose parts were started already.
+   * @internal
+   */
   static of(parts: BrokerParts): Broker {
     return new Broker(parts)
   }

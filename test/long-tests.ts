@@ -1,0 +1,34 @@
+/**
+ * The test files that `npm run test:long` runs and `npm test` leaves out. `.ci/run` calls both, and `npx vitest run FILE` runs
+ * any file. A file belongs here if it needs seconds by its nature: make a test cheap before you add it.
+ */
+export const LONG_TESTS = [
+  // Campaigns: a fault at every operation, random inputs, or every command on every kind of damage.
+  '**/*.crash.test.ts',
+  '**/*.property.test.ts',
+  'commands/{damaged-side-files,hostile-folders}.test.ts',
+  'operations/verify/{chunks,workers}.test.ts',
+  'server/network/serve-raw.test.ts',
+  // Limits and fairness, which show only with thousands of items or many megabytes.
+  'cli/heap.test.ts',
+  'cluster-broker/{forwarding,publication,turns}.test.ts',
+  'commands/large-value.test.ts',
+  'operations/scan/work.test.ts',
+  'render/large-values.test.ts',
+  'server/{limit-settings,limits,uncounted-memory}.test.ts',
+  'server/groups/{group-requests,heartbeat-steps,limits,offset-steps,reloading,topic-patterns}.test.ts',
+  'server/network/{listener,long-answers}.test.ts',
+  'server/replicas/background-scans.test.ts',
+  'server/start/large-root.test.ts',
+  'storage/flush/log-flusher.test.ts',
+  'storage/producers/expired-in-replay.test.ts',
+  'storage/segments/unpacking.test.ts',
+  'storage/transfer/transfer.test.ts',
+  // Benchmarks and other programs, which start many processes.
+  'benchmarks/*.test.ts',
+  'cli/bundle.test.ts',
+  'commands/{bench,bench-stream}.test.ts',
+  'demo.test.ts',
+  'jest/jest.test.ts',
+  'support/kafka/guard.test.ts',
+].map((pattern) => `test/${pattern}`)
