@@ -4,6 +4,7 @@ export const WORKERS: Readonly<Record<string, string>> = {
   'operations/read/search-worker': 'worker-search',
   'operations/summary/stats-worker': 'worker-stats',
   'operations/bench/stream-reader': 'worker-stream-reader',
+  'stores/s3-worker': 'worker-s3',
   'storage/transfer/sendfile-worker': 'worker-sendfile',
   'storage/files/writer-worker': 'worker-writer',
   'storage/append/preparation-worker': 'worker-preparation',

@@ -11,6 +11,7 @@ export type ErrorCode =
   | 'KAFKATS_CORRUPT_INDEX'
   | 'KAFKATS_CORRUPT_SNAPSHOT'
   | 'KAFKATS_CORRUPT_CHECKPOINT'
+  | 'KAFKATS_CORRUPT_OBJECT'
   | 'KAFKATS_UNSUPPORTED_VERSION'
   | 'KAFKATS_UNSUPPORTED_COMPRESSION'
   | 'KAFKATS_COMPRESSION_FAILED'
@@ -37,6 +38,7 @@ export type ErrorCode =
   | 'KAFKATS_LOG_CLOSED'
   | 'KAFKATS_LOSS_NOT_ACCEPTED'
   | 'KAFKATS_STORAGE_IO'
+  | 'KAFKATS_STORE'
   | 'KAFKATS_INVALID_REQUEST'
   | 'KAFKATS_MALFORMED_MESSAGE'
   | 'KAFKATS_CONNECTION_LOST'
@@ -161,6 +163,13 @@ export class CorruptSnapshotError extends KafkatsError {
 export class CorruptCheckpointError extends KafkatsError {
   constructor(message: string, options: KafkatsErrorOptions = {}) {
     super('KAFKATS_CORRUPT_CHECKPOINT', message, { kafkaError: 'KAFKA_STORAGE_ERROR', ...options })
+  }
+}
+
+/** An object of a bucket, or an archive, is damaged or missing. */
+export class CorruptObjectError extends KafkatsError {
+  constructor(message: string, options: KafkatsErrorOptions = {}) {
+    super('KAFKATS_CORRUPT_OBJECT', message, options)
   }
 }
 
@@ -362,6 +371,13 @@ export class LossNotAcceptedError extends KafkatsError {
 export class StorageIoError extends KafkatsError {
   constructor(message: string, options: KafkatsErrorOptions = {}) {
     super('KAFKATS_STORAGE_IO', message, { kafkaError: 'KAFKA_STORAGE_ERROR', ...options })
+  }
+}
+
+/** A bucket or an archive cannot be read, although it may be intact: the network, the login or a key has failed. */
+export class StoreError extends KafkatsError {
+  constructor(message: string, options: KafkatsErrorOptions = {}) {
+    super('KAFKATS_STORE', message, options)
   }
 }
 

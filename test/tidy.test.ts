@@ -36,7 +36,11 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   protocol: [...BASE, 'bytes', 'records'],
   // What a cluster keeps in its internal topics, as both the broker and the commands read it.
   'internal-topics': [...ENGINE, 'protocol'],
-  operations: [...FORMATS, 'assignors'],
+  // Buckets and archives as read-only directories.
+  stores: ENGINE,
+  // The objects of tiered storage as partition directories.
+  tiered: [...ENGINE, 'protocol', 'stores'],
+  operations: [...FORMATS, 'stores', 'tiered', 'assignors'],
   // Pure functions from the result of an operation to text.
   render: [...FORMATS, 'assignors', 'operations'],
   server: [...FORMATS, 'assignors'],

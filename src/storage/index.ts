@@ -34,7 +34,11 @@ export {
   REPLICATION_OFFSET_CHECKPOINT_NAME,
   writeOffsetCheckpoint,
 } from './checkpoints/offset-checkpoint.ts'
-export { readPartitionMetadata, writePartitionMetadata } from './checkpoints/partition-metadata.ts'
+export {
+  encodePartitionMetadata,
+  readPartitionMetadata,
+  writePartitionMetadata,
+} from './checkpoints/partition-metadata.ts'
 export {
   CheckpointNumberError,
   encodeCheckpoint,
@@ -43,15 +47,21 @@ export {
   readCheckpoint,
 } from './checkpoints/text-checkpoint.ts'
 export { type ConfigProperties, type LogConfig, parseLogConfig } from './config/log-config.ts'
-export { diskFileSystem } from './files/disk.ts'
+export { diskFileSystem, unmountedDisk } from './files/disk.ts'
 export {
   ForwardingFile,
   ForwardingFileSystem,
   RenamingFileSystem,
   writeEach,
 } from './files/forwarding.ts'
-export type { FileStat, FileSystem, OpenFile, OpenMode } from './files/file-system.ts'
-export { isFolder, replaceFile } from './files/file-operations.ts'
+export type {
+  FileStat,
+  FileSystem,
+  FolderEntries,
+  OpenFile,
+  OpenMode,
+} from './files/file-system.ts'
+export { isFolder, readWhole, replaceFile } from './files/file-operations.ts'
 export { leaveToFolderOwner } from './files/folder-owner.ts'
 export { alignedMemory, PAGE_BYTES } from './files/io-buffer.ts'
 export { DescriptorPool } from './files/descriptor-pool.ts'
@@ -99,6 +109,16 @@ export {
   TXN_INDEX_SUFFIX,
   txnIndexFileName,
 } from './files/names.ts'
+export {
+  currentMounts,
+  mayBlock,
+  mount,
+  type Mounts,
+  type RemotePart,
+  SegmentsChanged,
+  withoutBlocking,
+  WouldBlock,
+} from './files/mounts.ts'
 export { removeTree } from './files/remove-tree.ts'
 export { segmentBases } from './files/segment-bases.ts'
 export { isZero, isZeroBytes } from './files/zeros.ts'

@@ -81,6 +81,11 @@ export class LeaderEpochs {
     return new LeaderEpochs(readCheckpoint(fileSystem, path, 2).map(readEpochEntry))
   }
 
+  /** The epochs in the bytes of such a file. @param path for errors */
+  static parse(bytes: Buffer, path: string): LeaderEpochs {
+    return new LeaderEpochs(parseCheckpoint(bytes, path, 2).map(readEpochEntry))
+  }
+
   /** In rising order. */
   get entries(): readonly EpochEntry[] {
     return this.#entries

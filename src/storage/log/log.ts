@@ -1,3 +1,4 @@
+import { currentMounts } from '../files/mounts.ts'
 import { strict as assert } from 'node:assert'
 import { basename } from 'node:path'
 import { MAX_INT32 } from '../../bytes/limits.ts'
@@ -512,7 +513,8 @@ export class Log {
     if (this.isOpen) yield* learnTimestamps(this.segments, timestamp)
     this.#state.ensureOpen()
     const { segments, leaderEpochs, logStartOffset, logEndOffset } = this
-    const params = { segments, leaderEpochs, logStartOffset, logEndOffset, codecs }
+    const remote = currentMounts()?.remotePartOf(this.dir)
+    const params = { segments, leaderEpochs, logStartOffset, logEndOffset, codecs, remote }
     return yield* lookupTimestamp(timestamp, params)
   }
 

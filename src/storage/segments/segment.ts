@@ -16,6 +16,7 @@ import {
   txnIndexFileName,
   type FileSuffix,
 } from '../files/names.ts'
+import { currentMounts } from '../files/mounts.ts'
 import { pathIn } from '../files/path-in.ts'
 import type { OpenFile } from '../files/file-system.ts'
 import type { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
@@ -296,9 +297,18 @@ export class LogSegment {
       : this.timeIndex.lastEntry)
   }
 
+  /** That of {@link maxTimestampSoFar}, for which a remote segment need not be fetched. */
+  get maxTimestamp(): bigint {
+    return this.#remoteMaxTimestamp ?? this.maxTimestampSoFar.timestamp
+  }
+
+  get #remoteMaxTimestamp(): bigint | undefined {
+    return currentMounts()?.maxTimestampOf(this.logPath)
+  }
+
   /** The largest record timestamp, or the file's modification time if no record has one. */
   get largestTimestamp(): bigint {
-    const { timestamp } = this.maxTimestampSoFar
+    const timestamp = this.maxTimestamp
     return timestamp >= 0n ? timestamp : BigInt(Math.trunc(this.modifiedMs))
   }
 
@@ -462,6 +472,7 @@ export class LogSegment {
   /** {@link maxTimestampSoFar} in steps: read-only, all batches after the last entry of the time index are read for it. */
   *learnTimestamp(): Steps<void> {
     if (this.#maxTimestampSoFar !== undefined || !this.#context.readOnly) return
+    if (this.#remoteMaxTimestamp !== undefined) return
     this.#maxTimestampSoFar = yield* readLargestTimestamp(this)
   }
 

@@ -2,6 +2,7 @@ import type { Batch } from '../../records/batch.ts'
 import type { LogRecord } from '../../records/record.ts'
 import type { LeaderEpochs } from '../checkpoints/leader-epochs.ts'
 import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
+import type { RemotePart } from '../files/mounts.ts'
 import type { LogSegment } from './segment.ts'
 import { pauses, withUnpacked, type BatchCodecs } from './unpacking.ts'
 
@@ -30,6 +31,8 @@ export interface TimestampLookupParams {
   readonly leaderEpochs: LeaderEpochs
   readonly logStartOffset: bigint
   readonly logEndOffset: bigint
+  /** Of a log that is joined to its tiered storage. */
+  readonly remote?: RemotePart | undefined
   /** For large batches; without it nothing has to be waited for. */
   readonly codecs?: BatchCodecs | undefined
 }
@@ -54,6 +57,10 @@ export function* lookupTimestamp(
   params: TimestampLookupParams,
 ): Steps<OffsetForTimestamp | undefined> {
   const { segments, leaderEpochs, logStartOffset, codecs } = params
+  const tiered = params.remote && tieredOffset(timestamp, params.remote)
+  if (tiered !== undefined && tiered >= 0n) {
+    return { timestamp: -1n, offset: tiered, leaderEpoch: leaderEpochs.epochForOffset(tiered) }
+  }
   switch (timestamp) {
     case EARLIEST_TIMESTAMP:
     case EARLIEST_LOCAL_TIMESTAMP: {
@@ -76,7 +83,7 @@ export function* lookupTimestamp(
       return { timestamp: -1n, offset: -1n, leaderEpoch: -1 }
     case MAX_TIMESTAMP: {
       const newest = segments.reduce((max, other) =>
-        other.maxTimestampSoFar.timestamp > max.maxTimestampSoFar.timestamp ? other : max,
+        other.maxTimestamp > max.maxTimestamp ? other : max,
       )
       return yield* findMaxTimestamp(newest, codecs)
     }
@@ -87,6 +94,14 @@ export function* lookupTimestamp(
         : yield* findOffsetInSteps(segment, timestamp, logStartOffset, codecs)
     }
   }
+}
+
+function tieredOffset(timestamp: bigint, remote: RemotePart): bigint | undefined {
+  if (timestamp === EARLIEST_LOCAL_TIMESTAMP) return remote.localLogStartOffset
+  if (timestamp !== LATEST_TIERED_TIMESTAMP && timestamp !== EARLIEST_PENDING_UPLOAD_TIMESTAMP)
+    return undefined
+  const last = remote.lastRemoteOffset()
+  return timestamp === LATEST_TIERED_TIMESTAMP || last < 0n ? last : last + 1n
 }
 
 /** The first record at or after `startOffset` with a timestamp of `timestamp` or later. */

@@ -1,0 +1,89 @@
+import type { KafkatsError } from '../errors.ts'
+import { ByteCache } from './byte-cache.ts'
+import { ObjectReader, type ReaderContext } from './object-reader.ts'
+import {
+  keyIn,
+  type Listing,
+  type Pending,
+  REQUESTS_AT_ONCE,
+  splitKey,
+  type Store,
+  type StoredObject,
+} from './store.ts'
+
+/** Room for the windows of two readers that stream. */
+const CACHE_BYTES = 48 * 1024 * 1024
+
+/** An object or a directory of a store. It need not exist. */
+export interface Location {
+  readonly store: CachedStore
+  readonly key: string
+}
+
+/** A store of which each directory is listed only once, and whose objects are read through one cache. */
+export class CachedStore {
+  readonly source: Store
+  readonly #context: ReaderContext
+  readonly #listings = new Map<string, Listing>()
+  readonly #requested = new Map<string, Pending<Listing>>()
+  readonly #readers = new WeakMap<StoredObject, ObjectReader>()
+  /** The parent of the directory that was listed last. */
+  #lastParent: string | undefined
+
+  constructor(source: Store) {
+    this.source = source
+    this.#context = { store: source, cache: new ByteCache(CACHE_BYTES), lastWindowBytes: 0 }
+  }
+
+  /** The first read that has failed. */
+  get failure(): KafkatsError | undefined {
+    return this.#context.failure
+  }
+
+  nameOf(key: string): string {
+    return this.source.nameOf(key)
+  }
+
+  list(dir: string): Listing {
+    let listing = this.#listings.get(dir)
+    if (listing === undefined) {
+      const pending = this.#request(dir)
+      if (this.source.isOverNetwork) this.#listSiblingsAhead(dir)
+      this.#listings.set(dir, (listing = pending()))
+    }
+    return listing
+  }
+
+  /** Undefined if there is no object of that key. */
+  objectAt(key: string): StoredObject | undefined {
+    const { dir, name } = splitKey(key)
+    return this.list(dir).objects.get(name)
+  }
+
+  open(object: StoredObject): ObjectReader {
+    let reader = this.#readers.get(object)
+    if (reader === undefined) {
+      this.#readers.set(object, (reader = new ObjectReader(this.#context, object)))
+    }
+    return reader
+  }
+
+  #request(dir: string): Pending<Listing> {
+    let pending = this.#requested.get(dir)
+    if (pending === undefined) this.#requested.set(dir, (pending = this.source.list(dir)))
+    return pending
+  }
+
+  /** Who lists two directories of one parent goes through all of them, as through the partitions of a log directory. */
+  #listSiblingsAhead(key: string): void {
+    const { dir, name } = splitKey(key)
+    const isSecond = dir === this.#lastParent
+    this.#lastParent = dir
+    if (!isSecond) return
+    const siblings = [...(this.#listings.get(dir)?.directories ?? [])]
+    const next = siblings.indexOf(name) + 1
+    for (const each of siblings.slice(next, next + REQUESTS_AT_ONCE)) {
+      this.#request(keyIn(dir, each))
+    }
+  }
+}

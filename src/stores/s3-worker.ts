@@ -1,0 +1,131 @@
+/** The thread in which the AWS SDK runs, so that the synchronous engine can wait for it. See s3-store.ts. */
+import { GetObjectCommand, paginateListObjectsV2, S3Client } from '@aws-sdk/client-s3'
+import type { Readable } from 'node:stream'
+import { parentPort, workerData } from 'node:worker_threads'
+import { errorCodeOf, messageOf } from '../platform/system-errors.ts'
+import type {
+  S3Failure,
+  S3Listing,
+  S3Outcome,
+  S3Range,
+  S3Request,
+  S3WorkerData,
+} from './s3-messages.ts'
+import type { StoredObject } from './store.ts'
+
+const CONNECT_TIMEOUT_MS = 10_000
+const IDLE_TIMEOUT_MS = 30_000
+const HEARTBEAT_MS = 1000
+/** The SDK repeats a request that fails, but not one whose body breaks off. */
+const BODY_ATTEMPTS = 3
+/** Any region answers with the one that has the bucket, and other servers than AWS seldom have regions. */
+const DEFAULT_REGION = 'us-east-1'
+
+const { bucket, endpoint, port, signal } = workerData as S3WorkerData
+
+// The thread has its own copy of the environment. The warning is about releases of the SDK that kafkats does not use.
+process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] = 'true'
+
+const ownEndpoint =
+  endpoint ?? process.env['AWS_ENDPOINT_URL_S3'] ?? process.env['AWS_ENDPOINT_URL']
+const client = new S3Client({
+  region: await new S3Client().config.region().catch(() => DEFAULT_REGION),
+  ...(endpoint !== undefined && { endpoint }),
+  forcePathStyle: ownEndpoint !== undefined,
+  followRegionRedirects: true,
+  // A checksum of S3 covers a whole object, and ranges are read.
+  responseChecksumValidation: 'WHEN_REQUIRED',
+  requestHandler: { connectionTimeout: CONNECT_TIMEOUT_MS, socketTimeout: IDLE_TIMEOUT_MS },
+})
+
+async function list(prefix: string): Promise<S3Listing> {
+  const objects: StoredObject[] = []
+  const prefixes: string[] = []
+  const pages = paginateListObjectsV2(
+    { client, stopOnSameToken: true },
+    { Bucket: bucket, Prefix: prefix, Delimiter: '/' },
+  )
+  for await (const { Contents = [], CommonPrefixes = [] } of pages) {
+    for (const { Key = '', Size = 0, LastModified, ETag } of Contents) {
+      objects.push({ key: Key, size: Size, mtimeMs: LastModified?.getTime() ?? 0, etag: ETag })
+    }
+    for (const { Prefix = '' } of CommonPrefixes) prefixes.push(Prefix)
+  }
+  return { objects, prefixes }
+}
+
+async function read(key: string, position: number, length: number): Promise<S3Range> {
+  const range = `bytes=${position}-${position + length - 1}`
+  for (let attempt = 1; ; attempt++) {
+    const response = await client.send(
+      new GetObjectCommand({ Bucket: bucket, Key: key, Range: range }),
+    )
+    const { ETag: etag, ContentLength, ContentRange = '' } = response
+    const body = response.Body as Readable
+    const [, start = '0', size = ContentLength] = /(\d+)-\d+\/(\d+)$/.exec(ContentRange) ?? []
+    const facts = { etag, size: size === undefined ? undefined : Number(size) }
+    if (Number(start) !== position || (ContentLength ?? length) !== length) {
+      body.destroy()
+      return { ...facts, bytes: undefined }
+    }
+    try {
+      return { ...facts, bytes: await collect(body, length) }
+    } catch (error) {
+      if (attempt === BODY_ATTEMPTS) throw error
+    }
+  }
+}
+
+async function collect(body: Readable, length: number): Promise<ArrayBuffer> {
+  const bytes = Buffer.allocUnsafeSlow(length)
+  let done = 0
+  const idle = setTimeout(
+    () => body.destroy(new Error('the response has stalled')),
+    IDLE_TIMEOUT_MS,
+  )
+  try {
+    for await (const piece of body as AsyncIterable<Buffer>) {
+      done += piece.copy(bytes, done)
+      idle.refresh()
+    }
+  } finally {
+    clearTimeout(idle)
+  }
+  if (done < length) throw new Error(`the response has ended after ${done} of ${length} bytes`)
+  return bytes.buffer
+}
+
+function failureOf(error: unknown): S3Failure {
+  const { name = 'Error', $metadata } = error as {
+    name?: string
+    $metadata?: { httpStatusCode?: number }
+  }
+  const message = messageOf(error) || (errorCodeOf(error) ?? name)
+  return { name, message, status: $metadata?.httpStatusCode }
+}
+
+async function respond(id: number, request: S3Request): Promise<void> {
+  let outcome: S3Outcome
+  let moved: ArrayBuffer[] = []
+  try {
+    if (request.kind === 'list') outcome = { result: await list(request.prefix) }
+    else {
+      const result = await read(request.key, request.position, request.length)
+      if (result.bytes !== undefined) moved = [result.bytes]
+      outcome = { result }
+    }
+  } catch (error) {
+    outcome = { failure: failureOf(error) }
+  }
+  port.postMessage([id, outcome], moved)
+  wake()
+}
+
+function wake(): void {
+  Atomics.add(signal, 0, 1)
+  Atomics.notify(signal, 0)
+}
+
+port.on('message', ([id, request]: [number, S3Request]) => void respond(id, request))
+setInterval(wake, HEARTBEAT_MS)
+parentPort?.postMessage('ready')
