@@ -179,6 +179,6 @@ function partitionData(target: FetchTarget, result: ReadResult, apiVersion: numb
     records:
       data?.slice === undefined || recordsBytes(result) === 0
         ? NO_BYTES
-        : new FileRecords(data.slice),
+        : (result.records ?? new FileRecords(data.slice)),
   }
 }

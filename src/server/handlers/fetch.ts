@@ -4,7 +4,7 @@ import { ERROR_CODES } from '../../error-codes.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import { FETCH_REQUEST, type FetchRequest } from '../../protocol/messages/fetch-request.ts'
 import { FETCH_RESPONSE, type FetchResponse } from '../../protocol/messages/fetch-response.ts'
-import type { Isolation } from '../../storage/index.ts'
+import { currentMounts, type Isolation } from '../../storage/index.ts'
 import { keptName } from '../long-names.ts'
 import { type ApiHandler, serveApi } from '../network/api-handler.ts'
 import type { RequestContext } from '../network/request-context.ts'
@@ -18,6 +18,7 @@ import {
   readFetch,
 } from '../replicas/fetch-reader.ts'
 import type { FetchContext, FetchTarget } from '../replicas/fetch-session.ts'
+import { readRemoteFetch } from '../replicas/remote-fetch.ts'
 import { failedRead, type ReadResult } from '../replicas/replica-reader.ts'
 import { STEADY_CLOCK } from '../scheduling/clock.ts'
 import { queueIfSlow, waitLanesOf } from '../scheduling/fetch-lanes.ts'
@@ -85,7 +86,10 @@ function* handleFetch(
   // 2. Authorize each partition, and find its log.
   let fetch = yield* resolveFetch(services, request, session, context)
 
-  // 3. Read. Fetches of a log that is slow to read take turns first.
+  // 3. Read. Records from a bucket are waited for, and fetches of a log that is slow to read take turns first.
+  const remote = currentMounts() && (yield* readRemoteFetch(replicas, fetch))
+  if (remote !== undefined)
+    return yield* fetchResponse(services, { fetch, session, context }, remote)
   const turn = queueIfSlow(replicas, fetch, schedule)
   if (turn !== undefined) {
     yield turn

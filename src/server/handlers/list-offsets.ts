@@ -12,7 +12,12 @@ import {
   type ListOffsetsResponse,
   type ListOffsetsTopicResponse,
 } from '../../protocol/messages/list-offsets-response.ts'
-import { LATEST_TIMESTAMP, MAX_TIMESTAMP, type BatchCodecs } from '../../storage/index.ts'
+import {
+  LATEST_TIMESTAMP,
+  MAX_TIMESTAMP,
+  type BatchCodecs,
+  withoutBlocking,
+} from '../../storage/index.ts'
 import { eachInSteps, type Steps } from '../../concurrency/steps.ts'
 import { errorNameOf } from '../replicas/api-error.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
@@ -166,7 +171,7 @@ function* lookup(
     return refused(wanted, apiVersion < 5 ? 'LEADER_NOT_AVAILABLE' : 'OFFSET_NOT_AVAILABLE')
   }
   if (timestamp === LATEST_TIMESTAMP) return found(bound, -1n, leaderEpoch)
-  const place = yield* log.offsetForTimestampInSteps(timestamp, codecs)
+  const place = yield* withoutBlocking(() => log.offsetForTimestampInSteps(timestamp, codecs))
   // A record that the reader's isolation hides is not found; special targets are returned as they are.
   if (place === undefined || (timestamp >= 0n && place.offset >= bound)) return found(-1n, -1n, -1)
   return found(place.offset, place.timestamp, place.leaderEpoch ?? -1)

@@ -1,6 +1,6 @@
-import { KafkatsError } from '../../errors.ts'
-import type { Isolation, Log } from '../../storage/index.ts'
-import type { Steps } from '../../concurrency/steps.ts'
+import { CorruptObjectError, KafkatsError, StoreError } from '../../errors.ts'
+import { currentMounts, type Isolation, type Log, withoutBlocking } from '../../storage/index.ts'
+import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
 import { Semaphore } from '../../concurrency/semaphore.ts'
 import { runInBackground } from '../scheduling/background.ts'
 
@@ -47,6 +47,8 @@ export class BackgroundScans {
   /** Whether aborted transactions can be listed at once. Behind a long transaction a search goes through all that follow. */
   #hasAborts(log: Log): boolean {
     if (this.#surveyed.has(log) || log.segments[0]?.isReadOnly !== true) return true
+    // Of a bucket only the indexes are fetched that a read needs.
+    if (currentMounts() !== undefined) return true
     if (!isShort(this.#survey(log))) this.#begin(log, this.#survey(log))
     return this.#surveyed.has(log)
   }
@@ -72,7 +74,10 @@ export class BackgroundScans {
     if (offset >= log.logEndOffset) return true
     const segment = log.segments.findLast(({ baseOffset }) => baseOffset <= offset)
     if (segment === undefined || isShort(segment.approach(offset))) return true
-    this.#begin(log, walkPast(segment, offset, log.logEndOffset))
+    this.#begin(
+      log,
+      withoutBlocking(() => walkPast(segment, offset, log.logEndOffset)),
+    )
     return false
   }
 
@@ -102,6 +107,28 @@ export function* loadProducers(log: Log): Steps<void> {
     if (!(error instanceof KafkatsError)) throw error
   }
   yield* log.loadProducerState()
+}
+
+/**
+ * Loads the producers of logs in a bucket or an archive before any client is served. A replay cannot be broken off to wait for a
+ * request, and one that a request has ended would leave a wrong last stable offset.
+ *
+ * @throws StoreError, CorruptObjectError
+ */
+export function loadMountedProducers(logs: Iterable<{ readonly log: Log }>): void {
+  for (const { log } of logs) {
+    try {
+      runToCompletion(log.loadProducerState())
+    } catch (error) {
+      // A fetch meets the damage of a batch itself.
+      if (
+        !(error instanceof KafkatsError) ||
+        error instanceof StoreError ||
+        error instanceof CorruptObjectError
+      )
+        throw error
+    }
+  }
 }
 
 /** Goes on to the end, because a consumer's next fetch lies further. */

@@ -1,6 +1,11 @@
 import type { Steps } from '../../concurrency/steps.ts'
 import type { ErrorName } from '../../error-codes.ts'
-import { OffsetOutOfRangeError, StorageIoError } from '../../errors.ts'
+import {
+  OffsetOutOfRangeError,
+  StorageIoError,
+  StoreError,
+  CorruptObjectError,
+} from '../../errors.ts'
 import type { MetadataImage } from '../../internal-topics/metadata/image.ts'
 import type { AppendInfo, BatchCodecs, BatchWorkers, BrokerLogs } from '../../storage/index.ts'
 import { Traffic } from '../metrics/traffic.ts'
@@ -52,6 +57,8 @@ export class ReplicaManager {
   followers: ReadonlyMap<string, Followers> | undefined
   /** Called when reading a partition fails with an I/O error. */
   onReadFailure: (partition: Partition, error: StorageIoError) => void = () => undefined
+  /** Called when a bucket or an archive fails a read, or is damaged. */
+  onRemoteFailure: (partition: Partition, error: Error) => void = () => undefined
   readonly #logs: BrokerLogs
   readonly #image: () => MetadataImage
   readonly #appender: ReplicaAppender
@@ -196,9 +203,17 @@ export class ReplicaManager {
         ? readLog(request)
         : failedRead('NOT_LEADER_OR_FOLLOWER')
     } catch (error) {
-      if (error instanceof StorageIoError) this.onReadFailure(partition, error)
-      return failedRead(errorNameOf(error))
+      return this.failedToRead(partition, error)
     }
+  }
+
+  /** The result of a read that has thrown an error of the engine. Throws any other. */
+  failedToRead(partition: Partition, error: unknown): ReadResult {
+    if (error instanceof StorageIoError) this.onReadFailure(partition, error)
+    if (!(error instanceof StoreError || error instanceof CorruptObjectError))
+      return failedRead(errorNameOf(error))
+    this.onRemoteFailure(partition, error)
+    return failedRead(error instanceof StoreError ? 'KAFKA_STORAGE_ERROR' : 'CORRUPT_MESSAGE')
   }
 
   /**

@@ -24,6 +24,8 @@ export interface ReadResult {
   readonly lastStableOffset: bigint
   readonly logStartOffset: bigint
   readonly data?: FetchData | undefined
+  /** The bytes of the data's slice, if its file has no descriptor to send them from. */
+  readonly records?: Buffer | undefined
   readonly divergingEpoch?: { readonly epoch: number; readonly endOffset: bigint } | undefined
   /** The broker that the consumer should read from instead. The result then has no records. */
   readonly preferredReadReplica?: number | undefined

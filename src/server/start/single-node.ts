@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { createSecureContext } from 'node:tls'
 import { AccessControlList } from '../../internal-topics/metadata/access-control-list.ts'
 import {
+  currentMounts,
   diskFileSystem,
   folderInode,
   LogManager,
@@ -34,6 +35,7 @@ import { planStart } from './plan.ts'
 import { retentionNotes } from './retention.ts'
 import { openRest, runInBackground } from '../scheduling/background.ts'
 import { ProducerIdManager } from '../replicas/producer-id-manager.ts'
+import { loadMountedProducers } from '../replicas/background-scans.ts'
 import { ReplicaManager } from '../replicas/replica-manager.ts'
 import { securityProtocolOf } from '../security/protocol.ts'
 import { checkListener } from '../security/listener-rules.ts'
@@ -147,6 +149,8 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
       }
     }
     const replicas = new ReplicaManager(logs, () => store.image, options.onWritability)
+    replicas.onRemoteFailure = ({ key }, error) => options.onTaskFailure?.(key, error)
+    if (currentMounts() !== undefined) loadMountedProducers(logs.opened.values())
     const producerIds = new ProducerIdManager(store, readOnly ? [] : logs.opened.values())
     const manager = new TopicManager({ metadata: store, logs, replicas, config })
     // As in Kafka a new partition has its leader at once: KafkaJS fails if any partition in an answer has none.

@@ -1,0 +1,55 @@
+import { join } from 'node:path'
+import type { Steps } from '../../concurrency/steps.ts'
+import { readControlRecordType } from '../../records/control-record.ts'
+import {
+  type AbortedTransaction,
+  diskFileSystem,
+  type Log,
+  readSnapshotFile,
+  snapshotFileName,
+} from '../../storage/index.ts'
+
+const BATCHES_PER_STEP = 200
+
+const known = new WeakMap<Log, readonly AbortedTransaction[]>()
+
+/**
+ * The transactions that begin in the remote segments of a log and are aborted in its local ones. A follower of Kafka 4.1.0 that has
+ * begun from the bucket does not know of their beginnings, so its transaction indexes leave them out or have them begin too late.
+ * They are found from the bucket's producer snapshot and the local markers.
+ */
+export function* straddlingAborts(
+  log: Log,
+  localLogStartOffset: bigint,
+): Steps<readonly AbortedTransaction[]> {
+  let aborted = known.get(log)
+  if (aborted === undefined) known.set(log, (aborted = yield* find(log, localLogStartOffset)))
+  return aborted
+}
+
+function* find(log: Log, startOffset: bigint): Steps<AbortedTransaction[]> {
+  const snapshot = join(log.dir, snapshotFileName(startOffset))
+  const producers = diskFileSystem.exists(snapshot)
+    ? readSnapshotFile(diskFileSystem, snapshot)
+    : []
+  const open = new Map(
+    producers.flatMap(({ producerId, currentTxnFirstOffset: first }) =>
+      first < 0n ? [] : [[producerId, first]],
+    ),
+  )
+  const aborted: AbortedTransaction[] = []
+  let count = 0
+  for (const batch of open.size === 0 ? [] : log.batches({ startOffset })) {
+    const { producerId } = batch
+    const firstOffset = batch.isControl ? open.get(producerId) : undefined
+    if (firstOffset !== undefined) {
+      const [marker] = batch.records()
+      if (marker && readControlRecordType(marker.key, batch.place) === 'ABORT')
+        aborted.push({ producerId, firstOffset })
+      open.delete(producerId)
+    }
+    if (open.size === 0) break
+    if (++count % BATCHES_PER_STEP === 0) yield
+  }
+  return aborted
+}
