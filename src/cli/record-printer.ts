@@ -57,9 +57,9 @@ export class RecordPrinter {
         if (selection.follow === true) await this.#follow(pass, source)
         else await this.#toEnd(pass, source)
       } catch (error) {
-        if (!isDamage(error)) throw error
         // After what was printed so far.
         await this.#output.flush()
+        if (!isDamage(error)) throw error
         onError(error)
       } finally {
         pass.close()

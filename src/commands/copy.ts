@@ -1,6 +1,8 @@
 import { Args, Flags } from '@oclif/core'
 import { AppendCommand, type AppendResult } from '../cli/base/append-command.ts'
 import { EXIT } from '../cli/base/base-command.ts'
+import { type CommandLine, type Reading, recordReading } from '../cli/base/path-mounts.ts'
+import { ReadingCommand } from '../cli/base/reading-command.ts'
 import { folderOptionsOf, topicOptionsOf, writeFlags } from '../cli/flags/append.ts'
 import { clusterFlags, clusterTargetOf } from '../cli/flags/cluster.ts'
 import { nowOf, sizeFlag } from '../cli/flags/common.ts'
@@ -16,6 +18,7 @@ import { COMPRESSION_TYPES } from '../records/compression.ts'
 import { copyText } from '../render/copy-text.ts'
 
 export default class Copy extends AppendCommand<AppendResult | readonly CopiedPartition[]> {
+  static override baseFlags = ReadingCommand.baseFlags
   static override enableJsonFlag = true
   static override summary = 'Copy partitions, with other compression, segments or partitions.'
   static override description = `Copies partitions to a new directory. Offsets, leader epochs, timestamps, producers and transaction \
@@ -62,6 +65,11 @@ root, the one of that name is copied.`
     'skip-damaged': rangeFlags['skip-damaged'],
     ...writeFlags,
     ...clusterFlags,
+  }
+
+  protected override readingOf(line: CommandLine): Reading {
+    const hasDestination = line.flags['bootstrap-server'] === undefined
+    return { ...recordReading(line), sourceCount: line.argv.length - Number(hasDestination) }
   }
 
   override async run(): Promise<AppendResult | readonly CopiedPartition[]> {

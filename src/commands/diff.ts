@@ -1,5 +1,6 @@
 import { Args } from '@oclif/core'
-import { BaseCommand, EXIT } from '../cli/base/base-command.ts'
+import { EXIT } from '../cli/base/base-command.ts'
+import { ReadingCommand } from '../cli/base/reading-command.ts'
 import { errorToJson } from '../cli/errors.ts'
 import { runWalk, startProgress } from '../cli/progress.ts'
 import { InvalidArgumentError } from '../errors.ts'
@@ -23,7 +24,7 @@ import type { PartitionError } from '../operations/error-json.ts'
 
 type DiffResult = ReplicaDiff | readonly (PartitionDiff | PartitionError)[]
 
-export default class Diff extends BaseCommand<DiffResult> {
+export default class Diff extends ReadingCommand<DiffResult> {
   static override summary = 'Compare two replicas of a partition, or two log directories.'
   static override description = `Compares the batches of two partition directories in offset order, byte by byte, leader \
 epochs included. Segment boundaries make no difference. In a log directory, offsets below the log start \

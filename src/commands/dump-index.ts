@@ -1,5 +1,6 @@
 import { Args, Flags } from '@oclif/core'
-import { BaseCommand, EXIT } from '../cli/base/base-command.ts'
+import { EXIT } from '../cli/base/base-command.ts'
+import { ReadingCommand } from '../cli/base/reading-command.ts'
 import { Output } from '../cli/output.ts'
 import { yieldToEventLoop } from '../cli/progress.ts'
 import { dumpFile } from '../operations/dump/file.ts'
@@ -13,7 +14,7 @@ import { diskFileSystem as fs } from '../storage/index.ts'
 
 type Format = 'text' | 'kafka' | 'ndjson'
 
-export default class DumpIndex extends BaseCommand {
+export default class DumpIndex extends ReadingCommand {
   static override summary = 'Print the indexes of a segment side by side.'
   static override description = `Shows what the sparse indexes of a segment contain and where they point into the log: a \
 picture with a cell for each part of it, and the entries by offset. The command is read-only.

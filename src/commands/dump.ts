@@ -1,6 +1,7 @@
 import { dirname, resolve } from 'node:path'
 import { Args, Flags } from '@oclif/core'
-import { BaseCommand } from '../cli/base/base-command.ts'
+import { type CommandLine, type Reading, recordReading } from '../cli/base/path-mounts.ts'
+import { ReadingCommand } from '../cli/base/reading-command.ts'
 import { encodingFlags, encodingsOf, kafkaVersionFlag, sizeFlag } from '../cli/flags/common.ts'
 import { decoderFlag } from '../cli/flags/decoder.ts'
 import { Output } from '../cli/output.ts'
@@ -15,7 +16,7 @@ import { dataRootOf, diskFileSystem, dumpRulesOf, hasLiveWriter } from '../stora
 
 const FORMATS = { text: textFormat, kafka: kafkaFormat, ndjson: ndjsonFormat } as const
 
-export default class Dump extends BaseCommand {
+export default class Dump extends ReadingCommand {
   static override summary = 'Print the content of a log, index, snapshot or checkpoint.'
   static override description = `Prints every batch of a log with its header, every entry of an index, every producer of a \
 snapshot. The name of a file determines its kind; what compaction or deletion left (.deleted, \
@@ -81,6 +82,10 @@ a type that a newer Kafka writes is printed as bytes.`
   }
 
   #output = new Output('text')
+
+  protected override readingOf(line: CommandLine): Reading {
+    return recordReading(line)
+  }
 
   override async run(): Promise<void> {
     const { argv, flags } = await this.parse(Dump)

@@ -1,5 +1,7 @@
 import { Flags } from '@oclif/core'
-import { BaseCommand, EXIT } from '../cli/base/base-command.ts'
+import { EXIT } from '../cli/base/base-command.ts'
+import { type CommandLine, type Reading, recordReading } from '../cli/base/path-mounts.ts'
+import { ReadingCommand } from '../cli/base/reading-command.ts'
 import { withSkipHint } from '../cli/errors.ts'
 import { clusterFlags, clusterTargetOf, needOneTarget } from '../cli/flags/cluster.ts'
 import { columnFlags, columnsOf } from '../cli/flags/columns.ts'
@@ -30,7 +32,7 @@ function withOutputHint(error: Error): Error {
   return Object.assign(error, { hint: `--output ${shellQuoted(file)} writes to it` })
 }
 
-export default class Export extends BaseCommand<ExportResult | undefined> {
+export default class Export extends ReadingCommand<ExportResult | undefined> {
   static override enableJsonFlag = true
   static override summary = 'Write records to a Parquet, CSV, TSV or JSON file.'
   static override description = `Writes the records of a partition, of all partitions of a log directory in turn, or of a topic of a \
@@ -87,6 +89,10 @@ before it, leaves FILE.partial, and exits with status 3; --skip-damaged continue
   #noteUncommitted(records: number | null): void {
     const text = uncommittedNote(records)
     if (text !== undefined) this.note(text)
+  }
+
+  protected override readingOf(line: CommandLine): Reading {
+    return { ...recordReading(line), topic: line.flags['topic'] as string | undefined }
   }
 
   override async run(): Promise<ExportResult | undefined> {

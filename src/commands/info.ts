@@ -1,10 +1,11 @@
 import { Args } from '@oclif/core'
-import { BaseCommand, EXIT } from '../cli/base/base-command.ts'
+import { EXIT } from '../cli/base/base-command.ts'
+import { ReadingCommand } from '../cli/base/reading-command.ts'
 import { info } from '../operations/library/info.ts'
 import type { CheckedInfo } from '../operations/summary/info.ts'
 import { infoText } from '../render/summary/info.ts'
 
-export default class Info extends BaseCommand<CheckedInfo> {
+export default class Info extends ReadingCommand<CheckedInfo> {
   static override summary = 'Say what a path is, what is wrong with it, and what to ask next.'
   static override description = `One screen for any path: a log directory, a partition directory, or one of their files. It says which \
 cluster and which metadata.version the directory belongs to, whether it was closed cleanly, what is in it, and which \

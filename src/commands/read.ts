@@ -1,5 +1,7 @@
 import { Flags } from '@oclif/core'
-import { BaseCommand, EXIT } from '../cli/base/base-command.ts'
+import { EXIT } from '../cli/base/base-command.ts'
+import { type CommandLine, type Reading, recordReading } from '../cli/base/path-mounts.ts'
+import { ReadingCommand } from '../cli/base/reading-command.ts'
 import { withSkipHint } from '../cli/errors.ts'
 import { clusterFlags, clusterTargetOf, needOneTarget } from '../cli/flags/cluster.ts'
 import { encodingFlags, encodingsOf } from '../cli/flags/common.ts'
@@ -18,7 +20,7 @@ import type { PartitionName } from '../operations/read/record-pass.ts'
 import { namesList, type RecordSource } from '../operations/read/record-source.ts'
 import { RECORD_FORMATS, recordFormat, type RecordFormat } from '../render/record-format.ts'
 
-export default class Read extends BaseCommand {
+export default class Read extends ReadingCommand {
   static override summary = 'Print the records of a partition.'
   static override description = `Prints records in offset order from the log start to the log end; in a log directory the log start is \
 that of its checkpoint. PATH may also be a segment (.log), or a log directory for all its partitions. \
@@ -85,6 +87,13 @@ The flags of kcat and Kafka's tools work too: -b, -t, -p, -o, -c, -e, -J, -f TEM
     ...decoderFlags,
     ...encodingFlags,
     ...clusterFlags,
+  }
+
+  protected override readingOf(line: CommandLine): Reading {
+    const { topic, timestamp, last, 'max-records': most } = line.flags
+    // A search by time needs the manifests of all earlier segments anyway.
+    const readsLittle = (most ?? last) !== undefined && timestamp === undefined
+    return { ...recordReading(line), topic: topic as string | undefined, readsLittle }
   }
 
   override async run(): Promise<void> {

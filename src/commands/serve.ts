@@ -2,6 +2,8 @@ import { Args } from '@oclif/core'
 import { realpathSync, rmSync, statSync } from 'node:fs'
 import { isAbsolute } from 'node:path'
 import { BaseCommand, EXIT } from '../cli/base/base-command.ts'
+import type { CommandLine, Reading } from '../cli/base/path-mounts.ts'
+import { ReadingCommand } from '../cli/base/reading-command.ts'
 import { splitAtDashes } from '../cli/child-command.ts'
 import { reasonOf } from '../cli/errors.ts'
 import { DEFAULT_LISTEN, FREE_PORT, serveFlags } from '../cli/flags/serve.ts'
@@ -11,6 +13,7 @@ import { runServed } from '../cli/serve/run.ts'
 import { type ServeFlags, settingsOf } from '../cli/serve/settings.ts'
 import { keepHeapSmall } from '../cli/serve/heap.ts'
 import { startServed } from '../cli/serve/start.ts'
+import { InvalidArgumentError } from '../errors.ts'
 import { partitionsIn, requireDataRoot } from '../operations/locate/data-root.ts'
 import { adoptionText } from '../render/adoption.ts'
 import { openedLines } from '../render/opened-logs.ts'
@@ -20,6 +23,7 @@ import { printText } from '../cli/terminal.ts'
 const READABLE_BY_OTHERS = 0o077
 
 export default class Serve extends BaseCommand {
+  static override baseFlags = ReadingCommand.baseFlags
   static override summary = 'Serve a log directory to Kafka clients.'
   static override description = `Answers Kafka's protocol over the partitions of a directory, which is created if it is \
 missing: produce and fetch, topics, consumer groups, idempotent and transactional producers. Topics, \
@@ -86,7 +90,16 @@ verifier instead of the password.`
   }
   static override flags = serveFlags
 
+  protected override readonly outlivesFailures = true
   #hasStarted = false
+
+  protected override readingOf({ argv, flags }: CommandLine): Reading | undefined {
+    if (flags['read-only'] === true) return { sourceCount: argv.length, skipsDamage: false }
+    if (flags['remote'] === undefined) return undefined
+    throw new InvalidArgumentError(
+      '--remote needs --read-only, because kafkats does not write to tiered storage',
+    )
+  }
 
   override async run(): Promise<void> {
     keepDebuggerClosed()

@@ -1,6 +1,7 @@
 import { Args, Flags } from '@oclif/core'
 import { join } from 'node:path'
-import { BaseCommand, EXIT } from '../cli/base/base-command.ts'
+import { EXIT } from '../cli/base/base-command.ts'
+import { ReadingCommand } from '../cli/base/reading-command.ts'
 import { findingsText } from '../render/findings-text.ts'
 import { stringify } from '../render/json.ts'
 import { Output } from '../cli/output.ts'
@@ -13,7 +14,7 @@ import type { Progress } from '../operations/library/operation.ts'
 import { verify, type VerifyResult } from '../operations/library/verify.ts'
 import { diskFileSystem, isDataRoot } from '../storage/index.ts'
 
-export default class Verify extends BaseCommand<VerifyResult> {
+export default class Verify extends ReadingCommand<VerifyResult> {
   static override summary = 'Check bytes, checksums and all relations between files.'
   static override description = `Reads each log once and checks its indexes, snapshots, transaction indexes, leader \
 epochs and the checkpoints of the log directory against it. It continues after damage to report what is \
@@ -73,6 +74,10 @@ docs/verify.md lists all findings.`
     }),
   }
 
+  protected override onDamagedObject(): void {
+    // It becomes a finding when the buckets are checked.
+  }
+
   async run(): Promise<VerifyResult> {
     const { argv, flags } = await this.parse(Verify)
     const paths = argv as string[]
@@ -97,7 +102,17 @@ docs/verify.md lists all findings.`
     let result: VerifyResult
     try {
       const { signal } = readerGone
-      result = await verify(paths, { deep, threads, failOn, takeFinding, onProgress, signal })
+      const buckets =
+        this.mounted && (await import('../operations/verify/bucket.ts')).bucketChecks(this.mounted)
+      result = await verify(paths, {
+        deep,
+        threads,
+        failOn,
+        takeFinding,
+        onProgress,
+        signal,
+        buckets,
+      })
     } catch (error) {
       if (!readerGone.signal.aborted) throw error
       result = NOTHING

@@ -12,7 +12,7 @@ import { REMOTE_HINT } from '../internal-topics/placement/notes.ts'
 
 /**
  * What `verify` finds. A code is an id of the list of invariants (L log file, I indexes, X transaction indexes,
- * S snapshots, E leader epochs, N names and segments, K checkpoints and directories) with a readable name; it is stable.
+ * S snapshots, E leader epochs, N names and segments, K checkpoints and directories, R remote storage) with a readable name; it is stable.
  *
  *   fatal    a broker does not start on this, or takes the log directory offline
  *   error    bytes or records are lost, or contradict each other
@@ -223,6 +223,11 @@ export const FINDING_KINDS = {
   'K28-expired': info(EXPIRY_HINT),
   'K29-remote-not-checked': info(REMOTE_HINT),
   'K30-other-directory': info('name all log directories of the node, to check them together'),
+  'R1-remote-gap': error(),
+  'R2-damaged-object': error(),
+  'R3-unused-objects': info(
+    'they cost money and are not read; delete them only after a check against a current log directory',
+  ),
 } as const satisfies Readonly<Record<string, Kind>>
 
 export type FindingCode = keyof typeof FINDING_KINDS

@@ -1,4 +1,8 @@
+import { once } from 'node:events'
 import { accessSync, constants, statfsSync } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { useDummyAws } from './remote/dummy-aws.ts'
 
 /** Where Linux keeps files in memory. */
 const IN_MEMORY = '/dev/shm'
@@ -6,9 +10,18 @@ const IN_MEMORY = '/dev/shm'
 const NEEDED_BYTES = 8 * 2 ** 30
 
 /** Before all tests. */
-export function setup(): void {
+export async function setup(): Promise<() => void> {
   drawSeed()
   if (process.env['TMPDIR'] === undefined && hasRoomInMemory()) process.env['TMPDIR'] = IN_MEMORY
+  return confineAwsSdk()
+}
+
+/** Whatever path a test passes, the AWS SDK finds no real credentials, and no other server than one here that denies everything. */
+async function confineAwsSdk(): Promise<() => void> {
+  const server = createServer((_, response) => response.writeHead(403).end())
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  useDummyAws(`http://127.0.0.1:${(server.address() as AddressInfo).port}`)
+  return () => server.close().closeAllConnections()
 }
 
 /** Without SEED in the environment every run has inputs of its own, and says which. */

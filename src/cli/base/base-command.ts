@@ -15,6 +15,9 @@ import { printNote } from '../note.ts'
 import { guardStandardStreams, wantsColor } from '../output.ts'
 import { absentPartitionNotes, remoteOffsetNotes } from '../../operations/locate/left-out.ts'
 import type { TopicChoice } from '../../operations/read/record-source.ts'
+import type { CorruptObjectError } from '../../errors.ts'
+import type { MountedPaths } from '../../operations/mount/mounted-paths.ts'
+import { type CommandLine, mountPaths, type Reading, refuseStores } from './path-mounts.ts'
 import { printText } from '../terminal.ts'
 import { foreignFlagHint } from '../flags/foreign.ts'
 import { parserWords } from '../flags/typed-words.ts'
@@ -34,6 +37,20 @@ export abstract class BaseCommand<T = void> extends Command {
 
   #worst: ExitStatus = EXIT.ok
 
+  /** The buckets and archives behind the paths, from `parse` on; undefined if all paths are on the disk. */
+  protected mounted: MountedPaths | undefined
+
+  /** A server reports a failed read to the client that it concerns, and still ends well. */
+  protected readonly outlivesFailures: boolean = false
+
+  /** How the command reads buckets and archives. Without an override it refuses them. */
+  protected readingOf?(line: CommandLine): Reading | undefined
+
+  /** Takes the damage of an object that reading continues after. */
+  protected onDamagedObject(error: CorruptObjectError): void {
+    this.reportError(error)
+  }
+
   /** The process ends with the worst status that was set. This does not end the command. */
   protected setExitStatus(status: ExitStatus): void {
     this.#worst = Math.max(this.#worst, status) as ExitStatus
@@ -48,7 +65,7 @@ export abstract class BaseCommand<T = void> extends Command {
   /** Shows an error on stderr and sets the exit status, for a command that has more to do or has printed already. */
   protected reportError(error: unknown, status = this.exitStatusOf(error)): void {
     this.setExitStatus(status)
-    this.#printError(error)
+    this.#printError(this.mounted?.shownError(error) ?? error)
   }
 
   /** Whether to colour stdout. */
@@ -65,12 +82,12 @@ export abstract class BaseCommand<T = void> extends Command {
   /** Prints text on stdout, and nothing with `--json`. Adds a newline if it is missing. */
   protected print(text: string): void {
     if (this.jsonEnabled()) return
-    printText('stdout', text, this.color)
+    printText('stdout', this.#shown(text), this.color)
   }
 
   /** A note on stderr: something that the user should know and that is not an error. */
   protected note(text: string): void {
-    printNote(text)
+    printNote(this.#shown(text))
   }
 
   /** Notes which files beside the logs are damaged, for a command that does without them. */
@@ -89,7 +106,7 @@ export abstract class BaseCommand<T = void> extends Command {
     for (const text of remoteOffsetNotes(paths)) this.note(text)
   }
 
-  protected override parse<
+  protected override async parse<
     F extends Interfaces.OutputFlags<Interfaces.FlagInput>,
     B extends Interfaces.OutputFlags<Interfaces.FlagInput>,
     A extends Interfaces.OutputArgs<Interfaces.ArgInput>,
@@ -99,7 +116,7 @@ export abstract class BaseCommand<T = void> extends Command {
   ): Promise<Interfaces.ParserOutput<F, B, A>> {
     // oclif spreads the class and so loses what it inherits from a base of several commands.
     const { flags, baseFlags, args, strict, enableJsonFlag } = options
-    return super.parse(
+    const parsed = await super.parse(
       {
         ...options,
         ...(flags !== undefined && { flags }),
@@ -110,6 +127,28 @@ export abstract class BaseCommand<T = void> extends Command {
       },
       parserWords(argv, { id: this.id ?? '', flags: { ...flags } }),
     )
+    const reading = this.readingOf?.(parsed)
+    refuseStores(parsed, { args, flags }, reading?.sourceCount ?? 0)
+    if (reading !== undefined) {
+      this.mounted = await mountPaths(parsed, reading, {
+        onNote: (text) => this.note(text),
+        onDamage: (error) => this.onDamagedObject(error),
+      })
+    }
+    return parsed
+  }
+
+  protected override finally(error: Error | undefined): Promise<unknown> {
+    // Readers do without a side file that they cannot read, but here the file may be intact and its content matter.
+    const failure = this.mounted?.failure
+    if (failure !== undefined && this.#worst === EXIT.ok && !this.outlivesFailures)
+      this.reportError(failure)
+    this.mounted?.close()
+    return super.finally(error) as Promise<unknown>
+  }
+
+  #shown(text: string): string {
+    return this.mounted?.shown(text) ?? text
   }
 
   protected override init(): Promise<unknown> {
@@ -119,6 +158,7 @@ export abstract class BaseCommand<T = void> extends Command {
 
   protected override catch(error: Error): Promise<void> {
     if (error instanceof Errors.ExitError) return Promise.reject(error)
+    this.mounted?.shownError(error)
     if (!this.parsed && exitStatusFor(error) === EXIT.usage) this.#addUsageHint(error)
     const hint = addressHint(error, { ...this.ctor.flags })
     if (hint !== undefined) Object.assign(error, { hint })
@@ -137,7 +177,7 @@ export abstract class BaseCommand<T = void> extends Command {
   }
 
   protected override logJson(json: unknown): void {
-    printText('stdout', stringify(json, 2))
+    printText('stdout', this.#shown(stringify(json, 2)))
   }
 
   #addUsageHint(error: Error & { hint?: string }): void {

@@ -1,6 +1,6 @@
 import { Args, type Interfaces } from '@oclif/core'
 import { namesList, type TopicChoice } from '../../operations/read/record-source.ts'
-import { BaseCommand } from './base-command.ts'
+import { ReadingCommand } from './reading-command.ts'
 import { errorToJson } from '../errors.ts'
 import { escapeLine } from '../../text/escape.ts'
 import type { ErrorJson, PartitionError } from '../../operations/error-json.ts'
@@ -23,7 +23,7 @@ export const partitionArgs = {
  * A read-only command over partitions. `--json` prints the result itself for one partition directory, and a list of results
  * with their names for a log directory or several paths: the shape depends on what is named, not on what is found.
  */
-export abstract class PartitionsCommand<R, Named> extends BaseCommand<
+export abstract class PartitionsCommand<R, Named> extends ReadingCommand<
   R | readonly (Named | PartitionError)[]
 > {
   static override enableJsonFlag = true

@@ -1,11 +1,11 @@
 import type { KafkatsError } from '../../errors.ts'
 import type { SummaryOptions } from '../../operations/library/operation.ts'
 import { type NodePaths, notedNodeAt } from '../../operations/locate/nodes.ts'
-import { BaseCommand } from './base-command.ts'
+import { ReadingCommand } from './reading-command.ts'
 import { withProgress } from '../progress.ts'
 
 /** A command that looks at the log directories of a node and at its metadata. */
-export abstract class RootCommand<T> extends BaseCommand<T> {
+export abstract class RootCommand<T> extends ReadingCommand<T> {
   /** The log directories at paths. Notes which files are damaged and done without. Throws InvalidArgumentError for other paths. */
   protected nodeAt(paths: readonly string[]): NodePaths {
     return notedNodeAt(paths, (text) => this.note(text))

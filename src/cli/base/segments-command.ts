@@ -2,7 +2,7 @@ import { Args } from '@oclif/core'
 import { dirname, resolve } from 'node:path'
 import type { KafkatsError } from '../../errors.ts'
 import type { SegmentFiles } from '../../operations/locate/segment-files.ts'
-import { BaseCommand } from './base-command.ts'
+import { ReadingCommand } from './reading-command.ts'
 
 /** The segments that a command line names. */
 export interface NamedSegments {
@@ -15,7 +15,7 @@ export interface NamedSegments {
  * A read-only command that sums up segments. `--json` prints the result itself for one partition directory or file, and a
  * list of results for a log directory or several paths: the shape depends on what is named, not on what is found.
  */
-export abstract class SegmentsCommand<R, Named> extends BaseCommand<R | readonly Named[]> {
+export abstract class SegmentsCommand<R, Named> extends ReadingCommand<R | readonly Named[]> {
   static override enableJsonFlag = true
   static override strict = false
   static override args = {

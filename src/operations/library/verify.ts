@@ -2,6 +2,7 @@ import { availableParallelism } from 'node:os'
 import { diskFileSystem } from '../../storage/index.ts'
 import { type Finding, isAtLeast } from '../finding.ts'
 import { THREADS_FROM_BYTES } from '../parallel/chunks.ts'
+import type { BucketChecks } from '../verify/bucket.ts'
 import { bytesToVerify } from '../verify/plan.ts'
 import { verify as verifyInThisThread, type VerifyTotals } from '../verify/run.ts'
 import { verifyInThreads } from '../verify/threads.ts'
@@ -19,6 +20,11 @@ export interface VerifyOptions extends OperationOptions {
    * @internal
    */
   readonly takeFinding?: (finding: Finding) => Promise<void> | undefined
+  /**
+   * For the buckets and archives that the command line has mounted.
+   * @internal
+   */
+  readonly buckets?: BucketChecks | undefined
 }
 
 export interface VerifyResult extends VerifyTotals {
@@ -37,11 +43,12 @@ export async function verify(
   options: VerifyOptions = {},
 ): Promise<VerifyResult> {
   const paths = pathsOf(path)
-  const { deep = false, failOn = 'error', takeFinding } = options
+  const { deep = false, failOn = 'error', takeFinding, buckets } = options
   const findings: Finding[] = []
   let ok = true
   let taken: Promise<void> | undefined
-  const onFinding = (finding: Finding): void => {
+  const onFinding = (found: Finding): void => {
+    const finding = buckets?.shown(found) ?? found
     if (isAtLeast(finding.severity, failOn)) ok = false
     if (takeFinding === undefined) findings.push(finding)
     else taken = takeFinding(finding) ?? taken
@@ -55,5 +62,12 @@ export async function verify(
       ? verifyInThreads(paths, { deep, onFinding, threads })
       : verifyInThisThread(paths, { fileSystem: diskFileSystem, deep, onFinding })
   const totals = await walkToEnd(walk, { ...options, totalBytes, ready: () => taken })
+  if (buckets !== undefined) {
+    await walkToEnd(buckets.verify({ deep, onFinding }), {
+      signal: options.signal,
+      totalBytes,
+      ready: () => taken,
+    })
+  }
   return { ok, ...totals, seconds: Math.round(performance.now() - startedAt) / 1000, findings }
 }

@@ -1,5 +1,11 @@
 import { NotAPartitionError } from '../../errors.ts'
-import { diskFileSystem, type FileSystem, Log, parseFileName } from '../../storage/index.ts'
+import {
+  currentMounts,
+  diskFileSystem,
+  type FileSystem,
+  Log,
+  parseFileName,
+} from '../../storage/index.ts'
 import {
   currentPartitions,
   needLog,
@@ -44,7 +50,8 @@ export function openToInspect(partition: PartitionPath, fs: FileSystem = diskFil
   const log = Log.open(partition.dir, {
     fs,
     readOnly: true,
-    logStartOffset: state?.logStartOffset,
+    logStartOffset:
+      state?.logStartOffset ?? currentMounts()?.remotePartOf(partition.dir)?.logStartOffset,
     isTiered: remoteOffsetsOf(partition.node, partition.dir) !== undefined,
     highWatermark: 'manual',
     // Expiry depends on the clock, and would drop every producer of a log that is a day old.

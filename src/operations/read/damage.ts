@@ -1,6 +1,7 @@
 import {
   CompressionFailedError,
   CorruptBatchError,
+  CorruptObjectError,
   InvalidRecordError,
   type KafkatsError,
   UnsupportedCompressionError,
@@ -10,6 +11,7 @@ import {
 export function isDamage(error: unknown): error is KafkatsError {
   return (
     error instanceof CorruptBatchError ||
+    error instanceof CorruptObjectError ||
     error instanceof InvalidRecordError ||
     error instanceof CompressionFailedError ||
     error instanceof UnsupportedCompressionError

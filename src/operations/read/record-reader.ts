@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import { CorruptIndexError, CorruptSnapshotError, OffsetOutOfRangeError } from '../../errors.ts'
 import { MAX_OFFSET_DELTA } from '../../records/layout.ts'
 import {
+  currentMounts,
   diskFileSystem,
   type FileSystem,
   findOffsetByTimestamp,
@@ -11,6 +12,7 @@ import {
   parseFileName,
   type ProducerSnapshotEntry,
   readSnapshotFile,
+  type RemotePart,
   RenamingFileSystem,
   type SegmentContext,
   SNAPSHOT_SUFFIX,
@@ -23,6 +25,7 @@ import {
   readOnlyContext,
 } from '../scan/partition-walk.ts'
 import { isDamage } from './damage.ts'
+import { IndexedAborts } from './indexed-aborts.ts'
 import { startOfLastRecords } from './last-records.ts'
 import { RecordPass, type Selection } from './record-pass.ts'
 import type { LogSearch, SearchThreads } from './search-threads.ts'
@@ -69,8 +72,12 @@ export class RecordReader {
     const walker = new PartitionWalk(this.#context, { read: 'headers', startOffset: 0n })
     walker.close()
     const first = this.#bases[0] ?? 0n
-    const { logStartOffset = first } = options
+    const { logStartOffset = this.#remotePart?.logStartOffset ?? first } = options
     this.logStartOffset = logStartOffset > first ? logStartOffset : first
+  }
+
+  get #remotePart(): RemotePart | undefined {
+    return this.#options.fs === undefined ? currentMounts()?.remotePartOf(this.dir) : undefined
   }
 
   get #bases(): readonly bigint[] {
@@ -245,7 +252,8 @@ export class RecordReader {
     const { filter, startTimestamp, endTimestamp, control, maxDecompressedBytes } = selection
     if (threads === undefined || filter === undefined) return undefined
     // Threads open files by their names on the disk.
-    if (this.#context.fs instanceof RenamingFileSystem) return undefined
+    if (this.#context.fs instanceof RenamingFileSystem || currentMounts() !== undefined)
+      return undefined
     const bases = this.#bases
     const first = bases.findLast((base) => base <= startOffset) ?? 0n
     const logs = bases
@@ -280,11 +288,18 @@ export class RecordReader {
   #trackerWalker(
     startOffset: bigint,
     follow: boolean,
-  ): { readonly walker: PartitionWalk; readonly producers: readonly ProducerSnapshotEntry[] } {
-    const { from, producers } = this.#newestSnapshot(startOffset)
+  ): ConstructorParameters<typeof TransactionView>[0] {
+    // Segments that take requests are not walked twice: their transaction indexes are believed.
+    const remoteEnd =
+      this.#remotePart?.localLogStartOffset ??
+      (currentMounts()?.isOverNetwork(this.dir) === true ? this.highWatermark : 0n)
+    const { from, producers } = this.#newestSnapshot(
+      remoteEnd > startOffset ? remoteEnd : startOffset,
+    )
     return {
       walker: new PartitionWalk(this.#context, { read: 'headers', startOffset: from, follow }),
       producers,
+      before: from > startOffset ? new IndexedAborts(this.#context, from) : undefined,
     }
   }
 

@@ -1,6 +1,12 @@
 import { join } from 'node:path'
 import { InvalidArgumentError, OffsetOutOfRangeError } from '../../errors.ts'
-import { diskFileSystem, hasLiveWriter, LOG_SUFFIX, offsetOfFileName } from '../../storage/index.ts'
+import {
+  currentMounts,
+  diskFileSystem,
+  hasLiveWriter,
+  LOG_SUFFIX,
+  offsetOfFileName,
+} from '../../storage/index.ts'
 import {
   currentPartitions,
   needLog,
@@ -12,6 +18,7 @@ import {
 import type { PartitionName, ReadEvent, Selection, SourcePass } from './record-pass.ts'
 import { FollowedFolder, type OpenedPass } from './followed-folder.ts'
 import { RecordReader } from './record-reader.ts'
+import { reopeningPass } from './reopening-pass.ts'
 import type { SearchThreads } from './search-threads.ts'
 import { remoteOffsetsOf, type Tiering } from '../../internal-topics/placement/tiering.ts'
 import { REMOTE_HINT, remoteOffsetsText } from '../../internal-topics/placement/notes.ts'
@@ -130,6 +137,8 @@ function folderSource(
     partition: partition.partition,
     open: (selection) => {
       const folder = { partition, segment, threads }
+      if (currentMounts() !== undefined)
+        return reopeningPass((offset) => openFolder(folder, selection, offset))
       if (selection.follow !== true) return openFolder(folder, selection).pass
       return new FollowedFolder(dir, (startOffset) => openFolder(folder, selection, startOffset))
     },

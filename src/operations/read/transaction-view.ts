@@ -2,22 +2,27 @@ import type { Batch } from '../../records/batch.ts'
 import type { ProducerSnapshotEntry } from '../../storage/index.ts'
 import type { PartitionWalk } from '../scan/partition-walk.ts'
 import { isDamage } from './damage.ts'
+import type { IndexedAborts } from './indexed-aborts.ts'
 import { TransactionTracker } from './transaction-tracker.ts'
 
 /** The transactions of a partition as far as they have been decided, kept up to date from its own walk. */
 export class TransactionView {
   readonly #walker: PartitionWalk
   readonly #tracker: TransactionTracker
+  readonly #before: IndexedAborts | undefined
   lastStableOffset: bigint
 
   constructor(
     start: {
       readonly walker: PartitionWalk
       readonly producers: readonly ProducerSnapshotEntry[]
+      /** For the batches before the walk, if it begins later than the reader does. */
+      readonly before?: IndexedAborts | undefined
     },
     highWatermark: bigint,
   ) {
     this.#walker = start.walker
+    this.#before = start.before
     this.#tracker = new TransactionTracker(highWatermark, start.producers)
     this.#observe()
     this.lastStableOffset = this.#tracker.lastStableOffset
@@ -45,11 +50,11 @@ export class TransactionView {
   }
 
   isAborted(batch: Batch): boolean {
-    return this.#tracker.isAborted(batch)
+    return this.#tracker.isAborted(batch) || this.#before?.isAborted(batch) === true
   }
 
   isCommitted(batch: Batch): boolean {
-    return this.#tracker.isCommitted(batch)
+    return this.#tracker.isCommitted(batch) && this.#before?.isAborted(batch) !== true
   }
 
   close(): void {

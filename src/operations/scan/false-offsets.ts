@@ -8,6 +8,7 @@ import {
   RECORD_BATCH_OVERHEAD,
   SIZE_POSITION,
 } from '../../records/layout.ts'
+import { CorruptObjectError } from '../../errors.ts'
 import { MAX_INT64 } from '../../bytes/limits.ts'
 import {
   type FileSystem,
@@ -102,9 +103,15 @@ export class LaterBatches {
   /** Makes sure that enough batches of a log are known, if it has them. */
   #fill(log: number, run: Run): void {
     if (run.isStopped || run.batches.length >= MAX_BATCHES) return
-    const file = this.#file(log)
-    const size = file.size()
-    while (run.batches.length < GROUP_BATCHES && readNext(log, file, size, run));
+    try {
+      const file = this.#file(log)
+      const size = file.size()
+      while (run.batches.length < GROUP_BATCHES && readNext(log, file, size, run));
+    } catch (error) {
+      // The walk reports a damaged object when it gets there.
+      if (!(error instanceof CorruptObjectError)) throw error
+      run.isStopped = true
+    }
     // Of a log that is being written the same bytes may be a batch soon.
     if (run.isStopped) this.close()
   }

@@ -9,6 +9,7 @@ import type { Batch } from '../../records/batch.ts'
 import { MAX_INT64 } from '../../bytes/limits.ts'
 import { MAX_OFFSET_DELTA, SIZE_POSITION } from '../../records/layout.ts'
 import {
+  currentMounts,
   type FileSystem,
   logFileName,
   LogSegment,
@@ -160,6 +161,10 @@ export class PartitionWalk {
     const segment = this.#openSegment()
     try {
       const found = segment.translateOffset(startOffset)
+      // Where reading takes requests, the batches after the first are not fetched only to confirm its offsets.
+      const isBelieved =
+        found !== undefined && found.baseOffset <= startOffset && currentMounts() !== undefined
+      if (isBelieved && found.baseOffset > this.#minOffset) this.#minOffset = found.baseOffset
       if (found !== undefined) return found.position
       // After the last batch: the last indexed one is near it.
       return segment.translateOffset(segment.offsetIndex.lastOffset)?.position ?? 0

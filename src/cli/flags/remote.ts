@@ -1,0 +1,46 @@
+import { Flags } from '@oclif/core'
+import { InvalidArgumentError } from '../../errors.ts'
+
+const helpGroup = 'REMOTE STORAGE'
+
+/** A command that has these flags takes `s3://` URLs, archives and the buckets of tiered storage as its paths. */
+export const remoteFlags = {
+  remote: Flags.string({
+    summary:
+      'Read older segments from this tiered storage: a directory, an archive or s3://BUCKET/PREFIX.',
+    helpValue: 'LOCATION',
+    helpGroup,
+  }),
+  'remote-key': Flags.string({
+    summary: 'Decrypt segments of the key ID with the private key in FILE; repeatable.',
+    helpValue: 'ID=FILE',
+    helpGroup,
+    multiple: true,
+    multipleNonGreedy: true,
+  }),
+  's3-endpoint': Flags.string({
+    summary: 'Send requests for s3:// to this server, and not to AWS.',
+    helpValue: 'URL',
+    helpGroup,
+  }),
+}
+
+/** The files of `--remote-key`, by key id. Throws InvalidArgumentError. */
+export function keyFilesOf(values: readonly string[] = []): Map<string, string> {
+  const entries = values.map((value) => {
+    const [, id, file] = /^([^=]+)=(.+)$/s.exec(value) ?? []
+    if (id !== undefined && file !== undefined) return [id, file] as const
+    throw new InvalidArgumentError(`--remote-key ${value} is not of the form ID=FILE`, {
+      hint: "ID is the plug-in's encryption.key.pair.id; without --remote-key the error names it",
+    })
+  })
+  return new Map(entries)
+}
+
+/** Throws InvalidArgumentError for a value of `--s3-endpoint` that is no URL. */
+export function checkS3Endpoint(value: string | undefined): void {
+  if (value === undefined || (/^https?:\/\//i.test(value) && URL.canParse(value))) return
+  throw new InvalidArgumentError(
+    `--s3-endpoint ${value} is not a URL that begins with http:// or https://`,
+  )
+}

@@ -1,0 +1,86 @@
+/** What can be told of a path without loading the code for buckets and archives, which ordinary commands do not pay for. */
+import { statSync } from 'node:fs'
+import { basename, resolve } from 'node:path'
+import { InvalidArgumentError } from '../../errors.ts'
+import { ifReadable } from '../../internal-topics/placement/directories.ts'
+import {
+  diskFileSystem,
+  type FileSystem,
+  isDataRoot,
+  isFolder,
+  parseFileName,
+} from '../../storage/index.ts'
+import { shellQuoted } from '../../text/shell-quoted.ts'
+import { parseObjectName, WATERMARK_NAME } from '../../tiered/object-names.ts'
+
+const ARCHIVE_SUFFIX = /\.(?:tar|tar\.gz|tgz|zip)(?=$|[/\\])/gi
+/** Joining paths leaves one slash of the two. Hadoop's tools write `s3a`. */
+const S3_URL = /^s3[an]?:\/\/?([^/]*)\/?(.*)$/is
+const OTHER_URL = /^(gs|az|abfss?|wasbs?|https?):\/\//i
+
+/** Undefined for a path that is no `s3://` URL. */
+export function parseS3Url(
+  path: string,
+): { readonly bucket: string; readonly key: string } | undefined {
+  const [, bucket, key] = S3_URL.exec(path) ?? []
+  return bucket === undefined || key === undefined ? undefined : { bucket, key }
+}
+
+/** The beginnings of a path that are named like an archive. */
+export function archiveCandidates(path: string): string[] {
+  return Array.from(path.matchAll(ARCHIVE_SUFFIX), (match) =>
+    path.slice(0, match.index + match[0].length),
+  )
+}
+
+/** Whether a path is in an S3 bucket, or is an archive on the disk or a path in one. */
+export function isInStore(path: string): boolean {
+  return parseS3Url(path) !== undefined || archiveCandidates(path).some(isFileOnDisk)
+}
+
+function isFileOnDisk(path: string): boolean {
+  try {
+    return statSync(path).isFile()
+  } catch {
+    return false // whoever opens the path says why
+  }
+}
+
+/** Whether a path is a log directory, a partition directory or one of their files, and so surely no part of tiered storage. */
+export function isOrdinary(path: string, fs: FileSystem = diskFileSystem): boolean {
+  const absolute = resolve(path)
+  const isOrdinaryDirectory = (): boolean => {
+    if (isDataRoot(fs, absolute)) return true
+    const names = fs.list(absolute)
+    return (
+      !names.includes(WATERMARK_NAME) && names.some((name) => parseFileName(name) !== undefined)
+    )
+  }
+  const isOrdinaryFile = (): boolean =>
+    fs.exists(absolute) && parseObjectName(basename(absolute))?.segmentId === undefined
+  return (
+    ifReadable(() => (isFolder(fs, absolute) ? isOrdinaryDirectory() : isOrdinaryFile())) ?? true
+  )
+}
+
+/** Throws InvalidArgumentError for a path in a bucket or an archive that would be written to, or read as a plain file. */
+export function refuseStore(path: string): void {
+  if (!isInStore(path)) return
+  const what = parseS3Url(path) === undefined ? 'an archive' : 'an S3 bucket'
+  throw new InvalidArgumentError(
+    `${path} is in ${what}, where kafkats only reads logs and never writes`,
+    {
+      file: path,
+      hint: `name a path on the disk; "kafkats copy ${shellQuoted(path)} DIRECTORY" brings partitions from there`,
+    },
+  )
+}
+
+/** Throws InvalidArgumentError for the URL of another kind of object storage. */
+export function refuseOtherUrl(path: string): void {
+  if (!OTHER_URL.test(path)) return
+  throw new InvalidArgumentError(`${path} is not a URL that kafkats reads`, {
+    file: path,
+    hint: 'name s3://BUCKET/PREFIX, with --s3-endpoint URL for any server that speaks S3, or a copy on the disk',
+  })
+}

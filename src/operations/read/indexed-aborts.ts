@@ -1,0 +1,97 @@
+import { join } from 'node:path'
+import { CorruptSnapshotError } from '../../errors.ts'
+import type { Batch } from '../../records/batch.ts'
+import {
+  ABORTED_TXN_BYTES,
+  type AbortedTxn,
+  abortedTxnAt,
+  readSnapshotFile,
+  segmentBases,
+  type SegmentContext,
+  snapshotFileName,
+  txnIndexFileName,
+} from '../../storage/index.ts'
+
+const MAX_INDEX_BYTES = 1024 * 1024 * 1024
+
+/**
+ * The aborted transactions of segments that are too costly to walk ahead of the reader, from their transaction indexes. An abort is
+ * noted in the segment that has its marker, which may come much later. So indexes are read until an entry, or a producer snapshot,
+ * shows that every transaction which began up to the batch in question has ended.
+ *
+ * Kafka: RemoteLogManager.collectAbortedTransactions
+ */
+export class IndexedAborts {
+  /** The markers below this offset are found here. */
+  readonly endOffset: bigint
+  readonly #context: SegmentContext
+  readonly #bases: readonly bigint[]
+  /** By producer id, in the order of their markers. */
+  readonly #aborted = new Map<bigint, AbortedTxn[]>()
+  /** Batches from `#from` up to but excluding `#decidedTo` need no further index. */
+  #from: bigint | undefined
+  #decidedTo = 0n
+  /** The number of the segment whose index is read next. */
+  #next = 0
+
+  constructor(context: SegmentContext, endOffset: bigint) {
+    this.#context = context
+    this.endOffset = endOffset
+    this.#bases = segmentBases(context.fs, context.dir)
+  }
+
+  isAborted({ isTransactional, isControl, producerId, baseOffset }: Batch): boolean {
+    if (!isTransactional || isControl || baseOffset >= this.endOffset) return false
+    if (this.#from === undefined || baseOffset < this.#from) this.#startAt(baseOffset)
+    while (baseOffset >= this.#decidedTo) this.#readNext()
+    const txns = this.#aborted.get(producerId) ?? []
+    let low = 0
+    for (let high = txns.length; low < high;) {
+      const middle = (low + high) >>> 1
+      if ((txns[middle]?.lastOffset ?? 0n) < baseOffset) low = middle + 1
+      else high = middle
+    }
+    return (txns[low]?.firstOffset ?? this.endOffset) <= baseOffset
+  }
+
+  #startAt(offset: bigint): void {
+    this.#aborted.clear()
+    this.#next = Math.max(
+      0,
+      this.#bases.findLastIndex((base) => base <= offset),
+    )
+    this.#from = this.#decidedTo = this.#bases[this.#next] ?? 0n
+  }
+
+  #readNext(): void {
+    const { fs, dir } = this.#context
+    const path = join(dir, txnIndexFileName(this.#bases[this.#next] ?? 0n))
+    const index = fs.exists(path) ? fs.readFile(path, MAX_INDEX_BYTES) : Buffer.alloc(0)
+    const bytes = new DataView(index.buffer, index.byteOffset, index.length)
+    let stable = 0n
+    for (let at = 0; at + ABORTED_TXN_BYTES <= index.length; at += ABORTED_TXN_BYTES) {
+      const txn = abortedTxnAt(bytes, at)
+      const txns = this.#aborted.get(txn.producerId)
+      if (txns === undefined) this.#aborted.set(txn.producerId, [txn])
+      else txns.push(txn)
+      stable = txn.lastStableOffset
+    }
+    const end = this.#bases[++this.#next] ?? this.endOffset
+    const decided = end >= this.endOffset ? this.endOffset : (this.#stableOffsetAt(end) ?? stable)
+    if (decided > this.#decidedTo) this.#decidedTo = decided
+  }
+
+  /** Where the oldest transaction that is open at an offset begins; undefined without a snapshot there. */
+  #stableOffsetAt(offset: bigint): bigint | undefined {
+    const { fs, dir } = this.#context
+    const path = join(dir, snapshotFileName(offset))
+    try {
+      if (!fs.exists(path)) return undefined
+      const open = readSnapshotFile(fs, path).map((producer) => producer.currentTxnFirstOffset)
+      return open.reduce((least, first) => (first >= 0n && first < least ? first : least), offset)
+    } catch (error) {
+      if (error instanceof CorruptSnapshotError) return undefined
+      throw error
+    }
+  }
+}

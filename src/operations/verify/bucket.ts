@@ -1,0 +1,154 @@
+import { resolve } from 'node:path'
+import { segmentsOf } from '../../tiered/bucket.ts'
+import { validEnd } from '../../tiered/chain.ts'
+import type { PartitionView } from '../../tiered/partition-view.ts'
+import { damageOf, type PlacedSegment, RemoteGapError } from '../../tiered/remote-log.ts'
+import type { RemoteSegment } from '../../tiered/remote-segment.ts'
+import { segmentFiles, withDirectory } from '../../tiered/segment-files.ts'
+import { REQUESTS_AT_ONCE } from '../../stores/store.ts'
+import { type Finding, FindingReporter, isAtLeast } from '../finding.ts'
+import type { JoinedPartitions } from '../mount/joined-partitions.ts'
+import type { MountedPaths } from '../mount/mounted-paths.ts'
+import { verifyPartition } from './partition.ts'
+
+export interface BucketCheckOptions {
+  readonly deep: boolean
+  readonly onFinding: (finding: Finding) => void
+}
+
+/** What `verify` adds for buckets and archives. */
+export interface BucketChecks {
+  verify(options: BucketCheckOptions): Generator<number, void, void>
+  shown(finding: Finding): Finding
+}
+
+export function bucketChecks(mounted: MountedPaths): BucketChecks {
+  return {
+    verify: (options) => verifyBuckets(mounted, options),
+    shown: (finding) => findingOfObject(mounted, finding),
+  }
+}
+
+/**
+ * Checks what the walk over the partitions of tiered storage has not seen: whether each segment has all its objects, the segments that
+ * the log does not use whole, and objects that nothing needs. Then it reports the damage that all reading has met. Call it after that walk.
+ */
+function* verifyBuckets(
+  mounted: MountedPaths,
+  options: BucketCheckOptions,
+): Generator<number, void, void> {
+  const reporter = new FindingReporter(options.onFinding)
+  const damage = mounted.damage
+  for (const [dir, view] of mounted.views) {
+    const { segments } = view.source
+    const { links, candidates } = view.log
+    const placed = new Map(candidates.map((each) => [each.remote, each]))
+    const linkEnds = new Map(links.map(({ segment, endOffset }) => [segment?.remote, endOffset]))
+    for (const [i, segment] of segments.entries()) {
+      for (const ahead of segments.slice(i, i + REQUESTS_AT_ONCE))
+        if (ahead.isComplete) ahead.prefetch()
+      const linkEnd = linkEnds.get(segment)
+      const why = linkEnd === undefined ? whyUnused(view, segment, placed.get(segment)) : undefined
+      if (why !== undefined) {
+        reportUnused(
+          reporter,
+          segment.name,
+          `${why}; its objects have ${segment.storedBytes} bytes`,
+        )
+        continue
+      }
+      const error = damageOf(segment)
+      if (error !== undefined) damage.set(error.message, error)
+      else if (linkEnd !== segment.facts().lastOffset + 1n)
+        yield* verifyAlone(segment, dir, options)
+    }
+  }
+  for (const joined of mounted.joinedRoots) reportOtherTopics(mounted, joined, reporter)
+  for (const error of damage.values()) {
+    const { file = '', position, message, hint } = error
+    const code = error instanceof RemoteGapError ? 'R1-remote-gap' : 'R2-damaged-object'
+    reporter.report(code, { file, position }, message, hint)
+  }
+  reporter.flush()
+}
+
+/** A finding in a file of a remote segment names its object, and no command that would repair the file. */
+function findingOfObject(mounted: MountedPaths, finding: Finding): Finding {
+  const object = mounted.objectOf(finding.file)
+  const { hint, ...others } = finding
+  return {
+    ...others,
+    file: mounted.shown(object ?? finding.file),
+    message: mounted.shown(finding.message),
+    ...(object === undefined && hint !== undefined && { hint: mounted.shown(hint) }),
+  }
+}
+
+/** Of a segment that is not in the chain. Undefined if it should be, or will be when its local copy is deleted. */
+function whyUnused(
+  view: PartitionView,
+  segment: RemoteSegment,
+  placed: PlacedSegment | undefined,
+): string | undefined {
+  const { logStartOffset, endOffset, history, links } = view.log
+  const state = view.source.local?.metadata?.get(segment.id ?? '')?.state
+  if (state?.startsWith('DELETE') === true) return 'the deletion of this segment has not finished'
+  if (!segment.isComplete) {
+    return state === 'COPY_SEGMENT_FINISHED'
+      ? undefined
+      : 'the upload of this segment has not finished'
+  }
+  if (placed === undefined) {
+    const isFailed =
+      state === 'COPY_SEGMENT_STARTED' && links.every((link) => link.segment !== undefined)
+    return isFailed ? 'Kafka takes the upload of this segment for failed' : undefined
+  }
+  const { baseOffset, lastOffset } = placed
+  const offsets = `offsets ${baseOffset} to ${lastOffset}`
+  if (lastOffset < logStartOffset) return `${offsets} are below the log start ${logStartOffset}`
+  const from = baseOffset > logStartOffset ? baseOffset : logStartOffset
+  const end = validEnd(placed, history, from)
+  if (end === from)
+    return `${offsets} are of a leader whose log was given up in an unclean election`
+  return end > endOffset ? undefined : `other segments have ${offsets} too`
+}
+
+/** Walks a segment by itself, with its indexes. */
+function* verifyAlone(
+  segment: RemoteSegment,
+  partitionDir: string,
+  { deep, onFinding }: BucketCheckOptions,
+): Generator<number, void, void> {
+  const dir = resolve(partitionDir)
+  const files = segmentFiles(segment)
+  const reporter = new FindingReporter(({ hint: _, ...finding }) => {
+    const object = files.get(finding.file.slice(dir.length + 1))?.object
+    if (object !== undefined && isAtLeast(finding.severity, 'warning'))
+      onFinding({ ...finding, file: object })
+  })
+  const task = { dir, deep, root: undefined, onlySegment: segment.baseOffset }
+  const walk = verifyPartition(withDirectory(dir, files), task, reporter)
+  while (walk.next().done !== true) yield 0
+}
+
+/** Only the metadata log knows all topics of a cluster. */
+function reportOtherTopics(
+  { remote }: MountedPaths,
+  { node }: JoinedPartitions,
+  reporter: FindingReporter,
+): void {
+  const known = new Set(node?.topicNames.map((name) => node.topic(name)?.topicId))
+  if (remote === undefined || known.size === 0) return
+  for (const topicId of remote.topicIds.filter((id) => !known.has(id))) {
+    const partitions = remote.partitionsOfId(topicId)
+    const bytes = segmentsOf(partitions).reduce((sum, { storedBytes }) => sum + storedBytes, 0)
+    const [first] = partitions
+    if (first === undefined || bytes === 0) continue
+    const message = `the metadata log has no topic of the id ${topicId}, which was deleted or is of another cluster; its objects have ${bytes} bytes`
+    reportUnused(reporter, first.dir.store.nameOf(first.dir.key), message)
+  }
+}
+
+function reportUnused(reporter: FindingReporter, file: string, message: string): void {
+  reporter.report('R3-unused-objects', { file }, message)
+}
