@@ -1,20 +1,18 @@
-// Not the global one, which a test beside the broker may replace.
-import { setImmediate } from 'node:timers'
-import { afterPromises } from './after-promises.ts'
+import { SCHEDULER } from './scheduler.ts'
 
-/** How long those who have waited, in all lines together, may use the event loop before others get a turn. */
-const TURN_MS = 5
+/** The lane in which the queues of this thread take turns. It is the only one outside `server/scheduling/lanes.ts`. */
+const LANE = SCHEDULER.lane('serial queues')
 
-/** Work that is done one after the other, in the order in which it came. */
+/** Runs asynchronous work one piece at a time, in the order in which it was enqueued. */
 export class SerialQueue {
   #last: Promise<void> | undefined
 
-  /** Resolves when all who are in the line now are done, however that ends; undefined if it is empty. */
+  /** Resolves when all work that is in the queue now has ended, however it ends. Undefined if the queue is empty. */
   get drained(): Promise<void> | undefined {
     return this.#last
   }
 
-  /** Does `work` after all that came before, and never inside this call. */
+  /** Runs `work` after all earlier work, and never inside this call. */
   enqueue<Result>(work: () => Promise<Result>): Promise<Result> {
     const result = (this.#last ?? Promise.resolve()).then(work)
     const leave = async (): Promise<void> => {
@@ -27,29 +25,7 @@ export class SerialQueue {
   }
 }
 
-/** What lets the lines go on that have more to do. */
-const ready: (() => void)[] = []
-let isLettingGo = false
-/** Undefined before the first of a turn goes on. */
-let turnEndMs: number | undefined
-
-/** Lines go on one at a time: hundreds may be ready together. */
+/** Waits for a turn in the scheduler. One sync can release hundreds of queues, whose work would otherwise run in one go. */
 export function ownTurn(): Promise<void> {
-  if (!isLettingGo) afterPromises(letNextGo)
-  isLettingGo = true
-  return new Promise((goOn) => ready.push(goOn))
-}
-
-function letNextGo(): void {
-  isLettingGo = ready.length > 0
-  if (!isLettingGo) return
-  if (turnEndMs === undefined) {
-    turnEndMs = performance.now() + TURN_MS
-    setImmediate(() => (turnEndMs = undefined))
-  } else if (performance.now() > turnEndMs) {
-    setImmediate(letNextGo)
-    return
-  }
-  ready.shift()?.()
-  afterPromises(letNextGo)
+  return new Promise((resolve) => LANE.defer(resolve))
 }
