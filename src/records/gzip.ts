@@ -30,7 +30,7 @@ const FLAG_COMMENT = 0x10
 
 /** Of deflate: what a byte can become at most. */
 const MAX_EXPANSION = 1032
-/** What node:zlib sets aside at a time: enough for most batches in one piece. Its default of 16 KiB makes many. */
+/** What node:zlib sets aside at a time if the size is unknown. Its default of 16 KiB makes many pieces. */
 const CHUNK_BYTES = 64 * 1024
 
 /** Even an empty member takes a stream of zlib, and its time: beyond the first few, each needs so much room below the limit. */
@@ -119,7 +119,9 @@ function inflate(
  */
 function firstChunkBytes(bytes: Buffer, output: DecompressedOutput): number {
   const stated = bytes.readUInt32LE(bytes.length - 4)
-  return Math.max(CHUNK_BYTES, Math.min(stated, output.room, bytes.length * MAX_EXPANSION) + 1)
+  // Deflate hardly ever enlarges data, so a size far below the stream's is that of a last member among several.
+  if (stated < bytes.length / 2) return CHUNK_BYTES
+  return Math.max(MEMBER_BYTES, Math.min(stated, output.room, bytes.length * MAX_EXPANSION) + 1)
 }
 
 /** The index after the gzip header at `at`, or undefined when there is none. */
