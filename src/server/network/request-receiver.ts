@@ -9,7 +9,7 @@ import { LANES } from '../scheduling/lanes.ts'
 import type { RequestHistory } from '../scheduling/request-history.ts'
 import type { ConnectionLimits, ConnectionTimeouts } from './connection-timeouts.ts'
 import { FrameAssembler } from './frame-assembler.ts'
-import { readSocket } from './socket-reader.ts'
+import { CHUNK_BYTES, readSocket } from './socket-reader.ts'
 import { EncryptedStream } from './tls/encrypted-stream.ts'
 
 /** Reading ahead also stops at this many chunks, because each takes memory besides its bytes. */
@@ -18,6 +18,8 @@ const MAX_CHUNKS = 16
 const READ_BYTES = 262_144
 /** About how long such a read takes. */
 const READ_MS = 0.1
+/** After a frame above {@link CHUNK_BYTES}, chunks are this small. Nearly all of the next such frame is then read in place instead of being copied twice. */
+const FRAME_START_BYTES = 2048
 /** Before authentication, frames up to this size need no admission, so a login succeeds even when the pool is full. */
 const LOGIN_FRAME_BYTES = 2048
 
@@ -58,6 +60,8 @@ export class RequestReceiver {
   #incoming: Allocation | undefined
   /** The socket is not read until the lane `reading` gives it a turn. */
   #isReadDeferred = false
+  /** The size of the last frame that was taken. */
+  #lastFrameBytes = 0
   #state: 'open' | 'discarding' | 'closed' = 'open'
 
   /** @param accepted a socket from which nothing has been read; {@link socket} replaces it */
@@ -98,6 +102,7 @@ export class RequestReceiver {
     const frame = this.frames.take()
     const allocation = this.#incoming ?? this.#pool.hold(frame.length)
     this.#incoming = undefined
+    this.#lastFrameBytes = frame.length
     return { frame, allocation }
   }
 
@@ -143,7 +148,8 @@ export class RequestReceiver {
 
   /** Returns the buffer for the next read, or the size of a chunk. A short rest of a frame is read as a chunk, with what follows it. */
   #room(): Buffer | number {
-    const ahead = this.#options.readAheadBytes()
+    const ahead =
+      this.#lastFrameBytes > CHUNK_BYTES ? FRAME_START_BYTES : this.#options.readAheadBytes()
     const frame = this.#incoming
     if (frame?.state !== 'admitted' || frame.bytes - this.frames.bytes < ahead) return ahead
     // Allocating the frame takes time too, so it also waits for the turn.
