@@ -1,4 +1,5 @@
 import { Flags } from '@oclif/core'
+import { fstatSync } from 'node:fs'
 import { EXIT } from '../cli/base/base-command.ts'
 import { type CommandLine, type Reading, recordReading } from '../cli/base/path-mounts.ts'
 import { ReadingCommand } from '../cli/base/reading-command.ts'
@@ -24,6 +25,8 @@ import { namesList, type RecordSource, sizeOfSources } from '../operations/read/
 import { exportText, uncommittedNote } from '../render/export-text.ts'
 import { shellQuoted } from '../text/shell-quoted.ts'
 
+const STDOUT = 1
+
 /** A file to write that was given as one to read. */
 function withOutputHint(error: Error): Error {
   if (!(error instanceof NotAPartitionError)) return error
@@ -41,6 +44,9 @@ running cluster. "kafkats import" appends them again with the same keys, values,
 The command writes FILE.partial, and renames it to FILE when it is complete. --resume continues an \
 interrupted export after its last whole record (not Parquet and json), and adds what was appended since to a \
 complete one. Otherwise an existing file is refused, unless --force is given.
+
+CSV and TSV are exact, so a spreadsheet takes a cell such as =1+1 for a formula. The command counts such cells in a \
+note; --escape-formulas makes a file that is safe to open there.
 
 Records of aborted and open transactions are written too, as "kafkats read" prints them, and counted at the \
 end; --isolation read_committed leaves them out.
@@ -128,19 +134,23 @@ before it, leaves FILE.partial, and exits with status 3; --skip-damaged continue
     const decoded = await decodingOf({ ...flags, ...columns.decoders })
     const run = async (found: readonly RecordSource[]): Promise<ExportResult | undefined> => {
       const sources = decoded(found)
+      const totalBytes = isWholeRange(flags) && !resume ? sizeOfSources(sources) : undefined
+      const progress = { text: 'Exporting', totalBytes }
       if (path === undefined) {
         const stdout = new Output('data')
         const write = async (bytes: Uint8Array): Promise<boolean> => {
           await stdout.write(bytes)
           return !stdout.closed
         }
-        const exporting = exportToStream(sources, { ...options, write })
-        const { uncommittedRecords } = await exporting.finally(() => stdout.end())
+        const exporting = (onProgress?: (doneBytes: number) => void) =>
+          exportToStream(sources, { ...options, write, onProgress }).finally(() => stdout.end())
+        // The reader of a pipe may print on the same terminal, where the line of progress would be in its way.
+        const isRedirected = fstatSync(STDOUT).isFile()
+        const { uncommittedRecords } = await (isRedirected ? withProgress(progress, exporting) : exporting())
         if (!stdout.closed) this.#noteUncommitted(uncommittedRecords)
         return undefined
       }
-      const totalBytes = isWholeRange(flags) && !resume ? sizeOfSources(sources) : undefined
-      const result = await withProgress({ text: 'Exporting', totalBytes }, (onProgress) =>
+      const result = await withProgress(progress, (onProgress) =>
         withSignal((signal) =>
           exportToFile(sources, { ...options, path, resume, force, onProgress, signal }),
         ),

@@ -61,7 +61,7 @@ export async function decodedTypes(
     end: () => NOTHING,
   }
   try {
-    const options = { ...selection, onNote: () => undefined, onProgress: undefined }
+    const options = { ...selection, onNote: () => undefined }
     await exportRecords(sources, { ...options, writer, write: () => true, after: undefined })
   } catch (error) {
     // The export itself comes upon it, too.

@@ -101,13 +101,14 @@ export async function exportToFile(
   let writtenBytes = 0
   try {
     const after = resume ? resumeAt(file, format, isLabelled) : undefined
-    const { writer, from } =
+    const { writer, from, onProgress = options.onProgress } =
       format === 'parquet'
         ? await parquetExport(sources, options)
-        : { writer: writerFor(format, options), from: sources }
+        : { writer: writerFor(format, options), from: sources, onProgress: undefined }
     const { partitions, isComplete, uncommittedRecords } = await exportRecords(from, {
       ...options,
       writer,
+      onProgress,
       write: (bytes) => {
         // Streams one after the other are one stream to every program.
         if (bytes.length > 0) file.write(isGzip(path) ? gzipSync(bytes) : bytes)
@@ -156,12 +157,19 @@ export async function exportToStream(
 async function parquetExport(
   sources: readonly RecordSource[],
   options: ExportFileOptions,
-): Promise<{ readonly writer: ExportWriter; readonly from: readonly RecordSource[] }> {
+): Promise<{ readonly writer: ExportWriter; readonly from: readonly RecordSource[] } & Pick<ExportSelection, 'onProgress'>> {
   const { parquet, isLabelled } = options
   const parts = (['key', 'value'] as const).filter((part) => parquet[part] === 'decoded')
   if (parts.length === 0) return { writer: await parquetWriter(isLabelled, parquet), from: sources }
-  const found = await decodedTypes(sources, options, parts)
-  return { writer: await parquetWriter(isLabelled, parquet, found.types), from: found.sources }
+  // Each of the two passes is half of the progress.
+  let firstPassBytes = 0
+  const onFirstPass = (doneBytes: number): void => options.onProgress?.(Math.floor((firstPassBytes = doneBytes) / 2))
+  const found = await decodedTypes(sources, { ...options, onProgress: onFirstPass }, parts)
+  return {
+    writer: await parquetWriter(isLabelled, parquet, found.types),
+    from: found.sources,
+    onProgress: (doneBytes) => options.onProgress?.(Math.floor((firstPassBytes + doneBytes) / 2)),
+  }
 }
 
 function writerFor(format: Exclude<ExportFormat, 'parquet'>, options: CsvOptions): ExportWriter {
