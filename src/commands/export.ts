@@ -146,7 +146,9 @@ before it, leaves FILE.partial, and exits with status 3; --skip-damaged continue
           exportToStream(sources, { ...options, write, onProgress }).finally(() => stdout.end())
         // The reader of a pipe may print on the same terminal, where the line of progress would be in its way.
         const isRedirected = fstatSync(STDOUT).isFile()
-        const { uncommittedRecords } = await (isRedirected ? withProgress(progress, exporting) : exporting())
+        const { uncommittedRecords } = await (isRedirected
+          ? withProgress(progress, exporting)
+          : exporting())
         if (!stdout.closed) this.#noteUncommitted(uncommittedRecords)
         return undefined
       }

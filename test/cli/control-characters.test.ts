@@ -121,6 +121,8 @@ test('no command prints the control characters of a name', async () => {
     ['mirror', home, '--bootstrap-server', NAME],
     ['serve', table],
     ['restore', home],
+    ['erase', odd, '--key', NAME, '--dry-run'],
+    ['erase', odd, '--key', 'other'],
     ['compact', odd, ...NOW],
     ['retain', odd, ...NOW],
     ['reindex', odd],

@@ -76,7 +76,8 @@ export async function runCommand(
   let exitStatus: number
   try {
     const Class = commandClass as unknown as CommandClass
-    Class.id ??= commandClass.name.toLowerCase()
+    // The compiler puts an underscore before the name of a class that refers to itself.
+    Class.id ??= commandClass.name.replace(/^_/, '').toLowerCase()
     await new Class([...argv], loadedConfig)._run()
     exitStatus = Number(process.exitCode ?? 0)
   } catch (error) {

@@ -125,7 +125,7 @@ export abstract class BaseCommand<T = void> extends Command {
         ...(strict !== undefined && { strict }),
         ...(enableJsonFlag !== undefined && { enableJsonFlag }),
       },
-      parserWords(argv, { id: this.id ?? '', flags: { ...flags } }),
+      parserWords(argv, { id: this.id ?? '', flags: { ...baseFlags, ...flags } }),
     )
     const reading = this.readingOf?.(parsed)
     refuseStores(parsed, { args, flags }, reading?.sourceCount ?? 0)

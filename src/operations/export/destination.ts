@@ -101,10 +101,13 @@ export async function exportToFile(
   let writtenBytes = 0
   try {
     const after = resume ? resumeAt(file, format, isLabelled) : undefined
-    const { writer, from, onProgress = options.onProgress } =
-      format === 'parquet'
-        ? await parquetExport(sources, options)
-        : { writer: writerFor(format, options), from: sources, onProgress: undefined }
+    const {
+      writer,
+      from,
+      onProgress = options.onProgress,
+    } = format === 'parquet'
+      ? await parquetExport(sources, options)
+      : { writer: writerFor(format, options), from: sources, onProgress: undefined }
     const { partitions, isComplete, uncommittedRecords } = await exportRecords(from, {
       ...options,
       writer,
@@ -157,13 +160,19 @@ export async function exportToStream(
 async function parquetExport(
   sources: readonly RecordSource[],
   options: ExportFileOptions,
-): Promise<{ readonly writer: ExportWriter; readonly from: readonly RecordSource[] } & Pick<ExportSelection, 'onProgress'>> {
+): Promise<
+  { readonly writer: ExportWriter; readonly from: readonly RecordSource[] } & Pick<
+    ExportSelection,
+    'onProgress'
+  >
+> {
   const { parquet, isLabelled } = options
   const parts = (['key', 'value'] as const).filter((part) => parquet[part] === 'decoded')
   if (parts.length === 0) return { writer: await parquetWriter(isLabelled, parquet), from: sources }
   // Each of the two passes is half of the progress.
   let firstPassBytes = 0
-  const onFirstPass = (doneBytes: number): void => options.onProgress?.(Math.floor((firstPassBytes = doneBytes) / 2))
+  const onFirstPass = (doneBytes: number): void =>
+    options.onProgress?.(Math.floor((firstPassBytes = doneBytes) / 2))
   const found = await decodedTypes(sources, { ...options, onProgress: onFirstPass }, parts)
   return {
     writer: await parquetWriter(isLabelled, parquet, found.types),

@@ -87,8 +87,8 @@ test.each([
   [Read, 'KEYED -X security.protocol=ssl', '--tls-ca'],
   [Append, 'KEYED --property parse.key=true', '-K TEXT'],
   [Export, "KEYED -f '%s'", '--format'],
-  [Groups, 'ROOT -b localhost:9092', 'kafkats mirror'],
-  [Groups, '--bootstrap-server=localhost:9092 --list', 'kafkats mirror'],
+  [Dump, 'LOG -b ADDRESS', 'kafkats mirror'],
+  [Dump, '--bootstrap-server=ADDRESS', 'kafkats mirror'],
   [Dump, 'LOG --index-sanity-check', 'dump-index --check'],
 ])('%#: a flag that has no equal here gets a hint that names ours', async (command, line, hint) => {
   const { stderr, exitStatus } = await runCommand(command, argvOf(line))
