@@ -23,6 +23,25 @@ export default tseslint.config(
     },
   },
   {
+    // A broker must not depend on what a test's fake timers replace: see src/platform/timers.ts.
+    files: [
+      'src/{client,cluster-broker,collections,concurrency,controller,server,storage,test-cluster}/**/*.ts',
+    ],
+    rules: {
+      'no-restricted-globals': [
+        'error',
+        ...['setTimeout', 'setInterval', 'setImmediate', 'clearTimeout', 'clearInterval'],
+        ...['queueMicrotask', 'performance'],
+      ],
+      'no-restricted-imports': ['error', 'node:timers', 'node:timers/promises'],
+    },
+  },
+  {
+    // The engine is given the broker's clock. Used alone, it goes by `Date`.
+    files: ['src/{cluster-broker,controller,server,test-cluster}/**/*.ts'],
+    rules: { 'no-restricted-properties': ['error', { object: 'Date', property: 'now' }] },
+  },
+  {
     files: ['src/**/*.ts'],
     rules: { '@typescript-eslint/explicit-module-boundary-types': 'error' },
   },

@@ -1,5 +1,6 @@
 import { connect, isIP, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
+import { clearTimeout, setTimeout } from '../platform/timers.ts'
 import { FRAME_SIZE_BYTES } from '../protocol/frame.ts'
 import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
 import type { HostPort } from '../text/host-port.ts'

@@ -1,6 +1,6 @@
 import { lookup } from 'node:dns/promises'
 import { isIP } from 'node:net'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { clearTimeout, performance, setTimeout, sleep } from '../platform/timers.ts'
 
 /** A lookup that fails after more time got no answer. */
 const UNANSWERED_MS = 1000
@@ -46,7 +46,7 @@ export class HostNames {
     const waits = this.#unanswered.delete(host)
     const found = waits ? this.#last.then(() => this.#find(host)) : this.#find(host)
     // Names that nobody waits for do not keep the process.
-    if (waits) this.#last = found.catch(() => sleep(0, undefined, { ref: false }))
+    if (waits) this.#last = found.catch(() => sleep(0, { ref: false }))
     this.#underWay.set(host, found)
     return found
   }

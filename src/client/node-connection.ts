@@ -1,6 +1,6 @@
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { SerialQueue } from '../concurrency/serial-queue.ts'
 import { ERROR_CODES, errorName } from '../error-codes.ts'
+import { nextTurn, performance } from '../platform/timers.ts'
 import { readResponse, readResponseInSteps, writeRequest } from '../protocol/frame.ts'
 import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
 import { formatHostPort, type HostPort } from '../text/host-port.ts'

@@ -2,6 +2,7 @@ import { fileURLToPath } from 'node:url'
 import { BrokerUnreachableError, InvalidConfigError } from '../errors.ts'
 import { basicAuthorization, type HttpRequest, httpRequest } from '../operations/http-request.ts'
 import { systemErrorReason } from '../platform/system-errors.ts'
+import { wallClockMs } from '../platform/timers.ts'
 import { readTextFile } from '../text/text-file.ts'
 import type { TokenLogin } from './credentials.ts'
 import { authoritiesOf, type Setting } from './key-stores.ts'
@@ -82,7 +83,7 @@ function cached(request: () => Promise<Token>): () => Promise<string> {
   let current: Promise<string> | undefined
   let renewAtMs = Infinity
   const renew = async (): Promise<string> => {
-    const startMs = Date.now()
+    const startMs = wallClockMs()
     renewAtMs = Infinity
     try {
       const { value, lifetimeMs } = await request()
@@ -93,7 +94,7 @@ function cached(request: () => Promise<Token>): () => Promise<string> {
       throw error
     }
   }
-  return () => (current === undefined || Date.now() >= renewAtMs ? (current = renew()) : current)
+  return () => (current === undefined || wallClockMs() >= renewAtMs ? (current = renew()) : current)
 }
 
 async function requestToken(url: URL, request: HttpRequest, secret: string): Promise<Token> {

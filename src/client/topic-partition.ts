@@ -1,5 +1,6 @@
 import { ERROR_CODES, errorName, type ErrorName } from '../error-codes.ts'
 import { BrokerUnreachableError, KafkatsError } from '../errors.ts'
+import { performance } from '../platform/timers.ts'
 import type { PartitionData } from '../protocol/messages/fetch-response.ts'
 import type { ListOffsetsPartitionResponse } from '../protocol/messages/list-offsets-response.ts'
 import type { PartitionProduceResponse } from '../protocol/messages/produce-response.ts'

@@ -1,6 +1,6 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import { ERROR_CODES, errorName, type ErrorName } from '../error-codes.ts'
 import { BrokerUnreachableError } from '../errors.ts'
+import { sleep } from '../platform/timers.ts'
 import type { TopicData } from '../protocol/messages/alter-partition-request.ts'
 import type { AlterPartitionResponse } from '../protocol/messages/alter-partition-response.ts'
 import type { ControllerChannel } from './controller-channel.ts'

@@ -1,7 +1,7 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import { refusal } from '../client/refusal.ts'
 import { ERROR_CODES, errorName } from '../error-codes.ts'
 import { BrokerUnreachableError } from '../errors.ts'
+import { sleep } from '../platform/timers.ts'
 import type { DirectoryData } from '../protocol/messages/assign-replicas-to-dirs-request.ts'
 import { type ControllerChannel, isNotController } from './controller-channel.ts'
 import { ASSIGN_DIRECTORIES } from './exchanges.ts'
@@ -60,7 +60,7 @@ export class AssignmentsManager {
   async #send(): Promise<void> {
     let pauseMs = GATHERING_MS
     while (this.#waiting.size > 0) {
-      await sleep(pauseMs, undefined, { ref: false })
+      await sleep(pauseMs, { ref: false })
       if (this.#isStopped) return
       const sent = [...this.#waiting].slice(0, MOST)
       try {

@@ -1,10 +1,10 @@
-import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import type { Credentials } from '../client/credentials.ts'
 import type { Exchange } from '../client/exchanges.ts'
 import type { Address, NodeConnection } from '../client/node-connection.ts'
 import { type OpenConnection, openConnection } from '../client/open-connection.ts'
 import { ERROR_CODES } from '../error-codes.ts'
 import { BrokerUnreachableError } from '../errors.ts'
+import { clearInterval, nextTurn, performance, setInterval, sleep } from '../platform/timers.ts'
 import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
 import { Semaphore } from '../concurrency/semaphore.ts'
 

@@ -1,4 +1,5 @@
 import { isIP } from 'node:net'
+import { performance } from '../platform/timers.ts'
 import { type Api, APIS } from '../protocol/api-keys.ts'
 import { requestHeaderVersion } from '../protocol/frame.ts'
 import type { EnvelopeRequest } from '../protocol/messages/envelope-request.ts'

@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { StorageIoError } from '../errors.ts'
 import { messageOf } from '../platform/system-errors.ts'
+import { wallClockMs } from '../platform/timers.ts'
 import { backUpLosses, ensureRoomFor, lossText, shortenedText } from '../server/start/keep.ts'
 import { planRecovery } from '../server/start/plan.ts'
 import {
@@ -76,6 +77,6 @@ export function refuseDamaged(logs: LogDirectories): void {
 export function formatNewDirectories(directories: readonly IdentifiedDirectory[]): void {
   for (const directory of directories.filter(({ isNew }) => isNew)) {
     const path = join(directory.path, META_PROPERTIES_NAME)
-    writeMetaProperties(diskFileSystem, path, directory, Date.now())
+    writeMetaProperties(diskFileSystem, path, directory, wallClockMs())
   }
 }

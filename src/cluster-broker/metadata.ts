@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import { MetadataObserver, type ObserverOptions } from '../client/metadata-observer.ts'
 import type { Address } from '../client/node-connection.ts'
 import type { AccessControlList } from '../internal-topics/metadata/access-control-list.ts'
@@ -8,6 +7,7 @@ import type { PartitionState } from '../internal-topics/metadata/partition-state
 import type { MetadataState } from '../internal-topics/metadata/state.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import { coordinatorPartition } from '../internal-topics/coordinator-partition.ts'
+import { performance, sleep } from '../platform/timers.ts'
 import { runInBackground } from '../server/scheduling/background.ts'
 import { mapInSteps, runToCompletion, type Steps } from '../concurrency/steps.ts'
 import { UsableBrokerConfigs } from '../server/topics/usable-configs.ts'

@@ -1,3 +1,5 @@
+import { clearTimeout, setTimeout } from '../platform/timers.ts'
+
 /** Who waits for longer wants to know what for. */
 const PATIENCE_MS = 2000
 

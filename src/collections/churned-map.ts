@@ -1,3 +1,5 @@
+import { queueMicrotask } from '../platform/timers.ts'
+
 /** With fewer keys, or fewer deletions, no search is long. */
 const FEW = 100
 const MAX_ABSENT = 2000

@@ -1,5 +1,6 @@
+import { nextTick } from '../platform/timers.ts'
+
 // Not the global one, which a test beside the broker may replace.
-import { nextTick } from 'node:process'
 
 /** Calls back in the same turn of the event loop, once all pending promise callbacks have run. */
 export function afterPromises(work: () => void): void {

@@ -1,3 +1,5 @@
+import { clearTimeout, setTimeout } from '../platform/timers.ts'
+
 /** A condition variable: callers wait until another one notifies them, or until their time is over. */
 export class Condition {
   readonly #waiting = new Set<() => void>()

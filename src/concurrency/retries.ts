@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from 'node:timers/promises'
+import { performance, sleep } from '../platform/timers.ts'
 
 const FIRST_BACKOFF_MS = 100
 const MAX_BACKOFF_MS = 1000
@@ -31,6 +31,6 @@ export class Retries {
     if (leftMs <= 0) return false
     const pauseMs = Math.min(Math.max(this.#backoffMs, atLeastMs), leftMs)
     this.#backoffMs = Math.min(2 * this.#backoffMs, MAX_BACKOFF_MS)
-    return sleep(pauseMs, true, { signal: this.#signal }).catch(() => false)
+    return sleep(pauseMs, { signal: this.#signal }).then(() => true, () => false)
   }
 }

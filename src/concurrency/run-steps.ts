@@ -1,3 +1,4 @@
+import { performance } from '../platform/timers.ts'
 import { type Lane, TIME_SLICE_MS } from './scheduler.ts'
 import type { Steps } from './steps.ts'
 

@@ -1,5 +1,5 @@
-import { setImmediate } from 'node:timers'
 import { Queue } from '../collections/queues.ts'
+import { performance, setImmediate } from '../platform/timers.ts'
 import { afterPromises } from './after-promises.ts'
 
 /** How long work may run before sockets and timers get a turn of the event loop. */

@@ -1,4 +1,4 @@
-import { setImmediate as nextTurn } from 'node:timers/promises'
+import { nextTurn, performance } from '../platform/timers.ts'
 
 /**
  * Returns a function to await inside a long synchronous loop. At most once in `intervalMs` it lets

@@ -1,4 +1,5 @@
 import type { ErrorName } from '../error-codes.ts'
+import { performance } from '../platform/timers.ts'
 import type { BrokerHeartbeatRequest } from '../protocol/messages/broker-heartbeat-request.ts'
 import type { BrokerRegistrationChangeRecord } from '../protocol/messages/broker-registration-change-record.ts'
 import type { BrokerRegistrationRequest } from '../protocol/messages/broker-registration-request.ts'

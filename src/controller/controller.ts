@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { featuresAt, levelOfRelease } from '../internal-topics/metadata/releases.ts'
 import { RESOURCE_TYPES } from '../internal-topics/metadata/state.ts'
+import { clearInterval, setInterval } from '../platform/timers.ts'
 import type { MetadataRecord } from '../protocol/messages/metadata-records.ts'
 import type { BrokerOptions } from '../server/broker-options.ts'
 import { BrokerConfig } from '../server/config/broker-config.ts'
@@ -30,7 +31,7 @@ const RELEASE = '4.1'
 /** How often in one session timeout the controller looks for brokers whose session is over. */
 const CHECKS_PER_SESSION = 8
 
-export interface ControllerOptions extends SessionOptions, Pick<BrokerOptions, 'onTaskFailure'> {
+export interface ControllerOptions extends SessionOptions, Pick<BrokerOptions, 'advertised' | 'onTaskFailure' | 'port'> {
   /** The directory of the metadata log; created if it is missing. */
   readonly dir: string
   /** Has the defaults of topics, such as `num.partitions`, and the authorizer's configs. */
@@ -69,7 +70,7 @@ export class Controller implements Controls {
     this.topics = new TopicControl(log, this.replication)
   }
 
-  /** Resolves when the controller accepts connections, on a free port. */
+  /** Resolves when the controller accepts connections, by default on a free port. */
   static async start(options: ControllerOptions): Promise<Controller> {
     const log = new ControllerLog(options.dir, options.onLog ?? (() => undefined))
     try {
@@ -83,7 +84,7 @@ export class Controller implements Controls {
   }
 
   async #listen(): Promise<void> {
-    const { onTaskFailure, sessionTimeoutMs } = this.#options
+    const { advertised, onTaskFailure, port = 0, sessionTimeoutMs } = this.#options
     const onFailure = (error: unknown): void => onTaskFailure?.('controller', error)
     const services = this.adminServices()
     const admin = this.#adminHandlers(services)
@@ -100,7 +101,7 @@ export class Controller implements Controls {
     ]
     const dispatcher = new RequestDispatcher(handlers, { interceptors: this.interceptors })
     // The limits that a test sets for its clients' connections must not lock out the brokers.
-    this.#listener = await listen({ port: 0, onFailure }, new BrokerConfig(), dispatcher)
+    this.#listener = await listen({ port, advertised, onFailure }, new BrokerConfig(), dispatcher)
     this.#sessionTimer = setInterval(() => {
       try {
         this.cluster.fenceExpired()

@@ -11,6 +11,7 @@ import { QUORUM_STATE_NAME, writeQuorumState } from '../internal-topics/metadata
 import { encodeMetadataRecord } from '../internal-topics/metadata/record-version.ts'
 import { metadataLevel } from '../internal-topics/metadata/releases.ts'
 import { MetadataState } from '../internal-topics/metadata/state.ts'
+import { wallClockMs } from '../platform/timers.ts'
 import type { MetadataRecord } from '../protocol/messages/metadata-records.ts'
 import { batchesIn } from '../records/batches.ts'
 import { OFFSET_POSITION } from '../records/layout.ts'
@@ -72,7 +73,7 @@ export class ControllerLog {
         leaderEpoch: this.epoch,
         voters: [CONTROLLER_ID],
       })
-      const place = { baseOffset: 0n, epoch: this.epoch, timestamp: BigInt(Date.now()) }
+      const place = { baseOffset: 0n, epoch: this.epoch, timestamp: BigInt(wallClockMs()) }
       this.#append(leaderChangeBatch(place, CONTROLLER_ID))
       if (found?.hasOpenTransaction === true) {
         this.write([{ type: 'AbortTransactionRecord', value: { reason: 'Controller failover' } }])
@@ -100,7 +101,7 @@ export class ControllerLog {
     if (records.length === 0) return
     const level = metadataLevel(this.state.features)
     const values = records.map((record) => encodeMetadataRecord(record, level))
-    const place = { epoch: this.epoch, timestamp: BigInt(Date.now()) }
+    const place = { epoch: this.epoch, timestamp: BigInt(wallClockMs()) }
     const { batches } = runToCompletion(
       writeOf(values, { transaction: 'kafkats', level, ...place }),
     )
@@ -169,6 +170,6 @@ function clusterIdIn(dir: string): string {
   const known = disk.exists(path) ? readMetaProperties(disk, path).clusterId : undefined
   if (known !== undefined) return known
   const identity = { clusterId: randomUuid(), nodeId: CONTROLLER_ID, directoryId: randomUuid() }
-  writeMetaProperties(disk, path, identity, Date.now())
+  writeMetaProperties(disk, path, identity, wallClockMs())
   return identity.clusterId
 }

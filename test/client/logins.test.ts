@@ -15,6 +15,7 @@ import { SASL_AUTHENTICATE_REQUEST } from '../../src/protocol/messages/sasl-auth
 import { SASL_AUTHENTICATE_RESPONSE } from '../../src/protocol/messages/sasl-authenticate-response.ts'
 import { SASL_HANDSHAKE_REQUEST } from '../../src/protocol/messages/sasl-handshake-request.ts'
 import { SASL_HANDSHAKE_RESPONSE } from '../../src/protocol/messages/sasl-handshake-response.ts'
+import { useFakeTimers } from '../support/fake-timers.ts'
 
 const VERSIONS = { request: API_VERSIONS_REQUEST, response: API_VERSIONS_RESPONSE, lastVersion: 3 }
 const HANDSHAKE = { request: SASL_HANDSHAKE_REQUEST, response: SASL_HANDSHAKE_RESPONSE }
@@ -52,7 +53,7 @@ async function peer(
     })
   })
   await once(server.listen(0, '127.0.0.1'), 'listening')
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
+  useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
   onTestFinished(() => {
     vi.useRealTimers()
     for (const socket of sockets) socket.destroy()

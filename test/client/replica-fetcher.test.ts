@@ -15,6 +15,7 @@ import { BatchBuilder } from '../../src/records/batch-builder.ts'
 import { Log } from '../../src/storage/index.ts'
 import { atEndOfTest } from '../support/cleanup.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
+import { followGlobalTimers, useFakeTimers } from '../support/fake-timers.ts'
 
 test('a partition that failed is followed again, also if the clock is set back meanwhile', async () => {
   let isAsked: (leader: number) => void = () => undefined
@@ -42,6 +43,7 @@ test('a partition that failed is followed again, also if the clock is set back m
   })
   following.add(copy, false)
   following.refresh() // There is no leader.
+  followGlobalTimers()
   const clock = vi.spyOn(Date, 'now').mockReturnValue(Date.now() - 3_600_000)
   atEndOfTest(() => clock.mockRestore())
   copy.leader = 1
@@ -230,7 +232,7 @@ test('a replica asks for ranges in its own name', async () => {
 })
 
 test('a replica asks a leader that is down every second', async () => {
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
+  useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })
   atEndOfTest(() => void vi.useRealTimers())
   const { send } = refused([], undefined, { replicaId: 2, replicaEpoch: 1n })
   send.mockRejectedValue(new BrokerUnreachableError('it is down'))

@@ -1,16 +1,16 @@
 import { build } from 'esbuild'
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { temporaryFolder } from '../support/folders/temporary.ts'
 
-/** Jest runs the example of docs/test-broker.md, and the tests of realm.jest.ts, over the sources module by module. */
+/** Jest runs the example of docs/test-broker.md, the tests of realm.jest.ts and those of commonjs.jest.cjs, over the sources module by module. */
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 /** What the library does not load. */
-const NOT_OF_THE_LIBRARY = /^(cli|client|commands|operations|render)\//
+const NOT_OF_THE_LIBRARY = /^(cli|commands|operations|render)\//
 
 /** As `tsc` does, an import of a TypeScript file becomes that of what was made of it. */
 const IMPORTED_TS = /(["'])(\.{1,2}\/[^"'\n]*)\.ts\1/g
@@ -38,11 +38,13 @@ async function project(): Promise<string> {
     const name = relative(dir, path).replace(/\.(example\.test|jest)\.js$/, '.jest.js')
     add(name, text.replace(IMPORTED_TS, '$1$2.js$1').replace('"vitest"', '"@jest/globals"'))
   }
-  add('package.json', JSON.stringify({ type: 'module' }))
+  for (const path of ['package.json', 'commonjs', 'test/jest/commonjs.jest.cjs']) {
+    cpSync(join(ROOT, path), join(dir, path), { recursive: true })
+  }
+  symlinkSync(join(dir, 'src'), join(dir, 'dist'), 'dir')
   add(
     'jest.config.json',
     JSON.stringify({
-      testMatch: ['**/*.jest.js'],
       transform: {},
       testEnvironment: 'node',
       testTimeout: 60_000,
@@ -54,19 +56,24 @@ async function project(): Promise<string> {
   return dir
 }
 
-test('a test of Jest starts a broker, in ESM mode', { timeout: 300_000 }, async () => {
-  const dir = await project()
+let built: Promise<string> | undefined
+
+test.each([
+  ['ESM', ['--experimental-vm-modules', '--no-warnings'], '**/*.jest.js', 8],
+  ['default', [], '**/*.jest.cjs', 3],
+])('a test of Jest starts a broker, in its %s mode', { timeout: 300_000 }, async (_, flags, files, count) => {
+  const dir = await (built ??= project())
   const jest = join(ROOT, 'node_modules/jest/bin/jest.js')
   // What its tests make is removed with the project.
   const tmp = join(dir, 'tmp')
-  mkdirSync(tmp)
+  mkdirSync(tmp, { recursive: true })
   const run = spawnSync(
     process.execPath,
-    ['--experimental-vm-modules', '--no-warnings', jest, '--json', '--runInBand', '--rootDir', dir],
+    [...flags, jest, '--json', '--runInBand', '--rootDir', dir, '--testMatch', files],
     { cwd: dir, encoding: 'utf8', env: { ...process.env, NODE_OPTIONS: '', TMPDIR: tmp } },
   )
   const result = JSON.parse(run.stdout) as { numPassedTests: number; numFailedTests: number }
   expect(result.numFailedTests, run.stderr).toBe(0)
   expect(run.status, run.stderr).toBe(0)
-  expect(result.numPassedTests).toBe(8)
+  expect(result.numPassedTests).toBe(count)
 })

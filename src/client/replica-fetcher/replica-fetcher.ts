@@ -1,3 +1,4 @@
+import { performance } from '../../platform/timers.ts'
 import type { Pause } from '../node-connection.ts'
 import type { Brokers } from '../cluster.ts'
 import { refusal } from '../refusal.ts'

@@ -1,3 +1,4 @@
+import { wallClockMs } from '../../platform/timers.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import { ERROR_CODES } from '../../error-codes.ts'
 import { METADATA_TOPIC } from '../../internal-topics/metadata/log.ts'
@@ -69,7 +70,7 @@ export function describeQuorumHandler({ metadata }: AdminServices): ApiHandler {
         const topic = { topicName: METADATA_TOPIC, partitions }
         return { errorCode: ERROR_CODES.NONE, topics: [topic], nodes: [] }
       }
-      const now = BigInt(Date.now())
+      const now = BigInt(wallClockMs())
       const partition: PartitionData = {
         partitionIndex: 0,
         errorCode: ERROR_CODES.NONE,

@@ -1,3 +1,4 @@
+import { performance } from '../../platform/timers.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
 import { CompressionFailedError } from '../../errors.ts'

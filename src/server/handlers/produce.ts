@@ -1,5 +1,6 @@
 import { awaitInSteps, type Steps } from '../../concurrency/steps.ts'
 import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
+import { performance } from '../../platform/timers.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import { PRODUCE_REQUEST, type ProduceRequest } from '../../protocol/messages/produce-request.ts'
 import { PRODUCE_RESPONSE, type ProduceResponse } from '../../protocol/messages/produce-response.ts'

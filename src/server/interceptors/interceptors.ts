@@ -1,5 +1,6 @@
-import { setTimeout as sleep } from 'node:timers/promises'
+import { isPromise } from 'node:util/types'
 import { InvalidArgumentError } from '../../errors.ts'
+import { sleep } from '../../platform/timers.ts'
 import { APIS, type ApiName } from '../../protocol/api-keys.ts'
 import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
 import { readRequestStart } from '../../protocol/frame.ts'
@@ -121,9 +122,9 @@ export class Interceptors {
       while (typeof intervention === 'object' && 'delayMs' in intervention) {
         const { delayMs, then = 'pass' } = intervention
         intervention = await this.#unlessStopped(
-          sleep(delayMs, then, {
+          sleep(delayMs, {
             signal: AbortSignal.any([this.#stopped.signal, context.connection.signal]),
-          }).catch((): Intervention => 'close'),
+          }).then((): Intervention => then, (): Intervention => 'close'),
         )
       }
       if (intervention === 'pass') continue
@@ -156,7 +157,8 @@ export class Interceptors {
   #unlessStopped(
     intervention: Intervention | Promise<Intervention>,
   ): Intervention | Promise<Intervention> {
-    if (!(intervention instanceof Promise)) return intervention
+    // An async interceptor in a Jest test returns a promise of another realm, which `instanceof` would miss.
+    if (!isPromise(intervention)) return intervention
     const { signal } = this.#stopped
     return new Promise((resolve, reject) => {
       const close = (): void => resolve('close')

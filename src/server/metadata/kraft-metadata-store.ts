@@ -1,5 +1,6 @@
 import { strict as assert } from 'node:assert'
 import { join } from 'node:path'
+import { wallClockMs } from '../../platform/timers.ts'
 import type { MetadataRecord } from '../../protocol/messages/metadata-records.ts'
 import { randomUuid } from '../../bytes/uuid.ts'
 import { StorageIoError } from '../../errors.ts'
@@ -123,7 +124,7 @@ export class KraftMetadataStore implements FallibleStore {
   ): Steps<KraftMetadataStore> {
     const fs = options.fs ?? diskFileSystem
     const known = options.known ?? { log: yield* readMetadataLogInSteps(fs, root) }
-    const now = options.now ?? (() => BigInt(Date.now()))
+    const now = options.now ?? (() => BigInt(wallClockMs()))
     const { found, identity, writesIdentity, bootstrap, level } = planMetadata(root, {
       ...options,
       known,

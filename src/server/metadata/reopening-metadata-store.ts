@@ -4,6 +4,7 @@ import type {
   MetadataImage,
   MetadataStore,
 } from '../../internal-topics/metadata/image.ts'
+import { performance } from '../../platform/timers.ts'
 import { type DisplacedSegments, isOutOfSpace, type Log } from '../../storage/index.ts'
 import { runToCompletion, type Steps } from '../../concurrency/steps.ts'
 import { Semaphore } from '../../concurrency/semaphore.ts'

@@ -1,4 +1,5 @@
 import { workerData } from 'node:worker_threads'
+import { wallClockMs } from '../../platform/timers.ts'
 import { diskFileSystem } from '../../storage/index.ts'
 import { writeSnapshot } from './write-snapshot.ts'
 
@@ -9,4 +10,4 @@ export interface SnapshotOrder {
 
 // Entry of the thread that writes one snapshot, and ends.
 const { root, offset } = workerData as SnapshotOrder
-writeSnapshot(diskFileSystem, root, offset, BigInt(Date.now()))
+writeSnapshot(diskFileSystem, root, offset, BigInt(wallClockMs()))

@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import { snapshotsIn } from '../../internal-topics/metadata/snapshot-files.ts'
+import { performance } from '../../platform/timers.ts'
 import { diskFileSystem, type Log } from '../../storage/index.ts'
 import type { Steps } from '../../concurrency/steps.ts'
 import { workerEntry } from '../../platform/worker-entry.ts'

@@ -3,6 +3,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import { type AddressInfo, Server, type Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import { pipeline } from 'node:stream/promises'
+import { performance } from '../../platform/timers.ts'
 import type { Endpoint } from '../network/listener.ts'
 import { inLaterTurn } from '../../concurrency/run-steps.ts'
 import { TIME_SLICE_MS } from '../../concurrency/scheduler.ts'

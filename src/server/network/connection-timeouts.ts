@@ -1,3 +1,5 @@
+import { performance } from '../../platform/timers.ts'
+
 /** When a connection is closed for being idle, stalled or slow. All times are those of `performance.now()`. */
 
 /** After a request has waited this long with its socket unread, its wait is ended: a client that left would go unnoticed. */

@@ -1,5 +1,6 @@
 import { mapStepByStep, type Steps } from '../../concurrency/steps.ts'
 import type { ErrorName } from '../../error-codes.ts'
+import { performance } from '../../platform/timers.ts'
 import type { Isolation } from '../../storage/index.ts'
 import type { FetchTarget } from './fetch-session.ts'
 import type { FollowerPosition } from './followers.ts'

@@ -1,6 +1,7 @@
 import { basename } from 'node:path'
 import { getHeapStatistics } from 'node:v8'
 import type { ErrorName } from '../../error-codes.ts'
+import { performance } from '../../platform/timers.ts'
 import { type BrokerLogs, type Log, parsePartitionFolder } from '../../storage/index.ts'
 import { isInternalTopic } from './partition.ts'
 import type { ProducedBatch } from './produce-records.ts'

@@ -1,5 +1,6 @@
 import { ERROR_CODES, type ErrorName } from '../../error-codes.ts'
 import { DecompressedTooLargeError, KafkatsError } from '../../errors.ts'
+import { setImmediate } from '../../platform/timers.ts'
 import { type AppendInfo, BatchWorkers, type Log, type LogAppend } from '../../storage/index.ts'
 import { AppendBudget } from '../memory/append-budget.ts'
 import { errorNameOf } from './api-error.ts'

@@ -1,3 +1,4 @@
+import { clearInterval, setInterval, setTimeout } from '../../platform/timers.ts'
 import type { BatchCodecs, BrokerLogs } from '../../storage/index.ts'
 import type { Steps } from '../../concurrency/steps.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'

@@ -1,4 +1,5 @@
 import type { Lane } from '../../concurrency/scheduler.ts'
+import { clearTimeout, performance, setTimeout, wallClockMs } from '../../platform/timers.ts'
 import { LANES } from './lanes.ts'
 
 /** The time that coordinators go by: a parameter, so that tests need not wait. */
@@ -16,7 +17,7 @@ const MAX_DELAY_MS = 0x7fffffff
 
 /** The machine's time. It keeps no process alive. */
 export const SYSTEM_CLOCK: Clock = {
-  now: () => Date.now(),
+  now: () => wallClockMs(),
   after: (delayMs, run, lane = LANES.timers) => {
     let isWanted = true
     const due = (): void => {

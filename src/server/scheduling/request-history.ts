@@ -1,3 +1,4 @@
+import { performance } from '../../platform/timers.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import type { Standing } from '../memory/request-memory-pool.ts'
 import type { Lane } from '../../concurrency/scheduler.ts'

@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from 'node:timers/promises'
+import { sleep } from '../../platform/timers.ts'
 import { APIS } from '../../protocol/api-keys.ts'
 import { ERROR_CODES } from '../../error-codes.ts'
 import { MalformedMessageError } from '../../protocol/malformed-message-error.ts'
@@ -249,7 +249,7 @@ export class Authentication implements RequestGate {
 
 /** The timers of a crowd fire together. */
 async function pause(ms: number, options?: { readonly ref: boolean }): Promise<void> {
-  await sleep(ms, undefined, options)
+  await sleep(ms, options)
   await inLaterTurn(LANES.failedLogins, () => undefined)
 }
 

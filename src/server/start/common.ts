@@ -1,3 +1,4 @@
+import { wallClockMs } from '../../platform/timers.ts'
 import { type LogManagerOptions, parseLogConfig } from '../../storage/index.ts'
 import type { BrokerOptions } from '../broker-options.ts'
 import { checkBrokerSettings } from '../config/broker-config-table.ts'
@@ -30,6 +31,7 @@ export function logOptionsOf(
 ): Omit<LogManagerOptions, 'configOf'> {
   return {
     backgroundSync: true,
+    now: () => BigInt(wallClockMs()),
     onSegmentLimit: (notice) => onTaskFailure?.('segments', notice),
     dedupeBufferBytes: config.number('log.cleaner.dedupe.buffer.size'),
     producerIdExpirationMs: () => BigInt(config.number('producer.id.expiration.ms')),

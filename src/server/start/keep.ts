@@ -1,6 +1,7 @@
 import { statfsSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { StorageIoError } from '../../errors.ts'
+import { wallClockMs } from '../../platform/timers.ts'
 import { diskFileSystem, keepCuts } from '../../storage/index.ts'
 import type { StrayFolder } from '../topics/folders.ts'
 import type { LogLoss, LogBehindCheckpoint } from './plan.ts'
@@ -44,7 +45,7 @@ export function backUpLosses(
   root: string,
   losses: readonly LogLoss[],
 ): ReadonlyMap<string, string> {
-  const now = BigInt(Date.now())
+  const now = BigInt(wallClockMs())
   const kept = new Map<string, string>()
   for (const { name, cuts, findings, onlyZeros } of losses) {
     if (onlyZeros) continue

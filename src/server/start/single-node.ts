@@ -2,6 +2,7 @@ import { statfsSync } from 'node:fs'
 import { join } from 'node:path'
 import { createSecureContext } from 'node:tls'
 import { AccessControlList } from '../../internal-topics/metadata/access-control-list.ts'
+import { performance, wallClockMs } from '../../platform/timers.ts'
 import {
   currentMounts,
   diskFileSystem,
@@ -222,7 +223,7 @@ async function startOnce(options: BrokerOptions): Promise<BrokerParts> {
       ...(plan?.shortened ?? []).map(shortenedText),
       ...strays.map(strayText),
     ]
-    const upcoming = readOnly ? [] : retentionNotes(logs, BigInt(Date.now()))
+    const upcoming = readOnly ? [] : retentionNotes(logs, BigInt(wallClockMs()))
     return {
       services,
       logs,

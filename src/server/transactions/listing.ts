@@ -1,4 +1,5 @@
 import type { ErrorName } from '../../error-codes.ts'
+import { performance } from '../../platform/timers.ts'
 import { GroupRefusal } from '../groups/consumer/refusal.ts'
 import type { TopicPatterns } from '../groups/consumer/topic-patterns.ts'
 import { awaitInSteps, eachInSteps, type Steps } from '../../concurrency/steps.ts'

@@ -1,5 +1,5 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { ErrorName } from '../../error-codes.ts'
+import { performance, sleep } from '../../platform/timers.ts'
 import type { VerificationGuard } from '../../storage/index.ts'
 import type { BrokerConfig } from '../config/broker-config.ts'
 import { errorNameOf } from '../replicas/api-error.ts'

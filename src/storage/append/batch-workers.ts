@@ -1,5 +1,5 @@
-import { setImmediate } from 'node:timers'
 import { KafkatsError } from '../../errors.ts'
+import { setImmediate } from '../../platform/timers.ts'
 import type { CompressionType } from '../../records/compression.ts'
 import { COMPRESSED_PER_STEP } from '../segments/unpacking.ts'
 import { BYTES_PER_STEP } from '../../concurrency/steps.ts'

@@ -1,7 +1,7 @@
-import { setImmediate } from 'node:timers'
 import { Worker } from 'node:worker_threads'
 import { FairQueue } from '../../collections/queues.ts'
 import { CompressionFailedError, KafkatsError } from '../../errors.ts'
+import { clearTimeout, performance, setImmediate, setTimeout } from '../../platform/timers.ts'
 import { ThreadFailedError } from '../segments/unpacking.ts'
 import { workerEntry } from '../../platform/worker-entry.ts'
 import type { PreparationAnswer, PreparationOrder, SentAppend } from './preparation-worker.ts'

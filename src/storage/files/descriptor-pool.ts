@@ -1,5 +1,6 @@
 import { StorageIoError } from '../../errors.ts'
 import { renamesOpenFiles } from '../../platform/system.ts'
+import { performance, setImmediate } from '../../platform/timers.ts'
 import type { FileSystem, FolderEntries, OpenDisk, OpenFile, OpenMode } from './file-system.ts'
 import { replaceFileAside, syncAside, tryOpen } from './file-operations.ts'
 import { ForwardingFileSystem } from './forwarding.ts'

@@ -1,8 +1,8 @@
 /** What the engine does with any {@link FileSystem} in more than one call. */
 import { dirname } from 'node:path'
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { StorageIoError } from '../../errors.ts'
 import { renamesOpenFiles } from '../../platform/system.ts'
+import { nextTurn } from '../../platform/timers.ts'
 import { TMP_SUFFIX } from './names.ts'
 import type { FileSystem, FolderEntries, OpenFile } from './file-system.ts'
 

@@ -1,5 +1,5 @@
-import { setImmediate } from 'node:timers'
 import { Worker } from 'node:worker_threads'
+import { performance, setImmediate, setTimeout } from '../../platform/timers.ts'
 import { workerEntry } from '../../platform/worker-entry.ts'
 import { writeInPieces } from './write-in-pieces.ts'
 import type { HeldDescriptor, WriteJob, WriteOutcome, Writer } from './writer.ts'

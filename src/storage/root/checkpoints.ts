@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { setImmediate as nextTurn } from 'node:timers/promises'
+import { nextTurn } from '../../platform/timers.ts'
 import {
   CLEANER_OFFSET_CHECKPOINT_NAME,
   encodeOffsetCheckpoint,

@@ -15,6 +15,7 @@ import { BatchBuilder } from '../../../src/records/batch-builder.ts'
 import { failNext, startBroker, type Broker, type StartOptions } from '../../../src/server/index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
+import { useFakeTimers } from '../../support/fake-timers.ts'
 
 const PRODUCE = { request: PRODUCE_REQUEST, response: PRODUCE_RESPONSE }
 const LIST_OFFSETS = { request: LIST_OFFSETS_REQUEST, response: LIST_OFFSETS_RESPONSE }
@@ -176,7 +177,7 @@ describe('intercept', () => {
     ).rejects.toThrow('closed')
     await expect.poll(() => [delayed.calls, held.calls]).toEqual([1, 1])
     // A stop that waited for its time to be over would never end.
-    vi.useFakeTimers({ toFake: ['setTimeout'] })
+    useFakeTimers({ toFake: ['setTimeout'] })
     await broker.close()
     vi.useRealTimers()
     await waiting

@@ -14,6 +14,7 @@ import { requestLane } from '../../../src/server/scheduling/lanes.ts'
 import { DescriptorPool } from '../../../src/storage/files/descriptor-pool.ts'
 import { diskFileSystem } from '../../../src/storage/index.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { useFakeTimers } from '../../support/fake-timers.ts'
 
 const MIB = 1_048_576
 const opened: (() => Promise<void> | void)[] = []
@@ -287,7 +288,7 @@ it('a reader that is slow but steady gets a large answer to its end', async () =
   const socket = connect(listener.address)
   opened.push(() => void socket.destroy())
   socket.write(framed('large'))
-  vi.useFakeTimers({ toFake: ['performance'] })
+  useFakeTimers({ toFake: ['performance'] })
   opened.push(() => void vi.useRealTimers())
   let bytes = 0
   for await (const chunk of socket as AsyncIterable<Buffer>) {

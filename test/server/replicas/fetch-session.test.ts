@@ -6,6 +6,7 @@ import {
   type FetchTarget,
 } from '../../../src/server/replicas/fetch-session.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
+import { useFakeTimers } from '../../support/fake-timers.ts'
 
 const FINE: FetchOutcome = {
   errorCode: 0,
@@ -97,7 +98,7 @@ it('closing a session returns its partitions', () => {
 })
 
 it('a session that nobody uses makes room, though the clock is set back', () => {
-  vi.useFakeTimers({ toFake: ['Date', 'performance'] })
+  useFakeTimers({ toFake: ['Date', 'performance'] })
   atEndOfTest(() => void vi.useRealTimers())
   const cache = new FetchSessionCache({ slots: 1, maxPartitions: 100, maxOwnPartitions: 100 })
   const full = (): number => {

@@ -8,6 +8,7 @@ import { atEndOfTest } from '../../support/cleanup.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
 import { RawClient } from '../../support/server/raw-client.ts'
+import { useFakeTimers } from '../../support/fake-timers.ts'
 
 const MIB = 1_048_576
 const FRAME = Buffer.of(0, 0, 0, 2, 0, 0)
@@ -94,7 +95,7 @@ async function timed(options: Partial<ListenerOptions> = {}): Promise<{
   readonly connection: Connection
   readonly survives: (seconds: number, step?: number) => boolean
 }> {
-  vi.useFakeTimers({ toFake: ['setInterval'] })
+  useFakeTimers({ toFake: ['setInterval'] })
   const opening = stranger(options)
   vi.useRealTimers()
   const [client, connection] = await opening

@@ -21,6 +21,7 @@ import {
 } from '../../support/server/hand-made-tls.ts'
 import { makeCertificate } from '../../support/server/certificate.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { useFakeTimers } from '../../support/fake-timers.ts'
 
 const { cert, key } = makeCertificate(temporaryFolder())
 const opened: (() => Promise<void> | void)[] = []
@@ -125,7 +126,7 @@ it('a client that never begins TLS does not keep a stop waiting', async () => {
   await once(later, 'secureConnect')
   later.destroy()
   // A stop that waited for its time to be over would never end.
-  vi.useFakeTimers({ toFake: ['setTimeout'] })
+  useFakeTimers({ toFake: ['setTimeout'] })
   await broker.close()
   vi.useRealTimers()
   silent.destroy()
@@ -246,7 +247,7 @@ it('a certificate without its key is refused before anything is opened', async (
 
 it('a first message of many empty records ends the connection without a time limit', async () => {
   const broker = await start()
-  vi.useFakeTimers({ toFake: ['setTimeout'] })
+  useFakeTimers({ toFake: ['setTimeout'] })
   opened.push(() => void vi.useRealTimers())
   const socket = connectPlainly({ port: broker.address.port, host: '127.0.0.1' })
   socket.resume().write(Buffer.alloc(65 * 5, Buffer.of(22, 3, 1, 0, 0)))
@@ -265,7 +266,7 @@ it.each([
 
 it('a second hello has the limit of the first', async () => {
   const { port } = (await start()).address
-  vi.useFakeTimers({ toFake: ['setTimeout'] })
+  useFakeTimers({ toFake: ['setTimeout'] })
   opened.push(() => void vi.useRealTimers())
   const isAnswered = async (second: Buffer): Promise<boolean> => {
     const socket = await plainSocket(port)

@@ -7,6 +7,7 @@ import { scramVerifier } from '../../../src/server/security/scram.ts'
 import { Users, type SaslMechanism, type SaslUser } from '../../../src/server/security/users.ts'
 import { atEndOfTest } from '../../support/cleanup.ts'
 import { temporaryFolder } from '../../support/folders/temporary.ts'
+import { useFakeTimers } from '../../support/fake-timers.ts'
 
 const ITERATIONS = 5000
 const SALT_SECRET = Buffer.alloc(32, 7)
@@ -165,7 +166,7 @@ it('salts outlast a restart, and a root that cannot be written has its own', () 
 })
 
 it('locks nobody out for longer when the clock is set back', () => {
-  vi.useFakeTimers({ toFake: ['Date', 'performance'] })
+  useFakeTimers({ toFake: ['Date', 'performance'] })
   atEndOfTest(() => void vi.useRealTimers())
   const attempts = new AuthenticationAttempts()
   for (let i = 0; i < 1000; i++) attempts.failed('10.0.0.1', `guess ${i}`)

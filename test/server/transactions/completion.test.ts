@@ -2,13 +2,14 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { guarded, SYSTEM_CLOCK } from '../../../src/server/scheduling/clock.ts'
 import { TransactionCompletion } from '../../../src/server/transactions/completion.ts'
 import type { Transaction } from '../../../src/server/transactions/transaction.ts'
+import { useFakeTimers } from '../../support/fake-timers.ts'
 
 it('a timer does not wait for all markers that are tried again', async () => {
   let writes = 0
   const now = performance.now.bind(performance)
   using time = vi.spyOn(performance, 'now')
   time.mockImplementation(() => now() + 3 * writes)
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
   onTestFinished(() => void vi.useRealTimers())
   const clock = guarded(SYSTEM_CLOCK, vi.fn())
   const completion = new TransactionCompletion({

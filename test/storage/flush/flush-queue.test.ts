@@ -1,6 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { FlushQueue } from '../../../src/storage/flush/flush-queue.ts'
+import { useFakeTimers } from '../../support/fake-timers.ts'
 
 it('runs three jobs at once, lets topics take turns, and continues after failures', async () => {
   const queue = new FlushQueue()
@@ -20,7 +21,7 @@ it('runs three jobs at once, lets topics take turns, and continues after failure
 })
 
 it('works beside a test that has stopped the timers', async () => {
-  vi.useFakeTimers()
+  useFakeTimers()
   onTestFinished(() => void vi.useRealTimers())
   const queue = new FlushQueue()
   const jobs = Array.from({ length: 5 }, () => queue.run('a', () => Promise.resolve()))

@@ -1,4 +1,5 @@
 import { Worker } from 'node:worker_threads'
+import { clearTimeout, setTimeout } from '../../../platform/timers.ts'
 import { workerEntry } from '../../../platform/worker-entry.ts'
 import { runSteps } from '../../../concurrency/run-steps.ts'
 import { PatternQueue } from './pattern-queue.ts'

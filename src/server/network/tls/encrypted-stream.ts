@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import type { TLSSocket } from 'node:tls'
+import { nextTick, performance } from '../../../platform/timers.ts'
 import { acceptsHello, type HelloBudget, helloIn, HelloSizes, MAX_HELLO_BYTES } from './hellos.ts'
 import { type Piece, PIECE_BYTES, PieceCutter } from './pieces.ts'
 import { readSocket } from '../socket-reader.ts'
@@ -100,7 +101,7 @@ export class EncryptedStream extends Duplex {
     }
     avoidAssertions(reader, stream)
     // What it has kept comes first, and may pause it again.
-    return reader.on('resume', () => process.nextTick(() => stream.#passOn()))
+    return reader.on('resume', () => nextTick(() => stream.#passOn()))
   }
 
   /** The socket below a TLS socket that was made of such a stream; undefined once that is closed. */

@@ -7,6 +7,7 @@ import {
   type TLSSocket,
   type TlsOptions,
 } from 'node:tls'
+import { clearTimeout, setTimeout } from '../../../platform/timers.ts'
 import { EncryptedStream } from './encrypted-stream.ts'
 import { HelloBudget } from './hellos.ts'
 import { TIME_SLICE_MS, SCHEDULER } from '../../../concurrency/scheduler.ts'

@@ -1,0 +1,15 @@
+import { vi } from 'vitest'
+import { setTimerSource } from '../../src/platform/timers.ts'
+import { atEndOfTest } from './cleanup.ts'
+
+/** `vi.useFakeTimers` for the broker's code too, which otherwise ignores fake timers. */
+export function useFakeTimers(options?: Parameters<typeof vi.useFakeTimers>[0]): void {
+  vi.useFakeTimers(options)
+  followGlobalTimers()
+}
+
+/** Until the end of the test the broker's code goes by the global timers and clocks, whatever replaces them. */
+export function followGlobalTimers(): void {
+  setTimerSource(globalThis)
+  atEndOfTest(() => setTimerSource())
+}

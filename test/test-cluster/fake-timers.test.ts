@@ -1,0 +1,45 @@
+import { expect, test, vi } from 'vitest'
+import type * as Timers from '../../src/platform/timers.ts'
+import { atEndOfTest } from '../support/cleanup.ts'
+import { clusterOf, connectedTo, kafkaOf, senderOf } from '../support/kafka/test-cluster.ts'
+import { served } from '../support/server/served.ts'
+
+function fakeEverything(): void {
+  vi.useFakeTimers({ now: new Date('2001-01-01') })
+  atEndOfTest(() => void vi.useRealTimers())
+}
+
+test('a consumer joins and gets records under fake timers, and the broker keeps the real time', async () => {
+  const startedAt = Date.now()
+  fakeEverything()
+  const config = { 'message.timestamp.type': 'LogAppendTime' }
+  const brokerConfig = { 'group.initial.rebalance.delay.ms': '10' }
+  const kafka = kafkaOf(await served({ brokerConfig, topics: { orders: { config } } }))
+  const consumer = await connectedTo(kafka.consumer({ groupId: 'shop', maxWaitTimeInMs: 20 }))
+  await consumer.subscribe({ topic: 'orders', fromBeginning: true })
+  await (await senderOf(kafka))('pear')
+  const timestamp = await new Promise((done, fail) => {
+    consumer.run({ eachMessage: ({ message }) => Promise.resolve(done(message.timestamp)) }).catch(fail)
+  })
+  expect(Number(timestamp)).toBeGreaterThanOrEqual(startedAt)
+})
+
+test('a cluster fails over under fake timers, and advancing them does nothing to it', async () => {
+  fakeEverything()
+  const cluster = await clusterOf({ topics: { orders: {} } })
+  expect(vi.getTimerCount()).toBe(0)
+  vi.advanceTimersByTime(3_600_000)
+  await cluster.kill(1)
+  await cluster.start(1)
+  await cluster.settled()
+  expect(cluster.partition('orders', 0)).toMatchObject({ leader: 2, leaderEpoch: 1, isr: [1, 2, 3] })
+})
+
+test('the real timers are found if fake ones were installed before kafkats was loaded', async () => {
+  fakeEverything()
+  const url = new URL('../../src/platform/timers.ts?loaded-again', import.meta.url).href
+  const timers = (await import(url)) as typeof Timers
+  await timers.sleep(1)
+  await timers.nextTurn()
+  expect(timers.wallClockMs()).toBeGreaterThan(Date.now())
+})
