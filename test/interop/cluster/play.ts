@@ -1,5 +1,4 @@
 import { execFile } from 'node:child_process'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { deleteTopic } from './admin.ts'
 import { checkBrokers, checkClients, checkReplicas } from './checks.ts'
@@ -8,7 +7,6 @@ import { SCENARIOS } from './scenarios.ts'
 import type { Stage } from './stage.ts'
 
 const KAFKATS = fileURLToPath(new URL('../../../bin/dev.js', import.meta.url))
-const BETWEEN_ROUNDS_MS = 3000
 
 export interface Played {
   readonly problems: readonly string[]
@@ -37,7 +35,7 @@ export async function play(
   try {
     for (let round = 0; round < rounds; round++) {
       await scenario.round(stage, load.topics, round)
-      await sleep(stage.random() * BETWEEN_ROUNDS_MS)
+      await stage.moment(stage.withinSessionMs)
     }
     stage.network.heal()
     await stage.settled()

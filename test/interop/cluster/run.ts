@@ -6,7 +6,8 @@
  * Without a name it plays all scenarios; with minutes it begins again with the next seed until they are over. A scenario makes the
  * same choices with the same seed, alone too. `--controllers`, `--kafka` and `--kafkats` say how many nodes there are, and
  * KAFKA_VERSION=4.4.0 takes another release than 4.1.0. LIBFAKETIME names the library for one more scenario, see clock.ts.
- * docs/cluster.md has what is checked.
+ * `--embedded` takes the controller of `startCluster` and three brokers of kafkats, and leaves out the scenarios that need Kafka.
+ * docs/testing.md has what is checked.
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -27,10 +28,11 @@ const { values } = parseArgs({
     controllers: { type: 'string', default: '3' },
     kafka: { type: 'string', default: '2' },
     kafkats: { type: 'string', default: '1' },
+    embedded: { type: 'boolean', default: false },
     help: { type: 'boolean', short: 'h' },
   },
 })
-const names = values.scenario ?? Object.keys(SCENARIOS)
+const names = values.scenario ?? Object.keys(SCENARIOS).filter((name) => !(values.embedded && SCENARIOS[name]?.needsKafka))
 const unknown = names.filter((name) => SCENARIOS[name] === undefined)
 if (values.help === true || unknown.length > 0) {
   for (const name of unknown) console.log(`no scenario ${name}; there are:`)
@@ -47,8 +49,8 @@ const firstSeed = Number(values.seed ?? Math.floor(Math.random() * 1e6))
 const rounds = Number(values.rounds)
 const folder = mkdtempSync(join(tmpdir(), 'kafkats-cluster-'))
 const programs = [
-  ...Array.from({ length: Number(values.kafka) }, (): Program => 'kafka'),
-  ...Array.from({ length: Number(values.kafkats) }, (): Program => 'kafkats'),
+  ...Array.from({ length: values.embedded ? 0 : Number(values.kafka) }, (): Program => 'kafka'),
+  ...Array.from({ length: values.embedded ? 3 : Number(values.kafkats) }, (): Program => 'kafkats'),
 ]
 const problems: string[] = []
 const totals = new Map<string, number>()
@@ -56,7 +58,7 @@ let random = randomNumbers(firstSeed)
 console.log(`Kafka ${process.env['KAFKA_VERSION'] ?? '4.1.0'}, seed ${firstSeed}, ${folder}`)
 
 const stage = await Stage.start({
-  ...{ folder, programs, controllers: Number(values.controllers) },
+  ...{ folder, programs, controllers: values.embedded ? 'embedded' : Number(values.controllers) },
   random: () => random(),
   tell: (line) => console.log(line),
 })

@@ -9,15 +9,12 @@ import { namesOf, type LoadTopics } from './load.ts'
 import type { Trouble } from '../../support/kafka/network.ts'
 import type { Stage } from './stage.ts'
 
-/** Longer than `broker.session.timeout.ms`: the controllers take the node for dead. */
-const BEYOND_SESSION_MS = 9000
-/** Others cannot become leaders of what was not replicated within it. */
-const WITHIN_SESSION_MS = 3000
-
 export interface Scenario {
   readonly about: string
   /** All replicas may fail at once, so that only the replicas are compared, not what clients know. */
   readonly isUnclean?: boolean
+  /** It needs a broker or a controller of Kafka. */
+  readonly needsKafka?: boolean
   /** Lets something fail and work again. */
   readonly round: (stage: Stage, topics: LoadTopics, round: number) => Promise<void>
 }
@@ -66,7 +63,7 @@ const CLOCKS: Scenario = {
     const seconds = Math.round((stage.random() - 0.5) * 7200)
     stage.fault(`the clock of ${broker.name} jumps by ${seconds} s`)
     broker.clock.set(seconds)
-    await stage.moment(BEYOND_SESSION_MS)
+    await stage.moment(stage.beyondSessionMs)
     stage.fault(`the clock of ${broker.name} jumps back`)
     broker.clock.set(0)
   },
@@ -81,7 +78,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
         stage.fault(`orderly stop of ${broker.name}, which leads`)
         await broker.stop()
       } else await crash(stage, broker, ', which leads')
-      await stage.moment(BEYOND_SESSION_MS)
+      await stage.moment(stage.beyondSessionMs)
       await broker.start()
     },
   },
@@ -90,12 +87,13 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
     round: async (stage, { plain }, round) => {
       const broker = brokerIn(stage, 'follower', plain, round)
       await crash(stage, broker, ', which follows')
-      await stage.moment(BEYOND_SESSION_MS)
+      await stage.moment(stage.beyondSessionMs)
       await broker.start()
     },
   },
   controllers: {
     about: 'the active controller dies; of three, two',
+    needsKafka: true,
     round: async (stage, _, round) => {
       const { controllers } = stage.cluster
       const active = stage.controller ?? stage.pick(controllers)
@@ -103,7 +101,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
       const dead = round % 3 === 2 ? [active, ...others.slice(1)] : [active]
       stage.fault(`kill -9 of controller ${dead.map(({ id }) => id).join(' and ')}`)
       await Promise.all(dead.map(({ node }) => node.kill()))
-      await stage.moment(BEYOND_SESSION_MS)
+      await stage.moment(stage.beyondSessionMs)
       await Promise.all(dead.map(({ node }) => node.start()))
     },
   },
@@ -112,7 +110,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
     round: async (stage, { ledger }, round) => {
       const role = round % 2 === 0 ? 'leader' : 'follower'
       const broker = brokerIn(stage, role, ledger, round >> 1)
-      const ms = stage.random() * 2 * BEYOND_SESSION_MS
+      const ms = stage.random() * 2 * stage.beyondSessionMs
       await paused(stage, broker, ms, `, a ${role}`)
     },
   },
@@ -122,7 +120,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
       const { id } = stage.pick(stage.brokers)
       const effect = (['cut', 'requests', 'answers', { delayMs: 200 }] as const)[round % 4] ?? 'cut'
       const side = stage.random() < 0.5 ? { from: id } : { to: id }
-      await troubled(stage, { ...side, effect }, stage.random() * 2 * BEYOND_SESSION_MS)
+      await troubled(stage, { ...side, effect }, stage.random() * 2 * stage.beyondSessionMs)
     },
   },
   'stale-leaders': {
@@ -131,10 +129,10 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
       const broker = brokerIn(stage, 'leader', plain, round)
       const effect = round % 2 === 0 ? 'cut' : 'requests'
       stage.fault(`${broker.name} leads without its controllers: ${effect}`)
-      const ends = stage.cluster.controllers.map(({ id }) =>
+      const ends = stage.controllerIds.map((id) =>
         stage.network.begin({ from: broker.id, to: id, effect }),
       )
-      await sleep(BEYOND_SESSION_MS + stage.random() * BEYOND_SESSION_MS)
+      await sleep(stage.beyondSessionMs + stage.random() * stage.beyondSessionMs)
       for (const end of ends) end()
     },
   },
@@ -195,7 +193,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
     round: async (stage, { plain }, round) => {
       const broker = brokerIn(stage, 'leader', plain, round)
       await fillDisk(stage, broker)
-      await stage.moment(BEYOND_SESSION_MS)
+      await stage.moment(stage.beyondSessionMs)
       await broker.start()
     },
   },
@@ -206,7 +204,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
       await broker.stop()
       stage.fault(`${broker.name} is away, and returns ${round % 2 === 0 ? 'empty' : 'late'}`)
       if (round % 2 === 0) broker.empty()
-      await sleep(BEYOND_SESSION_MS)
+      await sleep(stage.beyondSessionMs)
       await broker.start()
     },
   },
@@ -216,12 +214,13 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
       const topic = round % 2 === 0 ? '__transaction_state' : '__consumer_offsets'
       const broker = brokerIn(stage, 'leader', topic, round >> 1)
       await crash(stage, broker, `, which leads a partition of ${topic}`)
-      await stage.moment(WITHIN_SESSION_MS)
+      await stage.moment(stage.withinSessionMs)
       await broker.start()
     },
   },
   replacement: {
     about: 'Kafka continues on the directory of kafkats, and the other way round',
+    needsKafka: true,
     round: async (stage, _, round) => {
       const broker = stage.brokers[round % stage.brokers.length] ?? stage.pick(stage.brokers)
       const program: Program = broker.program === 'kafka' ? 'kafkats' : 'kafka'
@@ -241,11 +240,11 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
       const order = [...stage.brokers].sort(() => stage.random() - 0.5)
       for (const broker of order) {
         await crash(stage, broker)
-        await stage.moment(BEYOND_SESSION_MS)
+        await stage.moment(stage.beyondSessionMs)
       }
       for (const broker of order.sort(() => stage.random() - 0.5)) {
         await broker.start()
-        await stage.moment(WITHIN_SESSION_MS)
+        await stage.moment(stage.withinSessionMs)
       }
     },
   },

@@ -1,19 +1,20 @@
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { Controller } from '../../../src/controller/controller.ts'
+import { CONTROLLER_ID } from '../../../src/controller/metadata-log.ts'
+import { BrokerConfig } from '../../../src/server/config/broker-config.ts'
 import { parseHostPort } from '../../../src/text/host-port.ts'
-import {
-  type ClusterImage,
-  ObservedMetadata,
-  partitionsOf,
-} from '../../../src/cluster-broker/metadata.ts'
+import { type ClusterImage, ObservedMetadata, partitionsOf } from '../../../src/cluster-broker/metadata.ts'
 import { type ClusterNode, KafkaCluster } from '../../support/kafka/cluster.ts'
 import { Broker, type Program } from './broker.ts'
 import { Network } from '../../support/kafka/network.ts'
+import { freePort } from '../../support/kafka/free-port.ts'
 import { Watch } from './watch.ts'
 
 export interface StageOptions {
   readonly folder: string
-  readonly controllers: number
+  /** How many of Kafka's controllers there are, or the embedded one in this process. */
+  readonly controllers: number | 'embedded'
   /** What brokers 1, 2, … are. */
   readonly programs: readonly Program[]
   /** From 0 to below 1. */
@@ -40,6 +41,8 @@ const SETTINGS = [
 ]
 /** What waiting for the cluster may take, on a busy machine too. */
 export const PATIENCE_MS = 180_000
+/** `broker.session.timeout.ms` of Kafka's controllers, and of the embedded one, whose brokers need no JVM. */
+const SESSION_MS = { kafka: 6000, embedded: 1500 }
 const POLL_MS = 100
 const INTERNAL_TOPICS = ['__consumer_offsets', '__transaction_state']
 
@@ -51,18 +54,20 @@ export class Stage {
   readonly metadata: ObservedMetadata
   readonly watch: Watch
   readonly random: () => number
+  readonly #embedded: Controller | undefined
   readonly #tell: (line: string) => void
   readonly #began = Date.now()
   faults = 0
 
   private constructor(
-    parts: Pick<Stage, 'brokers' | 'cluster' | 'metadata' | 'network'>,
+    parts: Pick<Stage, 'brokers' | 'cluster' | 'metadata' | 'network'> & { readonly embedded: Controller | undefined },
     { random, tell }: StageOptions,
   ) {
     this.cluster = parts.cluster
     this.brokers = parts.brokers
     this.network = parts.network
     this.metadata = parts.metadata
+    this.#embedded = parts.embedded
     this.random = random
     this.#tell = tell
     this.watch = new Watch(this.metadata, this.brokers)
@@ -76,8 +81,10 @@ export class Stage {
         new Map([...pids].flatMap(([id, pid]) => (pid() === undefined ? [] : [[id, pid() ?? 0]]))),
     )
     const ids = programs.map((_, i) => i + 1)
+    const embedded = controllers === 'embedded' ? await startEmbedded(options, network) : undefined
     const cluster = await KafkaCluster.start(folder, {
-      controllers,
+      controllers: controllers === 'embedded' ? 0 : controllers,
+      controllerAt: embedded?.address,
       brokers: programs.length,
       settings: [
         ...SETTINGS,
@@ -96,17 +103,18 @@ export class Stage {
       for (const { id, node } of cluster.controllers) pids.set(id, () => node.pid)
       for (const broker of brokers) if (broker.program === 'kafkats') await broker.start()
       const metadata = await ObservedMetadata.open({
-        controllers: cluster.controllers.map(({ listener }) => parseHostPort(listener)),
+        controllers: embedded ? [embedded.controller.address] : cluster.controllers.map(({ listener }) => parseHostPort(listener)),
         nodeId: -1,
         onFailure: (error) => options.tell(`metadata: ${String(error)}`),
       })
-      const stage = new Stage({ cluster, brokers, network, metadata }, options)
+      const stage = new Stage({ cluster, brokers, network, metadata, embedded: embedded?.controller }, options)
       for (const topic of INTERNAL_TOPICS) {
         await stage.createTopic(topic, { 'cleanup.policy': 'compact' })
       }
       return stage
     } catch (error) {
       await cluster.kill()
+      await embedded?.controller.close()
       network.close()
       throw error
     }
@@ -114,6 +122,20 @@ export class Stage {
 
   get now(): ClusterImage {
     return this.metadata.now
+  }
+
+  /** After so long without a heartbeat the controllers take a broker for dead. */
+  get beyondSessionMs(): number {
+    return 1.5 * SESSION_MS[this.#embedded ? 'embedded' : 'kafka']
+  }
+
+  /** A broker that is away for so long keeps its session. */
+  get withinSessionMs(): number {
+    return this.beyondSessionMs / 3
+  }
+
+  get controllerIds(): readonly number[] {
+    return this.#embedded ? [CONTROLLER_ID] : this.cluster.controllers.map(({ id }) => id)
   }
 
   get bootstrap(): string {
@@ -196,6 +218,7 @@ export class Stage {
     this.metadata.close()
     await Promise.all(this.brokers.map((broker) => broker.kill()))
     await this.cluster.kill()
+    await this.#embedded?.close()
     this.network.close()
   }
 
@@ -203,4 +226,22 @@ export class Stage {
   folderOf(broker: Broker, topic: string, partition: number): string {
     return join(broker.root, `${topic}-${partition}`)
   }
+}
+
+/** @returns also the address of the proxy in front of it */
+async function startEmbedded(
+  { folder, tell }: StageOptions,
+  network: Network,
+): Promise<{ readonly controller: Controller; readonly address: string }> {
+  const port = await freePort()
+  const address = await network.inFrontOf(CONTROLLER_ID, `127.0.0.1:${port}`)
+  const controller = await Controller.start({
+    dir: join(folder, 'controller'),
+    config: new BrokerConfig(),
+    port,
+    advertised: parseHostPort(address),
+    sessionTimeoutMs: SESSION_MS.embedded,
+    onTaskFailure: (task, error) => tell(`${task}: ${String(error)}`),
+  })
+  return { controller, address }
 }

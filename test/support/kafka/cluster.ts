@@ -25,6 +25,8 @@ export interface ClusterSize {
   readonly inFrontOf?: (id: number, address: string) => Promise<string>
   /** Brokers that are formatted but not started. */
   readonly idle?: readonly number[]
+  /** The address of a controller that runs already. Nothing is formatted then, so only kafkats can be the brokers. */
+  readonly controllerAt?: string | undefined
   /** Options of each JVM; by default those with which it starts fast. */
   readonly java?: readonly string[]
 }
@@ -105,7 +107,7 @@ export class KafkaCluster {
       )
     const voters = await places(FIRST_CONTROLLER, controllerCount)
     const others = await places(FIRST_BROKER, brokerCount)
-    const bootstrap = voters.map(({ address }) => address).join()
+    const bootstrap = size.controllerAt ?? voters.map(({ address }) => address).join()
     const initial = voters.map(({ id, address }) => `${id}@${address}:${randomUuid()}`).join()
     const format = async (
       place: Place,
@@ -128,7 +130,7 @@ export class KafkaCluster {
       ]
       writeFileSync(config, [...lines, ...role, ...TIMERS, ...settings, ''].join('\n'))
       const tool = ['-cp', jars, 'kafka.tools.StorageTool', 'format', '-t', clusterId, '-c', config]
-      await promisify(execFile)('java', [...tool, ...argv])
+      if (size.controllerAt === undefined) await promisify(execFile)('java', [...tool, ...argv])
       return {
         ...place,
         config,
