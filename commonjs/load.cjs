@@ -6,4 +6,6 @@ const { runInThisContext } = require('node:vm')
  * `node:module` and `process` in its tests with versions that cannot, so the real `process` is taken from the main
  * context. A broker then also runs outside Jest's sandbox, where fake timers do not reach it.
  */
-module.exports = runInThisContext('process').getBuiltinModule('node:module').createRequire(__filename)
+module.exports = runInThisContext('process')
+  .getBuiltinModule('node:module')
+  .createRequire(__filename)

@@ -31,6 +31,9 @@ export class Retries {
     if (leftMs <= 0) return false
     const pauseMs = Math.min(Math.max(this.#backoffMs, atLeastMs), leftMs)
     this.#backoffMs = Math.min(2 * this.#backoffMs, MAX_BACKOFF_MS)
-    return sleep(pauseMs, { signal: this.#signal }).then(() => true, () => false)
+    return sleep(pauseMs, { signal: this.#signal }).then(
+      () => true,
+      () => false,
+    )
   }
 }

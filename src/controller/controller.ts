@@ -31,7 +31,8 @@ const RELEASE = '4.1'
 /** How often in one session timeout the controller looks for brokers whose session is over. */
 const CHECKS_PER_SESSION = 8
 
-export interface ControllerOptions extends SessionOptions, Pick<BrokerOptions, 'advertised' | 'onTaskFailure' | 'port'> {
+export interface ControllerOptions
+  extends SessionOptions, Pick<BrokerOptions, 'advertised' | 'onTaskFailure' | 'port'> {
   /** The directory of the metadata log; created if it is missing. */
   readonly dir: string
   /** Has the defaults of topics, such as `num.partitions`, and the authorizer's configs. */

@@ -44,10 +44,13 @@ export function setTimerSource(next: TimerSource = REAL): void {
 export const setImmediate = unfaked(globalThis, 'setImmediate')
 export const nextTick = unfaked(process, 'nextTick')
 
-export const setTimeout = (run: () => void, ms: number): NodeJS.Timeout => source.setTimeout(run, ms)
-export const setInterval = (run: () => void, ms: number): NodeJS.Timeout => source.setInterval(run, ms)
+export const setTimeout = (run: () => void, ms: number): NodeJS.Timeout =>
+  source.setTimeout(run, ms)
+export const setInterval = (run: () => void, ms: number): NodeJS.Timeout =>
+  source.setInterval(run, ms)
 export const clearTimeout = (timer: NodeJS.Timeout | undefined): void => source.clearTimeout(timer)
-export const clearInterval = (timer: NodeJS.Timeout | undefined): void => source.clearInterval(timer)
+export const clearInterval = (timer: NodeJS.Timeout | undefined): void =>
+  source.clearInterval(timer)
 export const queueMicrotask = (run: () => void): void => source.queueMicrotask(run)
 
 /** `now()` counts milliseconds from `timeOrigin`, and never goes back. */
@@ -73,7 +76,10 @@ export function nextTurn(): Promise<void> {
  */
 export function sleep(
   ms: number,
-  { signal, ref = true }: { readonly signal?: AbortSignal | undefined; readonly ref?: boolean } = {},
+  {
+    signal,
+    ref = true,
+  }: { readonly signal?: AbortSignal | undefined; readonly ref?: boolean } = {},
 ): Promise<void> {
   return new Promise((resolve, reject) => {
     signal?.throwIfAborted()

@@ -61,19 +61,23 @@ let built: Promise<string> | undefined
 test.each([
   ['ESM', ['--experimental-vm-modules', '--no-warnings'], '**/*.jest.js', 8],
   ['default', [], '**/*.jest.cjs', 3],
-])('a test of Jest starts a broker, in its %s mode', { timeout: 300_000 }, async (_, flags, files, count) => {
-  const dir = await (built ??= project())
-  const jest = join(ROOT, 'node_modules/jest/bin/jest.js')
-  // What its tests make is removed with the project.
-  const tmp = join(dir, 'tmp')
-  mkdirSync(tmp, { recursive: true })
-  const run = spawnSync(
-    process.execPath,
-    [...flags, jest, '--json', '--runInBand', '--rootDir', dir, '--testMatch', files],
-    { cwd: dir, encoding: 'utf8', env: { ...process.env, NODE_OPTIONS: '', TMPDIR: tmp } },
-  )
-  const result = JSON.parse(run.stdout) as { numPassedTests: number; numFailedTests: number }
-  expect(result.numFailedTests, run.stderr).toBe(0)
-  expect(run.status, run.stderr).toBe(0)
-  expect(result.numPassedTests).toBe(count)
-})
+])(
+  'a test of Jest starts a broker, in its %s mode',
+  { timeout: 300_000 },
+  async (_, flags, files, count) => {
+    const dir = await (built ??= project())
+    const jest = join(ROOT, 'node_modules/jest/bin/jest.js')
+    // What its tests make is removed with the project.
+    const tmp = join(dir, 'tmp')
+    mkdirSync(tmp, { recursive: true })
+    const run = spawnSync(
+      process.execPath,
+      [...flags, jest, '--json', '--runInBand', '--rootDir', dir, '--testMatch', files],
+      { cwd: dir, encoding: 'utf8', env: { ...process.env, NODE_OPTIONS: '', TMPDIR: tmp } },
+    )
+    const result = JSON.parse(run.stdout) as { numPassedTests: number; numFailedTests: number }
+    expect(result.numFailedTests, run.stderr).toBe(0)
+    expect(run.status, run.stderr).toBe(0)
+    expect(result.numPassedTests).toBe(count)
+  },
+)

@@ -17,9 +17,13 @@ test('a consumer joins and gets records under fake timers, and the broker keeps 
   const kafka = kafkaOf(await served({ brokerConfig, topics: { orders: { config } } }))
   const consumer = await connectedTo(kafka.consumer({ groupId: 'shop', maxWaitTimeInMs: 20 }))
   await consumer.subscribe({ topic: 'orders', fromBeginning: true })
-  await (await senderOf(kafka))('pear')
+  await (
+    await senderOf(kafka)
+  )('pear')
   const timestamp = await new Promise((done, fail) => {
-    consumer.run({ eachMessage: ({ message }) => Promise.resolve(done(message.timestamp)) }).catch(fail)
+    consumer
+      .run({ eachMessage: ({ message }) => Promise.resolve(done(message.timestamp)) })
+      .catch(fail)
   })
   expect(Number(timestamp)).toBeGreaterThanOrEqual(startedAt)
 })
@@ -32,7 +36,11 @@ test('a cluster fails over under fake timers, and advancing them does nothing to
   await cluster.kill(1)
   await cluster.start(1)
   await cluster.settled()
-  expect(cluster.partition('orders', 0)).toMatchObject({ leader: 2, leaderEpoch: 1, isr: [1, 2, 3] })
+  expect(cluster.partition('orders', 0)).toMatchObject({
+    leader: 2,
+    leaderEpoch: 1,
+    isr: [1, 2, 3],
+  })
 })
 
 test('the real timers are found if fake ones were installed before kafkats was loaded', async () => {

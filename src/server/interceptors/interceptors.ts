@@ -124,7 +124,10 @@ export class Interceptors {
         intervention = await this.#unlessStopped(
           sleep(delayMs, {
             signal: AbortSignal.any([this.#stopped.signal, context.connection.signal]),
-          }).then((): Intervention => then, (): Intervention => 'close'),
+          }).then(
+            (): Intervention => then,
+            (): Intervention => 'close',
+          ),
         )
       }
       if (intervention === 'pass') continue

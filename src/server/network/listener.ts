@@ -1,7 +1,13 @@
 import { once } from 'node:events'
 import { createServer, type AddressInfo, type Server, type Socket } from 'node:net'
 import type { TlsOptions } from 'node:tls'
-import { clearInterval, clearTimeout, performance, setInterval, setTimeout } from '../../platform/timers.ts'
+import {
+  clearInterval,
+  clearTimeout,
+  performance,
+  setInterval,
+  setTimeout,
+} from '../../platform/timers.ts'
 import { Connection, type RequestHandler } from './connection.ts'
 import type { ConnectionLimits } from './connection-timeouts.ts'
 import { Handshakes } from './tls/handshakes.ts'

@@ -32,7 +32,9 @@ const { values } = parseArgs({
     help: { type: 'boolean', short: 'h' },
   },
 })
-const names = values.scenario ?? Object.keys(SCENARIOS).filter((name) => !(values.embedded && SCENARIOS[name]?.needsKafka))
+const names =
+  values.scenario ??
+  Object.keys(SCENARIOS).filter((name) => !(values.embedded && SCENARIOS[name]?.needsKafka))
 const unknown = names.filter((name) => SCENARIOS[name] === undefined)
 if (values.help === true || unknown.length > 0) {
   for (const name of unknown) console.log(`no scenario ${name}; there are:`)

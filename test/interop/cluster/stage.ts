@@ -4,7 +4,11 @@ import { Controller } from '../../../src/controller/controller.ts'
 import { CONTROLLER_ID } from '../../../src/controller/metadata-log.ts'
 import { BrokerConfig } from '../../../src/server/config/broker-config.ts'
 import { parseHostPort } from '../../../src/text/host-port.ts'
-import { type ClusterImage, ObservedMetadata, partitionsOf } from '../../../src/cluster-broker/metadata.ts'
+import {
+  type ClusterImage,
+  ObservedMetadata,
+  partitionsOf,
+} from '../../../src/cluster-broker/metadata.ts'
 import { type ClusterNode, KafkaCluster } from '../../support/kafka/cluster.ts'
 import { Broker, type Program } from './broker.ts'
 import { Network } from '../../support/kafka/network.ts'
@@ -60,7 +64,9 @@ export class Stage {
   faults = 0
 
   private constructor(
-    parts: Pick<Stage, 'brokers' | 'cluster' | 'metadata' | 'network'> & { readonly embedded: Controller | undefined },
+    parts: Pick<Stage, 'brokers' | 'cluster' | 'metadata' | 'network'> & {
+      readonly embedded: Controller | undefined
+    },
     { random, tell }: StageOptions,
   ) {
     this.cluster = parts.cluster
@@ -103,11 +109,16 @@ export class Stage {
       for (const { id, node } of cluster.controllers) pids.set(id, () => node.pid)
       for (const broker of brokers) if (broker.program === 'kafkats') await broker.start()
       const metadata = await ObservedMetadata.open({
-        controllers: embedded ? [embedded.controller.address] : cluster.controllers.map(({ listener }) => parseHostPort(listener)),
+        controllers: embedded
+          ? [embedded.controller.address]
+          : cluster.controllers.map(({ listener }) => parseHostPort(listener)),
         nodeId: -1,
         onFailure: (error) => options.tell(`metadata: ${String(error)}`),
       })
-      const stage = new Stage({ cluster, brokers, network, metadata, embedded: embedded?.controller }, options)
+      const stage = new Stage(
+        { cluster, brokers, network, metadata, embedded: embedded?.controller },
+        options,
+      )
       for (const topic of INTERNAL_TOPICS) {
         await stage.createTopic(topic, { 'cleanup.policy': 'compact' })
       }

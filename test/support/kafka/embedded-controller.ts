@@ -4,8 +4,14 @@ import { atEndOfTest } from '../cleanup.ts'
 import { temporaryFolder } from '../folders/temporary.ts'
 
 /** The controller of a test cluster without any broker. No session expires, and it ends with the test. */
-export async function embeddedController(options: Partial<ControllerOptions> = {}): Promise<Controller> {
-  const defaults = { dir: temporaryFolder(), config: new BrokerConfig(), sessionTimeoutMs: 3_600_000 }
+export async function embeddedController(
+  options: Partial<ControllerOptions> = {},
+): Promise<Controller> {
+  const defaults = {
+    dir: temporaryFolder(),
+    config: new BrokerConfig(),
+    sessionTimeoutMs: 3_600_000,
+  }
   const controller = await Controller.start({ ...defaults, ...options })
   atEndOfTest(() => controller.close())
   return controller
