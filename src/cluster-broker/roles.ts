@@ -269,7 +269,7 @@ export class Roles {
     const change = before && partitionChangeText(key, before, state)
     if (change !== undefined) this.#options.onPartitionChange?.(change)
     // Who waits for the partition may have to ask another node.
-    replicas.fetches.check(key)
+    replicas.purgatory.check(key)
   }
 
   /** Why a replica can have no role here. */
@@ -309,7 +309,7 @@ export class Roles {
       minInsyncReplicas: () => minInsyncReplicas(config, this.#now.image, topic),
       epochOf: (id) => this.#epochOf(id),
       rackOf: config.get('replica.selector.class') === '' ? undefined : (id) => this.#rackOf(id),
-      onProgress: () => replicas.fetches.check(key),
+      onProgress: () => replicas.purgatory.check(key),
       onAccepted: (change) => this.isrChanges[change]++,
       onProposal: () => alterPartitions.submit({ topicId, partition, led }),
     })
@@ -351,7 +351,7 @@ export class Roles {
     const replica = new FollowerReplica({
       ...{ topic, partition, topicId, log },
       onFatal: (error) => onDiskFailure(error, { topic, partition }),
-      onHighWatermark: () => replicas.fetches.check(key),
+      onHighWatermark: () => replicas.purgatory.check(key),
       onTruncated: (from, to) => {
         const why = `which the log of leader ${state.leader} (epoch ${state.leaderEpoch}) does not have`
         onNotice?.(`${key}: truncated offsets ${to} to ${from - 1n}, ${why}`, 'info')
@@ -398,7 +398,7 @@ export class Roles {
         const key = partitionKey(offline.topic, offline.partition)
         this.#resign(key, offline)
         this.#unfollow(key)
-        replicas.fetches.check(key)
+        replicas.purgatory.check(key)
       }
       return taken.length > 0
     }

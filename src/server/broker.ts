@@ -181,7 +181,7 @@ export class Broker {
     this.services.topics.close()
     this.services.groups.close()
     this.services.transactions.close()
-    this.services.replicas.fetches.expireAll()
+    this.services.replicas.purgatory.expireAll()
     await closed
     // Requests of clients that have gone may still be under way.
     if (metadata instanceof ReopeningMetadataStore) await metadata.endChanges()

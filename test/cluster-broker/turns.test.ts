@@ -368,7 +368,7 @@ test('refuses producers while 32 MiB wait for their coordinator, and takes them 
 
 test('a batch that waits for a follower keeps no frame, and its wait ends with its connection', async () => {
   const { controller, broker } = await member()
-  const { fetches } = broker.services.replicas
+  const { purgatory } = broker.services.replicas
   controller.createTopic('orders', [NODE, 3])
   const { log } = await led(broker, 0)
   const builder = new BatchBuilder()
@@ -378,16 +378,16 @@ test('a batch that waits for a follower keeps no frame, and its wait ends with i
   const client = await connected(broker)
   using admit = vi.spyOn(RequestMemoryPool.prototype, 'admit')
   client.send(PRODUCE_REQUEST, 9, { transactionalId: null, acks: -1, timeoutMs: 2e9, topicData })
-  await expect.poll(() => fetches.size).toBe(1)
+  await expect.poll(() => purgatory.size).toBe(1)
   expect((admit.mock.contexts[0] as RequestMemoryPool).bytes).toBeLessThan(10_000)
   client.socket.resetAndDestroy()
-  await expect.poll(() => fetches.size).toBe(0)
+  await expect.poll(() => purgatory.size).toBe(0)
   expect(log.logEndOffset).toBe(1n)
 })
 
 test('once many partitions wait, only batches that would wait for a silent follower are refused', async () => {
   const { controller, broker } = await member()
-  const { fetches } = broker.services.replicas
+  const { purgatory } = broker.services.replicas
   controller.createTopic('orders', [NODE, 3])
   const { log } = await led(broker, 0)
   using isSilent = vi.spyOn(LeaderPartition.prototype, 'isOneBehind', 'get').mockReturnValue(true)
@@ -410,7 +410,7 @@ test('once many partitions wait, only batches that would wait for a silent follo
     return responses[0]?.partitionResponses[0]?.errorCode
   }
   crowd.send(PRODUCE_REQUEST, 9, request(10_001, -1, 2e9))
-  await expect.poll(() => fetches.size).toBe(1)
+  await expect.poll(() => purgatory.size).toBe(1)
   expect([await errorOf(-1), log.logEndOffset]).toEqual([ERROR_CODES.NOT_ENOUGH_REPLICAS, 1n])
   expect(await errorOf(1)).toBe(ERROR_CODES.NONE)
   isSilent.mockReturnValueOnce(false)
@@ -421,7 +421,7 @@ test('once many partitions wait, only batches that would wait for a silent follo
 
 test('more than eight requests with many markers wait for a follower, each until its client leaves', async () => {
   const { controller, broker } = await member()
-  const { fetches } = broker.services.replicas
+  const { purgatory } = broker.services.replicas
   controller.createTopic('orders', [NODE, 3])
   await led(broker, 0)
   const ids = { producerId: 7n, producerEpoch: 0, coordinatorEpoch: 0, transactionResult: true }
@@ -430,14 +430,14 @@ test('more than eight requests with many markers wait for a follower, each until
   ]
   const clients = await Promise.all(range(9).map(() => connected(broker)))
   for (const client of clients) client.send(WRITE_TXN_MARKERS_REQUEST, 1, { markers })
-  await expect.poll(() => fetches.size, { timeout: 20_000 }).toBe(9)
+  await expect.poll(() => purgatory.size, { timeout: 20_000 }).toBe(9)
   for (const { socket } of clients) socket.resetAndDestroy()
-  await expect.poll(() => fetches.size, { timeout: 20_000 }).toBe(0)
+  await expect.poll(() => purgatory.size, { timeout: 20_000 }).toBe(0)
 })
 
 test('a deletion of records waits for a follower no longer than its client', async () => {
   const { controller, broker } = await member()
-  const { fetches } = broker.services.replicas
+  const { purgatory } = broker.services.replicas
   controller.createTopic('orders', [NODE, 3])
   const { log } = await led(broker, 0)
   const builder = new BatchBuilder()
@@ -447,9 +447,9 @@ test('a deletion of records waits for a follower no longer than its client', asy
   const client = await connected(broker)
   const topics = [{ name: 'orders', partitions: [{ partitionIndex: 0, offset: 1n }] }]
   client.send(DELETE_RECORDS_REQUEST, 2, { topics, timeoutMs: 2e9 })
-  await expect.poll(() => fetches.size).toBe(1)
+  await expect.poll(() => purgatory.size).toBe(1)
   client.socket.resetAndDestroy()
-  await expect.poll(() => fetches.size).toBe(0)
+  await expect.poll(() => purgatory.size).toBe(0)
   expect(log.logStartOffset).toBe(1n)
 })
 
@@ -464,12 +464,12 @@ test.each(['the follower has come', 'its client has left'])(
     const client = await connected(broker)
     const partition = replicas.partition('__consumer_offsets', 0) as Partition
     replicas.append(partition, recordAt(0n))
-    using watch = vi.spyOn(replicas.fetches, 'tryCompleteElseWatch')
+    using watch = vi.spyOn(replicas.purgatory, 'tryCompleteElseWatch')
     using add = vi.spyOn(ResponseBudget.prototype, 'add')
     using remove = vi.spyOn(ResponseBudget.prototype, 'remove')
     const topics = [{ name: 'orders', partitionIndexes: range(2000) }]
     client.send(OFFSET_FETCH_REQUEST, 1, { groupId: 'g', topics, groups: [], requireStable: false })
-    await expect.poll(() => replicas.fetches.size).toBe(1)
+    await expect.poll(() => replicas.purgatory.size).toBe(1)
     const [waiting] = add.mock.calls[0] ?? []
     expect(waiting?.bytes).toBeGreaterThan(30_000)
     // Its client is not to blame.
@@ -483,7 +483,7 @@ test.each(['the follower has come', 'its client has left'])(
       partition.followers?.fetched(fetched)
     }
     await expect.poll(() => remove.mock.calls[0]?.[0]).toBe(waiting)
-    await expect.poll(() => replicas.fetches.size).toBe(0)
+    await expect.poll(() => replicas.purgatory.size).toBe(0)
   },
 )
 

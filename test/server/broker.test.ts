@@ -332,21 +332,21 @@ describe('produce and fetch', () => {
     const consumer = await connected(broker)
     const producer = await connected(broker)
     await makeTopic(producer, 'orders')
-    const { fetches } = broker.services.replicas
+    const { purgatory } = broker.services.replicas
     const waiting = fetched(consumer, { maxWaitMs: 600_000 })
-    await expect.poll(() => fetches.size).toBe(1)
+    await expect.poll(() => purgatory.size).toBe(1)
     await produce(producer, batch(['a']))
     expect(valuesIn(await waiting)).toEqual(['a'])
     const patient = fetched(consumer, { maxWaitMs: 600_000, minBytes: 500 })
-    await expect.poll(() => fetches.size).toBe(1)
+    await expect.poll(() => purgatory.size).toBe(1)
     await produce(producer, batch(['b'.repeat(300)]))
-    expect(fetches.size).toBe(1)
+    expect(purgatory.size).toBe(1)
     await produce(producer, batch(['c'.repeat(300)]))
     expect(valuesIn(await patient).map((value) => value.length)).toEqual([1, 300, 300])
     const startedAt = performance.now()
     expect(valuesIn(await fetched(consumer, { maxWaitMs: 60, offset: 3n }))).toEqual([])
     expect(performance.now() - startedAt).toBeGreaterThan(50)
-    expect(broker.services.replicas.fetches.size).toBe(0)
+    expect(broker.services.replicas.purgatory.size).toBe(0)
   })
 
   it.each(['destroy', 'resetAndDestroy'] as const)(
@@ -356,9 +356,9 @@ describe('produce and fetch', () => {
       const consumer = await connected(broker)
       await makeTopic(consumer, 'orders')
       consumer.send(FETCH_REQUEST, 12, fetchRequest({ maxWaitMs: 60_000 }))
-      await expect.poll(() => broker.services.replicas.fetches.size).toBe(1)
+      await expect.poll(() => broker.services.replicas.purgatory.size).toBe(1)
       consumer.socket[disconnect]()
-      await expect.poll(() => broker.services.replicas.fetches.size).toBe(0)
+      await expect.poll(() => broker.services.replicas.purgatory.size).toBe(0)
     },
   )
 
@@ -369,7 +369,7 @@ describe('produce and fetch', () => {
     await makeTopic(client, 'orders')
     await produce(client, batch(['a']))
     const waiting = fetched(client, { maxWaitMs: 60_000, offset: 1n })
-    await expect.poll(() => broker.services.replicas.fetches.size).toBe(1)
+    await expect.poll(() => broker.services.replicas.purgatory.size).toBe(1)
     const closing = broker.close()
     expect(valuesIn(await waiting)).toEqual([])
     client.close()

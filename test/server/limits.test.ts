@@ -267,13 +267,13 @@ it('a batch that unpacks to 100 MB does not hold up other clients, and has time 
 it('a fetch for which there is no room is answered instead of waiting, and the next one a little later', async () => {
   const broker = await served({ topics: { orders: {} } })
   const client = await connected(broker)
-  const { fetches } = broker.services.replicas
-  vi.spyOn(fetches, 'keyCount', 'get').mockReturnValue(199_999)
+  const { purgatory } = broker.services.replicas
+  vi.spyOn(purgatory, 'keyCount', 'get').mockReturnValue(199_999)
   await client.call(FETCH, 12, fetchOf([0n], 60_000))
   const startedAt = performance.now()
   await client.call(FETCH, 12, fetchOf([0n], 60_000))
   expect(performance.now() - startedAt).toBeGreaterThan(300)
-  expect(fetches.size).toBe(0)
+  expect(purgatory.size).toBe(0)
 })
 
 it('a fetch keeps only the beginning of a long client id and rack', async () => {

@@ -40,7 +40,7 @@ import {
 import { crc32c } from '../../../src/bytes/checksum.ts'
 import { ATTRIBUTES_POSITION, CRC_POSITION } from '../../../src/records/layout.ts'
 import { BROKER_CONFIGS } from '../../../src/server/config/broker-config-table.ts'
-import { RESOURCE_TYPES } from '../../../src/server/config/resource.ts'
+import { RESOURCE_TYPES } from '../../../src/internal-topics/metadata/state.ts'
 import { TOPIC_CONFIGS } from '../../../src/server/config/topic-config-table.ts'
 import { coordinatorPartition } from '../../../src/internal-topics/coordinator-partition.ts'
 import {

@@ -35,7 +35,7 @@ import { ZERO_UUID } from '../../../src/protocol/reader.ts'
 import { BatchBuilder, type BatchBuilderOptions } from '../../../src/records/batch-builder.ts'
 import { batchesIn } from '../../../src/records/batches.ts'
 import { readControlRecordType } from '../../../src/records/control-record.ts'
-import { RESOURCE_TYPES } from '../../../src/server/config/resource.ts'
+import { RESOURCE_TYPES } from '../../../src/internal-topics/metadata/state.ts'
 import type { MiniController } from '../../../test/support/kafka/mini-controller.ts'
 
 /** @returns the error code */

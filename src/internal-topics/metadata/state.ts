@@ -34,7 +34,13 @@ export interface TopicState {
 }
 
 /** Of resources in ConfigRecords. Kafka: common/config/ConfigResource.java */
-export const RESOURCE_TYPES = { topic: 2, broker: 4, 'client-metrics': 16, group: 32 } as const
+export const RESOURCE_TYPES = {
+  topic: 2,
+  broker: 4,
+  brokerLogger: 8,
+  'client-metrics': 16,
+  group: 32,
+} as const
 
 /** A crash may leave the directories and committed offsets of topics whose deletion was under way. */
 export const REMEMBERED_REMOVALS = 10_000

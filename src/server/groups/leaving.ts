@@ -9,9 +9,9 @@ const MEMBERS_AT_ONCE = 1000
 /** Fewer are if they name so many topics or protocols together: each name is counted down. */
 const NAMES_AT_ONCE = 10_000
 /** A longer name counts as several. */
-const BYTES_A_NAME = 256
+const BYTES_PER_NAME = 256
 /** So many take as long to release. */
-const PARTITIONS_A_NAME = 5
+const PARTITIONS_PER_NAME = 5
 /** Or if their tombstones would not fit a batch, whose refusal would leave them all in the group; so many bytes at most. */
 const BYTES_AT_ONCE = 1_000_000
 /** Of a member of a consumer group. */
@@ -46,7 +46,7 @@ function namesOf(group: Group, { memberId, groupInstanceId }: Leaving): number {
       member === undefined
         ? 0
         : partitionCountOf(member.assigned) + partitionCountOf(member.revoking)
-    return Math.max(names.length, sizeOfNames(names) / BYTES_A_NAME, held / PARTITIONS_A_NAME)
+    return Math.max(names.length, sizeOfNames(names) / BYTES_PER_NAME, held / PARTITIONS_PER_NAME)
   }
   const id = memberId === '' ? group.staticMember(groupInstanceId ?? '') : memberId
   return group.members.get(id ?? '')?.protocols.length ?? 0

@@ -7,7 +7,6 @@ import {
 } from '../../protocol/messages/add-offsets-to-txn-response.ts'
 import { OFFSETS_TOPIC } from '../groups/log.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import type { Steps } from '../../concurrency/steps.ts'
 import type { BrokerServices } from '../services.ts'
 import { fencedError } from './transaction-errors.ts'
 
@@ -24,7 +23,7 @@ export function addOffsetsToTxnHandler(services: BrokerServices): ApiHandler {
     response: ADD_OFFSETS_TO_TXN_RESPONSE,
     writes: true,
     cost: { takesLong: ({ transactionalId }) => transactions.isLarge(transactionalId) },
-    handle: (request, { apiVersion, rights }) => {
+    *handle(request, { apiVersion, rights }) {
       const { transactionalId, producerId, producerEpoch, groupId } = request
       const refused = (error: ErrorName): AddOffsetsToTxnResponse => {
         return { throttleTimeMs: 0, errorCode: ERROR_CODES[error] }
@@ -33,18 +32,15 @@ export function addOffsetsToTxnHandler(services: BrokerServices): ApiHandler {
         return refused('TRANSACTIONAL_ID_AUTHORIZATION_FAILED')
       }
       if (!rights.may('read', 'group', groupId)) return refused('GROUP_AUTHORIZATION_FAILED')
-      const steps = function* (): Steps<AddOffsetsToTxnResponse> {
-        const failure = yield* topics.internalOrFailure(OFFSETS_TOPIC)
-        if (failure !== undefined) return refused('COORDINATOR_NOT_AVAILABLE')
-        const error = transactions.addPartitions(transactionalId, {
-          producerId,
-          producerEpoch,
-          partitions: new Map([[OFFSETS_TOPIC, new Set([groups.partitionFor(groupId)])]]),
-          clientVersion: 0,
-        })
-        return refused(fencedError(error, apiVersion))
-      }
-      return steps()
+      const failure = yield* topics.internalOrFailure(OFFSETS_TOPIC)
+      if (failure !== undefined) return refused('COORDINATOR_NOT_AVAILABLE')
+      const error = transactions.addPartitions(transactionalId, {
+        producerId,
+        producerEpoch,
+        partitions: new Map([[OFFSETS_TOPIC, new Set([groups.partitionFor(groupId)])]]),
+        clientVersion: 0,
+      })
+      return refused(fencedError(error, apiVersion))
     },
   })
 }

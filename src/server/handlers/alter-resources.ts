@@ -9,7 +9,7 @@ import {
 import type { Rights } from '../security/authorizer.ts'
 import type { AdminServices } from '../services.ts'
 import type { AlterableResource, Alteration, ConfigChanges } from '../topics/config-manager.ts'
-import { RESOURCE_TYPES } from '../config/resource.ts'
+import { RESOURCE_TYPES } from '../../internal-topics/metadata/state.ts'
 import { eachInSteps, type Steps } from '../../concurrency/steps.ts'
 
 /** Resources whose alterations are one change of the metadata, which copies the settings of all. */
@@ -42,7 +42,7 @@ export interface AlteredResources {
  * @param changesOf the changes that a request asks for
  * @param needsValue whether a setting of the request may not come without a value
  */
-export function alterResources<
+export function* alterResources<
   Config extends { readonly name: string; readonly value: string | null },
 >(
   services: AdminServices,
@@ -54,28 +54,24 @@ export function alterResources<
   changesOf: (target: AlterableResource, resource: Resource<Config>) => ConfigChanges | ApiError,
   needsValue: (config: Config) => boolean = () => true,
 ): Steps<AlteredResources> {
-  return alterAll()
-
-  function* alterAll(): Steps<AlteredResources> {
-    const find = yield* targetsOf(resources, services.metadata.image.nodeId, needsValue)
-    const responses: ResourceResponse[] = []
-    while (responses.length < resources.length) {
-      let some: { resource: Resource<Config>; decision: Alteration | ApiError }[] = []
-      const written = yield* services.configs.alter(() => {
-        some = nextOf(services, resources, responses.length).map((resource) => {
-          return { resource, decision: decide(resource, find(resource)) }
-        })
-        return some.flatMap(({ decision }) => ('changes' in decision ? [decision] : []))
+  const find = yield* targetsOf(resources, services.metadata.image.nodeId, needsValue)
+  const responses: ResourceResponse[] = []
+  while (responses.length < resources.length) {
+    let some: { resource: Resource<Config>; decision: Alteration | ApiError }[] = []
+    const written = yield* services.configs.alter(() => {
+      some = nextOf(services, resources, responses.length).map((resource) => {
+        return { resource, decision: decide(resource, find(resource)) }
       })
-      for (const { resource, decision } of some) {
-        const { resourceType, resourceName } = resource
-        const answer = 'changes' in decision ? written : decision
-        responses.push({ ...answer, resourceType, resourceName })
-      }
-      yield
+      return some.flatMap(({ decision }) => ('changes' in decision ? [decision] : []))
+    })
+    for (const { resource, decision } of some) {
+      const { resourceType, resourceName } = resource
+      const answer = 'changes' in decision ? written : decision
+      responses.push({ ...answer, resourceType, resourceName })
     }
-    return { throttleTimeMs: 0, responses }
+    yield
   }
+  return { throttleTimeMs: 0, responses }
 
   function decide(
     resource: Resource<Config>,
@@ -168,7 +164,7 @@ function targetOf(
 ): AlterableResource | ApiError {
   if (resourceType === RESOURCE_TYPES.topic) return { type: 'topic', name }
   if (resourceType === RESOURCE_TYPES.group) return { type: 'group', name }
-  if (resourceType === RESOURCE_TYPES.clientMetrics) return { type: 'client-metrics', name }
+  if (resourceType === RESOURCE_TYPES['client-metrics']) return { type: 'client-metrics', name }
   if (resourceType !== RESOURCE_TYPES.broker && resourceType !== RESOURCE_TYPES.brokerLogger) {
     return apiError('INVALID_REQUEST', `Unknown resource type ${resourceType}`)
   }

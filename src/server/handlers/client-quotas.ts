@@ -14,10 +14,7 @@ import {
   DESCRIBE_CLIENT_QUOTAS_REQUEST,
   type ComponentData,
 } from '../../protocol/messages/describe-client-quotas-request.ts'
-import {
-  DESCRIBE_CLIENT_QUOTAS_RESPONSE,
-  type DescribeClientQuotasResponse,
-} from '../../protocol/messages/describe-client-quotas-response.ts'
+import { DESCRIBE_CLIENT_QUOTAS_RESPONSE } from '../../protocol/messages/describe-client-quotas-response.ts'
 import {
   listedQuota,
   listedQuotas,
@@ -150,30 +147,27 @@ export function describeClientQuotasHandler({ metadata }: AdminServices): ApiHan
     request: DESCRIBE_CLIENT_QUOTAS_REQUEST,
     response: DESCRIBE_CLIENT_QUOTAS_RESPONSE,
     cost: { listsAll: () => true },
-    handle: ({ components, strict }, { rights }) => {
+    *handle({ components, strict }, { rights }) {
       if (!rights.may('describeConfigs', 'cluster')) {
         return { throttleTimeMs: 0, ...CLUSTER_REFUSED, entries: null }
       }
       const filter = filterOf(components)
       if ('errorCode' in filter) return { throttleTimeMs: 0, ...filter, entries: null }
-      const answered = function* (): Steps<DescribeClientQuotasResponse> {
-        const all = metadata.image.clientQuotas
-        const found =
-          strict && isEntity(filter)
-            ? [all.get(quotaKey(filter)) ?? []].flat()
-            : yield* filterInSteps(all.values(), (quota) => matchesQuota(quota, filter, strict))
-        const wanted = yield* listedQuotas(found, all.size)
-        const entries = yield* mapInSteps(wanted, (quota) => {
-          const { entity, values } = listedQuota(quota)
-          return {
-            entity: partsOf(entity),
-            values: Array.from(values, ([key, value]) => ({ key, value })),
-          }
-        })
-        // The message is not null, as in Kafka.
-        return { throttleTimeMs: 0, errorCode: ERROR_CODES.NONE, errorMessage: '', entries }
-      }
-      return answered()
+      const all = metadata.image.clientQuotas
+      const found =
+        strict && isEntity(filter)
+          ? [all.get(quotaKey(filter)) ?? []].flat()
+          : yield* filterInSteps(all.values(), (quota) => matchesQuota(quota, filter, strict))
+      const wanted = yield* listedQuotas(found, all.size)
+      const entries = yield* mapInSteps(wanted, (quota) => {
+        const { entity, values } = listedQuota(quota)
+        return {
+          entity: partsOf(entity),
+          values: Array.from(values, ([key, value]) => ({ key, value })),
+        }
+      })
+      // The message is not null, as in Kafka.
+      return { throttleTimeMs: 0, errorCode: ERROR_CODES.NONE, errorMessage: '', entries }
     },
   })
 }

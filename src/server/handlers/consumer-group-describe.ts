@@ -5,7 +5,6 @@ import { CONSUMER_GROUP_DESCRIBE_REQUEST } from '../../protocol/messages/consume
 import {
   CONSUMER_GROUP_DESCRIBE_RESPONSE,
   type Assignment as DescribedAssignment,
-  type ConsumerGroupDescribeResponse,
   type DescribedGroup,
 } from '../../protocol/messages/consumer-group-describe-response.ts'
 import { eachInSteps, filterInSteps, type Steps } from '../../concurrency/steps.ts'
@@ -82,21 +81,18 @@ export function consumerGroupDescribeHandler({ groups, metadata }: BrokerService
     cost: {
       listsAll: ({ groupIds }) => groupIds.length > 1 || groupIds.some((id) => groups.isLarge(id)),
     },
-    handle: ({ groupIds, includeAuthorizedOperations }, { apiVersion, rights }) => {
-      function* all(): Steps<ConsumerGroupDescribeResponse> {
-        const described: DescribedGroup[] = []
-        for (const groupId of groupIds.filter(withoutRepetitions())) {
-          const group = yield* describe(groupId, apiVersion, rights)
-          described.push(
-            includeAuthorizedOperations && group.errorCode === ERROR_CODES.NONE
-              ? { ...group, authorizedOperations: authorizedOperations(rights, 'group', groupId) }
-              : group,
-          )
-          yield
-        }
-        return { throttleTimeMs: 0, groups: described }
+    *handle({ groupIds, includeAuthorizedOperations }, { apiVersion, rights }) {
+      const described: DescribedGroup[] = []
+      for (const groupId of groupIds.filter(withoutRepetitions())) {
+        const group = yield* describe(groupId, apiVersion, rights)
+        described.push(
+          includeAuthorizedOperations && group.errorCode === ERROR_CODES.NONE
+            ? { ...group, authorizedOperations: authorizedOperations(rights, 'group', groupId) }
+            : group,
+        )
+        yield
       }
-      return all()
+      return { throttleTimeMs: 0, groups: described }
     },
   })
 }

@@ -21,7 +21,7 @@ const TOPICS: ReadonlyMap<Api, string> = new Map<Api, string>([
 /** They may end a transaction. */
 const ENDING: ReadonlySet<Api> = new Set([APIS.EndTxn, APIS.InitProducerId])
 /** About what the records of a request take at most, for each of its bytes. */
-const RECORD_BYTES_A_BYTE = 8
+const RECORD_BYTES_PER_BYTE = 8
 
 /** How these requests name a group or a transactional id. */
 interface Named {
@@ -51,7 +51,7 @@ export function afterCoordinatorLog(
       handler.handle(reader, context, correlationId, (body) => {
         const id = idOf(body as Named) ?? ''
         const partition = id === '' ? undefined : coordinator.partitionFor(id)
-        const bytes = RECORD_BYTES_A_BYTE * context.requestBytes
+        const bytes = RECORD_BYTES_PER_BYTE * context.requestBytes
         const own = replicas.prepareAppend(topic, partition ?? -1, bytes)
         const markers = ENDING.has(handler.api) ? transactions.prepareMarkers(id) : undefined
         const target = replicas.partition(topic, partition ?? -1)

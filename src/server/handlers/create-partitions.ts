@@ -5,7 +5,6 @@ import {
 } from '../../protocol/messages/create-partitions-request.ts'
 import {
   CREATE_PARTITIONS_RESPONSE,
-  type CreatePartitionsResponse,
   type CreatePartitionsTopicResult,
 } from '../../protocol/messages/create-partitions-response.ts'
 import type { Steps } from '../../concurrency/steps.ts'
@@ -34,26 +33,23 @@ export function createPartitionsHandler(services: AdminServices): ApiHandler {
     response: CREATE_PARTITIONS_RESPONSE,
     writes: true,
     cost: { namesPartitions: true },
-    handle: ({ topics, validateOnly }, { rights }) => {
+    *handle({ topics, validateOnly }, { rights }) {
       const wanted = new Map<string, CreatePartitionsTopic | undefined>()
       for (const topic of topics) {
         wanted.set(topic.name, wanted.has(topic.name) ? undefined : topic)
       }
-      const answered = function* (): Steps<CreatePartitionsResponse> {
-        const results: CreatePartitionsTopicResult[] = []
-        for (const [name, topic] of wanted) {
-          const outcome =
-            topic === undefined
-              ? apiError('INVALID_REQUEST', 'Duplicate topic name.')
-              : rights.may('alter', 'topic', name)
-                ? yield* add(services, topic, validateOnly)
-                : TOPIC_REFUSED
-          results.push({ name, ...outcome })
-          yield
-        }
-        return { throttleTimeMs: 0, results }
+      const results: CreatePartitionsTopicResult[] = []
+      for (const [name, topic] of wanted) {
+        const outcome =
+          topic === undefined
+            ? apiError('INVALID_REQUEST', 'Duplicate topic name.')
+            : rights.may('alter', 'topic', name)
+              ? yield* add(services, topic, validateOnly)
+              : TOPIC_REFUSED
+        results.push({ name, ...outcome })
+        yield
       }
-      return answered()
+      return { throttleTimeMs: 0, results }
     },
   })
 }

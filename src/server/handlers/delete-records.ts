@@ -62,7 +62,7 @@ export function deleteRecordsHandler({ metadata, replicas }: BrokerServices): Ap
     response: DELETE_RECORDS_RESPONSE,
     writes: true,
     cost: { namesPartitions: true },
-    handle: ({ topics, timeoutMs }, { connection, requestBytes, rights }) => {
+    *handle({ topics, timeoutMs }, { connection, requestBytes, rights }) {
       const answer = (
         parts: readonly (DeletionOutcome | Deletion)[],
         deleted: readonly DeletionOutcome[],
@@ -81,22 +81,19 @@ export function deleteRecordsHandler({ metadata, replicas }: BrokerServices): Ap
           }),
         }
       }
-      const steps = function* (): Steps<DeleteRecordsResponse | Promise<DeleteRecordsResponse>> {
-        const parts: (DeletionOutcome | Deletion)[] = []
-        for (const { name, partitions } of topics) {
-          for (const wanted of partitions) {
-            parts.push(yield* remove(name, wanted, rights.may('delete', 'topic', name)))
-            yield
-          }
+      const parts: (DeletionOutcome | Deletion)[] = []
+      for (const { name, partitions } of topics) {
+        for (const wanted of partitions) {
+          parts.push(yield* remove(name, wanted, rights.may('delete', 'topic', name)))
+          yield
         }
-        const deletions = parts.filter((part) => 'offset' in part)
-        if (deletions.length === 0) return answer(parts, [])
-        connection.releaseFrame(requestBytes + parts.length * WAITING_PARTITION_BYTES)
-        return whenDeleted(replicas, deletions, timeoutMs, connection.signal).then((late) =>
-          answer(parts, late),
-        )
       }
-      return steps()
+      const deletions = parts.filter((part) => 'offset' in part)
+      if (deletions.length === 0) return answer(parts, [])
+      connection.releaseFrame(requestBytes + parts.length * WAITING_PARTITION_BYTES)
+      return whenDeleted(replicas, deletions, timeoutMs, connection.signal).then((late) =>
+        answer(parts, late),
+      )
     },
   })
 }

@@ -6,7 +6,6 @@ import {
 import {
   DESCRIBE_CONFIGS_RESPONSE,
   type DescribeConfigsResourceResult,
-  type DescribeConfigsResponse,
   type DescribeConfigsResult,
 } from '../../protocol/messages/describe-configs-response.ts'
 import {
@@ -24,7 +23,7 @@ import {
   CONFIG_SOURCES,
   type ConfigDescription,
 } from '../topics/config-description.ts'
-import { RESOURCE_TYPES } from '../config/resource.ts'
+import { RESOURCE_TYPES } from '../../internal-topics/metadata/state.ts'
 import type { Endpoint } from '../network/listener.ts'
 import { filterInSteps, mapInSteps, type Steps } from '../../concurrency/steps.ts'
 import type { Rights } from '../security/authorizer.ts'
@@ -52,7 +51,7 @@ export function describeConfigsHandler(services: BrokerServices): ApiHandler {
       namesPartitions: true,
       takesLong: ({ resources }) => hasLongSettings(services, resources),
     },
-    handle: (request, { apiVersion, advertised, rights }) => {
+    *handle(request, { apiVersion, advertised, rights }) {
       const facts = factsOf(services, advertised)
       // One of an unknown type is a fault of the whole request.
       const fault = request.resources.some(({ resourceType }) => !KNOWN_TYPES.has(resourceType))
@@ -93,17 +92,14 @@ export function describeConfigsHandler(services: BrokerServices): ApiHandler {
           ),
         )
       }
-      function* all(): Steps<DescribeConfigsResponse> {
-        // A resource that is named more than once is answered once.
-        const results = new Map<string, DescribeConfigsResult>()
-        for (const resource of request.resources) {
-          const key = keyOf(resource)
-          if (!results.has(key)) results.set(key, yield* one(resource))
-          yield
-        }
-        return { throttleTimeMs: 0, results: [...results.values()] }
+      // A resource that is named more than once is answered once.
+      const results = new Map<string, DescribeConfigsResult>()
+      for (const resource of request.resources) {
+        const key = keyOf(resource)
+        if (!results.has(key)) results.set(key, yield* one(resource))
+        yield
       }
-      return all()
+      return { throttleTimeMs: 0, results: [...results.values()] }
     },
   })
 }
@@ -201,7 +197,7 @@ function* describe(
       const refusal = checkNode(name, `expected ${nodeId} but received`, nodeId)
       return isRefusal(refusal) ? refusal : []
     }
-    case RESOURCE_TYPES.clientMetrics:
+    case RESOURCE_TYPES['client-metrics']:
       return name === ''
         ? apiError('INVALID_REQUEST', 'Client metrics subscription name must not be empty')
         : descriptions.clientMetrics(configs.own({ type: 'client-metrics', name }))

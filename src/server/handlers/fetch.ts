@@ -196,7 +196,7 @@ function isolationOf({ isolationLevel }: FetchRequest, follower: Follower | unde
 
 /** The partitions of all waiting fetches are limited, to bound their memory. One fetch may take half of what is left. */
 function hasRoomToWait({ config, replicas }: BrokerServices, { parts, follower }: Fetch): boolean {
-  const room = config.number('kafkats.max.fetch.partitions') - replicas.fetches.keyCount
+  const room = config.number('kafkats.max.fetch.partitions') - replicas.purgatory.keyCount
   return parts.length <= (room + (follower === undefined ? 0 : FOLLOWER_PARTITIONS)) / 2
 }
 
@@ -231,7 +231,7 @@ function waitForRecords(
     },
     fail: (error) => reject(error),
   })
-  replicas.fetches.tryCompleteElseWatch(operation, Math.min(maxWaitMs, MAX_WAIT_MS), {
+  replicas.purgatory.tryCompleteElseWatch(operation, Math.min(maxWaitMs, MAX_WAIT_MS), {
     signal: connection.signal,
     hurry: connection.leaving,
     ...waitLanesOf(replicas, fetch, schedule),

@@ -13,7 +13,7 @@ import { serveApi, type ApiHandler } from '../network/api-handler.ts'
 import type { RequestContext } from '../network/request-context.ts'
 import { eachInSteps, type Steps } from '../../concurrency/steps.ts'
 import type { BrokerServices } from '../services.ts'
-import { RESOURCE_TYPES } from '../config/resource.ts'
+import { RESOURCE_TYPES } from '../../internal-topics/metadata/state.ts'
 
 /** Before this version a request asks only for client metrics subscriptions. */
 const TYPES_VERSION = 1
@@ -37,7 +37,7 @@ export function listConfigResourcesHandler({ metadata }: BrokerServices): ApiHan
       const errorCode = ERROR_CODES.CLUSTER_AUTHORIZATION_FAILED
       return { throttleTimeMs: 0, errorCode, configResources: [] }
     }
-    const types = apiVersion < TYPES_VERSION ? [RESOURCE_TYPES.clientMetrics] : resourceTypes
+    const types = apiVersion < TYPES_VERSION ? [RESOURCE_TYPES['client-metrics']] : resourceTypes
     if (types.some((type) => !supported.includes(type))) {
       return {
         throttleTimeMs: 0,
@@ -49,7 +49,7 @@ export function listConfigResourcesHandler({ metadata }: BrokerServices): ApiHan
     const configResources: ConfigResource[] = []
     const namesByType = new Map<number, Iterable<string>>([
       [RESOURCE_TYPES.group, groupConfigs.keys()],
-      [RESOURCE_TYPES.clientMetrics, clientMetricsConfigs.keys()],
+      [RESOURCE_TYPES['client-metrics'], clientMetricsConfigs.keys()],
       [RESOURCE_TYPES.brokerLogger, [String(nodeId)]],
       [RESOURCE_TYPES.broker, [String(nodeId)]],
       [RESOURCE_TYPES.topic, topics.keys()],

@@ -4,10 +4,9 @@ import { LIST_GROUPS_REQUEST } from '../../protocol/messages/list-groups-request
 import {
   LIST_GROUPS_RESPONSE,
   type ListedGroup as ListedGroupOfVersion,
-  type ListGroupsResponse,
 } from '../../protocol/messages/list-groups-response.ts'
 import { serveApi, type ApiHandler } from '../network/api-handler.ts'
-import { filterInSteps, mapInSteps, type Steps } from '../../concurrency/steps.ts'
+import { filterInSteps, mapInSteps } from '../../concurrency/steps.ts'
 import type { ListedGroup } from '../groups/description.ts'
 import type { BrokerServices } from '../services.ts'
 
@@ -28,7 +27,7 @@ export function listGroupsHandler({ groups }: BrokerServices): ApiHandler {
     request: LIST_GROUPS_REQUEST,
     response: LIST_GROUPS_RESPONSE,
     cost: { listsAll: () => true },
-    handle: ({ statesFilter, typesFilter }, { apiVersion, rights }) => {
+    *handle({ statesFilter, typesFilter }, { apiVersion, rights }) {
       const states = new Set(statesFilter.map((state) => lowered(state.trim())))
       const types = new Set(typesFilter.map(lowered))
       const seesAll = rights.may('describe', 'cluster')
@@ -43,13 +42,10 @@ export function listGroupsHandler({ groups }: BrokerServices): ApiHandler {
         groupState: apiVersion >= STATE_VERSION ? state : undefined,
         groupType: apiVersion >= TYPE_VERSION ? type : undefined,
       })
-      const answered = function* (): Steps<ListGroupsResponse> {
-        const listed = yield* groups.listInSteps()
-        if (typeof listed === 'string') return { errorCode: ERROR_CODES[listed], groups: [] }
-        const wanted = yield* filterInSteps(listed, isWanted)
-        return { errorCode: ERROR_CODES.NONE, groups: yield* mapInSteps(wanted, one) }
-      }
-      return answered()
+      const listed = yield* groups.listInSteps()
+      if (typeof listed === 'string') return { errorCode: ERROR_CODES[listed], groups: [] }
+      const wanted = yield* filterInSteps(listed, isWanted)
+      return { errorCode: ERROR_CODES.NONE, groups: yield* mapInSteps(wanted, one) }
     },
   })
 }

@@ -27,7 +27,7 @@ const MAX_VALUE_CHARS = 16 * 1024 * 1024
 /** A fetch goes through the batches between two entries in one step. */
 const MAX_INDEX_INTERVAL_BYTES = 1024 * 1024
 /** An open log takes a third of it. The rest is for requests and groups, and for the collector. */
-const HEAP_BYTES_A_PARTITION = 40_000
+const HEAP_BYTES_PER_PARTITION = 40_000
 
 /**
  * Refuses changes of clients that would let the metadata outgrow the memory. Kafka has no such limits. What exists can always be
@@ -168,7 +168,7 @@ function checkPartitions(
   image: MetadataImage,
   wanted: { readonly topicId: string; readonly partitionCount: number },
 ): void {
-  const most = Math.floor(getHeapStatistics().heap_size_limit / HEAP_BYTES_A_PARTITION)
+  const most = Math.floor(getHeapStatistics().heap_size_limit / HEAP_BYTES_PER_PARTITION)
   let count = wanted.partitionCount - (image.topicsById.get(wanted.topicId)?.partitions.length ?? 0)
   for (const { partitions } of image.topics.values()) count += partitions.length
   if (count <= most) return

@@ -40,7 +40,7 @@ export function whenAllHaveOutcomes<T>(
   const watch = (few: typeof awaited): Promise<readonly T[]> =>
     new Promise((complete, fail) => {
       const operation = new DelayedOutcomes(replicas, few, complete, fail)
-      replicas.fetches.tryCompleteElseWatch(operation, timeoutMs, options)
+      replicas.purgatory.tryCompleteElseWatch(operation, timeoutMs, options)
     })
   if (awaited.length <= MANY_ELEMENTS) return watch(awaited)
   // A large request waits as several operations, each of which listens to the signal.

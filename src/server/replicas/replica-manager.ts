@@ -49,7 +49,7 @@ export type PartitionObserver = (partition: string, failure: unknown) => void
 export class ReplicaManager {
   readonly scans = new BackgroundScans()
   /** Delayed fetches, produces and record deletions, keyed by `topic-partition`. */
-  readonly fetches = new Purgatory()
+  readonly purgatory = new Purgatory()
   readonly slowReads = new SlowReads()
   readonly traffic = new Traffic()
   readonly producers: ProducerLimit
@@ -226,7 +226,7 @@ export class ReplicaManager {
   *deleteRecords(partition: Partition, offset: bigint): Steps<bigint> {
     const { key, topic, partition: index, log, writeFailure } = partition
     if (writeFailure === undefined) {
-      if (log.deleteRecords(offset)) this.fetches.check(key)
+      if (log.deleteRecords(offset)) this.purgatory.check(key)
       const some = { most: SEGMENTS_DELETED_PER_STEP, mayRoll: false }
       if (this.#unwritable.size > 0) while (log.isOpen && log.deleteOldSegments(some) > 0) yield
       return log.logStartOffset
@@ -255,7 +255,7 @@ export class ReplicaManager {
   /** Reports that a partition's log has been reopened. Waiting requests look at the new one. */
   reopened(key: string): void {
     if (this.#unwritable.delete(key)) this.#onWritability(key, undefined)
-    this.fetches.check(key)
+    this.purgatory.check(key)
   }
 
   /** Reports that a partition has been deleted. Waiting requests are answered with an error. */
@@ -263,7 +263,7 @@ export class ReplicaManager {
     const key = partitionKey(topic, partition)
     this.#partitions.delete(key)
     this.#unwritable.delete(key)
-    this.fetches.check(key)
+    this.purgatory.check(key)
   }
 
   /** Compresses and decompresses large batches in worker threads. */
@@ -284,7 +284,7 @@ export class ReplicaManager {
 
   #appended({ key, topic, followers }: Partition, info: AppendInfo): void {
     followers?.appended()
-    this.fetches.check(key)
+    this.purgatory.check(key)
     if (this.#unwritable.size > 0 && this.#unwritable.delete(key))
       this.#onWritability(key, undefined)
     if (!info.isDuplicate && info.batchCount > 0)

@@ -54,7 +54,7 @@ it('an append reads the one partition that it changed, and others only when ther
     complete: (finalRead) => (results = runToCompletion(finalRead)),
     fail: (error) => expect.fail(String(error)),
   })
-  replicas.fetches.tryCompleteElseWatch(operation, 60_000, { lane: { run: (work) => work() } })
+  replicas.purgatory.tryCompleteElseWatch(operation, 60_000, { lane: { run: (work) => work() } })
   const reads = vi.spyOn(replicas, 'read')
   for (let i = 0; i < 10; i++) {
     replicas.append(partitionOf(7), batch(50))
@@ -136,7 +136,7 @@ it.each([0, 1_000_000])(
       ...{ sessionId: 0, sessionEpoch: -1, forgottenTopicsData: [], rackId: '' },
       topics: [{ topic: 'orders', partitions: [{ ...wanted, ...epochs }] }],
     })
-    await Promise.race([answer, vi.waitFor(() => expect(replicas.fetches.size).toBe(1), 10_000)])
+    await Promise.race([answer, vi.waitFor(() => expect(replicas.purgatory.size).toBe(1), 10_000)])
     setFlagsFromString('--expose-gc')
     const collectGarbage = runInNewContext('gc') as () => void
     collectGarbage()
@@ -190,7 +190,7 @@ it.each([
     topics: [{ topic: 'orders', partitions }],
   })
   if (when === 'before') {
-    await expect.poll(() => replicas.fetches.size).toBe(1)
+    await expect.poll(() => replicas.purgatory.size).toBe(1)
     abortMany(replicas, partition, 101)
   }
   expect(await answer).toHaveProperty('responses.0.partitions.0.abortedTransactions.length', 101)

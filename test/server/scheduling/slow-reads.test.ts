@@ -48,17 +48,17 @@ it('fetches of a slow log wait in a lane of their own, and those of others do no
   expect(enter).toHaveBeenCalledTimes(2)
 
   const waiting = fetch(1, 60_000)
-  await expect.poll(() => replicas.fetches.size).toBe(1)
+  await expect.poll(() => replicas.purgatory.size).toBe(1)
   await fetch(1)
   const wait = vi.spyOn(SCHEDULER.lane('slow reads'), 'defer')
   onTestFinished(() => wait.mockRestore())
   const reads = vi.spyOn(replicas, 'read')
   for (const count of [1, 2]) {
-    replicas.fetches.check('orders-1')
+    replicas.purgatory.check('orders-1')
     await expect.poll(() => reads.mock.calls.length).toBe(count)
     expect(wait).toHaveBeenCalledTimes(count)
   }
-  replicas.fetches.expireAll()
+  replicas.purgatory.expireAll()
   await waiting
 })
 
@@ -69,7 +69,7 @@ it.each([
   'the first event of a fetch for %d bytes makes %d looks in the lane of sizes',
   async (minBytes, count) => {
     const broker = await served({ topics: { orders: {} } })
-    const { fetches } = broker.services.replicas
+    const { purgatory } = broker.services.replicas
     const wanted = { partition: 0, fetchOffset: 0, partitionMaxBytes: 1e6, logStartOffset: -1 }
     const partitions = [{ ...wanted, currentLeaderEpoch: -1, lastFetchedEpoch: -1 }]
     const waiting = callJson(await connected(broker), 'Fetch', 12, {
@@ -77,14 +77,14 @@ it.each([
       ...{ sessionId: 0, sessionEpoch: -1, forgottenTopicsData: [], rackId: '' },
       topics: [{ topic: 'orders', partitions }],
     })
-    await expect.poll(() => fetches.size).toBe(1)
+    await expect.poll(() => purgatory.size).toBe(1)
     using run = vi.spyOn(SCHEDULER.lane('fetch sizes'), 'runFairly')
     using retry = vi.spyOn(SCHEDULER.lane('fetch retries'), 'run')
-    fetches.check('orders-0')
+    purgatory.check('orders-0')
     await Promise.resolve()
     expect(run).toHaveBeenCalledTimes(count)
     expect(retry).not.toHaveBeenCalled()
-    fetches.expireAll()
+    purgatory.expireAll()
     await waiting
   },
 )

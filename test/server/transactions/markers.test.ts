@@ -12,7 +12,7 @@ it('a marker counts after the flush that flush.messages asks for, and the caller
   const markers = new TransactionMarkers({ replicas, groups, clock: new ManualClock() })
   const partitions = Object.keys(topics).map((topic) => ({ topic, partition: 0 }))
   const log = logs.logs.get('flushed-0')?.log ?? expect.fail('no log')
-  const changed = vi.spyOn(replicas.fetches, 'check')
+  const changed = vi.spyOn(replicas.purgatory, 'check')
   await markers.prepare(partitions)
   const marker = {
     producerId: 7n,

@@ -38,7 +38,7 @@ const MAX_UPGRADED_ASSIGNED = 50_000
 /** A downgrade is also planned in that step. */
 const MAX_DOWNGRADED_MEMBERS = 500
 /** A partition of a target takes as long as so many bytes of protocols. */
-const BYTES_A_PARTITION = 16
+const BYTES_PER_PARTITION = 16
 
 /** Reads nothing but the beginning of each subscription. */
 export function isTooLargeToUpgrade({
@@ -64,7 +64,7 @@ export function isTooLargeToDowngrade(
   let bytes = 0
   for (const { memberId, classic } of members) {
     bytes += sizeOfProtocols(classic?.supportedProtocols ?? [])
-    bytes += BYTES_A_PARTITION * partitionCountOf(group.target(memberId))
+    bytes += BYTES_PER_PARTITION * partitionCountOf(group.target(memberId))
     if (bytes > MAX_CONVERTED_BYTES) return true
   }
   return false
