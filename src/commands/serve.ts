@@ -15,6 +15,7 @@ import { keepHeapSmall } from '../cli/serve/heap.ts'
 import { startServed } from '../cli/serve/start.ts'
 import { InvalidArgumentError } from '../errors.ts'
 import { partitionsIn, requireDataRoot } from '../operations/locate/data-root.ts'
+import { hasFileModes } from '../platform/system.ts'
 import { adoptionText } from '../render/adoption.ts'
 import { openedLines } from '../render/opened-logs.ts'
 import { diskFileSystem, rootLockState } from '../storage/index.ts'
@@ -197,7 +198,7 @@ function leaveRemovedFolder(): void {
 }
 
 function warnOfReaders(lines: LogLines, files: readonly (string | undefined)[]): void {
-  if (process.platform === 'win32') return
+  if (!hasFileModes()) return
   for (const file of files) {
     if (file === undefined || (statSync(file).mode & READABLE_BY_OTHERS) === 0) continue
     lines.say(`Note: other users of this machine can read ${file} (chmod 600)`)

@@ -1,8 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { Cluster, metadataRequest } from '../../src/client/cluster.ts'
-import { METADATA } from '../../src/client/exchanges.ts'
+import { Cluster } from '../../src/client/cluster.ts'
 import Append from '../../src/commands/append.ts'
 import Export from '../../src/commands/export.ts'
 import Mirror from '../../src/commands/mirror.ts'
@@ -115,12 +114,23 @@ it('mirror does not call a topic missing that the user may not see', async () =>
   expect(run.stderr).toContain('the user is not authorized')
 })
 
-it('names the one broker that is down', async () => {
+it('mirror names the one broker that is down, and not the addresses that it was given', async () => {
   const broker = await startBroker({ advertised: { host: '127.0.0.1', port: 1 } })
   onTestFinished(() => broker.close())
-  const cluster = await Cluster.connect({ bootstrap: `127.0.0.1:${broker.address.port}` })
+  const argv = ['--bootstrap-server', `127.0.0.1:${broker.address.port}`, '--retry-timeout', '0']
+  const run = await runCommand(Mirror, [temporaryFolder(), ...argv, '--once'])
+  expect(run.exitStatus).toBe(1)
+  expect(run.stderr).toMatch(/^Error: broker 1 at 127.0.0.1:1 does not answer: .*\nHint: .*advertised.listeners\n$/)
+})
+
+it('does not continue in a topic that was created again', async () => {
+  const [broker, argv] = await start()
+  await append(argv)
+  const cluster = await Cluster.connect({ bootstrap: argv[1] ?? '' })
   onTestFinished(() => cluster.close())
-  await expect(cluster.send(1, METADATA, metadataRequest([]))).rejects.toThrow(
-    /^broker 1 at 127.0.0.1:1 does not answer: the connection was refused$/,
-  )
+  await cluster.leadersOf('t')
+  await broker.close()
+  await start(temporaryFolder(), broker.address.port)
+  await append(argv)
+  await expect(cluster.leadersOf('t')).rejects.toThrow('was deleted and created again')
 })

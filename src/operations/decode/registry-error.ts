@@ -3,6 +3,6 @@ import { KafkatsError, type KafkatsErrorOptions } from '../../errors.ts'
 /** A schema registry stays away or refuses the login, so it is unknown whether records can be decoded. */
 export class SchemaRegistryError extends KafkatsError {
   constructor(message: string, options: KafkatsErrorOptions = {}) {
-    super('KAFKATS_CONNECTION_LOST', message, options)
+    super('KAFKATS_SCHEMA_REGISTRY', message, options)
   }
 }

@@ -1,7 +1,8 @@
-import { existsSync, statSync } from 'node:fs'
+import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import { InvalidArgumentError, InvalidInputError } from '../../errors.ts'
 import { messageOf } from '../../platform/system-errors.ts'
+import { diskFileSystem } from '../../storage/index.ts'
 import { avroDecoder } from './avro.ts'
 import { type FramedBytes, isGuid, unframe } from './framing.ts'
 import { protobufDecoder } from './protobuf.ts'
@@ -56,7 +57,7 @@ export async function schemaDecoders(
   return ({ dir }) => {
     if (decoder !== undefined) return decoder
     const partition = dir === undefined ? undefined : join(dir, '..', SCHEMAS_PARTITION)
-    if (partition !== undefined && existsSync(partition)) return inTopic(partition)
+    if (partition !== undefined && diskFileSystem.exists(partition)) return inTopic(partition)
     throw new InvalidArgumentError(`the decoder ${format} needs a schema`, {
       hint: `give --value-schema or --key-schema with a file or a directory, or --schema-registry URL; a log directory that holds ${SCHEMAS_PARTITION} needs neither`,
     })

@@ -1,8 +1,7 @@
 import { createHash } from 'node:crypto'
-import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { InvalidArgumentError } from '../../errors.ts'
-import { LOG_SUFFIX } from '../../storage/index.ts'
+import { diskFileSystem, LOG_SUFFIX } from '../../storage/index.ts'
 import { consume } from '../read/consume.ts'
 import { type RecordSource, sourcesOf } from '../read/record-source.ts'
 import { isGuid, uuidText } from './framing.ts'
@@ -29,9 +28,9 @@ interface StoredSchema extends RegisteredSchema {
 /** The partition with a registry's records, if a directory is one or is a log directory with one. */
 export function findSchemasPartition(dir: string): string | undefined {
   const inside = join(dir, SCHEMAS_PARTITION)
-  if (existsSync(inside)) return inside
+  if (diskFileSystem.exists(inside)) return inside
   const isSegment = (name: string): boolean => /^\d{20}\./.test(name) && name.endsWith(LOG_SUFFIX)
-  return readdirSync(dir).some(isSegment) ? dir : undefined
+  return diskFileSystem.list(dir).some(isSegment) ? dir : undefined
 }
 
 /**

@@ -4,6 +4,7 @@ import { dirname } from 'node:path'
 import { getSystemErrorName, promisify } from 'node:util'
 import { StorageIoError } from '../../errors.ts'
 import { linuxCalls } from '../../platform/linux.ts'
+import { syncsDirectories } from '../../platform/system.ts'
 import type { EntryKind, FileSystem, FolderEntries, OpenFile, OpenMode } from './file-system.ts'
 import { readWhole } from './file-operations.ts'
 import { leaveToFolderOwner } from './folder-owner.ts'
@@ -349,7 +350,7 @@ export const unmountedDisk: FileSystem = {
   },
 
   syncDirectory(dir) {
-    if (process.platform === 'win32') return // Windows cannot open a directory for this; Kafka leaves it out, too
+    if (!syncsDirectories()) return
     attempt('sync directory', dir, () => {
       const fd = fs.openSync(dir, O_RDONLY)
       try {
@@ -361,7 +362,7 @@ export const unmountedDisk: FileSystem = {
   },
 
   async syncDirectoryAside(dir) {
-    if (process.platform === 'win32') return
+    if (!syncsDirectories()) return
     try {
       // At once: the directory may be renamed before a thread has time for it.
       const fd = fs.openSync(dir, O_RDONLY)

@@ -20,8 +20,8 @@ AT = dt.datetime(2026, 1, 2, 3, 4, 5, 678901, dt.timezone.utc)
 NANOS = 1767323045678901234
 
 
-def logical(base, name, **more):
-    return {"type": base, "logicalType": name, **more}
+def logical(base, logical_type, **more):
+    return {"type": base, "logicalType": logical_type, **more}
 
 
 def debezium(base, name):
