@@ -1,3 +1,4 @@
+import { groupBy } from '../collections/group-by.ts'
 import { parseUuid } from '../bytes/uuid.ts'
 import { CorruptObjectError, NotAPartitionError, StoreError } from '../errors.ts'
 import {
@@ -283,15 +284,4 @@ function lastUpload(partitions: readonly BucketPartition[]): number {
     return time instanceof CorruptObjectError ? (last?.modifiedMs ?? 0) : time
   })
   return Math.max(...times)
-}
-
-function groupBy<T, K>(values: Iterable<T>, keyOf: (value: T) => K): Map<K, T[]> {
-  const groups = new Map<K, T[]>()
-  for (const value of values) {
-    const key = keyOf(value)
-    const group = groups.get(key)
-    if (group === undefined) groups.set(key, [value])
-    else group.push(value)
-  }
-  return groups
 }

@@ -120,7 +120,9 @@ it('mirror names the one broker that is down, and not the addresses that it was 
   const argv = ['--bootstrap-server', `127.0.0.1:${broker.address.port}`, '--retry-timeout', '0']
   const run = await runCommand(Mirror, [temporaryFolder(), ...argv, '--once'])
   expect(run.exitStatus).toBe(1)
-  expect(run.stderr).toMatch(/^Error: broker 1 at 127.0.0.1:1 does not answer: .*\nHint: .*advertised.listeners\n$/)
+  expect(run.stderr).toMatch(
+    /^Error: broker 1 at 127.0.0.1:1 does not answer: .*\nHint: .*advertised.listeners\n$/,
+  )
 })
 
 it('does not continue in a topic that was created again', async () => {

@@ -1,3 +1,4 @@
+import { groupBy } from '../../collections/group-by.ts'
 import { ERROR_CODES, errorName } from '../../error-codes.ts'
 import { BrokerRefusedError, KafkatsError } from '../../errors.ts'
 import { byTopic } from '../../internal-topics/internal-topics.ts'
@@ -186,14 +187,4 @@ async function listAt(
       return { offset, timestamp, leaderEpoch }
     }
   }
-}
-
-function groupBy<Item, Key>(items: readonly Item[], keyOf: (item: Item) => Key): Map<Key, Item[]> {
-  const groups = new Map<Key, Item[]>()
-  for (const item of items) {
-    const group = groups.get(keyOf(item))
-    if (group === undefined) groups.set(keyOf(item), [item])
-    else group.push(item)
-  }
-  return groups
 }
