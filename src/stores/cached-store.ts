@@ -1,7 +1,9 @@
 import type { KafkatsError } from '../errors.ts'
+import { LOG_SUFFIX } from '../storage/index.ts'
 import { ByteCache } from './byte-cache.ts'
 import { ObjectReader, type ReaderContext } from './object-reader.ts'
 import {
+  EMPTY_LISTING,
   keyIn,
   type Listing,
   type Pending,
@@ -27,12 +29,13 @@ export class CachedStore {
   readonly #listings = new Map<string, Listing>()
   readonly #requested = new Map<string, Pending<Listing>>()
   readonly #readers = new WeakMap<StoredObject, ObjectReader>()
+  readonly #successors = new WeakMap<StoredObject, StoredObject | undefined>()
   /** The parent of the directory that was listed last. */
   #lastParent: string | undefined
 
   constructor(source: Store) {
     this.source = source
-    this.#context = { store: source, cache: new ByteCache(CACHE_BYTES), lastWindowBytes: 0 }
+    this.#context = { store: source, cache: new ByteCache(CACHE_BYTES), after: (object) => this.#after(object) }
   }
 
   /** The first read that has failed. */
@@ -66,6 +69,18 @@ export class CachedStore {
       this.#readers.set(object, (reader = new ObjectReader(this.#context, object)))
     }
     return reader
+  }
+
+  /** The next segment: the object that follows by name among the `.log` objects of its directory. */
+  #after(object: StoredObject): ObjectReader | undefined {
+    if (!this.#successors.has(object)) {
+      const { objects } = this.#listings.get(splitKey(object.key).dir) ?? EMPTY_LISTING
+      const logs = [...objects.values()].filter(({ key }) => key.endsWith(LOG_SUFFIX)).sort((a, b) => (a.key < b.key ? -1 : 1))
+      this.#successors.set(object, undefined)
+      logs.forEach((each, i) => this.#successors.set(each, logs[i + 1]))
+    }
+    const next = this.#successors.get(object)
+    return next && this.open(next)
   }
 
   #request(dir: string): Pending<Listing> {

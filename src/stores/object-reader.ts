@@ -15,8 +15,8 @@ const WINDOWS_AHEAD = 2
 export interface ReaderContext {
   readonly store: Store
   readonly cache: ByteCache
-  /** The window with which the last object was read to its end. Who reads the next from its beginning starts with it. */
-  lastWindowBytes: number
+  /** The reader of the object that is likely to be read after this one. */
+  readonly after: (object: StoredObject) => ObjectReader | undefined
   /** The first read that has failed. */
   failure?: KafkatsError
 }
@@ -76,22 +76,24 @@ export class ObjectReader implements Bytes {
     const block = position - (position % BLOCK_BYTES)
     const start = Math.max(block, ...ends.filter((each) => each <= position))
     if (start === this.#run.end) this.#widen()
-    else this.#run = { start, end: start, windowBytes: this.#firstWindow(start) }
+    else this.#run = { start, end: start, windowBytes: BLOCK_BYTES }
     return this.#continueRun(Math.ceil(end / BLOCK_BYTES) * BLOCK_BYTES)
-  }
-
-  #firstWindow(start: number): number {
-    if (start > 0 || this.size < STREAMING_FROM_BYTES) return BLOCK_BYTES
-    const { lastWindowBytes } = this.#context
-    this.#context.lastWindowBytes = 0
-    return Math.max(lastWindowBytes, BLOCK_BYTES)
   }
 
   #readAhead({ start, size }: Range): void {
     const run = this.#run
     if (run.windowBytes < STREAMING_FROM_BYTES || start < run.start || start >= run.end) return
-    const wanted = Math.min(this.size, start + size + WINDOWS_AHEAD * run.windowBytes)
-    while (run.end < wanted && this.#rangeAt(run.end) === undefined) {
+    const wantedEnd = start + size + WINDOWS_AHEAD * run.windowBytes
+    this.#runTo(wantedEnd)
+    const next = wantedEnd > this.size ? this.#context.after(this.#object) : undefined
+    if (next === undefined) return
+    if (next.#run.end < 0) next.#run = { start: 0, end: 0, windowBytes: run.windowBytes }
+    next.#runTo(wantedEnd - this.size)
+  }
+
+  #runTo(wantedEnd: number): void {
+    const run = this.#run
+    while (run.end < Math.min(wantedEnd, this.size) && this.#rangeAt(run.end) === undefined) {
       this.#widen()
       this.#continueRun(0)
     }
@@ -105,9 +107,6 @@ export class ObjectReader implements Bytes {
     const run = this.#run
     const range = this.#request(run.end, Math.max(neededEnd, run.end + run.windowBytes))
     run.end += range.size
-    if (run.end === this.size && run.windowBytes >= STREAMING_FROM_BYTES) {
-      this.#context.lastWindowBytes = run.windowBytes
-    }
     return range
   }
 

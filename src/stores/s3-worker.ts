@@ -1,6 +1,7 @@
 /** The thread in which the AWS SDK runs, so that the synchronous engine can wait for it. See s3-store.ts. */
 import { GetObjectCommand, paginateListObjectsV2, S3Client } from '@aws-sdk/client-s3'
 import type { Readable } from 'node:stream'
+import { finished } from 'node:stream/promises'
 import { parentPort, workerData } from 'node:worker_threads'
 import { errorCodeOf, messageOf } from '../platform/system-errors.ts'
 import type {
@@ -83,14 +84,12 @@ async function collect(body: Readable, length: number): Promise<ArrayBuffer> {
     () => body.destroy(new Error('the response has stalled')),
     IDLE_TIMEOUT_MS,
   )
-  try {
-    for await (const piece of body as AsyncIterable<Buffer>) {
-      done += piece.copy(bytes, done)
-      idle.refresh()
-    }
-  } finally {
-    clearTimeout(idle)
-  }
+  // An iterator over the stream would join pieces, and so copy them once more.
+  body.on('data', (piece: Buffer) => {
+    done += piece.copy(bytes, done)
+    idle.refresh()
+  })
+  await finished(body).finally(() => clearTimeout(idle))
   if (done < length) throw new Error(`the response has ended after ${done} of ${length} bytes`)
   return bytes.buffer
 }
