@@ -26,6 +26,7 @@ jobs:
         with:
           path: ~/.cache/kafkats-oracle
           key: kafka-oracle-${{ hashFiles('test/interop/oracle/**') }}
+      - uses: mamba-org/setup-micromamba@v2
       - run: .ci/run
 
   # Most tests need the tools of Linux. These need only Node, and run the commands that write on the real file system.

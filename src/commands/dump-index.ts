@@ -9,7 +9,7 @@ import { checkIndexes, type IndexCheck } from '../operations/verify/indexes.ts'
 import { INDEX_TYPES, segmentIndexes, type SegmentIndex } from '../operations/dump/index-entries.ts'
 import { indexNdjson } from '../render/dump/index-ndjson.ts'
 import { checkTotalText, indexText } from '../render/dump/index-text.ts'
-import { findSegments, type SegmentFiles } from '../operations/locate/segment-files.ts'
+import { findSegments, mapPaths, type SegmentFiles } from '../operations/locate/segment-files.ts'
 import { diskFileSystem as fs } from '../storage/index.ts'
 
 type Format = 'text' | 'kafka' | 'ndjson'
@@ -65,7 +65,8 @@ preallocated are not entries.`
     let isFirst = true
     const total = { segments: 0, damaged: 0, entries: 0, problems: 0 }
     for (const path of argv as string[]) {
-      for (const segment of await this.#attempt(() => findSegments(fs, path))) {
+      for (const found of await this.#attempt(() => findSegments(fs, path))) {
+        const segment = mapPaths(found, (each) => this.shown(each))
         if (this.#output.closed) return
         if (!isFirst && flags.format === 'text') await this.#output.write('\n')
         isFirst = false

@@ -114,7 +114,8 @@ a type that a newer Kafka writes is printed as bytes.`
         const root = dataRootOf(diskFileSystem, folder)
         const written = hasLiveWriter(diskFileSystem, folder, root)
         const encodings = withDecoder(options.encodings, flags.decoder, topicOf(target))
-        await this.#dump(target, flags.format, { ...options, encodings, isBeingWritten: written })
+        const shown = { ...target, path: this.shown(target.path) }
+        await this.#dump(shown, flags.format, { ...options, encodings, isBeingWritten: written })
       }
     }
     await this.#output.end()

@@ -35,7 +35,11 @@ export class CachedStore {
 
   constructor(source: Store) {
     this.source = source
-    this.#context = { store: source, cache: new ByteCache(CACHE_BYTES), after: (object) => this.#after(object) }
+    this.#context = {
+      store: source,
+      cache: new ByteCache(CACHE_BYTES),
+      after: (object) => this.#after(object),
+    }
   }
 
   /** The first read that has failed. */
@@ -75,7 +79,9 @@ export class CachedStore {
   #after(object: StoredObject): ObjectReader | undefined {
     if (!this.#successors.has(object)) {
       const { objects } = this.#listings.get(splitKey(object.key).dir) ?? EMPTY_LISTING
-      const logs = [...objects.values()].filter(({ key }) => key.endsWith(LOG_SUFFIX)).sort((a, b) => (a.key < b.key ? -1 : 1))
+      const logs = [...objects.values()]
+        .filter(({ key }) => key.endsWith(LOG_SUFFIX))
+        .sort((a, b) => (a.key < b.key ? -1 : 1))
       this.#successors.set(object, undefined)
       logs.forEach((each, i) => this.#successors.set(each, logs[i + 1]))
     }

@@ -1,6 +1,8 @@
 import { symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, expect, it, vi } from 'vitest'
+import DumpIndex from '../../src/commands/dump-index.ts'
+import Dump from '../../src/commands/dump.ts'
 import Info from '../../src/commands/info.ts'
 import Verify from '../../src/commands/verify.ts'
 import { FIXTURES } from '../support/fixtures.ts'
@@ -52,6 +54,14 @@ it('names files by their URLs', async () => {
     expect(run.exitStatus).toBe(0)
     expect(run.stdout).toContain('"s3://aiven-plain/broker-1')
     expect(run.output).not.toMatch(/s3:\/[^/]|\/s3:/)
+  }
+})
+
+it('names files by their URLs in dumps', async () => {
+  for (const command of [Dump, DumpIndex]) {
+    const run = await runCommand(command, [BACKUP, ...endpoint])
+    expect(run.stdout).toContain(LOG)
+    expect(run.output).not.toMatch(/s3:\/[^/]/)
   }
 })
 

@@ -189,7 +189,7 @@ it('refuses buckets and archives wherever a command writes', async () => {
   for (const run of runs) {
     expect(run).toMatchObject({
       exitStatus: 2,
-      stderr: expect.stringContaining('only reads logs and never writes') as string,
+      stderr: expect.stringContaining('never writes to buckets or archives') as string,
     })
   }
   expect(await runCommand(Serve, [root, ...remote])).toMatchObject({

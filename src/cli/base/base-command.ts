@@ -82,12 +82,12 @@ export abstract class BaseCommand<T = void> extends Command {
   /** Prints text on stdout, and nothing with `--json`. Adds a newline if it is missing. */
   protected print(text: string): void {
     if (this.jsonEnabled()) return
-    printText('stdout', this.#shown(text), this.color)
+    printText('stdout', this.shown(text), this.color)
   }
 
   /** A note on stderr: something that the user should know and that is not an error. */
   protected note(text: string): void {
-    printNote(this.#shown(text))
+    printNote(this.shown(text))
   }
 
   /** Notes which files beside the logs are damaged, for a command that does without them. */
@@ -147,7 +147,8 @@ export abstract class BaseCommand<T = void> extends Command {
     return super.finally(error) as Promise<unknown>
   }
 
-  #shown(text: string): string {
+  /** Joining paths spoils the URL of a bucket. This restores it in a text. */
+  protected shown(text: string): string {
     return this.mounted?.shown(text) ?? text
   }
 
@@ -177,7 +178,7 @@ export abstract class BaseCommand<T = void> extends Command {
   }
 
   protected override logJson(json: unknown): void {
-    printText('stdout', this.#shown(stringify(json, 2)))
+    printText('stdout', this.shown(stringify(json, 2)))
   }
 
   #addUsageHint(error: Error & { hint?: string }): void {

@@ -12,7 +12,7 @@ import { checkS3Endpoint, keyFilesOf } from '../flags/remote.ts'
 import { runWalk, startProgress } from '../progress.ts'
 
 /** The names of arguments, and the value names of flags, that stand for a directory. */
-const DIRECTORY = /^(dir|directory|folder|path|root|source|destination|a|b)$/i
+const DIRECTORY = /^(dir|directory|folder|path|root|source|destination|backup)$/i
 
 /** How a command reads the paths among its arguments. */
 export interface Reading extends Pick<MountOptions, 'topic'> {

@@ -113,3 +113,14 @@ function segmentsIn(fs: FileSystem, folder: string): SegmentFiles[] {
     return isSwapped ? segmentFiles(folder, base, SWAP_SUFFIX) : files
   })
 }
+
+/** The same files under another spelling of their paths. */
+export function mapPaths(files: SegmentFiles, spell: (path: string) => string): SegmentFiles {
+  return {
+    ...files,
+    log: spell(files.log),
+    offsetIndex: spell(files.offsetIndex),
+    timeIndex: spell(files.timeIndex),
+    txnIndex: spell(files.txnIndex),
+  }
+}

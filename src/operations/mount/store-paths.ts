@@ -10,7 +10,6 @@ import {
   isFolder,
   parseFileName,
 } from '../../storage/index.ts'
-import { shellQuoted } from '../../text/shell-quoted.ts'
 import { parseObjectName, WATERMARK_NAME } from '../../tiered/object-names.ts'
 
 const ARCHIVE_SUFFIX = /\.(?:tar|tar\.gz|tgz|zip)(?=$|[/\\])/gi
@@ -67,13 +66,10 @@ export function isOrdinary(path: string, fs: FileSystem = diskFileSystem): boole
 export function refuseStore(path: string): void {
   if (!isInStore(path)) return
   const what = parseS3Url(path) === undefined ? 'an archive' : 'an S3 bucket'
-  throw new InvalidArgumentError(
-    `${path} is in ${what}, where kafkats only reads logs and never writes`,
-    {
-      file: path,
-      hint: `name a path on the disk; "kafkats copy ${shellQuoted(path)} DIRECTORY" brings partitions from there`,
-    },
-  )
+  throw new InvalidArgumentError(`${path} is in ${what}, and a path on the disk is needed here`, {
+    file: path,
+    hint: 'kafkats never writes to buckets or archives; "kafkats copy" brings partitions from them to the disk',
+  })
 }
 
 /** Throws InvalidArgumentError for the URL of another kind of object storage. */
