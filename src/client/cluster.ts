@@ -22,7 +22,7 @@ export interface ClusterOptions extends GivenSettings {
 }
 
 /** The brokers of a cluster, by their ids. */
-export type Brokers = Pick<Cluster, 'send' | 'bootstrap' | 'close' | 'leadersOf'>
+export type Brokers = Pick<Cluster, 'send' | 'bootstrap' | 'close'>
 
 /** An address where no broker has ever answered is most likely wrong, so the first contact is not repeated for long. */
 const FIRST_CONTACT_MS = 700

@@ -7,18 +7,18 @@ import type { ControllerChannel } from './controller-channel.ts'
 import { ALTER_PARTITION } from './exchanges.ts'
 import type { LeaderPartition } from './leader-partition.ts'
 
-/** A led partition with its place in the cluster. */
+/** A partition that this broker leads, with the ids by which the controllers know it. */
 export interface PlacedPartition {
   readonly topicId: string
   readonly partition: number
   readonly led: LeaderPartition
 }
 
-/** Partitions of one request, whose answer is taken in one turn. */
+/** The most partitions in one request. Its response is processed without yielding. */
 const MAX_AT_ONCE = 1000
 const RETRY_MS = 50
-const ANSWER_MS = 30_000
-/** The controllers decided otherwise, and the metadata will say what; a proposal waits for that. */
+const TIMEOUT_MS = 30_000
+/** After these errors the controllers have already changed the partition, so the proposal waits for the metadata. */
 const OVERTAKEN: readonly ErrorName[] = [
   'FENCED_LEADER_EPOCH',
   'INVALID_UPDATE_VERSION',
@@ -30,7 +30,8 @@ const OVERTAKEN: readonly ErrorName[] = [
 const DECLINED: readonly ErrorName[] = ['INELIGIBLE_REPLICA', 'OPERATION_NOT_ATTEMPTED']
 
 /**
- * Asks the controllers for other in-sync replicas: one request at a time, with the partitions that have waited longest.
+ * Sends the ISR changes that leaders propose to the controllers. One request is in flight at a time, and it takes
+ * the partitions that have waited longest.
  *
  * Kafka: core/server/AlterPartitionManager.scala
  */
@@ -55,7 +56,7 @@ export class AlterPartitionManager {
     this.#onFailure = options.onFailure
   }
 
-  /** The partition has a proposal. */
+  /** Queues a partition whose leader has a new proposal. */
   submit(placed: PlacedPartition): void {
     this.#waiting.set(keyOf(placed.topicId, placed.partition), placed)
     if (this.#isSending) return
@@ -68,7 +69,7 @@ export class AlterPartitionManager {
   }
 
   async #send(): Promise<void> {
-    // What is submitted in the same turn goes together.
+    // Proposals that are submitted in the same tick share one request.
     await Promise.resolve()
     while (this.#waiting.size > 0 && !this.#isStopped) {
       const sent = new Map<string, PlacedPartition>()
@@ -79,12 +80,12 @@ export class AlterPartitionManager {
       try {
         const topics = topicsOf(sent.values())
         if (topics.length === 0) continue
-        const answer = await this.#channel.send(
+        const response = await this.#channel.send(
           ALTER_PARTITION,
           { brokerId: this.#nodeId, brokerEpoch: this.#brokerEpoch(), topics },
-          { isElsewhere: isNotController, giveUpMs: ANSWER_MS },
+          { isElsewhere: isNotController, giveUpMs: TIMEOUT_MS },
         )
-        const left = answer.errorCode === ERROR_CODES.NONE ? take(answer, sent) : sent
+        const left = response.errorCode === ERROR_CODES.NONE ? take(response, sent) : sent
         if (left.size > 0) await this.#again(left)
       } catch (error) {
         if (!(error instanceof BrokerUnreachableError)) this.#onFailure(error)
@@ -96,12 +97,15 @@ export class AlterPartitionManager {
 
   async #again(sent: ReadonlyMap<string, PlacedPartition>): Promise<void> {
     await sleep(RETRY_MS)
-    // One that has resigned must not take the place of its successor's proposal.
+    // A leader that has resigned meanwhile must not replace the proposal of its successor.
     for (const [key, placed] of sent) if (!this.#waiting.has(key)) this.#waiting.set(key, placed)
   }
 }
 
-/** @returns those that have to be sent again, also those that the answer leaves out */
+/**
+ * Applies a response.
+ * @returns the partitions to send again, including those that the response leaves out
+ */
 function take(
   { topics }: AlterPartitionResponse,
   sent: ReadonlyMap<string, PlacedPartition>,
@@ -142,7 +146,7 @@ function topicsOf(all: Iterable<PlacedPartition>): TopicData[] {
   return Array.from(byTopic, ([topicId, partitions]) => ({ topicId, partitions }))
 }
 
-/** In a partition's place it means that the leader knows more than this controller. */
+/** NOT_CONTROLLER for a single partition means that the leader has newer metadata than this controller. */
 function isNotController({ errorCode, topics }: AlterPartitionResponse): boolean {
   const codes = [
     errorCode,

@@ -6,7 +6,7 @@ import type { DirectoryData } from '../protocol/messages/assign-replicas-to-dirs
 import { type ControllerChannel, isNotController } from './controller-channel.ts'
 import { ASSIGN_DIRECTORIES } from './exchanges.ts'
 
-/** Where a replica is. */
+/** The log directory that holds a replica. */
 export interface DirectoryAssignment {
   readonly topicId: string
   readonly partition: number
@@ -14,15 +14,15 @@ export interface DirectoryAssignment {
 }
 
 /** `AssignReplicasToDirsRequest.MAX_ASSIGNMENTS_PER_REQUEST` */
-const MOST = 2250
-/** What comes together is sent together. */
+const MAX_ASSIGNMENTS = 2250
+/** Assignments are collected for this long, so that they share one request. */
 const GATHERING_MS = 100
 const LONGEST_PAUSE_MS = 10_000
-const ANSWER_MS = 30_000
+const TIMEOUT_MS = 30_000
 
 /**
- * Reports to the controllers which log directory has a replica, if the metadata has another one: a directory that fails then costs
- * the right partitions their leader.
+ * Tells the controllers which log directory holds a replica when the metadata names another one. They need this to
+ * move the right leaders if a directory fails.
  *
  * Kafka: server/AssignmentsManager.java
  */
@@ -62,18 +62,19 @@ export class AssignmentsManager {
     while (this.#waiting.size > 0) {
       await sleep(pauseMs, { ref: false })
       if (this.#isStopped) return
-      const sent = [...this.#waiting].slice(0, MOST)
+      const sent = [...this.#waiting].slice(0, MAX_ASSIGNMENTS)
       try {
         const directories = byDirectory(sent.map(([, assignment]) => assignment))
         const { errorCode } = await this.#channel.send(
           ASSIGN_DIRECTORIES,
           { ...this.#broker, directories },
-          { isElsewhere: isNotController, giveUpMs: ANSWER_MS },
+          { isElsewhere: isNotController, giveUpMs: TIMEOUT_MS },
         )
         if (errorCode !== ERROR_CODES.NONE) {
           throw refusal(errorName(errorCode), 'the controllers do not record log directories')
         }
-        // A partition that they refuse is deleted, or moved away; otherwise the metadata shows the difference again.
+        // An error for one partition is not retried: it was deleted or moved, or the next image shows the
+        // difference again.
         for (const [key, assignment] of sent) {
           if (this.#waiting.get(key) === assignment) this.#waiting.delete(key)
         }

@@ -7,13 +7,12 @@ import type { ControllerChannel } from './controller-channel.ts'
 import { DESCRIBE_ACLS } from './exchanges.ts'
 import type { ClusterImage } from './metadata.ts'
 
-const ANSWER_MS = 5000
+const TIMEOUT_MS = 5000
 const ANY = 1
 
 /**
- * The authorizer of a broker; undefined in a cluster without access control. Where the controllers have one the broker has one, too,
- * whatever its settings say: an open door is worse than none.
- *
+ * The authorizer of a broker; undefined in a cluster without ACLs. If the controllers have an authorizer, the
+ * broker gets one whatever its own config says. Otherwise it would be an open door to the cluster.
  * @throws InvalidConfigError, BrokerUnreachableError
  */
 export async function authorizerOf(
@@ -28,7 +27,7 @@ export async function authorizerOf(
   )
 }
 
-/** Controllers with an authorizer may refuse to tell their lists. */
+/** Any response to DescribeAcls but SECURITY_DISABLED shows an authorizer, even one that denies the request. */
 async function haveAuthorizer(channel: ControllerChannel): Promise<boolean> {
   const everything = {
     ...{ resourceTypeFilter: ANY, resourceNameFilter: null, patternTypeFilter: ANY },
@@ -36,12 +35,12 @@ async function haveAuthorizer(channel: ControllerChannel): Promise<boolean> {
   }
   const { errorCode } = await channel.send(DESCRIBE_ACLS, everything, {
     isElsewhere: () => false,
-    giveUpMs: ANSWER_MS,
+    giveUpMs: TIMEOUT_MS,
   })
   return errorCode !== ERROR_CODES.SECURITY_DISABLED
 }
 
-/** @throws InvalidArgumentError if a cluster that had no access control has got it */
+/** @throws InvalidArgumentError if ACLs have appeared in a cluster that had none when the broker started */
 export function refuseNewAcls({ accessControl }: ClusterImage): void {
   if (accessControl.size === 0) return
   throw new InvalidArgumentError('the cluster has got access control lists', {

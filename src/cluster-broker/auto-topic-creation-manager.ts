@@ -15,9 +15,9 @@ import { CREATE_TOPICS, ENVELOPE } from './exchanges.ts'
 import { envelopeOf } from './forwarding.ts'
 
 const CREATION_MS = 30_000
-/** Topics that are being created. Clients ask again for others, so that they cannot fill the memory with names. */
+/** The most topics that are being created at a time. Further names are dropped, and clients request them again. */
 const MAX_AT_ONCE = 1000
-/** Created by a broker that coordinates share groups, with settings of its own. */
+/** A Kafka broker creates this topic with configs of its own, so kafkats must not create it first. */
 const SHARE_GROUPS = '__share_group_state'
 const REPLICAS: Readonly<Record<InternalTopic, BrokerSetting>> = {
   __consumer_offsets: 'offsets.topic.replication.factor',
@@ -25,7 +25,8 @@ const REPLICAS: Readonly<Record<InternalTopic, BrokerSetting>> = {
 }
 
 /**
- * Has the controllers create topics that are missing when somebody needs them. Nobody waits for it: clients ask again.
+ * Asks the controllers to create the topics that clients or coordinators need. No request waits for that: clients
+ * retry until the topic exists.
  *
  * Kafka: core/server/AutoTopicCreationManager.scala
  */
@@ -33,7 +34,7 @@ export class AutoTopicCreationManager {
   readonly #channel: Pick<ControllerChannel, 'send' | 'lastVersionOf'>
   readonly #config: BrokerConfig
   readonly #onFailure: (error: unknown) => void
-  /** What many ask for is created once. */
+  /** The topics whose creation is under way, so that many clients cause one request. */
   readonly #creating = new Set<string>()
 
   constructor(options: {
@@ -46,27 +47,27 @@ export class AutoTopicCreationManager {
     this.#onFailure = options.onFailure
   }
 
-  /** @param client in whose name the controllers are asked; undefined for what this broker itself needs */
+  /** @param client whose ACLs apply to the creation; undefined for a topic that the broker itself needs */
   create(names: readonly string[], client?: RequestContext): void {
     const missing = names
       .filter((name) => name !== SHARE_GROUPS && !this.#creating.has(name))
       .filter((name, i) => i + this.#creating.size < MAX_AT_ONCE || isInternal(name))
     if (missing.length === 0) return
     for (const name of missing) this.#creating.add(name)
-    void this.#ask(missing, client)
+    void this.#request(missing, client)
       .catch((error: unknown) => this.#onFailure(error))
       .finally(() => {
         for (const name of missing) this.#creating.delete(name)
       })
   }
 
-  async #ask(names: readonly string[], client: RequestContext | undefined): Promise<void> {
+  async #request(names: readonly string[], client: RequestContext | undefined): Promise<void> {
     const topics = names.map((name) => this.#topic(name))
     const request = { topics, timeoutMs: CREATION_MS, validateOnly: false }
     const answer =
       client === undefined
         ? await this.#channel.send(CREATE_TOPICS, request, { isElsewhere, giveUpMs: CREATION_MS })
-        : await this.#askFor(client, request)
+        : await this.#requestFor(client, request)
     for (const { name, errorCode, errorMessage } of answer.topics) {
       const error = errorName(errorCode)
       if (error === 'NONE' || error === 'TOPIC_ALREADY_EXISTS') continue
@@ -74,7 +75,7 @@ export class AutoTopicCreationManager {
     }
   }
 
-  async #askFor(
+  async #requestFor(
     client: RequestContext,
     request: CreateTopicsRequest,
   ): Promise<CreateTopicsResponse> {

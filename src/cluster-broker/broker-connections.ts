@@ -4,24 +4,24 @@ import type { Credentials } from '../client/credentials.ts'
 import type { Exchange } from '../client/exchanges.ts'
 import type { NodeConnection, Pause } from '../client/node-connection.ts'
 import { refusal } from '../client/refusal.ts'
-import { type ClusterImage, partitionsOf } from './metadata.ts'
+import type { ClusterImage } from './metadata.ts'
 import { endpointOf } from './nodes.ts'
 
 /** `replica.socket.timeout.ms` */
 const TIMEOUT_MS = 30_000
 
-interface Link {
+interface OpenedConnection {
   /** `host:port` */
   readonly at: string
-  /** Of the broker's registration; undefined if it was fenced. */
+  /** The epoch of the other broker when the connection was opened; undefined if it was fenced. */
   readonly epoch: bigint | undefined
   readonly node: Promise<NodeConnection>
-  /** What {@link node} has resolved to. */
+  /** What {@connection node} has resolved to. */
   opened?: NodeConnection
   readonly closing: AbortController
 }
 
-/** Connections to the other brokers, one each, by what the metadata says of them. */
+/** One connection to each other broker, opened on first use at the address in the metadata. */
 export class BrokerConnections implements Brokers {
   readonly bootstrap = 'the cluster'
   readonly #now: () => ClusterImage
@@ -30,10 +30,10 @@ export class BrokerConnections implements Brokers {
   readonly #timeoutMs: number
   readonly #open: OpenConnection
   readonly #pause: Pause | undefined
-  readonly #connections = new Map<number, Link>()
+  readonly #connections = new Map<number, OpenedConnection>()
   #isClosed = false
 
-  /** @param options.pause asked before an answer is decoded */
+  /** @param options.pause called before a response is decoded, so that a fetcher can yield to other work */
   constructor(
     now: () => ClusterImage,
     listenerName: string,
@@ -53,18 +53,19 @@ export class BrokerConnections implements Brokers {
   }
 
   async send<Q, A>(brokerId: number, exchange: Exchange<Q, A>, value: Q): Promise<A> {
-    const link = this.#connectTo(brokerId)
+    const connection = this.#connectTo(brokerId)
     try {
-      link.opened = await link.node
-      return await link.opened.send(exchange, value, this.#pause)
+      connection.opened = await connection.node
+      return await connection.opened.send(exchange, value, this.#pause)
     } catch (error) {
-      // Also after a refusal: the next login may pass, and the broker may have been upgraded.
-      this.#drop(brokerId, link)
+      // Even a refusal drops the connection: the next authentication may succeed, or the broker may have been
+      // upgraded.
+      this.#drop(brokerId, connection)
       throw error
     }
   }
 
-  #connectTo(brokerId: number): Link {
+  #connectTo(brokerId: number): OpenedConnection {
     const endpoint = endpointOf(this.#now().brokers.get(brokerId), this.#listenerName)
     if (this.#isClosed || endpoint === undefined) {
       throw refusal('LEADER_NOT_AVAILABLE', `broker ${brokerId} cannot be asked`)
@@ -75,15 +76,18 @@ export class BrokerConnections implements Brokers {
     if (known !== undefined) this.#drop(brokerId, known)
     const closing = new AbortController()
     const node = this.#open(endpoint, this.#credentials, this.#timeoutMs, closing.signal)
-    const link = { at, epoch: this.#epochInService(brokerId), node, closing }
-    this.#connections.set(brokerId, link)
-    return link
+    const connection = { at, epoch: this.#epochInService(brokerId), node, closing }
+    this.#connections.set(brokerId, connection)
+    return connection
   }
 
-  /** Fails the requests to brokers that were fenced, or have started again, since they were connected to. They may never answer. */
+  /**
+   * Closes the connections to brokers that were fenced or restarted since, because their requests may never get a
+   * response.
+   */
   dropOutdated(): void {
-    for (const [brokerId, link] of this.#connections) {
-      if (link.epoch !== this.#epochInService(brokerId)) this.#drop(brokerId, link)
+    for (const [brokerId, connection] of this.#connections) {
+      if (connection.epoch !== this.#epochInService(brokerId)) this.#drop(brokerId, connection)
     }
   }
 
@@ -92,18 +96,14 @@ export class BrokerConnections implements Brokers {
     return broker?.fenced === false ? broker.brokerEpoch : undefined
   }
 
-  #drop(brokerId: number, link: Link): void {
-    if (this.#connections.get(brokerId) === link) this.#connections.delete(brokerId)
-    link.closing.abort()
-  }
-
-  leadersOf(topic: string): Promise<readonly number[]> {
-    return Promise.resolve(partitionsOf(this.#now(), topic).map(({ leader }) => leader))
+  #drop(brokerId: number, connection: OpenedConnection): void {
+    if (this.#connections.get(brokerId) === connection) this.#connections.delete(brokerId)
+    connection.closing.abort()
   }
 
   close(): Promise<void> {
     this.#isClosed = true
-    for (const [brokerId, link] of [...this.#connections]) this.#drop(brokerId, link)
+    for (const [brokerId, connection] of [...this.#connections]) this.#drop(brokerId, connection)
     return Promise.resolve()
   }
 }

@@ -10,16 +10,19 @@ import { type ControllerChannel, isNotController } from './controller-channel.ts
 import { HEARTBEAT, REGISTRATION } from './exchanges.ts'
 import { reportIfSlow } from './report-if-slow.ts'
 
-/** What a new start meets while the session of the one before is not over. */
-const PASSING: readonly ErrorName[] = ['DUPLICATE_BROKER_REGISTRATION', 'NOT_CONTROLLER']
-/** Half of `broker.session.timeout.ms`. */
-const ANSWER_MS = 4500
+/**
+ * The errors after which a registration is retried. A restart gets the first until the session of the previous run
+ * expires.
+ */
+const RETRIABLE: readonly ErrorName[] = ['DUPLICATE_BROKER_REGISTRATION', 'NOT_CONTROLLER']
+/** How long a heartbeat may take: half of the default `broker.session.timeout.ms`, as in Kafka. */
+const TIMEOUT_MS = 4500
 const CATCHING_UP_MS = 10
 /** A controlled shutdown that takes longer ends without the controllers' consent. */
 const SHUTDOWN_MS = 300_000
 const SHUTDOWN_POLL_MS = 50
 
-/** Other brokers look for a listener by its name. */
+/** A listener as the registration names it. Other brokers choose one by its name. */
 export interface RegisteredListener extends Endpoint {
   readonly name: string
   readonly securityProtocol: number
@@ -29,23 +32,23 @@ export interface LifecycleOptions {
   readonly channel: ControllerChannel
   readonly nodeId: number
   readonly clusterId: string
-  /** Of the log directories. */
+  /** The `directory.id` of each log directory. */
   readonly directoryIds: readonly string[]
   readonly listeners: readonly RegisteredListener[]
   readonly rack: string | null
-  /** −1 after a crash. */
+  /** The broker epoch in the marker of the last clean shutdown; −1 after a crash. */
   readonly previousBrokerEpoch: bigint
   readonly heartbeatMs: number
   /** `initial.broker.registration.timeout.ms` */
   readonly registrationMs: number
-  /** How far the metadata has been applied. */
+  /** The offset of the last metadata record that the broker has applied. */
   readonly appliedOffset: () => bigint
   readonly onFailure: (error: unknown) => void
-  /** Called with what the controllers are waited for, if that takes long. */
+  /** Is told what the start is waiting for, if that takes long. */
   readonly onWait: (reason: string) => void
 }
 
-/** What the controllers answered last. */
+/** The last response to a heartbeat. */
 interface HeartbeatState {
   readonly isCaughtUp: boolean
   readonly isFenced: boolean
@@ -53,7 +56,8 @@ interface HeartbeatState {
 }
 
 /**
- * A broker's registration with the controllers, and the heartbeats that keep it.
+ * Registers a broker with the controllers, and sends the heartbeats that unfence it, keep it alive and shut it
+ * down.
  *
  * Kafka: core/server/BrokerLifecycleManager.scala
  */
@@ -61,16 +65,16 @@ export class BrokerLifecycleManager {
   readonly #options: LifecycleOptions
   readonly brokerEpoch: bigint
   readonly #changed = new Condition()
-  /** What the next heartbeat asks for. */
-  #wish: 'fenced' | 'unfenced' | 'shut-down' = 'fenced'
+  /** The state that the next heartbeat requests. */
+  #wanted: 'fenced' | 'unfenced' | 'shut-down' = 'fenced'
   #state: HeartbeatState = { isCaughtUp: false, isFenced: true, mayStop: false }
   #isStopped = false
   #failedDirectories: readonly string[] = []
-  /** How many of them the controllers know of. */
+  /** How many of the failed directories the controllers have been told of. */
   #reportedCount = 0
   #beating: Promise<void> | undefined
-  /** Ended by each answer. */
-  readonly #answered = new Condition()
+  /** Notified after each heartbeat. */
+  readonly #responded = new Condition()
 
   private constructor(options: LifecycleOptions, brokerEpoch: bigint) {
     this.#options = options
@@ -121,7 +125,7 @@ export class BrokerLifecycleManager {
       if (errorCode === ERROR_CODES.NONE)
         return new BrokerLifecycleManager(options, brokerEpoch ?? -1n)
       const name = errorName(errorCode)
-      if (!PASSING.includes(name) || performance.now() > until) {
+      if (!RETRIABLE.includes(name) || performance.now() > until) {
         throw refusal(name, `the controllers do not register broker ${nodeId}`, {
           hint: HINTS[name],
         })
@@ -137,32 +141,35 @@ export class BrokerLifecycleManager {
     return this.#until(({ isCaughtUp }) => isCaughtUp, 'this broker has read the metadata')
   }
 
-  /** Takes the broker into service. */
+  /** Asks the controllers to unfence the broker, and resolves when they have. */
   unfence(): Promise<void> {
-    this.#wish = 'unfenced'
+    this.#wanted = 'unfenced'
     this.#changed.notifyAll()
-    return this.#until(({ isFenced }) => !isFenced, 'the controllers take this broker into service')
+    return this.#until(({ isFenced }) => !isFenced, 'the controllers unfence this broker')
   }
 
-  /** @param event as the rest of a sentence */
+  /** @param event completes the message "waiting until …" */
   #until(isReached: (state: HeartbeatState) => boolean, event: string): Promise<void> {
     const reached = async (): Promise<void> => {
-      while (!isReached(this.#state) && !this.#isStopped) await this.#answered.wait(ANSWER_MS)
+      while (!isReached(this.#state) && !this.#isStopped) await this.#responded.wait(TIMEOUT_MS)
     }
     return reportIfSlow(reached(), () => `waiting until ${event}`, this.#options.onWait)
   }
 
-  /** Lets the controllers move what the broker leads; resolves when they have, or after five minutes. */
+  /** Asks the controllers to move the partitions that the broker leads. Resolves when they have, or after five minutes. */
   async controlledShutdown(): Promise<void> {
-    this.#wish = 'shut-down'
+    this.#wanted = 'shut-down'
     this.#changed.notifyAll()
     const until = performance.now() + SHUTDOWN_MS
     while (!this.#state.mayStop && !this.#isStopped && performance.now() < until) {
-      await this.#answered.wait(ANSWER_MS)
+      await this.#responded.wait(TIMEOUT_MS)
     }
   }
 
-  /** Log directories have failed: the controllers let other brokers lead what is in them. @param ids of all that have */
+  /**
+   * Reports failed log directories, so that other brokers lead their partitions.
+   * @param ids every directory that has failed so far
+   */
   directoriesFailed(ids: readonly string[]): void {
     this.#failedDirectories = ids
     this.#changed.notifyAll()
@@ -172,62 +179,64 @@ export class BrokerLifecycleManager {
   async stop(): Promise<void> {
     this.#isStopped = true
     this.#changed.notifyAll()
-    this.#answered.notifyAll()
+    this.#responded.notifyAll()
     await this.#beating
   }
 
   async #beat(): Promise<void> {
     while (!this.#isStopped) {
       const failed = this.#failedDirectories
-      // Or the same heartbeat could make this broker the leader of what has failed.
+      // Failed directories are reported first. Otherwise the heartbeat that unfences the broker could make it the
+      // leader of their partitions.
       const isEarly = this.#state.isFenced && failed.length > this.#reportedCount
-      const wish = isEarly && this.#wish === 'unfenced' ? 'fenced' : this.#wish
-      const isAnswered = await this.#ask(wish)
-      if (isAnswered) this.#reportedCount = failed.length
-      this.#answered.notifyAll()
+      const wanted = isEarly && this.#wanted === 'unfenced' ? 'fenced' : this.#wanted
+      const hasSucceeded = await this.#send(wanted)
+      if (hasSucceeded) this.#reportedCount = failed.length
+      this.#responded.notifyAll()
       if (this.#isStopped) return
-      // What was wished for meanwhile is asked at once, and what has failed is reported.
-      if (isAnswered && (wish !== this.#wish || failed !== this.#failedDirectories)) continue
-      await this.#changed.wait(this.#pauseMs(isAnswered))
+      // A new state or a newly failed directory does not wait for the next interval.
+      if (hasSucceeded && (wanted !== this.#wanted || failed !== this.#failedDirectories)) continue
+      await this.#changed.wait(this.#pauseMs(hasSucceeded))
     }
   }
 
-  #pauseMs(isAnswered: boolean): number {
-    if (!isAnswered) return this.#options.heartbeatMs
+  #pauseMs(hasSucceeded: boolean): number {
+    if (!hasSucceeded) return this.#options.heartbeatMs
     if (!this.#state.isCaughtUp) return CATCHING_UP_MS
-    return this.#wish === 'shut-down' ? SHUTDOWN_POLL_MS : this.#options.heartbeatMs
+    return this.#wanted === 'shut-down' ? SHUTDOWN_POLL_MS : this.#options.heartbeatMs
   }
 
-  /** @returns whether the controllers have answered without an error */
-  async #ask(wish: 'fenced' | 'unfenced' | 'shut-down'): Promise<boolean> {
+  /** Sends one heartbeat. @returns whether it succeeded */
+  async #send(wanted: 'fenced' | 'unfenced' | 'shut-down'): Promise<boolean> {
     const { channel, nodeId: brokerId, appliedOffset, onFailure } = this.#options
     const { brokerEpoch } = this
     try {
-      const answer = await channel.send(
+      const response = await channel.send(
         HEARTBEAT,
         {
           brokerId,
           brokerEpoch,
           currentMetadataOffset: appliedOffset(),
-          wantFence: wish === 'fenced',
-          wantShutDown: wish === 'shut-down',
+          wantFence: wanted === 'fenced',
+          wantShutDown: wanted === 'shut-down',
           offlineLogDirs: this.#failedDirectories,
           cordonedLogDirs: null,
         },
-        { isElsewhere: isNotController, giveUpMs: ANSWER_MS },
+        { isElsewhere: isNotController, giveUpMs: TIMEOUT_MS },
       )
-      if (answer.errorCode !== ERROR_CODES.NONE) {
-        throw refusal(errorName(answer.errorCode), 'the controllers refuse a heartbeat')
+      if (response.errorCode !== ERROR_CODES.NONE) {
+        throw refusal(errorName(response.errorCode), 'the controllers refuse a heartbeat')
       }
-      const { isCaughtUp = false, isFenced = true, shouldShutDown: mayStop } = answer
+      const { isCaughtUp = false, isFenced = true, shouldShutDown: mayStop } = response
       this.#state = { isCaughtUp: isCaughtUp || this.#state.isCaughtUp, isFenced, mayStop }
       return true
     } catch (error) {
-      // Asked again soon; the controllers fence a broker that they do not hear of.
-      const isPassing =
+      // An unreachable controller is not reported here: the next heartbeat tries again, and the metadata observer
+      // logs the loss.
+      const isRetriable =
         error instanceof BrokerUnreachableError ||
         (error instanceof BrokerRefusedError && error.kafkaError === 'REQUEST_TIMED_OUT')
-      if (!this.#isStopped && !isPassing) onFailure(error)
+      if (!this.#isStopped && !isRetriable) onFailure(error)
       return false
     }
   }

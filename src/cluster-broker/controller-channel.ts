@@ -8,30 +8,36 @@ import { clearInterval, nextTurn, performance, setInterval, sleep } from '../pla
 import { MalformedMessageError } from '../protocol/malformed-message-error.ts'
 import { Semaphore } from '../concurrency/semaphore.ts'
 
-/** Of the answers that have one error for the whole. */
+/** For responses that have one error code at the top level. */
 export function isNotController({ errorCode }: { readonly errorCode: number }): boolean {
   return errorCode === ERROR_CODES.NOT_CONTROLLER
 }
 
-interface Asking<A> {
-  /** Whether the answer is that of a controller that does not lead. */
-  readonly isElsewhere: (answer: A) => boolean
-  /** With the wait for a turn. After it one attempt is still made, unless the request before has given up. */
+interface SendOptions<A> {
+  /** Whether a response says that its controller is not the active one. */
+  readonly isElsewhere: (response: A) => boolean
+  /**
+   * The time limit, including the wait behind earlier requests. A request whose time ran out while it waited still
+   * gets one attempt, unless the one before it gave up.
+   */
   readonly giveUpMs: number
-  /** An answer that cannot be read ends it: a client may ask for one that is too long, and the next would be as long. */
+  /**
+   * The request is forwarded for a client. An unreadable response then fails it at once: it may be too long, and a
+   * retry would get the same.
+   */
   readonly isOfClient?: boolean
-  /** Its abort ends the wait for a turn, or for a leader. */
+  /** Aborts the wait behind earlier requests, and the wait for an active controller. */
   readonly signal?: AbortSignal
 }
 
-/** Between two questions while no controller leads. */
+/** The pause between two attempts while no controller is active. */
 const RETRY_MS = 100
-/** Between two looks at who leads, while an answer is due. */
+/** How often a request in flight checks whether another controller has become active. */
 const WATCH_MS = 1000
 
 /**
- * A connection to the controller that leads, for one purpose: one request at a time, in order. A request that finds no leader
- * goes to the next one.
+ * A connection to the active controller for one purpose. It sends one request at a time, in order, and retries a
+ * request until it reaches the active controller.
  *
  * Kafka: core/server/NodeToControllerChannelManagerImpl.scala
  */
@@ -44,12 +50,12 @@ export class ControllerChannel {
   #opening: AbortController | undefined
   readonly #turn = new Semaphore()
   #isClosed = false
-  /** Why the last request gave up, if it did. */
+  /** Why the last request gave up; undefined if it did not. */
   #failure: BrokerUnreachableError | undefined
 
   /**
-   * @param leader the controller that leads, as far as it is known
-   * @param options.timeoutMs how long one answer may take; 5 seconds by default
+   * @param leader returns the active controller, as far as it is known
+   * @param options.timeoutMs how long one response may take; 5 seconds by default
    */
   constructor(
     leader: () => Address | undefined,
@@ -65,38 +71,41 @@ export class ControllerChannel {
     this.#open = options.open ?? openConnection
   }
 
-  /** Connects to the leader if there is one. */
+  /** Connects to the active controller if there is one. */
   async connect(): Promise<void> {
     const address = this.#leader()
     if (address !== undefined) await this.#connectTo(address)
   }
 
-  /** The last version of an api that the controllers serve; undefined if none could be asked yet. */
+  /** The newest version of an API that the controller supports; undefined before the first connection. */
   lastVersionOf(apiKey: number): number | undefined {
     return this.#connection?.node.lastVersionOf(apiKey)
   }
 
-  /** @throws BrokerUnreachableError when no leader has answered for `giveUpMs`, or the channel is closed; the reason of the signal */
-  async send<Q, A>(exchange: Exchange<Q, A>, value: Q, options: Asking<A>): Promise<A> {
+  /**
+   * @throws BrokerUnreachableError if no active controller responds within `giveUpMs`, or the channel is closed;
+   * the reason of the signal
+   */
+  async send<Q, A>(exchange: Exchange<Q, A>, value: Q, options: SendOptions<A>): Promise<A> {
     const until = performance.now() + options.giveUpMs
     await this.#turn.acquire(false, options.signal)
     try {
       if (this.#failure !== undefined && performance.now() >= until) {
-        // Thousands may wait behind it whose time is over, too.
+        // Thousands of expired requests may be queued behind this one, so each fails in an iteration of its own.
         await nextTurn()
         throw this.#failure
       }
       this.#failure = undefined
-      return await this.#ask(exchange, value, options, until)
+      return await this.#sendUntil(exchange, value, options, until)
     } finally {
       this.#turn.release()
     }
   }
 
-  async #ask<Q, A>(
+  async #sendUntil<Q, A>(
     exchange: Exchange<Q, A>,
     value: Q,
-    { isElsewhere, isOfClient = false, signal }: Asking<A>,
+    { isElsewhere, isOfClient = false, signal }: SendOptions<A>,
     until: number,
   ): Promise<A> {
     let failure = new BrokerUnreachableError('no controller leads')
@@ -106,8 +115,8 @@ export class ControllerChannel {
         const unwatch = this.#watch(address)
         try {
           const node = await this.#connectTo(address)
-          const answer = await node.send(exchange, value)
-          if (!isElsewhere(answer)) return answer
+          const response = await node.send(exchange, value)
+          if (!isElsewhere(response)) return response
           await this.#disconnect()
         } catch (error) {
           await this.#disconnect()
@@ -125,7 +134,10 @@ export class ControllerChannel {
     throw new BrokerUnreachableError('the broker is stopping')
   }
 
-  /** Ends the connection if another controller comes to lead: this one may never answer. @returns ends the watch */
+  /**
+   * Closes the connection if another controller becomes active, because the old one may never respond.
+   * @returns a function that stops watching
+   */
   #watch(address: Address): () => void {
     const timer = setInterval(() => {
       if (!isSame(this.#leader() ?? address, address)) void this.#disconnect()

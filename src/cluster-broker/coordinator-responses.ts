@@ -7,7 +7,7 @@ import type { ReplicaManager } from '../server/replicas/replica-manager.ts'
 import type { Partition } from '../server/replicas/partition.ts'
 import { TRANSACTIONS_TOPIC } from '../server/transactions/log.ts'
 
-/** What changes groups and their offsets, or tells of them. */
+/** The APIs that change or reveal the state of groups and their offsets. */
 const OF_GROUPS: ReadonlySet<Api> = new Set([
   APIS.ConsumerGroupHeartbeat,
   APIS.DeleteGroups,
@@ -19,7 +19,7 @@ const OF_GROUPS: ReadonlySet<Api> = new Set([
   APIS.SyncGroup,
   APIS.TxnOffsetCommit,
 ])
-/** What changes transactional ids, or tells of them. */
+/** The APIs that change or reveal the state of transactions. */
 const OF_TRANSACTIONS: ReadonlySet<Api> = new Set([
   APIS.AddOffsetsToTxn,
   APIS.AddPartitionsToTxn,
@@ -31,8 +31,8 @@ const OF_TRANSACTIONS: ReadonlySet<Api> = new Set([
 const REPLICATION_MS = 5000
 
 /**
- * The same handlers, but what a coordinator has written is on all in-sync replicas before a client hears of it. If that fails, the
- * connection ends: the client looks for the coordinator again, which may be another broker by then.
+ * Wraps handlers so that a client gets its response only when the coordinator's records are on all in-sync
+ * replicas. If they do not get there, the connection is closed, and the client looks for its coordinator again.
  *
  * Kafka: coordinator/common/runtime/CoordinatorRuntime.java, whose events wait for the high watermark;
  * coordinator/transaction/TransactionStateManager.scala (appendTransactionToLog)
@@ -42,7 +42,7 @@ export function respondingWhenReplicated(
   services: Pick<BrokerServices, 'groups' | 'replicas' | 'transactions'>,
 ): readonly ApiHandler[] {
   const { groups, replicas, transactions } = services
-  /** Those that a request is about and that this broker leads. */
+  /** The coordinator's partitions for the ids of a request, as far as this broker leads them. */
   const partitionsOf = (api: Api, ids: readonly string[]): readonly Partition[] => {
     const [topic, coordinator] = OF_GROUPS.has(api)
       ? [OFFSETS_TOPIC, groups]
@@ -56,7 +56,8 @@ export function respondingWhenReplicated(
     if (!OF_GROUPS.has(api) && !OF_TRANSACTIONS.has(api)) return handler
     return {
       ...handler,
-      // Not async, which would keep the reader and its frame while a member waits for others.
+      // This is not an async function, which would keep the request in memory while a group member waits for a
+      // rebalance.
       handle: (reader, context, correlationId) => {
         let ids: readonly string[] = []
         let before: readonly Partition[] = []
@@ -80,7 +81,7 @@ export function respondingWhenReplicated(
   })
 }
 
-/** How requests name groups and transactional ids. */
+/** The fields in which requests name groups and transactional ids. */
 interface CoordinatorRequest {
   readonly groupId?: string
   readonly groupsNames?: readonly string[]
@@ -91,7 +92,10 @@ interface CoordinatorRequest {
   readonly transactionalIds?: readonly string[]
 }
 
-/** A group that only commits may have the empty id. That is also what `groupId` is in versions that have `groups` instead. */
+/**
+ * The empty string is a valid id of a group that only commits. It is also the value of `groupId` in versions that
+ * use `groups`.
+ */
 export function groupsOf({
   groupId,
   groupsNames = [],
@@ -113,9 +117,9 @@ function transactionalIdsOf(request: CoordinatorRequest): string[] {
 }
 
 /**
- * Waits until the followers of coordinators' partitions have all that is in them.
- * @param hurry its abort ends the time
- * @returns false if another broker coordinates by now, or the replicas take too long
+ * Waits until everything in the coordinators' partitions is replicated.
+ * @param hurry its abort ends the wait
+ * @returns false if another broker has become the coordinator, or the replicas take too long
  */
 export async function areReplicated(
   replicas: ReplicaManager,

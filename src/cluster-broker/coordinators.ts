@@ -10,8 +10,8 @@ const TOPICS = { group: OFFSETS_TOPIC, transaction: TRANSACTIONS_TOPIC } as cons
 const NOT_YET = ['COORDINATOR_NOT_AVAILABLE', 'The coordinator is not available.'] as const
 
 /**
- * Answers FindCoordinator with the broker that leads the partition of a group or a transactional id. The coordinators' topic is created when
- * somebody first asks for one.
+ * Responds to FindCoordinator with the leader of the partition to which a group or transactional id belongs. The
+ * first such request causes the coordinators' topic to be created.
  */
 export function coordinatorsHandler(options: {
   readonly now: () => ClusterImage

@@ -21,7 +21,7 @@ import { ENVELOPE_RESPONSE } from '../protocol/messages/envelope-response.ts'
 import { WRITE_TXN_MARKERS_REQUEST } from '../protocol/messages/write-txn-markers-request.ts'
 import { WRITE_TXN_MARKERS_RESPONSE } from '../protocol/messages/write-txn-markers-response.ts'
 
-/** What a broker asks of controllers and of other brokers. */
+/** The requests that a broker sends to controllers and to other brokers, with the versions that it can use. */
 export const DESCRIBE_ACLS = {
   request: DESCRIBE_ACLS_REQUEST,
   response: DESCRIBE_ACLS_RESPONSE,
@@ -37,13 +37,13 @@ export const REGISTRATION = {
   response: BROKER_REGISTRATION_RESPONSE,
   lastVersion: 4,
 } as const
-/** Version 2 names cordoned directories, of which there are none. */
+/** Version 2 only adds cordoned directories, which kafkats does not have. */
 export const HEARTBEAT = {
   request: BROKER_HEARTBEAT_REQUEST,
   response: BROKER_HEARTBEAT_RESPONSE,
   lastVersion: 1,
 } as const
-/** From version 3 on the epochs of the brokers say which of their lives is meant. Kafka 3.5 has it. */
+/** Version 3 (Kafka 3.5) adds broker epochs, with which a controller recognises a follower that has restarted. */
 export const ALTER_PARTITION = {
   request: ALTER_PARTITION_REQUEST,
   response: ALTER_PARTITION_RESPONSE,
@@ -70,7 +70,7 @@ export const PRODUCER_IDS = {
   response: ALLOCATE_PRODUCER_IDS_RESPONSE,
   lastVersion: 0,
 } as const
-/** From version 4 on brokers ask for producers. */
+/** Version 4 is the first that brokers send on behalf of producers. */
 export const ADD_PARTITIONS = {
   request: ADD_PARTITIONS_TO_TXN_REQUEST,
   response: ADD_PARTITIONS_TO_TXN_RESPONSE,

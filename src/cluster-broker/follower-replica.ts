@@ -26,14 +26,17 @@ export class FollowerReplica extends PartitionCopy {
   #endBeforeTruncation: bigint | undefined
 
   constructor(options: FollowerReplicaOptions) {
-    const prepareCut = (offset: bigint, isWanted: () => boolean): Promise<void> | undefined => {
+    const prepareTruncation = (
+      offset: bigint,
+      isWanted: () => boolean,
+    ): Promise<void> | undefined => {
       this.#endBeforeTruncation ??= options.log.logEndOffset
       const steps = this.#eachOnDisk(options.log.approachTruncation(offset, isWanted))
       const first = steps.next()
       if (first.done === true) return undefined
       return Promise.resolve(first.value).then(() => runInBackground(steps, () => false))
     }
-    super({ ...options, prepareCut, endsAtSync: true })
+    super({ ...options, prepareTruncation, endsAtSync: true })
     this.#options = options
   }
 

@@ -21,7 +21,7 @@ import { Semaphore } from '../concurrency/semaphore.ts'
 import { type ControllerChannel, isNotController } from './controller-channel.ts'
 import { ENVELOPE } from './exchanges.ts'
 
-/** What controllers decide alone. */
+/** The APIs that are forwarded without being decoded. */
 const FORWARDED: readonly Api[] = [
   APIS.CreateTopics,
   APIS.DeleteTopics,
@@ -39,16 +39,19 @@ const FORWARDED: readonly Api[] = [
 ]
 /** How long the controllers may take for one request of a client. */
 export const FORWARDING_MS = 60_000
-/** A request is copied several times on its way. */
+/** The size limit of a forwarded request, which is copied several times on its way. */
 const MAX_FORWARDED_BYTES = 8 * 1024 * 1024
-/** Of all that wait for the controllers: they take the memory for requests, which producers need, too. */
+/** The limit for all requests that wait for the controllers. They use the request memory that producers need too. */
 const MAX_WAITING_BYTES = 4 * MAX_FORWARDED_BYTES
-/** Requests of one lane that queue at the channel. Each will bring an answer, even if the budget of responses has stopped that lane. */
-const AT_THE_LINK = 4
+/**
+ * How many requests of one lane may queue at the channel. Each brings a response, even if the response budget has
+ * paused that lane.
+ */
+const QUEUED_PER_LANE = 4
 const PRINCIPAL_TYPE = 'User'
 
 /**
- * Handlers that pass requests on to the controller that leads, and its answers back.
+ * Handlers that forward requests to the active controller and return its responses.
  *
  * Kafka: core/server/ForwardingManager.scala, common/requests/EnvelopeRequest.java
  */
@@ -56,11 +59,11 @@ export function forwardingHandlers(
   channel: ControllerChannel,
   image: () => MetadataImage,
 ): ApiHandler[] {
-  // What the controllers do not know would come back unanswered.
+  // Clients are not offered a version that the controllers would reject.
   const lastVersion = (api: Api): number =>
     Math.min(api.advertised[1], channel.lastVersionOf(api.key) ?? api.advertised[1])
   let waitingBytes = 0
-  const forward: Forward = (context, frame) => askControllers(channel, context, frame)
+  const forward: Forward = (context, frame) => sendToControllers(channel, context, frame)
   const handlers = [
     ...FORWARDED.map((api) => unreadHandler(api, withinBudget(channel))),
     ...forwardedAlterationHandlers(image, forward),
@@ -93,7 +96,7 @@ export function forwardingHandlers(
   }))
 }
 
-/** Passes requests on, and their answers back, byte for byte. */
+/** Forwards a request and its response byte for byte. */
 function unreadHandler(api: Api, forward: Forward): ApiHandler {
   return {
     api,
@@ -114,7 +117,10 @@ function unreadHandler(api: Api, forward: Forward): ApiHandler {
   }
 }
 
-/** For requests whose answers may be much longer. A decoded one must not wait so: it may itself have stopped its lane. */
+/**
+ * Forwards requests whose responses may be much larger than they are, and holds them back while their lane is
+ * paused. A decoded request must not wait like this, because it may have paused the lane itself.
+ */
 function withinBudget(channel: ControllerChannel): Forward {
   const places = new Map<Lane, Semaphore>()
   return async (context, frame) => {
@@ -122,29 +128,29 @@ function withinBudget(channel: ControllerChannel): Forward {
     const { signal } = connection
     const { lane } = context.schedule
     const until = performance.now() + FORWARDING_MS
-    const lock = places.get(lane) ?? new Semaphore(AT_THE_LINK)
+    const lock = places.get(lane) ?? new Semaphore(QUEUED_PER_LANE)
     places.set(lane, lock)
     connection.releaseFrame(requestBytes)
     await lock.acquire(false, signal)
     try {
       if (lane.isPaused) await new Promise<void>((goOn) => lane.admit(goOn, signal))
-      return await askControllers(channel, context, frame, until - performance.now())
+      return await sendToControllers(channel, context, frame, until - performance.now())
     } finally {
       lock.release()
     }
   }
 }
 
-async function askControllers(
+async function sendToControllers(
   channel: ControllerChannel,
   context: RequestContext,
   frame: Buffer,
   giveUpMs = FORWARDING_MS,
 ): ReturnType<Forward> {
   const { connection, requestBytes } = context
-  // It may have ended while its request was checked.
+  // The connection may have closed while the request was being checked.
   if (connection.isClosed) return undefined
-  // From here on a client that leaves gives its connection and its memory back.
+  // From here on, a client that disconnects frees its connection and its request memory at once.
   connection.releaseFrame(requestBytes)
   const { errorCode, responseData } = await channel.send(ENVELOPE, envelopeOf(context, frame), {
     isElsewhere: isNotController,
@@ -152,7 +158,7 @@ async function askControllers(
     giveUpMs,
     signal: connection.signal,
   })
-  // The client asks for the versions anew, as after UNSUPPORTED_VERSION from Kafka.
+  // Closing the connection makes the client request ApiVersions again, as Kafka does in this case.
   if (errorCode === ERROR_CODES.UNSUPPORTED_VERSION) return undefined
   if (errorCode !== ERROR_CODES.NONE || !Buffer.isBuffer(responseData)) {
     throw refusal(errorName(errorCode), 'the controllers take no requests from this broker')
@@ -160,7 +166,10 @@ async function askControllers(
   return responseData
 }
 
-/** A request for the controllers, in the name of a client. @param requestData without its size */
+/**
+ * Wraps a client's request together with its principal and address.
+ * @param requestData the frame without its size
+ */
 export function envelopeOf(
   { session, connection }: RequestContext,
   requestData: Buffer,
@@ -191,11 +200,11 @@ function principalOf(name: string): Buffer {
     const bytes = Buffer.from(text)
     writer.unsignedVarint(bytes.length + 1).bytes(bytes)
   }
-  // Not authenticated by a token, and no tags.
+  // The principal was not authenticated with a delegation token, and there are no tagged fields.
   return writer.int8(0).int8(0).view()
 }
 
-/** 4 or 16 bytes. */
+/** An IP address as 4 or 16 bytes. */
 function addressBytes(address: string): Buffer {
   const v4 = address.replace(/^::ffff:/i, '')
   if (isIP(v4) === 4) return Buffer.from(v4.split('.').map(Number))

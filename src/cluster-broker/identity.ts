@@ -33,8 +33,8 @@ export interface BrokerIdentity {
 export type IdentifiedDirectory = BrokerIdentity & { readonly path: string }
 
 /**
- * Reads whose log directory it is, and changes nothing.
- * @throws InvalidArgumentError if it belongs to another cluster or node, or to a cluster of its own
+ * Reads which cluster and node a log directory belongs to, and changes nothing.
+ * @throws InvalidArgumentError if it belongs to another cluster or node, or to a standalone broker
  */
 function identityOf(root: string, clusterId: string, nodeId: number): BrokerIdentity {
   const path = join(root, META_PROPERTIES_NAME)
@@ -64,8 +64,8 @@ function identityOf(root: string, clusterId: string, nodeId: number): BrokerIden
 }
 
 /**
- * The same for all log directories of a broker.
- * @throws InvalidArgumentError also if one is named twice, or a copy of another
+ * {@link identityOf} for all log directories of a broker.
+ * @throws InvalidArgumentError also if one is named twice, or is a copy of another
  */
 export function identitiesOf(
   roots: readonly string[],
@@ -88,9 +88,9 @@ export function identitiesOf(
 }
 
 /**
- * A disk that is not mounted looks like a new one, and its partitions would begin again, empty. Kafka refuses every directory that is
- * not formatted.
- * @throws InvalidArgumentError if some roots are not formatted, others are, and the metadata knows a further one
+ * A disk that is not mounted looks like a new one, and its partitions would start again empty. Kafka refuses every
+ * unformatted directory.
+ * @throws InvalidArgumentError if only some directories are formatted, and the metadata knows one that is missing
  */
 export function refuseMissingDisk(
   roots: readonly IdentifiedDirectory[],
@@ -106,7 +106,7 @@ export function refuseMissingDisk(
     ...roots.map((root) => root.directoryId),
   ])
   const { nodeId, path } = blank
-  // The registration lacks those that have failed.
+  // The registration no longer lists directories that have failed, but the partitions still name them.
   const ofReplicas = [...partitions.values()].flatMap((states) =>
     states.map(({ directories, replicas }) => directories[replicas.indexOf(nodeId)]),
   )
@@ -123,10 +123,13 @@ export function refuseMissingDisk(
   )
 }
 
-/** The epoch in which the broker stopped cleanly; −1 after a crash, if its log directories do not agree, or if a log is gone. */
+/**
+ * The broker epoch of the last clean shutdown; −1 after a crash, if the log directories disagree, or if a
+ * partition's directory is gone.
+ */
 export function stoppedEpoch(roots: readonly string[]): bigint {
   const [epoch = -1n, ...others] = new Set(roots.map(stoppedEpochIn))
-  // Or the controllers could elect its empty replica, and the others would cut theirs.
+  // With a clean epoch the controllers could elect the empty replica, and the others would truncate their logs.
   const hasAll = (root: string): boolean =>
     [...readRootCheckpoint(disk, root, RECOVERY_POINT_CHECKPOINT_NAME).keys()].every((name) =>
       [root, ...roots].some((each) => disk.exists(join(each, name))),
@@ -144,9 +147,9 @@ function stoppedEpochIn(root: string): bigint {
 const METADATA_PARTITION = { topicName: METADATA_TOPIC, partitions: [{ partitionIndex: 0 }] }
 
 /**
- * Brokers and controllers share one range of ids. Kafka's controllers do not check that.
- *
- * @param registered controllers that the metadata knows, also former ones: for users who may not ask who the voters are
+ * Brokers and controllers share one range of ids, which Kafka's controllers do not check.
+ * @param registered the controllers in the metadata, former ones too; used if the broker may not describe the
+ * quorum
  * @throws InvalidArgumentError if the id is that of a controller
  */
 export async function refuseControllersId(
@@ -157,7 +160,7 @@ export async function refuseControllersId(
 ): Promise<void> {
   const partitionOf = ({ topics }: DescribeQuorumResponse): PartitionData | undefined =>
     topics[0]?.partitions[0]
-  const answer = await channel.send(
+  const response = await channel.send(
     DESCRIBE_QUORUM,
     { topics: [METADATA_PARTITION] },
     {
@@ -165,7 +168,7 @@ export async function refuseControllersId(
       giveUpMs,
     },
   )
-  const voters = (partitionOf(answer)?.currentVoters ?? []).map(({ replicaId }) => replicaId)
+  const voters = (partitionOf(response)?.currentVoters ?? []).map(({ replicaId }) => replicaId)
   const controllers = [...(voters.length > 0 ? voters : registered)].sort((a, b) => a - b)
   if (!controllers.includes(nodeId)) return
   throw new InvalidArgumentError(`node id ${nodeId} is that of a controller`, {

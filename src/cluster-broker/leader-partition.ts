@@ -3,29 +3,29 @@ import type { ErrorName } from '../error-codes.ts'
 import type { FollowerPosition, Followers } from '../server/replicas/followers.ts'
 import type { Log } from '../storage/index.ts'
 
-/** Four times the default of `replica.fetch.wait.max.ms`. */
+/** An in-sync follower counts as behind after this long: four times the default of `replica.fetch.wait.max.ms`. */
 const BEHIND_MS = 2000
 
 /** What a leader knows of one follower. Kafka: core/cluster/Replica.scala */
 interface Follower {
-  /** −1 until it has asked. */
+  /** −1 until its first fetch. */
   logEndOffset: bigint
   logStartOffset: bigint
   brokerEpoch: bigint
-  /** The leader's log end when it asked last, and when that was. */
+  /** The leader's log end offset at the follower's last fetch, and the time of that fetch. */
   leaderEnd: bigint
-  askedAt: number
+  fetchedAt: number
   caughtUpAt: number
 }
 
-/** The in-sync replicas that the leader wants, and what it knew when it decided so. */
+/** The ISR that the leader proposes, with the epochs on which the proposal is based. */
 export interface IsrProposal {
   readonly isr: readonly { readonly brokerId: number; readonly brokerEpoch: bigint }[]
   readonly leaderEpoch: number
   readonly partitionEpoch: number
 }
 
-/** Replicas have joined the set, or left it. */
+/** Whether replicas have joined the ISR or left it. */
 export type IsrChange = 'expand' | 'shrink'
 
 /** The leader's log, as far as its replication is concerned. */
@@ -47,23 +47,24 @@ export interface LeaderPartitionOptions {
   /** `replica.lag.time.max.ms` */
   readonly maxLagMs: number
   readonly minInsyncReplicas: () => number
-  /** The epoch of a broker that may be in sync: registered, in service and not leaving it; undefined for another. */
+  /** The epoch of a broker that may join the ISR; undefined if it is unknown, fenced or shutting down. */
   readonly epochOf: (brokerId: number) => bigint | undefined
-  /** The rack of a broker in service, if consumers are to read in theirs; undefined if all read from the leader. */
+  /** Returns the rack of an unfenced broker. Without this function all consumers read from the leader. */
   readonly rackOf?: ((brokerId: number) => string | null) | undefined
   /** The high watermark has risen, or the number of in-sync replicas has changed. */
   readonly onProgress: () => void
   /** The controllers have agreed to a proposal. */
   readonly onAccepted?: ((change: IsrChange) => void) | undefined
-  /** Other in-sync replicas are to be proposed to the controllers. */
+  /** The leader has a new ISR to propose to the controllers. */
   readonly onProposal: () => void
 }
 
 /**
- * A partition that this node leads: how far its followers are, which of them are in sync, and what all of those have.
+ * A partition that this broker leads: it tracks the followers, proposes changes of the ISR, and moves the high
+ * watermark.
  *
- * The set of in-sync replicas changes when the controllers agree. Until then a replica that is to leave it still counts, and one
- * that is to join it counts already: whichever set the next leader is chosen from, it has what was acknowledged.
+ * The ISR changes only when the controllers agree. Until then a replica that is leaving still counts, and one that
+ * is joining counts already. So whichever set the next leader is elected from, it has every acknowledged record.
  *
  * Kafka: core/cluster/Partition.scala
  */
@@ -71,10 +72,10 @@ export class LeaderPartition implements Followers {
   readonly log: ReplicatedLog
   readonly #options: LeaderPartitionOptions
   readonly #followers = new Map<number, Follower>()
-  /** Where the log ended when this node became leader. */
+  /** The log end offset at which this leader epoch began. */
   readonly #epochStart: bigint
   #state: PartitionState
-  /** Undefined while the controllers' set is what the leader wants. */
+  /** The ISR that is being proposed; undefined if there is no proposal. */
   #proposed: readonly number[] | undefined
   #hasResigned = false
 
@@ -97,12 +98,12 @@ export class LeaderPartition implements Followers {
     return this.#state.leaderEpoch
   }
 
-  /** Takes a decision of the controllers in the same leader epoch. One that the leader knows by their answer says nothing new. */
+  /** Applies a change within the same leader epoch, unless the response to AlterPartition has already brought it. */
   update(state: PartitionState): void {
     if (state.partitionEpoch > this.#state.partitionEpoch) this.#become(state)
   }
 
-  /** Its leader epoch is over. Fetches and answers of the controllers may still come, and must not move the log's high watermark. */
+  /** Ends this leader epoch. Late fetches and responses from the controllers must no longer move the high watermark. */
   resign(): void {
     this.#hasResigned = true
     this.#proposed = undefined
@@ -127,7 +128,7 @@ export class LeaderPartition implements Followers {
         logStartOffset: -1n,
         brokerEpoch: -1n,
         leaderEnd: 0n,
-        askedAt: -Infinity,
+        fetchedAt: -Infinity,
         caughtUpAt: isr.includes(id) ? now() : -Infinity,
       })
     }
@@ -183,7 +184,7 @@ export class LeaderPartition implements Followers {
     const follower = this.#followers.get(brokerId)
     if (follower === undefined) return 'UNKNOWN_LEADER_EPOCH'
     const known = this.#options.epochOf(brokerId)
-    // A broker that has started anew since, as the controllers know.
+    // The fetch is from an earlier run of a broker that has registered again since.
     if (brokerEpoch !== -1n && known !== undefined && brokerEpoch < known) {
       return 'NOT_LEADER_OR_FOLLOWER'
     }
@@ -191,10 +192,10 @@ export class LeaderPartition implements Followers {
     const { logEndOffset } = this.log
     if (fetchOffset >= logEndOffset) follower.caughtUpAt = now
     else if (fetchOffset >= follower.leaderEnd) {
-      follower.caughtUpAt = Math.max(follower.caughtUpAt, follower.askedAt)
+      follower.caughtUpAt = Math.max(follower.caughtUpAt, follower.fetchedAt)
     }
     follower.leaderEnd = logEndOffset
-    follower.askedAt = now
+    follower.fetchedAt = now
     follower.brokerEpoch = brokerEpoch
     const hasMoved = follower.logEndOffset !== fetchOffset
     const hasDeleted = follower.logStartOffset !== logStartOffset
@@ -212,7 +213,7 @@ export class LeaderPartition implements Followers {
     if (rackOf === undefined || rackId === '' || rackOf(nodeId) === rackId) return undefined
     const near = [...this.#followers].filter(
       ([id, { logEndOffset, logStartOffset }]) =>
-        // One that lags behind would send the consumer back here.
+        // A follower outside the ISR would only send the consumer back to the leader.
         this.#state.isr.includes(id) &&
         rackOf(id) === rackId &&
         logEndOffset >= fetchOffset &&
@@ -234,11 +235,12 @@ export class LeaderPartition implements Followers {
     this.#propose([...isr, id])
   }
 
-  /** Proposes to leave out followers that have not caught up for too long. Called from time to time. */
+  /** Proposes to remove the followers that have not caught up for too long. It is called periodically. */
   checkLag(): void {
     const { nodeId } = this.#options
     const { isr } = this.#state
-    // A declined proposal, a lower `min.insync.replicas` or time alone may have freed it.
+    // A declined proposal, a lower `min.insync.replicas` or the passing of time may allow the high watermark to
+    // rise.
     if (this.#raiseHighWatermark()) this.#options.onProgress()
     if (this.#proposed !== undefined) return
     const inSync = isr.filter((id) => id === nodeId || this.#isCaughtUp(id))
@@ -259,7 +261,7 @@ export class LeaderPartition implements Followers {
     this.#options.onProposal()
   }
 
-  /** What to ask the controllers for; undefined if there is nothing. */
+  /** The ISR to request from the controllers; undefined if there is no proposal. */
   get proposal(): IsrProposal | undefined {
     if (this.#proposed === undefined) return undefined
     const { nodeId, epochOf } = this.#options
@@ -283,7 +285,7 @@ export class LeaderPartition implements Followers {
     this.#become({ ...this.#state, ...changed })
   }
 
-  /** The controllers do not take a member of a proposal: it is made again when there is a reason to. */
+  /** The controllers have rejected a replica in the proposal. A later fetch or lag check proposes again. */
   declined(): void {
     this.#proposed = undefined
   }
@@ -295,7 +297,8 @@ export class LeaderPartition implements Followers {
     const counted = this.#counted
     let lowest = log.logEndOffset
     for (const [id, { logEndOffset }] of this.#followers) {
-      // One that is about to join is waited for, or it would never reach the high watermark.
+      // A follower that is about to join the ISR is waited for too. Otherwise it could never reach the high
+      // watermark.
       const isWaitedFor =
         counted.has(id) || (this.#isCaughtUp(id) && this.#options.epochOf(id) !== undefined)
       if (isWaitedFor && logEndOffset < lowest) lowest = logEndOffset

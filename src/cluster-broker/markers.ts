@@ -19,34 +19,42 @@ import type { BrokerConnections } from './broker-connections.ts'
 import { type ClusterImage, partitionsOf } from './metadata.ts'
 import { LANES } from '../server/scheduling/lanes.ts'
 
-/** Of one request. A broker closes the connection above `kafkats.max.request.partitions`, which counts markers and topics, too. */
+/**
+ * The most partitions in one request. A broker closes the connection above `kafkats.max.request.partitions`, which
+ * also counts markers and topics.
+ */
 const PARTITIONS_AT_ONCE = 2000
-/** Of this broker's own partitions whose markers wait for replicas, about 1 KB each. Beyond it larger transactions try again later. */
+/**
+ * The most markers for local partitions that may wait for replicas, at about 1 KB each. Beyond it, large
+ * transactions try again later.
+ */
 const MAX_WAITING = 100_000
 const FEW_PARTITIONS = 8
 
-/** The partitions of one leader, and where they are among all of their transaction. */
+/** The partitions of a transaction that one broker leads, with their indexes in the transaction's list. */
 interface Led {
   readonly places: Places[number][]
   readonly indexes: number[]
 }
-/** By partition. */
+/** The error of each partition. */
 type Errors = ReadonlyMap<string, ErrorName>
-/** By producer id. */
-type Answer = ReadonlyMap<bigint, Errors>
+/** The errors of a response, by producer id. */
+type ErrorsByProducer = ReadonlyMap<bigint, Errors>
 
 export interface MarkersToLeaders {
   readonly write: WriteMarkers
   /**
-   * Markers that queue for a former leader fail, and so are tried again. One that has been sent is waited for: it names no leader
-   * epoch, and could end the producer's next transaction if that broker leads again.
+   * Fails the markers that are queued for a former leader, so that they are sent to the new one. A marker in
+   * flight is waited for: it has no leader epoch, and could end the producer's next transaction if that broker
+   * leads again.
    */
   readonly metadataChanged: () => Steps<void>
 }
 
 /**
- * Has the markers of transactions written by the leaders of their partitions, this broker among them. The record that prepares the transaction
- * is on all in-sync replicas before: another coordinator could decide otherwise.
+ * Sends the markers of a transaction to the leaders of its partitions, including this broker. It first waits until
+ * the record that prepares the transaction is replicated, because the next coordinator could otherwise decide
+ * differently.
  *
  * Kafka: coordinator/transaction/TransactionMarkerChannelManager.scala
  */
@@ -70,40 +78,44 @@ export function markersToLeaders(options: {
       partitionIndexes.some((index) => partitionsOf(now(), name)[index]?.leader !== leader),
     )
   let waitingCount = 0
-  const send = async (leader: number, marker: WritableTxnMarker): Promise<Answer | undefined> => {
+  const send = async (
+    leader: number,
+    marker: WritableTxnMarker,
+  ): Promise<ErrorsByProducer | undefined> => {
     if (isMisdirected(leader, marker)) return undefined
     if (leader !== nodeId) return batcher.send(leader, marker)
     const { length } = marker.topics
     if (length > FEW_PARTITIONS && waitingCount + length > MAX_WAITING) return undefined
     waitingCount += length
     try {
-      // In a request it would wait for the replicas of other transactions, too.
+      // A local marker is written directly. In a request it would also wait for the replicas of other
+      // transactions.
       const steps = writeAsLeader(own(), [marker])
       return byProducer(await inLaterTurn(LANES.markers, () => runSteps(LANES.markers, steps)))
     } finally {
       waitingCount -= length
     }
   }
-  const ask = async (
+  const sendInPieces = async (
     leader: number,
     { places, indexes }: Led,
     marker: Marker,
     errors: ErrorName[],
   ): Promise<void> => {
-    // One piece after the other: an answer names a producer once.
+    // The pieces go one after the other, because a response lists each producer only once.
     for (let from = 0; from < places.length; from += PARTITIONS_AT_ONCE) {
-      // Those for a leader that is away fail at once.
+      // Pieces for an unreachable leader fail at once, so the loop has to yield.
       if (from > 0) await inLaterTurn(LANES.markers, () => undefined)
       const piece = places.slice(from, from + PARTITIONS_AT_ONCE)
       const topics = piece.map(({ topic, partition }) => {
         return { name: topic, partitionIndexes: [partition] }
       })
-      const answered = await send(leader, { ...marker, topics })
+      const response = await send(leader, { ...marker, topics })
       for (const [i, { topic, partition }] of piece.entries()) {
         const error =
-          answered?.get(marker.producerId)?.get(partitionKey(topic, partition)) ??
+          response?.get(marker.producerId)?.get(partitionKey(topic, partition)) ??
           'LEADER_NOT_AVAILABLE'
-        // Not a deleted topic: the replica has moved, or its disk has failed.
+        // The topic is still in the metadata, so the replica has moved or its disk has failed.
         const isMoved = error === 'UNKNOWN_TOPIC_OR_PARTITION'
         errors[indexes[from + i] as number] = isMoved ? 'NOT_LEADER_OR_FOLLOWER' : error
       }
@@ -135,7 +147,7 @@ export function markersToLeaders(options: {
     const sent = { ...known, transactionResult: outcome === 'COMMIT' }
     await Promise.all(
       Array.from(byLeader, ([leader, led]) =>
-        ask(leader, led, { ...sent, transactionVersion: clientVersion }, errors),
+        sendInPieces(leader, led, { ...sent, transactionVersion: clientVersion }, errors),
       ),
     )
     return errors
@@ -145,7 +157,7 @@ export function markersToLeaders(options: {
 
 type Marker = Omit<WritableTxnMarker, 'topics'>
 
-function byProducer({ markers }: WriteTxnMarkersResponse): Answer {
+function byProducer({ markers }: WriteTxnMarkersResponse): ErrorsByProducer {
   return new Map(markers.map((each) => [each.producerId, errorsOf(each)]))
 }
 

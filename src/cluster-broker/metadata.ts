@@ -13,14 +13,14 @@ import { mapInSteps, runToCompletion, type Steps } from '../concurrency/steps.ts
 import { UsableBrokerConfigs } from '../server/topics/usable-configs.ts'
 import type { RegisterBrokerRecord } from '../protocol/messages/register-broker-record.ts'
 
-/** Everything that the controllers have decided up to one moment. Never changed: each publication is a new one. */
+/** The metadata of the cluster at one offset. An image never changes: each publication makes a new one. */
 export interface ClusterImage {
-  /** Its `brokerConfigs` are only those that this broker takes. */
+  /** Its `brokerConfigs` leave out the values that this broker cannot use. */
   readonly image: MetadataImage
   readonly brokers: ReadonlyMap<number, RegisterBrokerRecord>
   /** By topic id and partition. */
   readonly partitions: ReadonlyMap<string, readonly PartitionState[]>
-  /** The one part that goes on changing: there may be too many entries to copy. */
+  /** The only part that is changed in place, because there may be too many ACLs to copy. */
   readonly accessControl: AccessControlList
 }
 
@@ -32,15 +32,18 @@ export function partitionsOf(
   return partitions.get(image.topics.get(topic)?.topicId ?? '') ?? []
 }
 
-/** The broker that coordinates a group or a transactional id, by the topic of the coordinators' records; -1 for none. */
+/**
+ * The broker that coordinates a group or transactional id; −1 if there is none.
+ * @param topic the coordinators' internal topic
+ */
 export function coordinatorOf(now: ClusterImage, topic: string, key: string): number {
   const states = partitionsOf(now, topic)
   return states[coordinatorPartition(key, Math.max(1, states.length))]?.leader ?? -1
 }
 
-/** After an answer of the controllers that asking again hardly changes. */
+/** The pause after an error that a quick retry would not cure. */
 const RETRY_MS = 5000
-/** A start continues after this time: the controllers may have fenced the broker again. */
+/** How long a start waits for the record that unfences it. The controllers may have fenced the broker again meanwhile. */
 const UNFENCING_MS = 5000
 
 type Notice = (text: string, level: 'info' | 'warn') => void
@@ -53,7 +56,8 @@ export interface ObservedMetadataOptions extends Omit<ObserverOptions, 'replay'>
 }
 
 /**
- * The metadata of a cluster as its controllers write it. A change is published before the next one is read.
+ * Follows the metadata log of the controllers and publishes images of it. Each image is applied before more is
+ * read.
  *
  * Kafka: image/loader/MetadataLoader.java
  */
@@ -65,7 +69,7 @@ export class ObservedMetadata implements MetadataStore {
   /** The controller that was last reported as active; undefined after its loss was reported. */
   #activeId: number | undefined
   readonly #usable: UsableBrokerConfigs
-  /** The partitions of a topic are listed once for each of its images. */
+  /** Caches the list of a topic's partitions for as long as the topic is unchanged. */
   readonly #listed = new WeakMap<TopicImage, readonly PartitionState[]>()
   readonly #partitions = new MapVersions<readonly PartitionState[]>()
   #published: ClusterImage
@@ -76,7 +80,7 @@ export class ObservedMetadata implements MetadataStore {
   #prepare: ((next: ClusterImage) => Steps<void>) | undefined
   #following: Promise<void> | undefined
   #isClosed = false
-  /** Of this node's registration. */
+  /** The epoch of this broker's registration. */
   brokerEpoch = -1n
 
   private constructor(observer: MetadataObserver, options: ObservedMetadataOptions) {
@@ -101,16 +105,16 @@ export class ObservedMetadata implements MetadataStore {
     return new ObservedMetadata(observer, options)
   }
 
-  /** Begins to follow the controllers, as the broker whose id `refuseControllersId` has checked. */
+  /** Begins to fetch under this broker's id. Call it only after `refuseControllersId` has checked that id. */
   follow(): void {
     this.#observer.observeAs(this.#nodeId)
     this.#following ??= this.#follow()
   }
 
   /**
-   * Publishes what there is now, and each change from now on.
-   * @param onPublish what follows from a change; its steps are done before the next change is read
-   * @param prepare done before anybody sees a change; `onPublish` follows without a pause
+   * Publishes the current image, and from then on each new one.
+   * @param onPublish applies an image; its steps end before the next change is read
+   * @param prepare runs before an image becomes visible; `onPublish` follows it without yielding
    */
   publishTo(
     onPublish: (now: ClusterImage) => Steps<void> | undefined,
@@ -118,12 +122,15 @@ export class ObservedMetadata implements MetadataStore {
   ): void {
     this.#prepare = prepare
     this.#onPublish = onPublish
-    // The observer may be in the middle of a change.
+    // The last published image is used, because the observer may be in the middle of a change.
     const steps = onPublish(this.#published)
     if (steps !== undefined) runToCompletion(steps)
   }
 
-  /** The answer to a heartbeat may overtake the record. Until that comes, Metadata would not list this broker. */
+  /**
+   * The response to a heartbeat can overtake the record that unfences the broker. Until that arrives, Metadata
+   * would not list this broker.
+   */
   async untilUnfenced(): Promise<void> {
     const endMs = performance.now() + UNFENCING_MS
     while (this.now.brokers.get(this.#nodeId)?.fenced !== false && performance.now() < endMs) {
@@ -147,7 +154,7 @@ export class ObservedMetadata implements MetadataStore {
     return this.#lastOffset
   }
 
-  /** Of the controllers that have registered; those before Kafka 3.7 do not. */
+  /** The ids of the registered controllers. Controllers before Kafka 3.7 do not register. */
   get controllerIds(): readonly number[] {
     return [...this.#state.controllers.keys()]
   }
@@ -156,7 +163,7 @@ export class ObservedMetadata implements MetadataStore {
     return this.#observer.leaderEpoch
   }
 
-  /** The controller that leads; undefined during an election. */
+  /** The active controller; undefined during an election. */
   get controller(): Address | undefined {
     return this.#observer.leaderAddress
   }
@@ -184,7 +191,7 @@ export class ObservedMetadata implements MetadataStore {
         const { changes } = state
         const lastOffset = committed.offset - 1n
         if (state === this.#state && changes === this.#changes) this.#lastOffset = lastOffset
-        // An answer that comes while the broker stops is nobody's any more.
+        // A change that arrives while the broker stops is not applied.
         else await runInBackground(this.#publish(lastOffset), () => this.#isClosed)
         this.#state = state
         this.#changes = changes

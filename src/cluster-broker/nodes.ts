@@ -20,7 +20,7 @@ export function endpointOf(
 export class ClusterNodes implements Nodes {
   readonly #now: () => ClusterImage
   readonly #listenerName: string
-  /** Every answer to Metadata lists them. */
+  /** The list of brokers is cached, because every Metadata response needs it. */
   #listed:
     { readonly brokers: ClusterImage['brokers']; readonly nodes: readonly BrokerNode[] } | undefined
 

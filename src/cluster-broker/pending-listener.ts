@@ -5,7 +5,7 @@ import type { RequestDispatcher } from '../server/network/request-dispatcher.ts'
 import { SECURITY_PROTOCOLS, securityProtocolOf } from '../server/security/protocol.ts'
 import type { RegisteredListener } from './broker-lifecycle-manager.ts'
 
-/** A listener that has a name in the cluster. */
+/** A listener with the name by which the cluster knows it. */
 export interface NamedListener extends Pick<
   BrokerOptions,
   'advertised' | 'allowAnonymous' | 'host' | 'port' | 'sasl' | 'tls'
@@ -13,11 +13,14 @@ export interface NamedListener extends Pick<
   readonly name: string
 }
 
-/** A listener that is open before anything can answer its clients: their requests wait for that. */
+/**
+ * A listener that is bound before the broker can serve, because the registration needs its port. Requests wait
+ * until {@link serve} is called.
+ */
 export interface PendingListener {
   readonly options: NamedListener
   readonly registered: RegisteredListener
-  /** Begins to answer. */
+  /** Begins to handle requests. */
   readonly serve: (dispatcher: RequestDispatcher) => BoundListener
   readonly close: () => Promise<void>
 }

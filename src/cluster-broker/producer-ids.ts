@@ -9,12 +9,12 @@ interface Block {
   readonly end: bigint
 }
 
-const ANSWER_MS = 60_000
-/** A new block is asked for when fewer are left. */
-const FEW = 100n
+const TIMEOUT_MS = 60_000
+/** The next block is requested when fewer ids than this are left. */
+const PREFETCH_BELOW = 100n
 
 /**
- * Assigns producer ids of blocks that the controllers give out.
+ * Hands out producer ids from blocks that the controllers allocate.
  *
  * Kafka: coordinator/transaction/RPCProducerIdManager.java
  */
@@ -24,7 +24,7 @@ export class ProducerIds {
   readonly #onFailure: (error: unknown) => void
   #block: Block = { next: 0n, end: 0n }
   #spare: Block | undefined
-  #isAsking = false
+  #isRequesting = false
 
   constructor(
     channel: ControllerChannel,
@@ -37,34 +37,34 @@ export class ProducerIds {
     this.#fetch()
   }
 
-  /** @throws BrokerUnreachableError if no block has arrived yet: the producer asks again */
+  /** @throws BrokerUnreachableError if no block has arrived yet; the producer then retries */
   next(): bigint {
     if (this.#block.next === this.#block.end && this.#spare !== undefined) {
       this.#block = this.#spare
       this.#spare = undefined
     }
     const { next, end } = this.#block
-    if (end - next < FEW) this.#fetch()
+    if (end - next < PREFETCH_BELOW) this.#fetch()
     if (next === end) throw new BrokerUnreachableError('no producer ids have arrived yet')
     this.#block.next++
     return next
   }
 
   #fetch(): void {
-    if (this.#isAsking || this.#spare !== undefined) return
-    this.#isAsking = true
-    void this.#ask()
+    if (this.#isRequesting || this.#spare !== undefined) return
+    this.#isRequesting = true
+    void this.#request()
       .catch((error: unknown) => this.#onFailure(error))
-      .finally(() => (this.#isAsking = false))
+      .finally(() => (this.#isRequesting = false))
   }
 
-  async #ask(): Promise<void> {
+  async #request(): Promise<void> {
     const { errorCode, producerIdStart, producerIdLen } = await this.#channel.send(
       PRODUCER_IDS,
       this.#identity(),
       {
         isElsewhere: isNotController,
-        giveUpMs: ANSWER_MS,
+        giveUpMs: TIMEOUT_MS,
       },
     )
     if (errorCode !== ERROR_CODES.NONE) {

@@ -7,52 +7,53 @@ import type { KafkatsError } from '../errors.ts'
 import type { BrokerConnections } from './broker-connections.ts'
 import { LANES } from '../server/scheduling/lanes.ts'
 
-/** A fetch is written in one turn, and a leader closes the connection above `kafkats.max.request.partitions`. */
-const PARTITIONS_A_FETCHER = 4000
+/** A fetch is encoded without yielding, and a leader closes the connection above `kafkats.max.request.partitions`. */
+const PARTITIONS_PER_FETCHER = 4000
 
-type Links = Brokers & Pick<BrokerConnections, 'dropOutdated'>
+type Connections = Brokers & Pick<BrokerConnections, 'dropOutdated'>
 
 const pause: Pause = () =>
   LANES.copying.canContinue() ? undefined : new Promise((goOn) => LANES.copying.defer(goOn))
 
 /**
- * Follows the leaders of this node's replicas. Each fetcher has some of the partitions, and a connection of its own to each of their
- * leaders. Their number grows with the partitions.
+ * Fetches this broker's replicas from their leaders. Each fetcher has some of the partitions and its own
+ * connection to each of their leaders. Fetchers are added as the partitions grow.
  *
  * Kafka: core/server/AbstractFetcherManager.scala, which has `num.replica.fetchers` of them
  */
 export class ReplicaFetcherManager {
   readonly #replica: ReplicaIdentity
-  readonly #newLinks: (pause: Pause) => Links
+  readonly #newConnections: (pause: Pause) => Connections
   readonly #onFailure: (error: unknown) => void
   readonly #timing: FetchTiming | undefined
   readonly #all: ReplicaFetcher[] = []
-  readonly #links: Links[] = []
+  readonly #connections: Connections[] = []
   #isStopped = false
 
-  /** @param onFailure a fetcher has met an error that it does not expect, and copies no more */
+  /** @param onFailure a fetcher has stopped because of an unexpected error */
   constructor(
     replica: ReplicaIdentity,
-    newLinks: (pause: Pause) => Links,
+    newConnections: (pause: Pause) => Connections,
     onFailure: (error: unknown) => void,
     timing?: FetchTiming,
   ) {
     this.#timing = timing
     this.#replica = replica
-    this.#newLinks = newLinks
+    this.#newConnections = newConnections
     this.#onFailure = onFailure
   }
 
-  /** It is asked for after the next {@link refresh}, or with the others of its leader. */
+  /** The partition is fetched after the next {@link refresh}, or with the next fetch from its leader. */
   add(copy: PartitionCopy): void {
     if (this.#isStopped) return
-    const fetcher = this.#all.find(({ size }) => size < PARTITIONS_A_FETCHER) ?? this.#newFetcher()
+    const fetcher =
+      this.#all.find(({ size }) => size < PARTITIONS_PER_FETCHER) ?? this.#newFetcher()
     fetcher.add(copy, false)
   }
 
   #newFetcher(): ReplicaFetcher {
-    const cluster = this.#newLinks(pause)
-    this.#links.push(cluster)
+    const cluster = this.#newConnections(pause)
+    this.#connections.push(cluster)
     const fetcher = new ReplicaFetcher({
       cluster,
       replica: this.#replica,
@@ -74,9 +75,9 @@ export class ReplicaFetcherManager {
     for (const fetcher of this.#all) fetcher.remove(name)
   }
 
-  /** The leaders have changed, or partitions were added. */
+  /** Call this after leaders have changed or partitions were added. */
   refresh(): void {
-    for (const links of this.#links) links.dropOutdated()
+    for (const connections of this.#connections) connections.dropOutdated()
     for (const fetcher of this.#all) fetcher.refresh()
   }
 
@@ -85,7 +86,7 @@ export class ReplicaFetcherManager {
     return new Map(this.#all.flatMap((fetcher) => [...fetcher.failing(forMs)]))
   }
 
-  /** Ends all requests and the connections. Throws what made copying impossible. */
+  /** Ends all requests and closes the connections. Throws the error that stopped a fetcher, if there was one. */
   async stop(): Promise<void> {
     this.#isStopped = true
     const stops = this.#all.map((fetcher) => fetcher.stop())

@@ -4,7 +4,7 @@ import type { LeaderPartition } from './leader-partition.ts'
 import type { Roles } from './roles.ts'
 
 /**
- * How the replicas of a broker are, under the names that Kafka's metrics get from Prometheus' JMX exporter.
+ * The metrics of replication, under the names that Prometheus' JMX exporter gives to Kafka's.
  *
  * Kafka: core/server/ReplicaManager.scala, core/cluster/Partition.scala, core/server/AbstractFetcherThread.scala
  */

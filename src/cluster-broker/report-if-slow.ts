@@ -1,18 +1,18 @@
 import { clearTimeout, setTimeout } from '../platform/timers.ts'
 
-/** Who waits for longer wants to know what for. */
-const PATIENCE_MS = 2000
+/** After this long, an operator wants to know what the start is waiting for. */
+const SLOW_MS = 2000
 
 /**
- * Says what a step of the start waits for if it takes long.
- * @param reason is asked when it does
+ * Waits for a step of the start, and reports what it is waiting for if that takes long.
+ * @param reason is called only then
  */
 export async function reportIfSlow<T>(
   step: Promise<T>,
   reason: () => string,
   onWait: (reason: string) => void,
 ): Promise<T> {
-  const timer = setTimeout(() => onWait(reason()), PATIENCE_MS)
+  const timer = setTimeout(() => onWait(reason()), SLOW_MS)
   try {
     return await step
   } finally {

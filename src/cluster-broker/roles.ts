@@ -27,9 +27,9 @@ import { type IsrChange, LeaderPartition } from './leader-partition.ts'
 import type { ClusterImage } from './metadata.ts'
 import { isTiered } from '../internal-topics/placement/tiering.ts'
 
-/** At partitions or topics for which there is nothing to do. */
+/** How many unchanged partitions or topics one step looks at. */
 const LOOKS_PER_STEP = 200
-/** Logs that are created before the next change of the metadata is read. Each takes milliseconds. */
+/** How many logs are created before the next change of the metadata is read. Each takes milliseconds. */
 const CREATED_AT_ONCE = 50
 
 export interface RolesOptions {
@@ -41,9 +41,9 @@ export interface RolesOptions {
   readonly fetchers: ReplicaFetcherManager
   readonly alterPartitions: AlterPartitionManager
   readonly onFailure: (task: string, error: unknown) => void
-  /** The disk that has a partition, or else the error's file, fails: this node must not lead what is on it any more. */
+  /** The disk of a partition, or else of the error's file, has failed. The broker must no longer lead what is on it. */
   readonly onDiskFailure: (error: unknown, partition?: TopicPartition) => void
-  /** A replica is in another log directory than the metadata has. */
+  /** A replica is in another log directory than the metadata says. */
   readonly onPlaced: (assignment: DirectoryAssignment) => void
   /** The start has renamed a partition directory that the metadata does not assign to this broker. */
   readonly onStray?: ((stray: StrayFolder) => void) | undefined
@@ -64,8 +64,8 @@ interface Assigned {
 }
 
 /**
- * What this node is to each partition: its leader, a follower, or nothing. Each publication of the metadata is compared with the one
- * before, and logs are created, led, followed and deleted accordingly.
+ * Whether this broker leads or follows each partition. It compares each image of the metadata with the one before,
+ * and creates, leads, follows and deletes logs accordingly.
  *
  * Kafka: image/TopicsDelta.java (localChanges), core/server/ReplicaManager.scala (applyDelta)
  */
@@ -76,17 +76,17 @@ export class Roles {
   /** The state of each partition that was last applied. */
   readonly #applied = new Map<string, Assigned>()
   #now: ClusterImage
-  /** Replicas that were reported. */
+  /** The failing replicas that were already reported. */
   #failing: ReadonlyMap<string, unknown> = new Map()
   #looks = 0
-  /** Creates the logs that the last publication has left. */
+  /** Creates, in the background, the logs that the last image has left to do. */
   #creation: Steps<void> | undefined
-  /** Ends when the directories of deleted logs have their new names on the disk. */
+  /** Resolves when the renaming of deleted partition directories is durable. */
   #removal: Promise<void> | undefined
   #lagTimer: NodeJS.Timeout | undefined
-  /** How often replicas have joined in-sync replicas, and left them. */
+  /** Counts the expansions and shrinks of ISRs, for the metrics. */
   readonly isrChanges: Record<IsrChange, number> = { expand: 0, shrink: 0 }
-  /** The controllers move what is led here; replicas that are out of sync by then need not be followed. */
+  /** A controlled shutdown is under way. Partitions whose ISR the broker has left need no longer be followed. */
   isLeaving = false
 
   constructor(now: ClusterImage, options: RolesOptions) {
@@ -112,7 +112,7 @@ export class Roles {
     yield* this.#reportFailing(maxLagMs)
   }
 
-  /** Says once of each replica that it has not got on for so long. */
+  /** Reports each replica, once, whose fetches have been failing for this long. */
   *#reportFailing(forMs: number): Steps<void> {
     const [before, failing] = [this.#failing, this.#options.fetchers.failing(forMs)]
     this.#failing = failing
@@ -133,8 +133,9 @@ export class Roles {
   }
 
   /**
-   * Takes over what the controllers decided, a partition at a time. The first time, logs that the metadata does not give this node
-   * are set aside. Later, many new logs are created after the last step, so that no election waits for them.
+   * Applies an image, one partition a step. For the first image, logs that are not assigned to this broker are
+   * renamed as strays. For later ones, most new logs are created in the background, so that no election waits for
+   * them.
    */
   *apply(now: ClusterImage, isFirst: boolean): Steps<void> {
     this.#now = now
@@ -175,7 +176,7 @@ export class Roles {
     if (wanted.length > 0) this.#createLater(wanted)
   }
 
-  /** Ends at the next publication, which decides anew what is missing. */
+  /** The next image cancels this, and works out again which logs are missing. */
   #createLater(wanted: readonly Assigned[]): void {
     const steps = (this.#creation = this.#create(wanted))
     runInBackground(steps, () => this.#creation !== steps || this.#lagTimer === undefined).catch(
@@ -186,11 +187,11 @@ export class Roles {
   *#create(wanted: readonly Assigned[]): Steps<void> {
     if (wanted.length > 0 && this.#removal !== undefined) yield this.#removal
     for (const [i, replica] of wanted.entries()) {
-      // Producers may wait for the replicas that there are by now.
+      // Fetching begins for the logs created so far, because producers may be waiting for them.
       if (i % CREATED_AT_ONCE === 0) this.#options.fetchers.refresh()
       const key = partitionKey(replica.topic, replica.partition)
       const prepared = this.#options.logs.prepareCreation(replica)
-      // The creation meets the same failure, and reports it.
+      // A failure is ignored here, because the creation meets it too and reports it.
       if (prepared !== undefined) yield prepared.catch(() => undefined)
       this.#attempt(key, replica, () => this.#take(key, replica))
       yield
@@ -268,13 +269,13 @@ export class Roles {
     this.#applied.set(key, replica)
     const change = before && partitionChangeText(key, before, state)
     if (change !== undefined) this.#options.onPartitionChange?.(change)
-    // Who waits for the partition may have to ask another node.
+    // Requests that wait for the partition may have to be sent to another leader now.
     replicas.purgatory.check(key)
   }
 
-  /** Why a replica can have no role here. */
+  /** Why this broker cannot serve a replica; undefined if it can. */
   #obstacleTo(key: string, topic: string): KafkatsError | undefined {
-    // The system's error would count as a failure of the disk.
+    // The file system's own error would be taken for a failure of the disk.
     if (key.length > MAX_FOLDER_NAME_LENGTH) {
       return new InvalidArgumentError(
         `no directory can have this name of ${key.length} characters`,
@@ -338,14 +339,14 @@ export class Roles {
   #follow(key: string, { topic, topicId, partition, state }: Assigned, { log }: ManagedLog): void {
     const { nodeId } = this.#options
     this.#resign(key, { topic, partition })
-    // While this node leaves, those who still count on it are followed.
+    // During a controlled shutdown, only partitions whose ISR still includes this broker are followed.
     if (state.leader < 0 || (this.isLeaving && !state.isr.includes(nodeId))) {
       this.#unfollow(key)
       return
     }
     const known = this.#followed.get(key)
     if (known?.log === log && known.leaderEpoch === state.leaderEpoch) return
-    // A new leader is asked at once, whatever became of the last question.
+    // A new replica object fetches from the new leader at once, without the backoff of the old one.
     this.#unfollow(key)
     const { onDiskFailure, onNotice, replicas } = this.#options
     const replica = new FollowerReplica({
@@ -372,9 +373,9 @@ export class Roles {
     this.#options.fetchers.remove(key)
   }
 
-  /** Topics follow their settings and the broker's, if these have changed: a step for each. */
+  /** Updates the configs of the logs whose topic or broker configs have changed, one topic a step. */
   *configure(before: ClusterImage | undefined, now: ClusterImage): Generator<void, void, void> {
-    // Leaders take `min.insync.replicas` from it.
+    // The image is stored first, because leaders read `min.insync.replicas` from it.
     const { image } = (this.#now = now)
     const { logs, config, onFailure } = this.#options
     const isForAll = !isDeepStrictEqual(before?.image.brokerConfigs, image.brokerConfigs)
@@ -389,7 +390,7 @@ export class Roles {
     }
   }
 
-  /** The logs of a directory that has failed are neither led nor followed any more: some at once, thousands a few turns later. */
+  /** Stops leading and following the logs of a failed directory: the first ones at once, and the rest in the background. */
   dropOffline(): void {
     const { logs, replicas, onFailure } = this.#options
     const dropSome = (): boolean => {

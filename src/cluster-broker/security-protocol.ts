@@ -3,16 +3,17 @@ import { InvalidArgumentError } from '../errors.ts'
 import type { SaslOptions } from '../server/security/authentication.ts'
 import { type SecurityProtocol, securityProtocolOf } from '../server/security/protocol.ts'
 
-/** How the listener between brokers is protected, and the broker's own connections to the others. */
+/** The security of the inter-broker listener, which is also that of the broker's own connections to the others. */
 export interface Protection {
   readonly protocol: SecurityProtocol
-  /** Who may log in; undefined without SASL. */
+  /** The users who may authenticate; undefined without SASL. */
   readonly sasl: SaslOptions | undefined
 }
 
 /**
- * All brokers of a cluster have the same protocol, so one that logs in to the others takes logins, too.
- * @throws InvalidArgumentError if what one of the two directions needs is missing
+ * All brokers of a cluster use the same protocol, so a broker that authenticates to the others requires
+ * authentication too.
+ * @throws InvalidArgumentError if TLS or SASL is configured for only one of the two directions
  */
 export function protectionOf(
   listener: { readonly tls?: unknown; readonly sasl?: SaslOptions | undefined },
@@ -37,7 +38,7 @@ export function protectionOf(
   }
   const { users = [], allowCleartextPasswords = false } = listener.sasl ?? {}
   const isPlain = own.mechanism === 'PLAIN'
-  // Users of SCRAM are in the metadata; those of PLAIN every broker has to know.
+  // SCRAM users are in the metadata, but each broker has to know the PLAIN user of the others, which is its own.
   const isUnknown = isPlain && !users.some(({ name }) => name === own.user)
   return {
     protocol: securityProtocolOf({ ...listener, sasl: own }),

@@ -17,16 +17,25 @@ import type { BrokerConnections } from './broker-connections.ts'
 import { type ClusterImage, coordinatorOf } from './metadata.ts'
 import { LANES } from '../server/scheduling/lanes.ts'
 
-/** Of the requests that wait for one coordinator: they take the memory for requests, which other producers need, too. */
+/**
+ * The limit for the produce requests that wait for one coordinator. They use the request memory that other
+ * producers need too.
+ */
 const MAX_WAITING_BYTES = 32 * 1024 * 1024
-/** Of one request. A broker closes the connection above `kafkats.max.request.partitions`, which counts transactions and topics, too. */
+/**
+ * The most partitions in one request. A broker closes the connection above `kafkats.max.request.partitions`, which
+ * also counts transactions and topics.
+ */
 const PARTITIONS_AT_ONCE = 2000
-/** So much of a transactional id counts as a partition: a broker takes only 32 strings above 8,000 bytes in a request. */
-const ID_BYTES_A_PARTITION = 100
+/**
+ * This many bytes of a transactional id count as one partition, because a broker accepts only 32 strings above
+ * 8,000 bytes in a request.
+ */
+const ID_BYTES_PER_PARTITION = 100
 
 /**
- * Asks the coordinator of a transactional id, unless too much waits for it. That of this broker is asked without a request, so each
- * question waits only for the replicas of its own partition.
+ * Verifies a transaction with its coordinator, unless too much is waiting for that one. This broker's own
+ * coordinator is called directly, so that a verification waits only for the replicas of its own partition.
  */
 export function clusterCoordinator(
   now: () => ClusterImage,
@@ -46,7 +55,8 @@ export function clusterCoordinator(
       const index = transactions.partitionFor(transactionalId) ?? -1
       const led = replicas.partition(TRANSACTIONS_TOPIC, index)
       if (typeof led === 'string') return await remote(coordinator, producer, partitions, adds)
-      // No pause between these two: the wait is for the leader epoch in which the coordinator has decided.
+      // Nothing may yield between these two calls: the wait must be for the leader epoch in which the coordinator
+      // has decided.
       const errors = own(producer, partitions, adds)
       const isReplicated = await areReplicated(replicas, [led])
       return await inLaterTurn(LANES.verification, () =>
@@ -59,7 +69,7 @@ export function clusterCoordinator(
 }
 
 /**
- * Asks a broker about many transactions in one request.
+ * Verifies transactions with another broker, many in one request.
  *
  * Kafka: core/server/AddPartitionsToTxnManager.java
  */
@@ -69,20 +79,20 @@ function remoteCoordinator(
   const batcher = new RequestBatcher({
     lane: LANES.verification,
     send: async (brokerId, transactions: readonly AddPartitionsToTxnTransaction[]) => {
-      const answer = await connections.send(brokerId, ADD_PARTITIONS, {
+      const response = await connections.send(brokerId, ADD_PARTITIONS, {
         transactions,
         v3AndBelowTransactionalId: '',
         v3AndBelowProducerId: 0n,
         v3AndBelowProducerEpoch: 0,
         v3AndBelowTopics: [],
       })
-      const { errorCode = ERROR_CODES.NONE, resultsByTransaction } = answer
+      const { errorCode = ERROR_CODES.NONE, resultsByTransaction } = response
       if (errorCode !== ERROR_CODES.NONE) return errorName(errorCode)
       return new Map(resultsByTransaction.map((each) => [each.transactionalId, each]))
     },
     keyOf: ({ transactionalId }) => transactionalId,
     sizeOf: ({ transactionalId, topics }) =>
-      Math.floor(Buffer.byteLength(transactionalId) / ID_BYTES_A_PARTITION) +
+      Math.floor(Buffer.byteLength(transactionalId) / ID_BYTES_PER_PARTITION) +
       topics.reduce((count, { partitions }) => count + partitions.length, 0),
     maxSize: PARTITIONS_AT_ONCE,
   })
@@ -92,17 +102,17 @@ function remoteCoordinator(
     for (let from = 0; from < partitions.length; from += PARTITIONS_AT_ONCE) {
       const piece = partitions.slice(from, from + PARTITIONS_AT_ONCE)
       const topics = Array.from(byTopic(piece), ([name, own]) => ({ name, partitions: [...own] }))
-      const answer = await batcher.send(brokerId, { ...transaction, topics })
-      if (answer === undefined) return unavailable(partitions)
-      if (typeof answer === 'string') return partitions.map(() => answer)
-      const answered = errorsOf(answer.get(transactionalId))
-      for (const { key } of piece) errors.push(answered.get(key) ?? 'UNKNOWN_SERVER_ERROR')
+      const response = await batcher.send(brokerId, { ...transaction, topics })
+      if (response === undefined) return unavailable(partitions)
+      if (typeof response === 'string') return partitions.map(() => response)
+      const byPartition = errorsOf(response.get(transactionalId))
+      for (const { key } of piece) errors.push(byPartition.get(key) ?? 'UNKNOWN_SERVER_ERROR')
     }
     return errors
   }
 }
 
-/** By partition. */
+/** The error of each partition. */
 function errorsOf(result: AddPartitionsToTxnResult | undefined): ReadonlyMap<string, ErrorName> {
   const errors = new Map<string, ErrorName>()
   for (const { name, resultsByPartition } of result?.topicResults ?? []) {
@@ -113,7 +123,7 @@ function errorsOf(result: AddPartitionsToTxnResult | undefined): ReadonlyMap<str
   return errors
 }
 
-/** Clients ask again, perhaps when another broker coordinates. */
+/** Producers retry after this error, and by then another broker may be the coordinator. */
 function unavailable(partitions: readonly unknown[]): ErrorName[] {
   return partitions.map(() => 'COORDINATOR_NOT_AVAILABLE')
 }

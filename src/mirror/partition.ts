@@ -27,7 +27,7 @@ export function mirroredPartition(options: {
   const { log, topicId, onNote } = options
   return new PartitionCopy({
     ...options,
-    beforeCut: (offset) => {
+    beforeTruncation: (offset) => {
       const { logEndOffset, segments } = log
       const first = segments.findLast(({ baseOffset }) => baseOffset <= offset) ?? segments[0]
       const fromSegment = first?.baseOffset ?? 0n

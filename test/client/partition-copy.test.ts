@@ -144,8 +144,14 @@ it("a cut at the leader's start goes no further, and keeps the producers, if no 
   const { log } = heldLog()
   for (const i of [0, 1, 2]) log.appendAsFollower(stored(batch(i), i))
   const prepared: bigint[] = []
-  const prepareCut = (offset: bigint): undefined => void prepared.push(offset)
-  const copy = new PartitionCopy({ topic: 'orders', partition: 0, topicId: '', log, prepareCut })
+  const prepareTruncation = (offset: bigint): undefined => void prepared.push(offset)
+  const copy = new PartitionCopy({
+    topic: 'orders',
+    partition: 0,
+    topicId: '',
+    log,
+    prepareTruncation,
+  })
   const answer = {
     ...{ partitionIndex: 0, errorCode: 0, highWatermark: 2n, logStartOffset: 2n, records: null },
     divergingEpoch: { epoch: 0, endOffset: 2n },

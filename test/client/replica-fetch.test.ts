@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
 import { FetchSessionHandler } from '../../src/client/replica-fetcher/fetch-session-handler.ts'
-import { fetchFollowing } from '../../src/client/replica-fetcher/replica-fetch.ts'
+import { fetchCopies } from '../../src/client/replica-fetcher/replica-fetch.ts'
 import { ERROR_CODES } from '../../src/error-codes.ts'
 import type { FetchRequest } from '../../src/protocol/messages/fetch-request.ts'
 import type { FetchResponse } from '../../src/protocol/messages/fetch-response.ts'
@@ -20,9 +20,9 @@ async function topicsAsked(letters: string): Promise<FetchRequest['topics']> {
   })
   const end = { leaderEpoch: 0, fetchOffset: 0n, lastFetchedEpoch: -1, logStartOffset: 0n }
   const copies = Array.from(letters, (topicId, partition) => ({ ...end, topicId, partition }))
-  const cluster = { bootstrap: '', send, leadersOf: vi.fn(), close: vi.fn() }
+  const cluster = { bootstrap: '', send, close: vi.fn() }
   const limits = { maxWaitMs: 0, maxBytes: 1, partitionMaxBytes: 1 }
-  const answers = await fetchFollowing(cluster, 1, copies, limits)
+  const answers = await fetchCopies(cluster, 1, copies, limits)
   expect(answers.map((data) => data?.partitionIndex)).toEqual([...copies.keys()])
   return asked
 }
@@ -84,14 +84,14 @@ test('a session changes no answer, and names only what has changed', async () =>
     const [leader, session] = [new Leader(), new FetchSessionHandler()]
     const send = (_id: number, _exchange: unknown, request: unknown): Promise<never> =>
       Promise.resolve(leader.answer(request as FetchRequest) as never)
-    const cluster = { bootstrap: '', send, leadersOf: vi.fn(), close: vi.fn() }
+    const cluster = { bootstrap: '', send, close: vi.fn() }
     const end = { leaderEpoch: 0, fetchOffset: 0n, lastFetchedEpoch: -1, logStartOffset: 0n }
     const copies = Array.from('abab', (topicId, partition) => ({ ...end, topicId, partition }))
     const paused = new Set<number>()
     const fetch = (within?: FetchSessionHandler): Promise<unknown> => {
       const due = structuredClone(copies).filter(({ partition }) => !paused.has(partition))
       const limits = { maxWaitMs: 0, maxBytes: 1, partitionMaxBytes: 1 }
-      return fetchFollowing(cluster, 1, due, limits, undefined, within)
+      return fetchCopies(cluster, 1, due, limits, undefined, within)
     }
     for (const [what, place] of events) {
       const copy = copies[place] ?? end

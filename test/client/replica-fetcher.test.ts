@@ -24,7 +24,6 @@ test('a partition that failed is followed again, also if the clock is set back m
   const closed = new Promise<never>((_, fail) => (close = fail))
   const cluster: Brokers = {
     bootstrap: 'the cluster',
-    leadersOf: () => Promise.resolve([1]),
     send: (leader) => {
       isAsked(leader)
       return closed
@@ -59,7 +58,6 @@ test.each([
   async (_, send) => {
     const cluster: Brokers = {
       bootstrap: 'the cluster',
-      leadersOf: () => Promise.resolve([1]),
       send,
       close: () => Promise.resolve(),
     }
@@ -107,7 +105,7 @@ test.each([
   copy.leader = copy.leaderEpoch = 2
   const ends: bigint[] = []
   const following = new ReplicaFetcher({
-    cluster: { bootstrap: '', send, leadersOf: vi.fn(), close: () => Promise.resolve() },
+    cluster: { bootstrap: '', send, close: () => Promise.resolve() },
     ...{ once: true, giveUpMs: 0, bytesPerSecond: undefined },
     ...{ onBytes: () => undefined, onStale: () => undefined },
     pause: () => void ends.push(log.logEndOffset),
@@ -128,7 +126,7 @@ const DIVERGING = { divergingEpoch: { epoch: 0, endOffset: 0n } }
 /** Follows two partitions with a record each. The leader gives them these answers once. */
 function refused(
   answers: readonly object[],
-  prepareCut?: () => Promise<void>,
+  prepareTruncation?: () => Promise<void>,
   replica?: ReplicaIdentity,
 ): { following: ReplicaFetcher; log: Log | undefined; asked: string[]; send: Mock } {
   const topicId = randomUuid()
@@ -158,7 +156,7 @@ function refused(
     return { responses: [{ topicId, partitions }] }
   })
   const following = new ReplicaFetcher({
-    cluster: { bootstrap: '', send, leadersOf: () => Promise.resolve([1]), close: vi.fn() },
+    cluster: { bootstrap: '', send, close: vi.fn() },
     ...{ once: false, giveUpMs: 0, bytesPerSecond: undefined },
     ...{ onBytes: () => undefined, onStale: () => undefined },
     replica,
@@ -168,7 +166,7 @@ function refused(
     const builder = new BatchBuilder()
     builder.append(0n, { key: null, value: null })
     log.appendAsLeader(builder.build() ?? expect.fail('no batch'))
-    const copy = new PartitionCopy({ topic: 'orders', partition, topicId, log, prepareCut })
+    const copy = new PartitionCopy({ topic: 'orders', partition, topicId, log, prepareTruncation })
     copy.leader = 1
     following.add(copy, false)
     return log

@@ -18,10 +18,6 @@ class SilentLeader implements Brokers {
   isClosed = false
   fail = (): void => undefined
 
-  leadersOf(): Promise<number[]> {
-    return Promise.resolve([1])
-  }
-
   send<A>(_leader: number, _exchange: unknown, request: unknown): Promise<A> {
     const partitions = (request as FetchRequest).topics.flatMap((topic) => topic.partitions)
     this.asked.push(partitions.map(({ partition }) => partition))

@@ -7,16 +7,16 @@ import type { PartitionData } from '../../protocol/messages/fetch-response.ts'
 export interface CopyEnd {
   readonly topicId: string
   readonly partition: number
-  /** Another epoch than the leader's is refused. */
+  /** The leader rejects a fetch with another epoch than its own. */
   readonly leaderEpoch: number
   readonly fetchOffset: bigint
-  /** Of the last record; −1 for none. If the leader's log went another way since, it answers where. */
+  /** The epoch of the last record; −1 if there is none. With it the leader detects that the logs have diverged. */
   readonly lastFetchedEpoch: number
   readonly logStartOffset: bigint
 }
 
-/** In the order of the copies; undefined for one that the leader left out. */
-export type Answers = readonly (PartitionData | undefined)[]
+/** The responses in the order of the copies; undefined for a partition that the leader left out. */
+export type Responses = readonly (PartitionData | undefined)[]
 
 /** One fetch of a session. */
 export interface SessionFetch {
@@ -26,15 +26,15 @@ export interface SessionFetch {
   readonly named: readonly CopyEnd[]
   readonly forgotten: readonly ForgottenTopic[]
   /** Takes the response, and fills in what a fetch without a session would have got. Without this call the next fetch is full. */
-  readonly conclude: (sessionId: number, answers: Answers) => Answers
+  readonly conclude: (sessionId: number, responses: Responses) => Responses
 }
 
 /** A partition as the leader's session has it. */
 interface Cached {
   end: CopyEnd
-  /** Of the last fetch that wanted it. */
+  /** The session epoch of the last fetch that included the partition. */
   epoch: number
-  /** What a response means that leaves it out. */
+  /** What it means if a response leaves the partition out. */
   unchanged: PartitionData | undefined
 }
 
@@ -55,7 +55,8 @@ export class FetchSessionHandler {
 
   next(copies: readonly CopyEnd[]): SessionFetch {
     const epoch = this.#epoch
-    // With the id, which closes the old session.
+    // Unless `conclude` is called, the next fetch is a full one. It keeps the session id, which closes the old
+    // session.
     this.#epoch = INITIAL_EPOCH
     if (epoch === INITIAL_EPOCH) this.#cached.clear()
     const named: CopyEnd[] = []
@@ -76,14 +77,14 @@ export class FetchSessionHandler {
       sessionEpoch: epoch,
       named,
       forgotten: this.#forgetOthers(epoch),
-      conclude: (sessionId, answers) => {
+      conclude: (sessionId, responses) => {
         this.#id = sessionId
-        if (sessionId === NO_SESSION) return answers
+        if (sessionId === NO_SESSION) return responses
         this.#epoch = (epoch % MAX_INT32) + 1
         return wanted.map((cached, place) => {
-          const answer = answers[place]
-          if (answer !== undefined) cached.unchanged = withoutNews(answer)
-          return answer ?? cached.unchanged
+          const response = responses[place]
+          if (response !== undefined) cached.unchanged = withoutNews(response)
+          return response ?? cached.unchanged
         })
       },
     }
@@ -112,9 +113,9 @@ function isSame(one: CopyEnd, other: CopyEnd): boolean {
   )
 }
 
-/** Undefined after an error: the leader reports its end. */
-function withoutNews(answer: PartitionData): PartitionData | undefined {
-  const { partitionIndex, errorCode, highWatermark, logStartOffset = -1n } = answer
+/** The response that says that nothing has changed; undefined after an error, whose end the leader reports explicitly. */
+function withoutNews(response: PartitionData): PartitionData | undefined {
+  const { partitionIndex, errorCode, highWatermark, logStartOffset = -1n } = response
   if (errorCode !== ERROR_CODES.NONE) return undefined
   return { partitionIndex, errorCode, highWatermark, logStartOffset, records: null }
 }

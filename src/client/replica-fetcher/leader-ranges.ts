@@ -11,8 +11,9 @@ import type { LeaderRange, PartitionCopy } from './partition-copy.ts'
 export type RangeOf = (copy: PartitionCopy) => LeaderRange
 
 /**
- * Asks a leader where its logs begin and end: in two requests, however many they are, and in none for none.
- * @param replicaId of the broker that asks. A new leader tells consumers no end until its followers have caught up.
+ * Asks a leader where the logs of some partitions begin and end, with two ListOffsets requests for all of them.
+ * @param replicaId of the broker that asks. A new leader tells consumers no end offset until its followers have
+ * caught up.
  */
 export async function leaderRanges(
   cluster: Brokers,

@@ -25,18 +25,18 @@ export interface CopyOptions {
   readonly log: Log
   /** See `Log.appendEachAsFollower`. */
   readonly endsAtSync?: boolean
-  /** Does what a cut at an offset (−1: of everything) would take long for, and may cut a part. Returns what to wait for. */
-  readonly prepareCut?:
+  /** Does the slow part of a truncation to an offset (−1 for the whole log), and may already truncate some of it. */
+  readonly prepareTruncation?:
     ((offset: bigint, isWanted: () => boolean) => Promise<void> | undefined) | undefined
-  /** Called before the copy is cut at an offset, because the leader has something else there. */
-  readonly beforeCut?: ((offset: bigint) => void) | undefined
+  /** Called before the copy is truncated to an offset, because the leader has other records there. */
+  readonly beforeTruncation?: ((offset: bigint) => void) | undefined
   /** Called when the leader had deleted what follows `offset`, up to its own start. */
   readonly onMissed?: ((offset: bigint, logStartOffset: bigint) => void) | undefined
 }
 
 /**
- * The copy of one partition, which follows its leader. Where the copy ends is in the log itself: nothing else has to be kept to
- * continue.
+ * A partition's log as a copy of its leader's. The log itself says where to continue, so nothing else has to be
+ * stored.
  *
  * Kafka: core/server/AbstractFetcherThread.scala, ReplicaFetcherThread.scala
  */
@@ -47,13 +47,13 @@ export class PartitionCopy {
   readonly topicId: string
   readonly log: Log
   readonly #endsAtSync: boolean
-  readonly #prepareCut: CopyOptions['prepareCut']
-  readonly #beforeCut: (offset: bigint) => void
+  readonly #prepareTruncation: CopyOptions['prepareTruncation']
+  readonly #beforeTruncation: (offset: bigint) => void
   readonly #onMissed: (offset: bigint, logStartOffset: bigint) => void
   /** −1 while there is none. */
   leader = -1
   leaderEpoch = -1
-  /** Of the leader, as far as it is known. */
+  /** The leader's high watermark, once it is known. */
   highWatermark: bigint | undefined
 
   constructor(options: CopyOptions) {
@@ -63,8 +63,8 @@ export class PartitionCopy {
     this.log = options.log
     this.name = `${options.topic}-${options.partition}`
     this.#endsAtSync = options.endsAtSync ?? false
-    this.#prepareCut = options.prepareCut
-    this.#beforeCut = options.beforeCut ?? (() => undefined)
+    this.#prepareTruncation = options.prepareTruncation
+    this.#beforeTruncation = options.beforeTruncation ?? (() => undefined)
     this.#onMissed = options.onMissed ?? (() => undefined)
   }
 
@@ -88,15 +88,15 @@ export class PartitionCopy {
     )
   }
 
-  /** Before {@link take}: a full segment may have a gigabyte to sync, or to read for a cut. */
+  /** The slow work before {@link take}: a full segment may have a gigabyte to sync, or to read for a truncation. */
   prepare(data: PartitionData, isWanted: () => boolean): Promise<void> | undefined {
     const diverging = divergingEpochOf(data)
     if (diverging !== undefined) {
-      return this.#prepareCut?.(followerTruncation(this.log, diverging).offset, isWanted)
+      return this.#prepareTruncation?.(followerTruncation(this.log, diverging).offset, isWanted)
     }
     const { records } = data
     if (!Buffer.isBuffer(records) || records.length < RECORD_BATCH_OVERHEAD) return undefined
-    // Of the first batch. What is damaged is refused later.
+    // This is the timestamp of the first batch. A damaged batch is rejected later.
     const timestamp = records.readBigInt64BE(MAX_TIMESTAMP_POSITION)
     const bytes = this.#endsAtSync
       ? LOG_OVERHEAD_BYTES + records.readInt32BE(SIZE_POSITION)
@@ -105,9 +105,9 @@ export class PartitionCopy {
   }
 
   /**
-   * Takes the answer to a fetch from the {@link end}.
+   * Applies the response to a fetch from {@link end}.
    * @returns how many bytes were appended
-   * @throws CorruptBatchError for records that are damaged in the cluster
+   * @throws CorruptBatchError for records that are damaged at the leader
    */
   take(data: PartitionData): number {
     const { log } = this
@@ -115,14 +115,15 @@ export class PartitionCopy {
     const diverging = divergingEpochOf(data)
     if (diverging !== undefined) {
       this.#truncateTo(followerTruncation(log, diverging).offset)
-      // A leader names no offset below its start, so the copy may lack markers there. Kafka keeps such transactions open.
+      // A leader never names an offset below its log start, so the markers of open transactions may have been
+      // deleted there. The copy starts afresh; Kafka keeps such transactions open.
       if (log.logEndOffset === logStartOffset && log.producerState.ongoingCount > 0)
         log.truncateFullyAndStartAt(logStartOffset)
       return 0
     }
     let appended = 0
     if (Buffer.isBuffer(records) && records.length > 0) {
-      // The next fetch tells the leader that they are kept.
+      // The next fetch tells the leader that these records are stored, so the directory must still be in place.
       if (log.isOpen) log.ensureInPlace()
       this.#beginInsideBatch(records, logStartOffset)
       appended = this.#append(records)
@@ -153,7 +154,10 @@ export class PartitionCopy {
     }
   }
 
-  /** The first batch of a leader whose log start lies inside a batch begins below it, and so does the leader's file. */
+  /**
+   * If the leader's log start offset lies inside a batch, that batch begins below it, and the copy has to begin
+   * there too.
+   */
   #beginInsideBatch(records: Buffer, leaderStartOffset: bigint): void {
     const { log } = this
     const { logStartOffset, logEndOffset } = log
@@ -168,15 +172,16 @@ export class PartitionCopy {
 
   /** Before {@link outOfRange}. */
   prepareOutOfRange(range: LeaderRange, isWanted: () => boolean): Promise<void> | undefined {
-    const offset = range.logStartOffset > this.log.logEndOffset ? -1n : this.#cutOffset(range)
-    return offset === undefined ? undefined : this.#prepareCut?.(offset, isWanted)
+    const offset =
+      range.logStartOffset > this.log.logEndOffset ? -1n : this.#truncationOffset(range)
+    return offset === undefined ? undefined : this.#prepareTruncation?.(offset, isWanted)
   }
 
   /** The leader has no record at the {@link end}, or does not know its epoch. */
   outOfRange(range: LeaderRange): void {
     const { log } = this
     const { logEndOffset } = log
-    const offset = this.#cutOffset(range)
+    const offset = this.#truncationOffset(range)
     if (offset !== undefined) this.#truncateTo(offset)
     else if (range.logStartOffset > logEndOffset) {
       const isNew = logEndOffset === log.logStartOffset
@@ -185,22 +190,25 @@ export class PartitionCopy {
     }
   }
 
-  /** Undefined if the copy has nothing that the leader lacks, or ends before the leader begins. */
-  #cutOffset({ logStartOffset, endOffset }: LeaderRange): bigint | undefined {
+  /**
+   * The offset to truncate to; undefined if the copy has nothing that the leader lacks, or ends before the leader
+   * begins.
+   */
+  #truncationOffset({ logStartOffset, endOffset }: LeaderRange): bigint | undefined {
     const { logEndOffset, leaderEpochs } = this.log
     if (logStartOffset > logEndOffset) return undefined
-    // Somebody else wrote to the copy, in epochs that the cluster has not reached.
+    // Epochs that the cluster has not reached show that something else has written to the copy.
     const foreign = leaderEpochs.entries.find(({ epoch }) => epoch > this.leaderEpoch)
     return foreign?.startOffset ?? (endOffset < logEndOffset ? endOffset : undefined)
   }
 
   #truncateTo(offset: bigint): void {
-    if (offset < this.log.logEndOffset) this.#beforeCut(offset)
+    if (offset < this.log.logEndOffset) this.#beforeTruncation(offset)
     this.log.truncateTo(offset)
   }
 }
 
-/** Where the leader's log went another way than the copy; undefined if it did not. */
+/** Where the leader's log diverges from the copy; undefined if it does not. */
 export function divergingEpochOf({
   divergingEpoch: { epoch = -1, endOffset = -1n } = {},
 }: PartitionData): { readonly epoch: number; readonly endOffset: bigint } | undefined {

@@ -5,12 +5,12 @@ import type { PartitionData } from '../../protocol/messages/fetch-response.ts'
 import type { Brokers } from '../cluster.ts'
 import { FETCH_BY_ID } from '../exchanges.ts'
 import { refusal } from '../refusal.ts'
-import type { Answers, CopyEnd, FetchSessionHandler } from './fetch-session-handler.ts'
+import type { Responses, CopyEnd, FetchSessionHandler } from './fetch-session-handler.ts'
 
-/** A broker that asks for its replicas, which gives it what is above the high watermark, too. */
+/** A broker that fetches as a follower, and so also gets the records above the high watermark. */
 export interface ReplicaIdentity {
   readonly replicaId: number
-  /** Of its registration. */
+  /** Its broker epoch. */
   readonly replicaEpoch: bigint
 }
 
@@ -26,20 +26,20 @@ const MAX_ELEMENTS = 25_000
 const CONSUMER: ReplicaIdentity = { replicaId: -1, replicaEpoch: -1n }
 
 /**
- * Asks a leader for what follows several copies: whole batches as it stores them, control batches and aborted ones among them. A
- * consumer gets them up to the high watermark.
- * @param session with that leader; the answers are the same without one
+ * Fetches what follows the ends of several copies: whole batches as the leader stores them, including control
+ * batches and aborted ones.
+ * @param session with that leader; the result is the same without one
  */
-export async function fetchFollowing(
+export async function fetchCopies(
   cluster: Brokers,
   leader: number,
   copies: readonly CopyEnd[],
   limits: FetchLimits,
   replica: ReplicaIdentity = CONSUMER,
   session?: FetchSessionHandler,
-): Promise<Answers> {
+): Promise<Responses> {
   const fetch = session?.next(copies)
-  const answer = await cluster.send(leader, FETCH_BY_ID, {
+  const response = await cluster.send(leader, FETCH_BY_ID, {
     clusterId: null,
     replicaId: -1,
     replicaState: replica,
@@ -53,10 +53,10 @@ export async function fetchFollowing(
     forgottenTopicsData: fetch?.forgotten ?? [],
     rackId: '',
   })
-  const { responses, errorCode = ERROR_CODES.NONE, throttleTimeMs = 0, sessionId = 0 } = answer
-  // Leaders evict sessions. Producers may wait, so the full fetch follows at once.
+  const { responses, errorCode = ERROR_CODES.NONE, throttleTimeMs = 0, sessionId = 0 } = response
+  // The leader has evicted the session. Producers may be waiting, so a full fetch follows at once.
   if (errorCode !== ERROR_CODES.NONE && fetch !== undefined && fetch.sessionEpoch > 0) {
-    return fetchFollowing(cluster, leader, copies, limits, replica, session)
+    return fetchCopies(cluster, leader, copies, limits, replica, session)
   }
   if (errorCode !== ERROR_CODES.NONE) {
     throw refusal(errorName(errorCode), `broker ${leader} returns no records`)
@@ -64,19 +64,19 @@ export async function fetchFollowing(
   if (responses.length === 0 && throttleTimeMs > 0) {
     throw refusal('THROTTLING_QUOTA_EXCEEDED', `broker ${leader} returns no records`)
   }
-  const answers = new Map<string, Map<number, PartitionData>>()
+  const byTopic = new Map<string, Map<number, PartitionData>>()
   for (const { topicId = ZERO_UUID, partitions } of responses) {
-    const ofTopic = answers.get(topicId) ?? new Map<number, PartitionData>()
-    answers.set(topicId, ofTopic)
+    const ofTopic = byTopic.get(topicId) ?? new Map<number, PartitionData>()
+    byTopic.set(topicId, ofTopic)
     for (const data of partitions) ofTopic.set(data.partitionIndex, data)
   }
-  const found = copies.map(({ topicId, partition }) => answers.get(topicId)?.get(partition))
+  const found = copies.map(({ topicId, partition }) => byTopic.get(topicId)?.get(partition))
   return fetch?.conclude(sessionId, found) ?? found
 }
 
 /**
- * An answer is filled in the order of the request, so only neighbours share an entry, as in Kafka. If that may give too many
- * elements, the first copies, which have waited longest, are grouped by topic.
+ * A leader fills its response in request order, so only neighbouring partitions share a topic entry, as in Kafka.
+ * If that could exceed the limit on elements, the first copies, which have waited longest, are grouped by topic.
  */
 function topicsOf(copies: readonly CopyEnd[], limits: FetchLimits): FetchTopic[] {
   const spare = MAX_ELEMENTS - copies.length - new Set(copies.map(({ topicId }) => topicId)).size

@@ -13,14 +13,14 @@ import type { PartitionData } from '../../protocol/messages/fetch-response.ts'
 import { batchesIn } from '../../records/batches.ts'
 import { Condition } from '../../concurrency/condition.ts'
 import { TruncationQueue, SHORT_TRUNCATION_MS } from './truncation-queue.ts'
-import { type Answers, type CopyEnd, FetchSessionHandler } from './fetch-session-handler.ts'
+import { type Responses, type CopyEnd, FetchSessionHandler } from './fetch-session-handler.ts'
 import { leaderRanges, type RangeOf } from './leader-ranges.ts'
 import { divergingEpochOf, type PartitionCopy } from './partition-copy.ts'
-import { fetchFollowing, type ReplicaIdentity } from './replica-fetch.ts'
+import { fetchCopies, type ReplicaIdentity } from './replica-fetch.ts'
 
 const MAX_BYTES = 8 * 1024 * 1024
 const PARTITION_MAX_BYTES = 2 * 1024 * 1024
-/** A partition's answer may have 30,000. */
+/** How many batches are appended without yielding. The response for one partition may hold 30,000. */
 const BATCHES_AT_ONCE = 200
 const FIRST_RETRY_MS = 250
 
@@ -35,8 +35,8 @@ const MIRROR_TIMING: FetchTiming = { maxWaitMs: 500, backoffMs: 5000 }
 /** Kafka's defaults. The backoff is shorter than a mirror's, because producers may be waiting for a replica. */
 const REPLICA_TIMING: FetchTiming = { maxWaitMs: 500, backoffMs: 1000 }
 
-/** What a broker answers while leaders change, or while it does not know of a change yet. */
-const PASSING: readonly ErrorName[] = [
+/** The errors that a broker returns while leaders change, or before it has learned of a change. */
+const RETRIABLE: readonly ErrorName[] = [
   'NOT_LEADER_OR_FOLLOWER',
   'LEADER_NOT_AVAILABLE',
   'REPLICA_NOT_AVAILABLE',
@@ -55,56 +55,61 @@ const PASSING: readonly ErrorName[] = [
 /** A partition that is being copied. */
 interface Followed {
   readonly copy: PartitionCopy
-  /** Copied before the others. */
+  /** With `once`, this partition is copied before the others. */
   readonly isFirst: boolean
-  /** Where copying ends; undefined until the leader's first answer, and if it never ends. */
+  /** With `once`, the offset at which copying ends; undefined until the leader's first response. */
   target: bigint | undefined
   isDone: boolean
-  /** Its end is being cut off, or waits for that. */
-  isCutting: boolean
-  /** Not asked for before this time. */
+  /** The log is being truncated, or is queued for that. */
+  isTruncating: boolean
+  /** The partition is not fetched before this time. */
   pausedUntil: number
   retryMs: number
   failingSince: number | undefined
   problem: KafkatsError | undefined
 }
 
-/** What a leader's answer makes a copy give up. */
-interface Cut {
+/** A truncation that a leader's response calls for. */
+interface Truncation {
   readonly prepare: (isWanted: () => boolean) => Promise<void> | undefined
   readonly finish: () => unknown
 }
 
 export interface ReplicaFetcherOptions {
   readonly cluster: Brokers
-  /** The broker that follows; without it the copies get what consumers do. */
+  /** The broker that fetches as a follower. Without it the fetcher is a consumer, and reads up to the high watermark. */
   readonly replica?: ReplicaIdentity | undefined
   readonly timing?: FetchTiming | undefined
-  /** End at the high watermarks of the leaders' first answers. */
+  /** Stop at the high watermarks in the leaders' first responses. */
   readonly once: boolean
   /** How long a partition may fail before it is given up; with `once` only. */
   readonly giveUpMs: number
   readonly bytesPerSecond: number | undefined
   /** Called with how many bytes were copied. */
   readonly onBytes: (bytes: number) => void
-  /** A partition fails, so that the leaders may have changed. */
+  /** A partition has failed, so the leaders may have changed. */
   readonly onStale: () => void
   /** Copying has ended for all partitions; {@link ReplicaFetcher.stop} throws the same error. */
   readonly onFailure?: (error: unknown) => void
-  /** Asked before each request, and each piece of an answer. */
+  /** Called before each request and each piece of a response, so that the fetcher can yield to other work. */
   readonly pause?: Pause | undefined
 }
 
-/** Follows the leaders of partitions: one connection and one request at a time for each broker, with all that it leads. */
+/**
+ * Copies partitions from their leaders. It has one fetch in flight to each broker, for all partitions that the
+ * broker leads.
+ *
+ * Kafka: core/server/AbstractFetcherThread.scala
+ */
 export class ReplicaFetcher {
   readonly #options: ReplicaFetcherOptions
   readonly #timing: FetchTiming
   readonly #firstRetryMs: number
   readonly #followed = new Map<string, Followed>()
-  /** Brokers that are being asked. */
-  readonly #asked = new Map<number, Promise<void>>()
+  /** The fetch loop of each leader. */
+  readonly #loops = new Map<number, Promise<void>>()
   readonly #changed = new Condition()
-  readonly #cuts = new TruncationQueue()
+  readonly #truncations = new TruncationQueue()
   /** When the rate allows the next request. */
   #freeAt = 0
   #isStopped = false
@@ -137,7 +142,7 @@ export class ReplicaFetcher {
       isFirst,
       target: undefined,
       isDone: false,
-      isCutting: false,
+      isTruncating: false,
       pausedUntil: 0,
       retryMs: this.#firstRetryMs,
       failingSince: undefined,
@@ -149,13 +154,13 @@ export class ReplicaFetcher {
     this.#followed.delete(name)
   }
 
-  /** The leaders have changed, or partitions were added. */
+  /** Call this after leaders have changed or partitions were added. */
   refresh(): void {
     for (const followed of this.#followed.values()) {
       const { leader, name } = followed.copy
       if (leader < 0) {
         this.#failed(followed, refusal('LEADER_NOT_AVAILABLE', `${name} has no leader`))
-      } else if (!this.#asked.has(leader)) this.#ask(leader)
+      } else if (!this.#loops.has(leader)) this.#startLoop(leader)
     }
     this.#changed.notifyAll()
   }
@@ -171,25 +176,25 @@ export class ReplicaFetcher {
     return found
   }
 
-  /** Ends all requests and the connections. Throws what made copying impossible. */
+  /** Ends all requests and closes the connections. Throws the error that stopped the fetcher, if there was one. */
   async stop(): Promise<void> {
     this.#isStopped = true
     this.#changed.notifyAll()
     await this.#options.cluster.close()
-    await Promise.all(this.#asked.values())
-    await this.#cuts.ended()
+    await Promise.all(this.#loops.values())
+    await this.#truncations.ended()
     if (this.#failures.length > 0) throw this.#failures[0]
   }
 
-  #ask(leader: number): void {
-    const asking = this.#follow(leader)
+  #startLoop(leader: number): void {
+    const loop = this.#follow(leader)
       .catch((error: unknown) => this.#giveUp(error))
       .finally(() => {
-        this.#asked.delete(leader)
+        this.#loops.delete(leader)
         this.#changed.notifyAll()
         this.#options.onStale()
       })
-    this.#asked.set(leader, asking)
+    this.#loops.set(leader, loop)
   }
 
   #giveUp(error: unknown): void {
@@ -201,7 +206,8 @@ export class ReplicaFetcher {
 
   async #follow(leader: number): Promise<void> {
     let maxWaitMs = this.#options.once ? 0 : this.#timing.maxWaitMs
-    // Nobody waits for other copies, and a cluster has few places for sessions.
+    // Only a replica uses a fetch session. No producer waits for a mirror, and a broker has few slots for
+    // sessions.
     const session = this.#options.replica && new FetchSessionHandler()
     for (;;) {
       await this.#options.pause?.()
@@ -214,20 +220,20 @@ export class ReplicaFetcher {
         continue
       }
       const bytes = await this.#round(leader, due, maxWaitMs, session)
-      // At the end of all logs a request waits for records; whoever ends there does not need them.
+      // With `once`, the next fetch does not wait for new records as long as the last one brought some.
       maxWaitMs = this.#options.once && bytes > 0 ? 0 : this.#timing.maxWaitMs
       await this.#keepRate(bytes)
     }
   }
 
-  /** Those to ask for now. */
+  /** The partitions for the next fetch. */
   #dueOf(led: readonly Followed[]): Followed[] {
     const now = performance.now()
     const hasFirst = [...this.#followed.values()].some(({ isFirst, isDone }) => isFirst && !isDone)
     return led.filter(
-      ({ isDone, isCutting, isFirst, pausedUntil }) =>
+      ({ isDone, isTruncating, isFirst, pausedUntil }) =>
         !isDone &&
-        !isCutting &&
+        !isTruncating &&
         pausedUntil <= now &&
         (isFirst || !hasFirst || !this.#options.once),
     )
@@ -247,50 +253,55 @@ export class ReplicaFetcher {
       maxBytes,
       partitionMaxBytes: Math.min(PARTITION_MAX_BYTES, maxBytes),
     }
-    let answers: Answers
+    let responses: Responses
     try {
-      answers = await fetchFollowing(cluster, leader, ends, limits, replica, session)
+      responses = await fetchCopies(cluster, leader, ends, limits, replica, session)
     } catch (error) {
-      // A copy of a cluster ends with one that is too old. A replica has other leaders.
+      // A mirror fails if a broker is too old. A replica goes on, because it also has other leaders.
       const isTooOld = isOfFetch(error) && error.kafkaError === 'UNSUPPORTED_VERSION'
       if (!isOfFetch(error) || (isTooOld && replica === undefined)) throw error
       for (const followed of due) this.#failed(followed, error)
       return 0
     }
     const lost = due
-      .filter((_, i) => answers[i]?.errorCode === ERROR_CODES.OFFSET_OUT_OF_RANGE)
+      .filter((_, i) => responses[i]?.errorCode === ERROR_CODES.OFFSET_OUT_OF_RANGE)
       .map(({ copy }) => copy)
     const rangeOf = await leaderRanges(cluster, leader, lost, replica?.replicaId).catch(
       (error: unknown) => (): never => {
-        // For these partitions only.
+        // The error is thrown later, and only for the partitions that were out of range.
         throw error
       },
     )
     if (this.#isStopped) return 0
     let bytes = 0
     for (const [index, followed] of due.entries()) {
-      const answer = answers[index]
+      const response = responses[index]
       const end = ends[index]
-      if (answer === undefined || end === undefined) {
+      if (response === undefined || end === undefined) {
         const left = `broker ${leader} leaves out ${followed.copy.name}`
         this.#failed(followed, refusal('LEADER_NOT_AVAILABLE', left))
         continue
       }
       const isSound = session !== undefined && followed.problem === undefined
-      if (isSound && followed.copy.isUpTo(answer)) continue
-      const cut = cutFor(followed.copy, answer, rangeOf)
-      if (cut === undefined) bytes += await this.#takeInPieces(followed, answer, end)
-      else this.#cutAside(followed, end, cut)
+      if (isSound && followed.copy.isUpTo(response)) continue
+      const truncation = truncationFor(followed.copy, response, rangeOf)
+      if (truncation === undefined) bytes += await this.#takeInPieces(followed, response, end)
+      else this.#truncateInBackground(followed, end, truncation)
     }
-    // Otherwise their partitions would miss the next request, which may wait for records.
-    if (due.some(({ isCutting }) => isCutting)) await this.#changed.wait(SHORT_TRUNCATION_MS)
+    // Short truncations are waited for. Otherwise their partitions would miss the next fetch, which may wait long
+    // for records.
+    if (due.some(({ isTruncating }) => isTruncating)) await this.#changed.wait(SHORT_TRUNCATION_MS)
     return bytes
   }
 
-  async #takeInPieces(followed: Followed, answer: PartitionData, asked: CopyEnd): Promise<number> {
-    let end = asked
+  async #takeInPieces(
+    followed: Followed,
+    response: PartitionData,
+    requested: CopyEnd,
+  ): Promise<number> {
+    let end = requested
     let bytes = 0
-    for (let piece = pieceOf(answer, 0); piece !== undefined; piece = pieceOf(answer, bytes)) {
+    for (let piece = pieceOf(response, 0); piece !== undefined; piece = pieceOf(response, bytes)) {
       const paused = this.#options.pause?.()
       if (paused !== undefined) await paused
       if (this.#isStopped || !this.#isAt(followed, end)) break
@@ -302,7 +313,7 @@ export class ReplicaFetcher {
     return bytes
   }
 
-  /** False if the partition was removed meanwhile, or another leader is being followed. */
+  /** Whether the copy is still where a fetch has left it. It may have been removed, or have another leader. */
   #isAt({ copy }: Followed, { leaderEpoch, fetchOffset }: CopyEnd): boolean {
     return (
       this.#followed.get(copy.name)?.copy === copy &&
@@ -311,20 +322,20 @@ export class ReplicaFetcher {
     )
   }
 
-  async #take(followed: Followed, answer: PartitionData): Promise<number> {
+  async #take(followed: Followed, response: PartitionData): Promise<number> {
     const { copy } = followed
     const { name, log } = copy
     const before = copy.end
     const isWanted = (): boolean => !this.#isStopped && this.#isAt(followed, before)
     let bytes: number
     try {
-      if (answer.errorCode !== ERROR_CODES.NONE) {
-        throw refusal(errorName(answer.errorCode), `the leader returns no records of ${name}`)
+      if (response.errorCode !== ERROR_CODES.NONE) {
+        throw refusal(errorName(response.errorCode), `the leader returns no records of ${name}`)
       }
-      const prepared = copy.prepare(answer, isWanted)
+      const prepared = copy.prepare(response, isWanted)
       if (prepared !== undefined) await prepared
       if (!isWanted()) return 0
-      bytes = copy.take(answer)
+      bytes = copy.take(response)
     } catch (error) {
       if (!isOfFetch(error)) throw error
       this.#failed(followed, error)
@@ -332,13 +343,13 @@ export class ReplicaFetcher {
     }
     if (bytes > 0) {
       this.#options.onBytes(bytes)
-      // Whoever was served waits for the others: an answer is filled in the order of the request.
+      // The partition moves to the end of the next request, because a leader fills its response in request order.
       this.#followed.delete(name)
       this.#followed.set(name, followed)
     }
-    followed.target ??= answer.highWatermark
-    // After an unclean election a leader may have less than at first.
-    if (answer.highWatermark < followed.target) followed.target = answer.highWatermark
+    followed.target ??= response.highWatermark
+    // After an unclean election the high watermark may be lower than at first.
+    if (response.highWatermark < followed.target) followed.target = response.highWatermark
     if (this.#options.once && log.logEndOffset >= followed.target) this.#done(followed)
     followed.failingSince = undefined
     followed.problem = undefined
@@ -346,34 +357,34 @@ export class ReplicaFetcher {
     return bytes
   }
 
-  /** A cut may read gigabytes. The other partitions are copied meanwhile. */
-  #cutAside(followed: Followed, asked: CopyEnd, cut: Cut): void {
-    if (followed.isCutting) return
-    followed.isCutting = true
-    this.#cuts.add(async () => {
+  /** A truncation may read gigabytes, so it runs in the background while the other partitions are copied. */
+  #truncateInBackground(followed: Followed, requested: CopyEnd, truncation: Truncation): void {
+    if (followed.isTruncating) return
+    followed.isTruncating = true
+    this.#truncations.add(async () => {
       try {
-        await this.#cut(followed, asked, cut)
+        await this.#truncate(followed, requested, truncation)
       } catch (error) {
         if (isOfFetch(error)) this.#failed(followed, error)
         else this.#giveUp(error)
       }
-      followed.isCutting = false
-      if (this.#cuts.size === 1) this.#changed.notifyAll()
+      followed.isTruncating = false
+      if (this.#truncations.size === 1) this.#changed.notifyAll()
     })
   }
 
-  async #cut(followed: Followed, asked: CopyEnd, cut: Cut): Promise<void> {
+  async #truncate(followed: Followed, requested: CopyEnd, truncation: Truncation): Promise<void> {
     const { copy } = followed
     await this.#options.pause?.()
-    if (this.#isStopped || !this.#isAt(followed, asked)) return
-    // A long cut lowers the end on its way.
+    if (this.#isStopped || !this.#isAt(followed, requested)) return
+    // A long truncation lowers the log end offset in several steps.
     const isWanted = (): boolean =>
-      !this.#isStopped && this.#isAt(followed, { ...asked, fetchOffset: copy.log.logEndOffset })
-    await cut.prepare(isWanted)
+      !this.#isStopped && this.#isAt(followed, { ...requested, fetchOffset: copy.log.logEndOffset })
+    await truncation.prepare(isWanted)
     if (!isWanted()) return
-    cut.finish()
+    truncation.finish()
     const { fetchOffset, lastFetchedEpoch } = copy.end
-    if (fetchOffset === asked.fetchOffset && lastFetchedEpoch === asked.lastFetchedEpoch) {
+    if (fetchOffset === requested.fetchOffset && lastFetchedEpoch === requested.lastFetchedEpoch) {
       const at = `offset ${fetchOffset} of leader epoch ${lastFetchedEpoch}`
       throw refusal('OFFSET_OUT_OF_RANGE', `the leader of ${copy.name} has no ${at}`)
     }
@@ -407,50 +418,54 @@ export class ReplicaFetcher {
   }
 }
 
-/** Undefined if the answer asks for none. */
-function cutFor(copy: PartitionCopy, answer: PartitionData, rangeOf: RangeOf): Cut | undefined {
-  if (answer.errorCode === ERROR_CODES.OFFSET_OUT_OF_RANGE) {
+/** The truncation that a response calls for; undefined if there is none. */
+function truncationFor(
+  copy: PartitionCopy,
+  response: PartitionData,
+  rangeOf: RangeOf,
+): Truncation | undefined {
+  if (response.errorCode === ERROR_CODES.OFFSET_OUT_OF_RANGE) {
     return {
       prepare: (isWanted) => copy.prepareOutOfRange(rangeOf(copy), isWanted),
       finish: () => copy.outOfRange(rangeOf(copy)),
     }
   }
-  if (answer.errorCode !== ERROR_CODES.NONE || divergingEpochOf(answer) === undefined)
+  if (response.errorCode !== ERROR_CODES.NONE || divergingEpochOf(response) === undefined)
     return undefined
   // Even empty records keep the whole response in memory.
-  const data = { ...answer, records: null }
+  const data = { ...response, records: null }
   return { prepare: (isWanted) => copy.prepare(data, isWanted), finish: () => copy.take(data) }
 }
 
-/** The answer that a leader would have given to a fetch of few batches, after those that are taken; undefined if none is left. */
-function pieceOf(answer: PartitionData, takenBytes: number): PartitionData | undefined {
-  if (!Buffer.isBuffer(answer.records)) return answer
-  const records = answer.records.subarray(takenBytes)
+/** The next few batches of a response, as a response of their own; undefined if none is left. */
+function pieceOf(response: PartitionData, takenBytes: number): PartitionData | undefined {
+  if (!Buffer.isBuffer(response.records)) return response
+  const records = response.records.subarray(takenBytes)
   let [bytes, count] = [0, 0]
   try {
     for (const { sizeInBytes } of batchesIn(records)) {
-      if (count++ === BATCHES_AT_ONCE) return { ...answer, records: records.subarray(0, bytes) }
+      if (count++ === BATCHES_AT_ONCE) return { ...response, records: records.subarray(0, bytes) }
       bytes += sizeInBytes
     }
     if (takenBytes > 0 && count === 0) return undefined
   } catch (error) {
-    // The copy refuses the piece.
+    // The damage is reported when the piece is appended.
     if (!(error instanceof CorruptBatchError)) throw error
   }
-  return takenBytes === 0 ? answer : { ...answer, records }
+  return takenBytes === 0 ? response : { ...response, records }
 }
 
-/** Whether a broker refused, or did not answer. That may pass, and what is in the copy is right. */
+/** Whether a broker has refused a request or not responded. Such an error says nothing against the copy. */
 export function isOfCluster(error: unknown): error is KafkatsError {
   return error instanceof BrokerRefusedError || error instanceof BrokerUnreachableError
 }
 
-/** What one partition's fetch can fail with while the others go on. */
+/** The errors with which one partition can fail while the others go on. */
 function isOfFetch(error: unknown): error is KafkatsError {
   return isOfCluster(error) || error instanceof CorruptBatchError
 }
 
-/** Asking again may help. */
+/** Whether a retry may help. */
 export function isPassing({ kafkaError }: KafkatsError): boolean {
-  return kafkaError === undefined || PASSING.includes(kafkaError)
+  return kafkaError === undefined || RETRIABLE.includes(kafkaError)
 }

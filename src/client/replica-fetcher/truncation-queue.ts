@@ -1,27 +1,27 @@
 import { Condition } from '../../concurrency/condition.ts'
 
-/** Nobody waits longer for a cut. */
+/** A truncation that takes longer than this is not waited for. */
 export const SHORT_TRUNCATION_MS = 50
-/** Each has a second copy of its partition's producers. */
+/** The most truncations that run at a time. Each holds a second copy of the producer state of its partition. */
 const MAX_AT_ONCE = 4
 
-/** Cuts of copies in their order. The next begins when one ends or turns out to be long. */
+/** Runs truncations in order. The next one begins when the one before ends or turns out to be long. */
 export class TruncationQueue {
   readonly #running = new Set<Promise<void>>()
   readonly #changed = new Condition()
   #lastBegun = Promise.resolve()
   #size = 0
 
-  /** Of those that wait or run. */
+  /** How many truncations are waiting or running. */
   get size(): number {
     return this.#size
   }
 
-  /** @param cut must not fail */
-  add(cut: () => Promise<void>): void {
+  /** @param truncation must not fail */
+  add(truncation: () => Promise<void>): void {
     this.#size++
     this.#lastBegun = this.#lastBegun.then(async () => {
-      const running = cut().then(() => {
+      const running = truncation().then(() => {
         this.#size--
         this.#running.delete(running)
         this.#changed.notifyAll()

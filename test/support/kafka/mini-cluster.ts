@@ -1,6 +1,6 @@
 import { type Admin, Kafka, logLevel, type Producer } from 'kafkajs'
 import { Cluster } from '../../../src/client/cluster.ts'
-import { fetchFollowing } from '../../../src/client/replica-fetcher/replica-fetch.ts'
+import { fetchCopies } from '../../../src/client/replica-fetcher/replica-fetch.ts'
 import type { ClusterBrokerOptions } from '../../../src/cluster-broker/options.ts'
 import { startClusterBroker } from '../../../src/cluster-broker/start.ts'
 import { BatchBuilder } from '../../../src/records/batch-builder.ts'
@@ -60,7 +60,7 @@ export async function followerOf(
   return async (fetchOffset, logStartOffset = 0n) => {
     const end = { lastFetchedEpoch: -1, logStartOffset, fetchOffset }
     const copy = { topicId, partition: 0, leaderEpoch: 0, ...end }
-    const [answer] = await fetchFollowing(cluster, NODE, [copy], limits, follower)
+    const [answer] = await fetchCopies(cluster, NODE, [copy], limits, follower)
     return Buffer.isBuffer(answer?.records) ? answer.records : Buffer.alloc(0)
   }
 }
