@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { describe, expect, it, test } from 'vitest'
+import { describe, expect, it, test, vi } from 'vitest'
 import { BaseCommand } from '../../src/cli/base/base-command.ts'
 import { blocksOf, exampleFolder, ROOT, shownCommands } from '../support/shown-commands.ts'
 import { temporaryFolder } from '../support/folders/temporary.ts'
@@ -123,45 +123,37 @@ describe('docs/serve.md', () => {
   })
 })
 
-it('docs/ci.md: the modules start one broker for all test files, and stop it', async () => {
+it('docs/test-broker.md: the module starts one broker for all test files, and stops it', async () => {
   const folder = temporaryFolder()
   symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'), 'dir')
-  const modules = blocksOf('docs/ci.md').filter(({ language }) => ['ts', 'js'].includes(language))
-  const [vitest, start, stop, ...others] = await Promise.all(
-    modules.map(async ({ text }, i) => {
-      const outfile = join(folder, `${i}.mjs`)
-      const contents = text.replace('kafkats/server', './src/server/index.ts')
-      const stdin = { contents, resolveDir: ROOT, loader: 'ts' } as const
-      const options = {
-        bundle: true,
-        format: 'esm',
-        platform: 'node',
-        packages: 'external',
-      } as const
-      await build({ stdin, outfile, ...options })
-      const module = (await import(pathToFileURL(outfile).href)) as {
-        readonly default: () => Promise<(() => Promise<void>) | undefined>
-      }
-      return module.default
-    }),
-  )
-  expect(others).toEqual([])
-  const before = process.env['KAFKA_BROKERS']
+  const shown = blocksOf('docs/test-broker.md').find(({ text }) => text.includes('export default'))
+  const contents = shown?.text.replace('kafkats/server', './src/server/index.ts') ?? ''
+  const outfile = join(folder, 'setup.mjs')
+  const stdin = { contents, resolveDir: ROOT, loader: 'ts' } as const
+  await build({
+    stdin,
+    outfile,
+    bundle: true,
+    format: 'esm',
+    platform: 'node',
+    packages: 'external',
+  })
+  const { default: setUp } = (await import(pathToFileURL(outfile).href)) as {
+    readonly default: () => Promise<() => Promise<void>>
+  }
+  vi.stubEnv('KAFKA_BROKERS', '')
   try {
-    const end = await vitest?.()
+    const end = await setUp()
     expect(process.env['KAFKA_BROKERS']).toMatch(/^127\.0\.0\.1:\d+$/)
-    await end?.()
-    await start?.()
-    expect(process.env['KAFKA_BROKERS']).toMatch(/^127\.0\.0\.1:\d+$/)
-    await stop?.()
+    await end()
   } finally {
-    if (before === undefined) delete process.env['KAFKA_BROKERS']
-    else process.env['KAFKA_BROKERS'] = before
+    vi.unstubAllEnvs()
   }
 })
 
-it('docs/ci.md: the command with a broker around it runs the tests', async () => {
-  const [, line = ''] = blocksOf('docs/ci.md').map(({ text }) => text.trim())
+it('docs/test-broker.md: the command with a cluster around it runs the tests', async () => {
+  const lines = blocksOf('docs/test-broker.md').map(({ text }) => text.trim())
+  const line = lines.find((text) => text.startsWith('kafkats serve'))
   expect(line).toMatch(/^kafkats serve .* -- npm test$/)
   const folder = exampleFolder()
   const work = join(folder.folder, 'work')

@@ -6,15 +6,18 @@ import { FAILED_ANSWERS } from '../../src/server/interceptors/failed-answers.ts'
 const page = (name: string): string =>
   readFileSync(new URL(`../../docs/${name}`, import.meta.url), 'utf8')
 
-describe('docs/test-broker.md', () => {
-  it('shows the example that runs beside this test', () => {
-    const example = readFileSync(new URL('orders.example.test.ts', import.meta.url), 'utf8')
-    const shown = /```ts\n([\s\S]*?)```/.exec(page('test-broker.md'))?.[1]
-    expect(shown).toBe(example.replace("'../../src/server/index.ts'", "'kafkats/server'"))
+describe('the pages on tests', () => {
+  it.each([
+    ['test-broker.md', 'orders'],
+    ['test-broker.md', 'failover'],
+    ['reconciliation.md', 'reconciliation'],
+  ])('%s shows the example %s, which runs beside this test', (name, example) => {
+    const code = readFileSync(new URL(`${example}.example.test.ts`, import.meta.url), 'utf8')
+    expect(page(name)).toContain(code.replace("'../../src/server/index.ts'", "'kafkats/server'"))
   })
 
   it('names every api that can be answered with an error', () => {
-    const text = page('test-broker.md').split('Error answers are available')[1] ?? ''
+    const text = page('test-broker.md').split('Error responses are available')[1] ?? ''
     for (const api of Object.keys(FAILED_ANSWERS)) expect(text).toMatch(new RegExp(`\\b${api}\\b`))
   })
 })

@@ -59,7 +59,7 @@ async function project(): Promise<string> {
 let built: Promise<string> | undefined
 
 test.each([
-  ['ESM', ['--experimental-vm-modules', '--no-warnings'], '**/*.jest.js', 8],
+  ['ESM', ['--experimental-vm-modules', '--no-warnings'], '**/*.jest.js', 6],
   ['default', [], '**/*.jest.cjs', 3],
 ])(
   'a test of Jest starts a broker, in its %s mode',

@@ -8,7 +8,13 @@ import { partitionsOf } from '../../../src/cluster-broker/metadata.ts'
 import { readControlRecordType } from '../../../src/records/control-record.ts'
 import { batchesOf, logDifference } from '../../support/folders/log-difference.ts'
 import type { Broker } from './broker.ts'
-import { namesOf, type Known, type KnownRecord, type LoadTopics } from './load.ts'
+import {
+  namesOf,
+  type Known,
+  type KnownRecord,
+  type LoadedCluster,
+  type LoadTopics,
+} from './load.ts'
 import { PATIENCE_MS, type Stage } from './stage.ts'
 
 /** A record of a log with the end of its transaction, if it is in one. */
@@ -76,7 +82,7 @@ export function checkReplicas(stage: Stage): Promise<readonly string[]> {
       partitionsOf(stage.now, name).flatMap(({ replicas }, partition) => {
         const dirs = stage.brokers
           .filter(({ id }) => replicas.includes(id))
-          .map((broker) => stage.folderOf(broker, name, partition))
+          .map((broker) => join(broker.root, `${name}-${partition}`))
         const [first = '', ...others] = dirs
         return others.flatMap((other) => differences(other, first))
       }),
@@ -153,7 +159,7 @@ async function viewOf({ listener }: Broker): Promise<string> {
 
 /** The logs have what the clients know. */
 export async function checkClients(
-  stage: Stage,
+  stage: LoadedCluster,
   topics: LoadTopics,
   known: Known,
 ): Promise<readonly string[]> {
@@ -164,7 +170,7 @@ export async function checkClients(
   const readAll = (): readonly string[] => {
     for (const topic of namesOf(topics)) {
       for (const partition of stage.brokers.keys()) {
-        logs.set(`${topic}-${partition}`, recordsIn(stage.folderOf(broker, topic, partition)))
+        logs.set(`${topic}-${partition}`, recordsIn(join(broker.root, `${topic}-${partition}`)))
       }
     }
     const open = [...logs].filter(([, records]) => records.some(({ end }) => end === 'open'))
@@ -244,7 +250,7 @@ function checkEnds(
 
 /** Each record was copied once, in its order. */
 function checkCopies(
-  stage: Stage,
+  stage: LoadedCluster,
   logs: ReadonlyMap<string, readonly StoredRecord[]>,
   plain: string,
   copies: string,

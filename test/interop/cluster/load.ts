@@ -3,7 +3,7 @@ import { createInterface } from 'node:readline'
 import { endWithUs } from '../../support/kafka/guard.ts'
 import { KafkaOracle, type OracleAnswer } from '../../support/kafka/oracle.ts'
 import { findCopiers, type ClientName } from '../clients/copiers.ts'
-import type { Stage } from './stage.ts'
+import { type Stage, until } from './stage.ts'
 
 /**
  * The topics of one load, with as many partitions as there are brokers: idempotent producers write `plain`, groups copy it in
@@ -14,6 +14,11 @@ export interface LoadTopics {
   readonly ledger: string
   /** One for each client that copies, Java's first. */
   readonly copies: readonly string[]
+}
+
+/** What a load and the check of its clients need of a cluster. */
+export interface LoadedCluster extends Pick<Stage, 'bootstrap' | 'createTopic'> {
+  readonly brokers: readonly { readonly id: number; readonly root: string }[]
 }
 
 export function namesOf({ plain, ledger, copies }: LoadTopics): readonly string[] {
@@ -70,7 +75,7 @@ export class Load {
 
   /** Creates the topics, and starts to write and read them. */
   static async start(
-    stage: Stage,
+    stage: LoadedCluster,
     number: number,
     configs: Readonly<Record<string, string>> = {},
   ): Promise<Load> {
@@ -101,7 +106,7 @@ export class Load {
         const rest = [stage.bootstrap, id, id, protocol, topics.plain, topics.copies[i + 1] ?? '']
         load.#copy(client, [...command, ...rest])
       }
-      await load.advance(stage)
+      await load.advance()
     } catch (error) {
       await load.kill()
       throw error
@@ -138,13 +143,13 @@ export class Load {
   }
 
   /** Waits until every client has done something more. */
-  async advance(stage: Stage): Promise<void> {
+  async advance(): Promise<void> {
     const sumOf = (counts: ReadonlyMap<string, number>, what: string): number =>
       [...counts].reduce((sum, [name, count]) => (name.startsWith(what) ? sum + count : sum), 0)
     const before = await this.#counts()
     let counts = before
     try {
-      await stage.until('all clients go on', async () => {
+      await until('all clients go on', async () => {
         counts = await this.#counts()
         return LIVE.every((what) => sumOf(counts, what) > sumOf(before, what))
       })

@@ -39,7 +39,7 @@ export async function play(
     }
     stage.network.heal()
     await stage.settled()
-    await load.advance(stage)
+    await load.advance()
     const { known, counts } = isUnclean ? await load.stop() : await load.finish()
     const problems = [
       ...(await checkReplicas(stage)),

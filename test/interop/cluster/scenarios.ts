@@ -7,7 +7,7 @@ import type { Broker, Program } from './broker.ts'
 import { LIBFAKETIME } from './clock.ts'
 import { namesOf, type LoadTopics } from './load.ts'
 import type { Trouble } from '../../support/kafka/network.ts'
-import type { Stage } from './stage.ts'
+import { type Stage, until } from './stage.ts'
 
 export interface Scenario {
   readonly about: string
@@ -164,7 +164,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
       for (const topic of before) {
         for (const [partition, { replicas }] of partitionsOf(stage.now, topic).entries()) {
           const all = [...replicas, ...ids.filter((id) => !replicas.includes(id))]
-          await stage.until(`${topic}-${partition} moves to ${all.join()}`, async () => {
+          await until(`${topic}-${partition} moves to ${all.join()}`, async () => {
             const error = await reassign(stage.bootstrap, topic, partition, all)
             return error === 'NONE'
           })
@@ -181,7 +181,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
         if (round % 2 === 1) await crash(stage, broker, `, which leads a partition of ${name}`)
         stage.change(`${name} is deleted`)
         await deleteTopic(stage.bootstrap, name)
-        await stage.until(`${name} is gone`, () => !stage.now.image.topics.has(name))
+        await until(`${name} is gone`, () => !stage.now.image.topics.has(name))
       }
       stage.change(`${name} is created`)
       await stage.createTopic(name)

@@ -50,6 +50,14 @@ const SESSION_MS = { kafka: 6000, embedded: 1500 }
 const POLL_MS = 100
 const INTERNAL_TOPICS = ['__consumer_offsets', '__transaction_state']
 
+/** Waits until something holds. @throws with what it is if that takes too long */
+export async function until(what: string, holds: () => Promise<boolean> | boolean): Promise<void> {
+  for (const end = Date.now() + PATIENCE_MS; Date.now() < end; await sleep(POLL_MS)) {
+    if (await holds()) return
+  }
+  throw new Error(`not so after ${PATIENCE_MS / 1000} s: ${what}`)
+}
+
 /** A cluster whose nodes and connections can be made to fail, and what is seen of it meanwhile. */
 export class Stage {
   readonly cluster: KafkaCluster
@@ -198,14 +206,6 @@ export class Stage {
     return this.cluster.controllers.find((node) => node.address.endsWith(`:${address?.port}`))
   }
 
-  /** Waits until something holds. @throws with what it is if that takes too long */
-  async until(what: string, holds: () => Promise<boolean> | boolean): Promise<void> {
-    for (const end = Date.now() + PATIENCE_MS; Date.now() < end; await sleep(POLL_MS)) {
-      if (await holds()) return
-    }
-    throw new Error(`not so after ${PATIENCE_MS / 1000} s: ${what}`)
-  }
-
   /** Waits until each partition has a leader and all its replicas in sync. */
   async settled(): Promise<void> {
     let behind = ''
@@ -219,7 +219,7 @@ export class Stage {
         .join('; ')
       return behind === ''
     }
-    await this.until('all replicas are in sync', look).catch((error: unknown) => {
+    await until('all replicas are in sync', look).catch((error: unknown) => {
       throw new Error(`${String(error)}: ${behind}`)
     })
   }
@@ -231,11 +231,6 @@ export class Stage {
     await this.cluster.kill()
     await this.#embedded?.close()
     this.network.close()
-  }
-
-  /** A directory of a partition on a broker. */
-  folderOf(broker: Broker, topic: string, partition: number): string {
-    return join(broker.root, `${topic}-${partition}`)
   }
 }
 
