@@ -17,6 +17,15 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url))
 const COMMANDS = join(ROOT, 'src/commands')
 const SCHEMAS = join(ROOT, 'schemas')
 
+/**
+ * Flags with which a command has another type of result. That gets `schemas/COMMAND--FLAG.json`, so that the schema which a
+ * release has promised for the command stays as narrow as it was.
+ */
+const MODES: Readonly<Record<string, { readonly flag: string; readonly type: string }>> = {
+  groups: { flag: '--reset-offsets', type: 'OffsetReset' },
+  metadata: { flag: '--bootstrap-server', type: 'MetadataSummary<null>' },
+}
+
 type Schema = Readonly<Record<string, unknown>>
 
 class SchemaWriter {
@@ -138,7 +147,17 @@ for (const name of files) {
   if (type === undefined) continue
   const id = name.replace(/(\/index)?\.ts$/, '').replaceAll(sep, '-')
   const title = `kafkats ${id.replace('-', ' ').replace(/^(dump index|partition of)$/, id)} --json`
-  await write(id, title, new SchemaWriter(checker).of(type))
+  const writer = new SchemaWriter(checker)
+  const mode = MODES[id]
+  if (mode === undefined) {
+    await write(id, title, writer.of(type))
+    continue
+  }
+  for (const part of type.isUnion() ? type.types : [type]) {
+    if (checker.typeToString(part) !== mode.type) await write(id, title, writer.of(part))
+    else
+      await write(id + mode.flag, title.replace('--json', `${mode.flag} --json`), writer.of(part))
+  }
 }
 const errors = program.getSourceFile(join(ROOT, 'src/operations/error-json.ts'))
 if (errors === undefined)

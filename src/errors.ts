@@ -49,7 +49,7 @@ export type ErrorCode =
   | 'KAFKATS_SCHEMA_REGISTRY'
 
 /** The name of a constant of Kafka's `Errors`, such as `OFFSET_OUT_OF_RANGE`. */
-export type KafkaErrorName = ErrorName
+export type KafkaErrorName = ErrorName | BrokerErrorName
 
 /** The errors that a client meets when it produces or fetches, beside those of the engine. */
 export const BROKER_ERROR_NAMES = [

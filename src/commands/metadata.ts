@@ -39,7 +39,7 @@ epochs of brokers. The command is read-only.`
     ...controllerFlags,
   }
 
-  override async run(): Promise<MetadataSummary> {
+  override async run(): Promise<MetadataSummary<never> | MetadataSummary> {
     const { args, flags } = await this.parse(Metadata)
     const { 'bootstrap-controller': controllers, 'bootstrap-server': brokers, internal } = flags
     if ((args.root === undefined) === ((controllers ?? brokers) === undefined)) {

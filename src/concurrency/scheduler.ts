@@ -1,6 +1,7 @@
 import { Queue } from '../collections/queues.ts'
 import { performance, setImmediate } from '../platform/timers.ts'
 import { afterPromises } from './after-promises.ts'
+import { FormerLane } from './former-lane.ts'
 
 /** How long work may run before sockets and timers get a turn of the event loop. */
 export const TIME_SLICE_MS = 2
@@ -184,7 +185,7 @@ export class Scheduler {
  * started work gives way with {@link defer}. Only a few items may be started and deferred at a
  * time. Work that waits for something else, such as the disk, does not count.
  */
-export class Lane {
+export class Lane extends FormerLane {
   /** The time that this lane has run, divided by its share. The scheduler maintains it. */
   usedMs = 0
   readonly share: number
@@ -198,6 +199,7 @@ export class Lane {
   #large: Lane | undefined
 
   constructor(scheduler: Scheduler, { maxBegun = MAX_BEGUN, share = 1 }: LaneOptions = {}) {
+    super()
     this.share = share
     this.#scheduler = scheduler
     this.#maxBegun = maxBegun

@@ -182,7 +182,7 @@ export class BatchBuilder {
   }
 
   /** Size before compression with one more record. */
-  sizeWith(timestamp: bigint, record: NewRecord): number {
+  sizeWith(timestamp: bigint, record: RecordInput | NewRecord): number {
     checkBigint(timestamp, 'a timestamp')
     const delta = this.#timestampDelta(int64ToNumber(timestamp), timestamp)
     return this.#length + sizeOfRecord(sizeOfRecordBody(this.#count, delta, checkedRecord(record)))
@@ -193,7 +193,7 @@ export class BatchBuilder {
    * @param timestamp in milliseconds, -1 for none
    * @throws InvalidArgumentError for an argument of the wrong type; the batch stays as it was
    */
-  append(timestamp: bigint, record: NewRecord): void {
+  append(timestamp: bigint, record: RecordInput | NewRecord): void {
     this.appendWithin(Infinity, timestamp, record)
   }
 
@@ -209,7 +209,7 @@ export class BatchBuilder {
   }
 
   /** Adds a record with an offset above the last one's, at most 2^31-1 above the batch's base. */
-  appendWithOffset(offset: bigint, timestamp: bigint, record: NewRecord): void {
+  appendWithOffset(offset: bigint, timestamp: bigint, record: RecordInput | NewRecord): void {
     checkBigint(offset, 'an offset')
     const ms = checkedTimestamp(timestamp, this.#options)
     if (this.#count > 0 && offset <= this.#lastOffset) {

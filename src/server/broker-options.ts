@@ -23,7 +23,7 @@ export interface InitialTopic {
 }
 
 /** @deprecated Use {@link InitialTopic}. */
-export type FirstTopic = InitialTopic
+export type FirstTopic = Readonly<InitialTopic>
 
 export interface BrokerOptions {
   /** The log directory; created if missing. */
@@ -62,7 +62,7 @@ export interface BrokerOptions {
   /** Keep what recovery cuts from logs, in the directory of the partition; true by default. */
   readonly backup?: boolean | undefined
   /** Created at the start if missing. */
-  readonly topics?: Readonly<Record<string, InitialTopic>> | undefined
+  readonly topics?: Readonly<Record<string, InitialTopic | FirstTopic>> | undefined
   /** The time that client quotas and the coordinators of groups and transactions go by; the machine's unless given. */
   readonly clock?: Clock | undefined
   /** Called with what a background task threw; the task runs again at its next time. Also for a TLS handshake that failed. */

@@ -1,4 +1,4 @@
-import type { BrokerLogs } from '../storage/index.ts'
+import type { LogRegistry } from '../storage/index.ts'
 import type { BackgroundWork } from './scheduling/background-work.ts'
 import type { BrokerServices } from './services.ts'
 import type { Metric } from './metrics/text.ts'
@@ -8,7 +8,7 @@ import type { BoundListener } from './listen.ts'
 /** What a running broker consists of. */
 export interface BrokerParts extends BoundListener {
   readonly services: BrokerServices
-  readonly logs: BrokerLogs
+  readonly logs: LogRegistry
   /** Further listeners. */
   readonly moreEntrances?: readonly BoundListener[] | undefined
   readonly background: BackgroundWork

@@ -1,5 +1,5 @@
 import type { ErrorName } from '../error-codes.ts'
-import type { BrokerLogs } from '../storage/index.ts'
+import type { LogRegistry } from '../storage/index.ts'
 import type { ApiName } from '../protocol/api-keys.ts'
 import { formatHostPort } from '../text/host-port.ts'
 import type { BackgroundWork } from './scheduling/background-work.ts'
@@ -25,7 +25,7 @@ const CLOSE_GRACE_MS = 5000
 export class Broker {
   /** @internal */
   readonly services: BrokerServices
-  readonly #logs: BrokerLogs
+  readonly #logs: LogRegistry
   readonly #listener: Listener
   readonly #listeners: readonly BoundListener[]
   readonly #background: BackgroundWork
@@ -83,8 +83,8 @@ export class Broker {
     return [formatHostPort(this.#listener.advertised)]
   }
 
-  /** The logs of the log directory. Those that could not be opened are {@link BrokerLogs.offline}. */
-  get logs(): Pick<BrokerLogs, 'root' | 'logs' | 'offline' | 'opened' | 'wasClosedCleanly'> {
+  /** The logs of the log directory. Those that could not be opened are {@link LogRegistry.offline}. */
+  get logs(): Pick<LogRegistry, 'root' | 'logs' | 'offline' | 'opened' | 'wasClosedCleanly'> {
     return this.#logs
   }
 
@@ -194,7 +194,7 @@ export class Broker {
       if (how === 'clean') await closeEach(this.#logs)
     } finally {
       if (how === 'clean') this.#logs.close({ brokerEpoch: metadata.brokerEpoch })
-      else this.#logs.abandon()
+      else this.services.logs.abandon()
       this.#onClosed?.()
     }
   }

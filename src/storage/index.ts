@@ -141,7 +141,12 @@ export { lockDataRoot } from './locks/root-lock.ts'
 export { ChangeRefused, UntouchedFileSystem } from './locks/untouched-file-system.ts'
 export type { AppendOutcome } from './log/append.ts'
 export { cleanableRange, type CleanableRange } from './log/cleanable.ts'
-export { type BrokerLogs, type IdentifiedRoot, LogDirectories } from './root/directories.ts'
+export {
+  type BrokerLogs,
+  type LogRegistry,
+  type IdentifiedRoot,
+  LogDirectories,
+} from './root/directories.ts'
 export { COMPRESSED_PER_STEP, isTransientFailure, withUnpacked } from './segments/unpacking.ts'
 export type { BatchCodecs } from './segments/unpacking.ts'
 export { Log } from './log/log.ts'

@@ -105,14 +105,15 @@ async function isResult(id: string, argv: readonly string[]): Promise<boolean> {
   const hasFailed = 'error' in result
   // An append that is refused reports what it did before, too.
   const isError = hasFailed && !('result' in result)
-  const validate = validators.get(isError ? 'error' : id)
+  const mode = argv.map((word) => id + word).find((name) => validators.has(name))
+  const validate = validators.get(isError ? 'error' : (mode ?? id))
   validate?.(result)
   expect(validate?.errors, `${argv.join(' ')}\n${stdout.slice(0, 1000)}`).toBeNull()
   if (hasFailed) expect(exitStatus).not.toBe(0)
   return !hasFailed
 }
 
-const COMMANDS = [...validators.keys()].filter((id) => id !== 'error')
+const COMMANDS = [...validators.keys()].filter((id) => id !== 'error' && !id.includes('--'))
 
 describe.each(part(COMMANDS, 3))('%s --json', (id) => {
   const argv = ARGV[id] ?? ((path) => [path])

@@ -46,7 +46,10 @@ export const resetFlags = {
     exclusive: ['execute'],
     ...OF_RESET,
   }),
-  'broker-is-stopped': { ...repairFlags['broker-is-stopped'], dependsOn: ['reset-offsets'] },
+  'broker-is-stopped': Flags.boolean({
+    ...repairFlags['broker-is-stopped'],
+    dependsOn: ['reset-offsets'],
+  }),
 }
 
 /** What the flags ask for. Throws InvalidArgumentError unless they name groups, partitions and one goal. */

@@ -28,50 +28,54 @@ export interface ClusterMetadata {
   readonly newerRecords: NewerRecords
 }
 
-export interface ListenerSummary {
+export interface ListenerSummary<Unknown = null> {
   /** Null from --bootstrap-server: a client learns only the address of the listener that it uses. */
-  readonly name: string | null
+  readonly name: string | Unknown
   readonly host: string
   readonly port: number
 }
 
-export interface BrokerSummary {
+export interface BrokerSummary<Unknown = null> {
   readonly id: number
   /** Fenced brokers serve no clients: they are starting, stopped or cut off. */
   readonly state: 'active' | 'stopping' | 'fenced'
   readonly rack: string | null
-  readonly listeners: readonly ListenerSummary[]
+  readonly listeners: readonly ListenerSummary<Unknown>[]
   /** Of its registration; null from --bootstrap-server. */
-  readonly epoch: bigint | null
+  readonly epoch: bigint | Unknown
 }
 
 /** What only the metadata log has is null from --bootstrap-server. */
 type OfLogAlone = 'directories' | 'leaderRecoveryState' | 'partitionEpoch'
 
-export interface PartitionSummary extends Omit<PartitionState, 'leader' | OfLogAlone> {
+export interface PartitionSummary<Unknown = null> extends Omit<
+  PartitionState,
+  'leader' | OfLogAlone
+> {
   readonly topic: string
   readonly partition: number
   /** Null for none. */
   readonly leader: number | null
-  readonly directories: readonly string[] | null
-  readonly leaderRecoveryState: number | null
-  readonly partitionEpoch: number | null
+  readonly directories: readonly string[] | Unknown
+  readonly leaderRecoveryState: number | Unknown
+  readonly partitionEpoch: number | Unknown
 }
 
-export interface MetadataSummary {
+/** `Unknown` is `never` for a summary of the metadata log, which has every field. */
+export interface MetadataSummary<Unknown = null> {
   readonly clusterId: string | null
   /** The offset after the last metadata record; null like `epoch` if a cluster does not describe its controllers. */
-  readonly endOffset: bigint | null
-  readonly epoch: number | null
+  readonly endOffset: bigint | Unknown
+  readonly epoch: number | Unknown
   readonly features: Readonly<Record<string, number>>
   readonly controllers: readonly {
     readonly id: number
     /** Null if it is not known which one leads. */
     readonly isLeader: boolean | null
-    readonly listeners: readonly ListenerSummary[]
+    readonly listeners: readonly ListenerSummary<Unknown>[]
   }[]
-  readonly brokers: readonly BrokerSummary[]
-  readonly partitions: readonly PartitionSummary[]
+  readonly brokers: readonly BrokerSummary<Unknown>[]
+  readonly partitions: readonly PartitionSummary<Unknown>[]
 }
 
 /** @throws InvalidArgumentError for a root without a metadata log */
@@ -115,7 +119,7 @@ const LIST_TOPICS = '"kafkats topics" lists the topics of the directory'
 export function summaryOfMetadata(
   { clusterId, leaderId, end, state }: ClusterMetadata,
   options: { readonly internal: boolean },
-): MetadataSummary {
+): MetadataSummary<never> {
   const controllers = Array.from(state.controllers.values(), ({ controllerId: id, endPoints }) => ({
     id,
     isLeader: leaderId === null ? null : id === leaderId,
@@ -157,6 +161,6 @@ export function summaryOfMetadata(
 
 const byId = (a: { readonly id: number }, b: { readonly id: number }): number => a.id - b.id
 
-function listenerOf({ name, host, port }: ListenerSummary): ListenerSummary {
+function listenerOf({ name, host, port }: ListenerSummary<never>): ListenerSummary<never> {
   return { name, host, port }
 }

@@ -229,9 +229,11 @@ export class Log {
 
   /** @deprecated Use {@link appendAsLeaderAsync}. */
   appendPatiently(
-    ...parameters: Parameters<Log['appendAsLeaderAsync']>
+    bytes: Buffer,
+    options: Omit<LogAppend, 'bytes'>,
+    beforeAppend?: () => void,
   ): AppendInfo | Promise<AppendInfo> {
-    return this.appendAsLeaderAsync(...parameters)
+    return this.appendAsLeaderAsync(bytes, options, beforeAppend)
   }
 
   /**

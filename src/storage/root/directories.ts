@@ -19,36 +19,27 @@ import type {
 import { LogManager } from './log-manager.ts'
 import { MaintainedLogs } from './maintained-logs.ts'
 
-/** What a broker does with its logs, whether they are in one log directory or in several. */
-export type BrokerLogs = Pick<
+/** What `Broker.of` requires of a broker's logs. A release has promised this list, so it cannot grow. */
+export type LogRegistry = Pick<
   LogManager,
-  | 'abandon'
   | 'checkpoint'
-  | 'checkpointAsync'
   | 'checkpointHighWatermarks'
-  | 'checkpointHighWatermarksAsync'
   | 'cleanDirty'
-  | 'cleanDirtyInSteps'
   | 'close'
   | 'closeNext'
   | 'create'
-  | 'delete'
   | 'deleteOldSegments'
-  | 'deleteOldSegmentsInSteps'
   | 'directories'
   | 'flushDirtyInSteps'
   | 'logs'
   | 'makeSpace'
-  | 'makeSpaceInSteps'
   | 'offline'
   | 'opened'
   | 'openNext'
   | 'partitions'
   | 'prepareCreation'
   | 'removeAllDeleted'
-  | 'removeAllDeletedInSteps'
   | 'removeDeleted'
-  | 'removeDeletedInSteps'
   | 'removeExpiredProducersInSteps'
   | 'root'
   | 'setOffline'
@@ -58,7 +49,23 @@ export type BrokerLogs = Pick<
   | 'updateConfig'
   | 'waitingCount'
   | 'wasClosedCleanly'
->
+> & {
+  delete(partitions: readonly TopicPartition[], options?: { sync?: boolean | undefined }): void
+}
+
+/** What a broker does with its logs, whether they are in one log directory or in several. */
+export type BrokerLogs = LogRegistry &
+  Pick<
+    LogManager,
+    | 'abandon'
+    | 'checkpointAsync'
+    | 'checkpointHighWatermarksAsync'
+    | 'cleanDirtyInSteps'
+    | 'deleteOldSegmentsInSteps'
+    | 'makeSpaceInSteps'
+    | 'removeAllDeletedInSteps'
+    | 'removeDeletedInSteps'
+  >
 
 /** Of the descriptors for logs. The rest is for the connections to other brokers. */
 const FOR_FILES = 3 / 4
@@ -217,8 +224,7 @@ export class LogDirectories extends MaintainedLogs implements BrokerLogs {
     return chosen.logs.create(partition, topicId, how)
   }
 
-  delete(which: TopicPartition | readonly TopicPartition[], { sync = true } = {}): void {
-    const partitions = 'topic' in which ? [which] : which
+  delete(partitions: readonly TopicPartition[], { sync = true } = {}): void {
     const held = partitions.map((partition) => ({ partition, root: this.#holder(partition) }))
     forAll(this.#all, (each) => {
       const here = held.filter(({ root }) => root === each)

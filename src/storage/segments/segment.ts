@@ -401,8 +401,12 @@ export class LogSegment {
    * Checks every batch, rebuilds the three indexes, and cuts the log after the last valid batch.
    * @returns bytes cut off
    */
-  recover(...parameters: Parameters<LogSegment['recoverInSteps']>): Steps<number> {
-    return runAtOnce(this.recoverInSteps(...parameters))
+  recover(
+    producerState: ProducerState,
+    leaderEpochs: LeaderEpochs,
+    beforeCut: (bytes: number, reason: string) => void,
+  ): Steps<number> {
+    return runAtOnce(this.recoverInSteps(producerState, leaderEpochs, beforeCut))
   }
 
   /** {@link recover} in short steps. */
