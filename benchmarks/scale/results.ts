@@ -7,7 +7,8 @@ import { caseName, SWEEPS, type Panel, type Step, type Sweep } from './sweeps.ts
 export interface ScaleResults {
   readonly command: string
   readonly machine: Machine
-  readonly groups: Readonly<Record<string, GroupResult>>
+  /** A group has a machine of its own if it was kept from an earlier recording on another one. */
+  readonly groups: Readonly<Record<string, GroupResult & { readonly machine?: Machine }>>
 }
 
 /** Undefined if it was not measured. */

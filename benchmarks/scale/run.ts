@@ -102,7 +102,15 @@ async function measureScale(): Promise<ScaleResults> {
 
 /** With what was recorded before of what this run has left out. */
 function merged(results: ScaleResults): ScaleResults {
-  return { ...results, groups: inOrderOf(SWEEPS, { ...recorded()?.groups, ...results.groups }) }
+  const before = recorded() ?? results
+  const isSameMachine = before.machine.processor === results.machine.processor
+  const kept = Object.entries(before.groups).map(
+    ([id, group]) => [id, isSameMachine ? group : { machine: before.machine, ...group }] as const,
+  )
+  return {
+    ...results,
+    groups: inOrderOf(SWEEPS, { ...Object.fromEntries(kept), ...results.groups }),
+  }
 }
 
 async function main(): Promise<void> {

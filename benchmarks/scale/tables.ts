@@ -50,6 +50,17 @@ export function renderScaleText(results: ScaleResults, width: number): string {
     .join('\n\n')
 }
 
+/** Names the machine, and any other on which a sweep was measured. */
+function origins(results: ScaleResults): string {
+  const others = SWEEPS.flatMap(({ id, title }) => {
+    const machine = results.groups[id]?.machine
+    return machine === undefined
+      ? []
+      : [`"${title}" is from another machine (${machine.processor}).`]
+  })
+  return [origin(results), ...others].join('\n')
+}
+
 /** A page between whose marks are the plot and the table of each sweep. @param results undefined before the first recording */
 export function renderScalePage(page: string, results: ScaleResults | undefined): Promise<string> {
   const shown = SWEEPS.map((sweep): [string, string] => {
@@ -59,7 +70,7 @@ export function renderScalePage(page: string, results: ScaleResults | undefined)
   })
   const sections = {
     ...Object.fromEntries(shown),
-    origin: results ? origin(results) : HOW,
+    origin: results ? origins(results) : HOW,
   }
   return fillPage(page, MARK, sections)
 }
