@@ -129,7 +129,9 @@ async function appendBatches(topic: string): Promise<void> {
 
 async function writeEverything(): Promise<void> {
   for (const topic of TOPICS) {
-    await cluster.createTopic(topic, [[1]], { 'internal.segment.bytes': '1500' })
+    // Room for the largest batch, and not for all.
+    const segmentBytes = topic === 'none' || topic === 'transactions' ? '1500' : '600'
+    await cluster.createTopic(topic, [[1]], { 'internal.segment.bytes': segmentBytes })
     await send(topic, [SECRET, 'a', 'b'])
     await appendBatches(topic)
     await send(topic, ['c', SECRET, 'd'], { outcome: 'ABORT' })
