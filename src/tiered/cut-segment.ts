@@ -1,3 +1,4 @@
+import { countWhile } from '../collections/count-while.ts'
 import { CorruptObjectError } from '../errors.ts'
 import {
   ABORTED_TXN_BYTES,
@@ -76,15 +77,4 @@ function abortsBelow(index: Bytes, endOffset: bigint): Bytes {
     (n) => markerOf(n) < endOffset,
   )
   return headOf(index, count * ABORTED_TXN_BYTES)
-}
-
-/** How many of the numbers from 0 to `length` - 1 are kept, by binary search: those that are kept come first. */
-function countWhile(length: number, isKept: (n: number) => boolean): number {
-  let low = 0
-  for (let high = length; low < high;) {
-    const middle = (low + high) >>> 1
-    if (isKept(middle)) low = middle + 1
-    else high = middle
-  }
-  return low
 }
