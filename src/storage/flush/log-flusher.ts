@@ -43,7 +43,7 @@ export interface BackgroundSyncOptions {
   readonly newTopicId?: string | undefined
 }
 
-/** What a backlog needs of its log. */
+/** What a flusher needs of its log. */
 interface Owner {
   readonly local: LocalLog
   readonly leaderEpochs: LeaderEpochs

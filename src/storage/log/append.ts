@@ -54,16 +54,16 @@ function rolls({ local }: LogState, { bytes, maxTimestamp, lastOffset }: AppendP
 /** {@link append}, with a promise if a flush is due. A duplicate waits, too: its original may not be durable yet. */
 function appendAndFlush(
   state: LogState,
-  backlog: LogFlusher,
+  flusher: LogFlusher,
   plan: AppendPlan | undefined,
 ): AppendInfo | Promise<AppendInfo> {
   const info = append(state, plan, true)
-  return state.isFlushDue ? afterFlush(backlog, info) : info
+  return state.isFlushDue ? afterFlush(flusher, info) : info
 }
 
-async function afterFlush(backlog: LogFlusher, info: AppendInfo): Promise<AppendInfo> {
+async function afterFlush(flusher: LogFlusher, info: AppendInfo): Promise<AppendInfo> {
   // Thousands may share it.
-  await backlog.flush().finally(ownTurn)
+  await flusher.flush().finally(ownTurn)
   return info
 }
 
@@ -82,13 +82,13 @@ export function appendAsLeaderAsync(
   plan: AppendPlan | undefined,
   how: AsyncAppend,
 ): AppendInfo | Promise<AppendInfo> {
-  const { backlog, local } = state
-  if (backlog === undefined || plan === undefined) return append(state, plan)
+  const { flusher, local } = state
+  if (flusher === undefined || plan === undefined) return append(state, plan)
   const writesAhead =
     how.planAgain === undefined &&
     local.activeSegment.file.writer?.takes(plan.bytes.length) === true
-  if (!writesAhead && !hasToWait(state, plan)) return appendAndFlush(state, backlog, plan)
-  return appendInLine(state, backlog, how.planAgain ?? mover(state, plan), writesAhead, how)
+  if (!writesAhead && !hasToWait(state, plan)) return appendAndFlush(state, flusher, plan)
+  return appendInLine(state, flusher, how.planAgain ?? mover(state, plan), writesAhead, how)
 }
 
 /** A function of its own, so that no other closure keeps the plan. */
@@ -100,7 +100,7 @@ function mover(state: LogState, plan: AppendPlan): () => AppendPlan {
 /** {@link appendAndFlush} after those that wait already, and after other threads have done what waits for the disk. */
 async function appendInLine(
   state: LogState,
-  backlog: LogFlusher,
+  flusher: LogFlusher,
   planAtEnd: () => AppendPlan | undefined,
   writesAhead: boolean,
   { leaderEpoch, beforeAppend }: AsyncAppend,
@@ -112,7 +112,7 @@ async function appendInLine(
   }
   // In an object, so that the line does not wait for the flush: those behind share it.
   const carryOut = (plan: AppendPlan | undefined): Appended => ({
-    info: appendAndFlush(state, backlog, plan),
+    info: appendAndFlush(state, flusher, plan),
   })
   const attempt = (mayRoll: boolean): Appended | Promise<Appended> | undefined => {
     const plan = planNow()
@@ -131,11 +131,11 @@ async function appendInLine(
   }
   const { info } = await state.waitingAppends.enqueue(async () => {
     beforeAppend?.()
-    if (leaderEpoch > (state.leaderEpochs.latestEpoch ?? -1)) await backlog.beginEpoch(leaderEpoch)
+    if (leaderEpoch > (state.leaderEpochs.latestEpoch ?? -1)) await flusher.beginEpoch(leaderEpoch)
     for (let isPrepared = false; ; isPrepared = true) {
       const appended = attempt(isPrepared)
       if (appended !== undefined) return appended
-      await prepareRoll(state, backlog)
+      await prepareRoll(state, flusher)
     }
   })
   return info
@@ -154,7 +154,7 @@ interface Appended {
 function writeAhead(state: LogState, plan: AppendPlan): Promise<void> | undefined {
   if (changesEpochs(state, plan.batches)) return undefined
   if ('duplicate' in checkProducers(state.producerState, plan.batches, plan)) return undefined
-  state.backlog?.settleTopicId()
+  state.flusher?.settleTopicId()
   const { file, size } = state.local.activeSegment
   return file.writeAhead?.(plan.bytes, size)
 }
@@ -189,15 +189,15 @@ export function prepareAppend(
   state: LogState,
   { bytes, leaderEpoch = -1, timestamp, isWanted }: ExpectedAppend,
 ): Promise<void> | undefined {
-  const { backlog, local, leaderEpochs } = state
-  if (backlog === undefined || !state.isOpen) return undefined
+  const { flusher, local, leaderEpochs } = state
+  if (flusher === undefined || !state.isOpen) return undefined
   const isNewEpoch = (): boolean => leaderEpoch > (leaderEpochs.latestEpoch ?? -1)
   // A flushed segment that is made ready for a roll takes no more records, and this append may fit.
   const isFlushed = (): boolean => local.recoveryPoint >= state.logEndOffset
   const mayRoll = (): boolean =>
     (!isFlushed() ||
       state.producerState.needsPreparation ||
-      backlog.checkpoint?.isTooHigh() === true) &&
+      flusher.checkpoint?.isTooHigh() === true) &&
     shouldRoll(local, {
       appendBytes: bytes,
       maxTimestamp: timestamp ?? state.context.now(),
@@ -207,21 +207,21 @@ export function prepareAppend(
   const prepare = async (): Promise<void> => {
     if (!isWanted()) return
     state.ensureWritable()
-    if (isNewEpoch()) await backlog.beginEpoch(leaderEpoch)
-    if (mayRoll()) await (isFlushed() ? prepareFlushedRoll(state) : prepareRoll(state, backlog))
+    if (isNewEpoch()) await flusher.beginEpoch(leaderEpoch)
+    if (mayRoll()) await (isFlushed() ? prepareFlushedRoll(state) : prepareRoll(state, flusher))
   }
   // The append meets the same failure, and reports it.
   return state.waitingAppends.enqueue(prepare).catch(() => undefined)
 }
 
 /** Does what takes long of a roll. For who has its turn in `waitingAppends`. */
-export async function prepareRoll(state: LogState, backlog: LogFlusher): Promise<void> {
+export async function prepareRoll(state: LogState, flusher: LogFlusher): Promise<void> {
   await prepareFlushedRoll(state)
-  await backlog.prepareRoll()
+  await flusher.prepareRoll()
 }
 
-async function prepareFlushedRoll({ producerState, backlog }: LogState): Promise<void> {
-  if (backlog?.checkpoint?.isTooHigh() === true) await backlog.checkpoint.lowerAside()
+async function prepareFlushedRoll({ producerState, flusher }: LogState): Promise<void> {
+  if (flusher?.checkpoint?.isTooHigh() === true) await flusher.checkpoint.lowerAside()
   if (producerState.needsPreparation) await ownTurn()
   const steps = producerState.prepareSnapshot()
   while (steps.next().done !== true) await ownTurn()
@@ -318,7 +318,7 @@ class GatheredAppends {
       this.write()
       takeBack(state)
     }
-    state.backlog?.settleTopicId()
+    state.flusher?.settleTopicId()
     assignEpochs(state, batches)
     if (bytes.length > segmentBytes) {
       throw new RecordListTooLargeError(

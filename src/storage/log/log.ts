@@ -418,14 +418,14 @@ export class Log {
 
   /** {@link flush}, in other threads with `LogOptions.backgroundSync`. */
   *flushInSteps(): Steps<void> {
-    const { backlog, isAsClosed } = this.#state
-    if (backlog === undefined || isAsClosed) this.flush()
-    else yield* awaitInSteps(backlog.flush())
+    const { flusher, isAsClosed } = this.#state
+    if (flusher === undefined || isAsClosed) this.flush()
+    else yield* awaitInSteps(flusher.flush())
   }
 
   /** Resolves when what waits for other threads now has ended, and never rejects; undefined if nothing does. */
   get pending(): Promise<void> | undefined {
-    return this.#state.waitingAppends.drained ?? this.#state.backlog?.done
+    return this.#state.waitingAppends.drained ?? this.#state.flusher?.done
   }
 
   /** Resolves when the thread that writes for {@link appendAsLeaderAsync} has room again; undefined if it has. All logs of a root share it. */
@@ -584,7 +584,7 @@ export class Log {
   /** {@link deleteOldSegments}; with `LogOptions.backgroundSync` other threads wait for the disk. */
   *deleteOldSegmentsInSteps(most: number): Steps<number> {
     yield* prepareDeletion(this.#state, this)
-    return deleteOldSegments(this.#state, this, most, this.#state.backlog === undefined)
+    return deleteOldSegments(this.#state, this, most, this.#state.flusher === undefined)
   }
 
   /**
@@ -617,16 +617,16 @@ export class Log {
     const { producerState, logStartOffset, highWatermark } = state
     const { context, local } = state
     const now = context.now()
-    const backlog = params.codecs === undefined ? undefined : state.backlog
+    const flusher = params.codecs === undefined ? undefined : state.flusher
     state.ensureWritable()
-    if (backlog === undefined) state.writing(() => state.backlog?.settle())
+    if (flusher === undefined) state.writing(() => state.flusher?.settle())
     const all = { ...params, highWatermark, now }
     const cleaner = new Cleaner(
       local,
       producerState,
       params.durableStartOffset ?? logStartOffset,
       all,
-      backlog,
+      flusher,
     )
     const steps = cleaner.run()
     state.beginCleaning(steps)

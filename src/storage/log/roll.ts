@@ -20,26 +20,26 @@ export function shouldRoll(local: LocalLog, append: ComingAppend): boolean {
 /** Begins a new segment; see `Log.roll`. */
 export function roll(state: LogState, expectedNextOffset: bigint): void {
   state.ensureWritable()
-  const { local, backlog } = state
+  const { local, flusher } = state
   const base = local.rollBase(expectedNextOffset)
   state.writing(() => {
-    backlog?.settle() // the name of a segment is durable before there is one after it
-    backlog?.checkpoint?.lower()
-    local.roll(base, backlog !== undefined)
+    flusher?.settle() // the name of a segment is durable before there is one after it
+    flusher?.checkpoint?.lower()
+    local.roll(base, flusher !== undefined)
     state.producerState.updateMapEndOffset(base)
-    const snapshot = state.producerState.takeSnapshot({ sync: backlog === undefined })
+    const snapshot = state.producerState.takeSnapshot({ sync: flusher === undefined })
     state.keepHighWatermarkAtEnd()
-    if (backlog === undefined) local.flushUpTo(base)
-    else backlog.segmentAdded(base, snapshot)
+    if (flusher === undefined) local.flushUpTo(base)
+    else flusher.segmentAdded(base, snapshot)
   })
 }
 
 /** See `Log.rollInSteps`. */
 export function* rollInSteps(state: LogState): Steps<void> {
   state.ensureWritable()
-  if (state.backlog !== undefined) yield* awaitInSteps(state.backlog.prepareRoll())
+  if (state.flusher !== undefined) yield* awaitInSteps(state.flusher.prepareRoll())
   if (state.local.activeSegment.size > 0) roll(state, 0n)
-  yield state.backlog?.done
+  yield state.flusher?.done
 }
 
 /** fsync of what lies above the recovery point; see `Log.flush`. */
@@ -49,7 +49,7 @@ export function flush(state: LogState, includeEmptyActive = false): void {
   // After a failed sync the next one may succeed, though the data never arrived: the log must be opened again.
   state.writing(() => {
     const { isFlushDue } = state
-    state.backlog?.settle()
+    state.flusher?.settle()
     state.local.flushUpTo(state.logEndOffset, includeEmptyActive)
     if (isFlushDue) state.advanceHighWatermark()
   })

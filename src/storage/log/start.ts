@@ -24,9 +24,9 @@ export function incrementLogStartOffset(state: LogState, offset: bigint): boolea
   }
   if (offset <= state.logStartOffset) return false
   state.logStartOffset = offset
-  if (state.backlog?.isSettled !== false) state.local.raiseRecoveryPoint(offset)
-  state.leaderEpochs.truncateFromStart(offset, state.backlog !== undefined)
-  state.backlog?.writeEpochs()
+  if (state.flusher?.isSettled !== false) state.local.raiseRecoveryPoint(offset)
+  state.leaderEpochs.truncateFromStart(offset, state.flusher !== undefined)
+  state.flusher?.writeEpochs()
   state.producerState.onLogStartOffsetIncremented(offset)
   return true
 }
@@ -64,8 +64,8 @@ export function deleteBelowStart(state: LogState, most: number): number {
 
 /** Lets other threads wait for the disk where {@link deleteOldSegments} would: for its own roll, and for an earlier one. */
 export function* prepareDeletion(state: LogState, log: RetainedLog): Steps<void> {
-  const { backlog, local } = state
-  if (backlog === undefined) return
+  const { flusher, local } = state
+  if (flusher === undefined) return
   const { delete: deletes, retentionMs } = state.config
   if (state.isOpen && deletes && retentionMs >= 0n && log.sizeInBytes > 0)
     yield* learnTimestamps(log.segments, state.context.now() - retentionMs)
@@ -83,12 +83,12 @@ export function* prepareDeletion(state: LogState, log: RetainedLog): Steps<void>
     state.ensureWritable()
     // In the line of the appends, each of which would spoil the prepared snapshot.
     const rolling = state.waitingAppends.enqueue(async () => {
-      await prepareRoll(state, backlog)
+      await prepareRoll(state, flusher)
       if (deletableCount() === local.segments.count) roll(state, 0n)
     })
     yield* awaitInSteps(rolling)
   }
-  yield backlog.done
+  yield flusher.done
 }
 
 /** @param most the rest lies below the log start afterwards, and goes with the next call */
@@ -107,7 +107,7 @@ function deletePrefix(state: LogState, candidates: readonly LogSegment[], most: 
     const lastDoomed = doomed.at(-1)
     if (lastDoomed === undefined) return
     const survivor = segments.higher(lastDoomed.baseOffset)
-    state.backlog?.settle(survivor?.baseOffset) // its name and snapshot are all that stays of the others
+    state.flusher?.settle(survivor?.baseOffset) // its name and snapshot are all that stays of the others
     if (survivor !== undefined) incrementLogStartOffset(state, survivor.baseOffset)
     const first = doomed.slice(0, most)
     deleteSegments(segments, first)

@@ -29,7 +29,7 @@ export class LogState {
   readonly local: LocalLog
   readonly leaderEpochs: LeaderEpochs
   /** Undefined if every call waits for the disk itself. */
-  readonly backlog: LogFlusher | undefined
+  readonly flusher: LogFlusher | undefined
   /** Appends of clients that wait for the disk, or behind one that does. */
   readonly waitingAppends = new SerialQueue()
   /** Up to where `flush.messages` has asked for a flush in another thread. */
@@ -58,7 +58,7 @@ export class LogState {
     this.leaderEpochs = opened.leaderEpochs
     this.#producerState = opened.producerState
     this.#producerStateIsLoaded = opened.producerStateIsLoaded
-    this.backlog = options.backgroundSync && new LogFlusher(this, options.backgroundSync)
+    this.flusher = options.backgroundSync && new LogFlusher(this, options.backgroundSync)
     this.#lock = opened.lock
     this.#isAsClosed = opened.isAsClosed
     this.#logStartOffset = logStartOffset
@@ -141,9 +141,9 @@ export class LogState {
 
   /** Makes the producer state what the log holds up to `lastOffset` (excluded). */
   rebuildProducerState(lastOffset: bigint, hadNoProducers?: boolean): void {
-    const { backlog } = this
+    const { flusher } = this
     const syncLater =
-      backlog && ((path: string) => backlog.segmentAdded(this.local.activeSegment.baseOffset, path))
+      flusher && ((path: string) => flusher.segmentAdded(this.local.activeSegment.baseOffset, path))
     runToCompletion(this.#rebuilding(lastOffset, { hadNoProducers, syncLater }))
   }
 
@@ -336,8 +336,8 @@ export class LogState {
     if (this.#status === 'closed') return
     this.#status = 'failed' // until everything below has been done
     const syncs = sync && !this.#isAsClosed
-    if (syncs) this.backlog?.settle()
-    this.backlog?.settleTopicId()
+    if (syncs) this.flusher?.settle()
+    this.flusher?.settleTopicId()
     this.leaderEpochs.catchUp()
     if (flush && syncs) local.openUnflushedIndexes()
     local.close({ sync: syncs })

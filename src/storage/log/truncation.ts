@@ -91,12 +91,12 @@ function takePreparation(state: LogState, offset: bigint): Preparation | undefin
 
 /** A truncation may read a whole segment for its largest timestamp, and again for its producers. This does it before, in steps. */
 function* prepareTruncation(state: LogState, known: Known, isWanted: () => boolean): Steps<void> {
-  const { local, backlog } = state
+  const { local, flusher } = state
   const segment = local.segments.floor(known.offset)
-  // A cut syncs what stays of its file, and what the backlog has left. A failure ends the log.
+  // A cut syncs what stays of its file, and what the flusher has left. A failure ends the log.
   const isInside = segment !== undefined && segment.baseOffset < known.offset
-  if (backlog !== undefined)
-    yield isInside ? backlog.syncFile(segment.file).catch(() => undefined) : backlog.done
+  if (flusher !== undefined)
+    yield isInside ? flusher.syncFile(segment.file).catch(() => undefined) : flusher.done
   // Retention and compaction change the segments meanwhile.
   for (let i = 0; i < ATTEMPTS && isWanted(); i++) {
     state.endCleaning()
@@ -228,7 +228,7 @@ export function truncateFullyAndStartAt(
 
 /** What other threads sync does not count after a truncation, so it is done here. */
 function settle(state: LogState): void {
-  state.backlog?.settle()
+  state.flusher?.settle()
   if (state.isFlushDue) flush(state)
   state.flushDueAt = undefined
 }

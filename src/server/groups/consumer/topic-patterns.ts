@@ -21,7 +21,7 @@ const LIMIT_MS = 5000
 /** Most need less than a hundredth of it. What takes longer goes on in another thread, where nobody in earnest waits. */
 const QUICK_MS = 100
 /** Added for each topic. A usual expression needs a third of it. */
-const QUICK_MS_A_TOPIC = 0.005
+const QUICK_MS_PER_TOPIC = 0.005
 /** Of a group's new expression. They are keys of maps; see `long-names.ts`. */
 const MAX_LENGTH = 16_000
 /** More are refused: each may take its whole time. */
@@ -68,7 +68,7 @@ export class TopicPatterns {
     const thread = isPlain ? this.#plain : this.#quick
     // Plain checks take no place: a connection waits for one at a time.
     const needsPlace = !isPlain || topics.length > 0
-    const limits = { limitMs: this.#limitMs, workMs: QUICK_MS + topics.length * QUICK_MS_A_TOPIC }
+    const limits = { limitMs: this.#limitMs, workMs: QUICK_MS + topics.length * QUICK_MS_PER_TOPIC }
     const answer = await thread.ask(question, limits, needsPlace)
     if (typeof answer !== 'string') return answer
     const late = await this.#slow.ask(question, { limitMs: this.#limitMs })
