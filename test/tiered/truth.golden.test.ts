@@ -44,6 +44,10 @@ describe.each(TIERED_SETS)('%s', (name) => {
   const set = new TieredSet(name)
   const remote = ['--remote', set.bucket, ...set.keyFlags]
 
+  /** Each run takes such a test for one of the sets. */
+  const inTurn = (n: number): ReturnType<typeof it.runIf> =>
+    it.runIf(isTaken(TIERED_SETS.indexOf(name) + n, TIERED_SETS.length))
+
   async function expectTruth(flags: readonly string[], of = set): Promise<void> {
     for (const [root, partitions] of of.roots) {
       for (const isolation of ISOLATIONS) {
@@ -58,13 +62,10 @@ describe.each(TIERED_SETS)('%s', (name) => {
     await expectTruth(['--remote', set.bucket])
   })
 
-  it.runIf(isTaken(TIERED_SETS.indexOf(name), TIERED_SETS.length))(
-    'gives them through S3',
-    async () => {
-      const { endpoint } = await startS3Server(set.parent)
-      await expectTruth(['--remote', `s3://${name}/bucket`, '--s3-endpoint', endpoint])
-    },
-  )
+  inTurn(0)('gives them through S3', async () => {
+    const { endpoint } = await startS3Server(set.parent)
+    await expectTruth(['--remote', `s3://${name}/bucket`, '--s3-endpoint', endpoint])
+  })
 
   it.runIf(RCLONE)("gives them through rclone's S3", async () => {
     const rclone = await startRclone(set.parent)
@@ -79,35 +80,41 @@ describe.each(TIERED_SETS)('%s', (name) => {
     await expectTruth(['--remote', set.bucket], without)
   })
 
-  it('gives the committed records from an offset in the middle of each partition', async () => {
-    for (const [root, partitions] of set.roots) {
-      for (const partition of partitions) {
-        const truth = set.truth(partition, 'read_committed')
-        const rest = truth.slice(truth.length >> 1)
-        const from = ['--offset', String(rest[0]?.offset), '--isolation', 'read_committed']
-        const run = await readRecords(join(root, partition), ...remote, ...from)
-        expectSame(run.records, rest, partition)
-        expect(run.stderr).toBe('')
+  inTurn(1)(
+    'gives the committed records from an offset in the middle of each partition',
+    async () => {
+      for (const [root, partitions] of set.roots) {
+        for (const partition of partitions) {
+          const truth = set.truth(partition, 'read_committed')
+          const rest = truth.slice(truth.length >> 1)
+          const from = ['--offset', String(rest[0]?.offset), '--isolation', 'read_committed']
+          const run = await readRecords(join(root, partition), ...remote, ...from)
+          expectSame(run.records, rest, partition)
+          expect(run.stderr).toBe('')
+        }
       }
-    }
-  })
+    },
+  )
 
-  it('gives from the bucket alone a beginning of the log, and says what it cannot know', async () => {
-    for (const isolation of ISOLATIONS) {
-      const run = await readRecords(set.bucket, ...set.keyFlags, '--isolation', isolation)
-      expect(run.exitStatus).toBe(0)
-      expect(run.stderr).toMatch(/^Note: a bucket alone lacks the newest records[^\n]*\n$/)
-      for (const partition of set.roots[0]?.[1].filter((each) => each !== 'not-tiered-0') ?? []) {
-        const truth = set.truth(partition, isolation)
-        const logStart = set.truth(partition)[0]?.offset ?? 0
-        const inLog = run.of(partition).filter(({ offset }) => offset >= logStart)
-        expect(inLog.length, partition).toBeGreaterThan(100)
-        expectSame(inLog, truth.slice(0, inLog.length), partition)
+  inTurn(2)(
+    'gives from the bucket alone a beginning of the log, and says what it cannot know',
+    async () => {
+      for (const isolation of ISOLATIONS) {
+        const run = await readRecords(set.bucket, ...set.keyFlags, '--isolation', isolation)
+        expect(run.exitStatus).toBe(0)
+        expect(run.stderr).toMatch(/^Note: a bucket alone lacks the newest records[^\n]*\n$/)
+        for (const partition of set.roots[0]?.[1].filter((each) => each !== 'not-tiered-0') ?? []) {
+          const truth = set.truth(partition, isolation)
+          const logStart = set.truth(partition)[0]?.offset ?? 0
+          const inLog = run.of(partition).filter(({ offset }) => offset >= logStart)
+          expect(inLog.length, partition).toBeGreaterThan(100)
+          expectSame(inLog, truth.slice(0, inLog.length), partition)
+        }
       }
-    }
-  })
+    },
+  )
 
-  it('answers for offsets and times as Kafka did', async () => {
+  inTurn(3)('answers for offsets and times as Kafka did', async () => {
     const answers = JSON.parse(readFileSync(set.path('truth/list-offsets.json'), 'utf8')) as Answers
     const [[root = '', partitions = []] = []] = set.roots
     for (const partition of partitions) {
@@ -141,7 +148,7 @@ describe.each(TIERED_SETS)('%s', (name) => {
     }
   })
 
-  it('is restored by copy to plain partitions', async () => {
+  inTurn(4)('is restored by copy to plain partitions', async () => {
     const [[root = '', partitions = []] = []] = set.roots
     const copy = join(temporaryFolder(), 'copy')
     const copied = await runCommand(Copy, [

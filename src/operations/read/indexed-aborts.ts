@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { countWhile } from '../../collections/count-while.ts'
 import { CorruptSnapshotError } from '../../errors.ts'
 import type { Batch } from '../../records/batch.ts'
 import {
@@ -45,13 +46,8 @@ export class IndexedAborts {
     if (this.#from === undefined || baseOffset < this.#from) this.#startAt(baseOffset)
     while (baseOffset >= this.#decidedTo) this.#readNext()
     const txns = this.#aborted.get(producerId) ?? []
-    let low = 0
-    for (let high = txns.length; low < high;) {
-      const middle = (low + high) >>> 1
-      if ((txns[middle]?.lastOffset ?? 0n) < baseOffset) low = middle + 1
-      else high = middle
-    }
-    return (txns[low]?.firstOffset ?? this.endOffset) <= baseOffset
+    const ended = countWhile(txns.length, (n) => (txns[n]?.lastOffset ?? 0n) < baseOffset)
+    return (txns[ended]?.firstOffset ?? this.endOffset) <= baseOffset
   }
 
   #startAt(offset: bigint): void {
