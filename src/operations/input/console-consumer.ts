@@ -17,6 +17,8 @@ const LABELS =
 const TIME = /^\w+Time:(-?\d+)/
 /** The tool's last line, which goes to stderr and is often saved with the rest. */
 const SUMMARY = /^Processed a total of \d+ messages\r?\n?$/
+/** Of the labels and of that line. */
+const FIRST_LETTERS = [...Buffer.from('CLNPODE')]
 /** All labels of a record have fewer bytes. */
 const LABELS_BYTES = 200
 /** So much of the input shows which fields the records have. */
@@ -101,6 +103,7 @@ function* recordTexts(bytes: Buffer): Generator<string, void, void> {
   let start = 0
   for (let end = 0; end < bytes.length;) {
     end = bytes.indexOf(LINE_FEED, end) + 1 || bytes.length
+    if (end < bytes.length && !FIRST_LETTERS.includes(bytes[end] ?? 0)) continue
     const next = bytes.toString('latin1', end, end + LABELS_BYTES)
     if (end < bytes.length && !LABELS.test(next) && !SUMMARY.test(next)) continue
     yield bytes.toString('latin1', start, end)

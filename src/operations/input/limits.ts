@@ -2,8 +2,9 @@
 
 const MIB = 1024 * 1024
 
-/** Of a line, a row of CSV or a JSON object. Rows stay bytes, so they take nothing of the heap. */
-export const MAX_ROW_BYTES = 256 * MIB
+export const MAX_LINE_BYTES = 256 * MIB
+/** Of a row of CSV or a JSON object, which take longer to scan. It is more than a broker accepts in a request, 100 MiB by default. */
+export const MAX_ROW_BYTES = 128 * MIB
 export const MAX_COLUMNS = 100_000
 /** Of all names of a table's columns together, which become strings. */
 export const MAX_NAMES_BYTES = 16 * MIB

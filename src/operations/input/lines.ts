@@ -3,6 +3,7 @@ import { byteOrderMarkOf, utf16WithoutMark } from '../../text/charset.ts'
 import type { Encodings } from '../read/record-json.ts'
 import { isConsoleOutput } from './console-consumer.ts'
 import { decodeBytes } from './encoding.ts'
+import { MAX_LINE_BYTES } from './limits.ts'
 import { atLine, NO_HEADERS, type ParsedRecord } from './record.ts'
 import { CARRIAGE_RETURN, LINE_FEED, type TextReader } from './text-reader.ts'
 import { Views } from './views.ts'
@@ -20,6 +21,7 @@ export interface LineOptions {
 export class LineReader implements TextReader {
   position = 0
   line = 1
+  readonly maxRowBytes = MAX_LINE_BYTES
   readonly #options: LineOptions
   #hasKeys = false
   #isCarriageReturnNoted = false

@@ -22,6 +22,8 @@ export interface TextReader {
   readonly position: number
   /** The line at {@link position}, from 1. */
   readonly line: number
+  /** {@link MAX_ROW_BYTES} by default. */
+  readonly maxRowBytes?: number
   /** What to say of a row that is too long. */
   readonly longRowHint?: string
 }
@@ -42,6 +44,7 @@ export async function* asUtf8(
 
 /** Gives a reader the chunks of a text, in one buffer that is used again. Throws InvalidLineError for a row above the limit. */
 export async function* recordsIn(chunks: AsyncIterable<Buffer>, reader: TextReader): RecordGroups {
+  const { maxRowBytes = MAX_ROW_BYTES } = reader
   let buffer: Buffer = Buffer.alloc(0)
   let length = 0
   /** The bytes at the start of the buffer that the reader has left. */
@@ -53,8 +56,8 @@ export async function* recordsIn(chunks: AsyncIterable<Buffer>, reader: TextRead
     length -= reader.position
     left = buffer.subarray(0, length)
     leftHasLines = left.includes(LINE_FEED)
-    if (length <= MAX_ROW_BYTES) return
-    const message = `it has more than ${inMebibytes(MAX_ROW_BYTES)}, the limit for a line or row`
+    if (length <= maxRowBytes) return
+    const message = `it has more than ${inMebibytes(maxRowBytes)}, the limit for a line or row`
     throw new InvalidLineError(reader.line, message, undefined, reader.longRowHint)
   }
   try {
@@ -62,10 +65,10 @@ export async function* recordsIn(chunks: AsyncIterable<Buffer>, reader: TextRead
       const needed = length + chunk.length
       if (needed > buffer.length) buffer = grownBuffer(buffer, length, needed)
       length += chunk.copy(buffer, length)
-      // A long row is parsed again only when it may have ended or has doubled, so that the time stays linear.
+      // A long row is parsed again only when it may have ended or has grown fourfold, so that the time stays linear.
       const mayHaveEnded = !leftHasLines && chunk.includes(LINE_FEED)
-      const isWorthIt = left.length <= SMALL_ROW_BYTES || length >= 2 * left.length || mayHaveEnded
-      if (isWorthIt || length > MAX_ROW_BYTES) yield* read(false)
+      const isWorthIt = left.length <= SMALL_ROW_BYTES || length >= 4 * left.length || mayHaveEnded
+      if (isWorthIt || length > maxRowBytes) yield* read(false)
     }
   } catch (error) {
     if (!(error instanceof CharsetError)) throw error

@@ -55,5 +55,5 @@ function hintFor(text: string): string {
     return `the order of day and month is in doubt; give ${forms}`
   if (/^\d[.,]\d+E\+\d+$/i.test(text))
     return 'a spreadsheet has rounded the number; format the column as text before you save it'
-  return `give ${forms}`
+  return /^\d{10}\.\d+$/.test(text) ? `it looks like seconds; give ${forms}` : `give ${forms}`
 }

@@ -1,5 +1,6 @@
 import { InvalidArgumentError } from '../../../errors.ts'
 import type { ColumnChoice } from '../columns.ts'
+import { inMebibytes, MAX_NAMES_BYTES } from '../limits.ts'
 import { InvalidLineError } from '../record.ts'
 import { CARRIAGE_RETURN, LINE_FEED } from '../text-reader.ts'
 import type { CsvSyntax } from './fields.ts'
@@ -80,6 +81,7 @@ export function dialectOf(
   const chosen = [options.columns?.key, options.columns?.value].flatMap(
     (name) => name?.toLowerCase() ?? [],
   )
+  const sample = bytes.subarray(0, start.position + MAX_NAMES_BYTES)
   const hasTitles = options.skipLines === undefined && options.hasHeader !== false
   const candidates = (given === undefined ? [...new Set([usual, ...DELIMITERS])] : [given]).map(
     (delimiter) => {
@@ -90,12 +92,18 @@ export function dialectOf(
         endsAtReturn,
         skipsBlanks: false,
       }
-      const { rows, needsMore } = sampleOf(bytes, start, syntax, isLast)
+      const { rows, needsMore } = sampleOf(sample, start, syntax, isLast && sample.length === bytes.length)
       const header = hasTitles ? findHeader(rows, chosen.length > 0 ? chosen : ['key', 'value']) : 0
       return { syntax, rows: rows.slice(header), titles: rows.slice(0, header), start, needsMore }
     },
   )
-  if (candidates.every(({ needsMore }) => needsMore)) return undefined
+  if (candidates.every(({ needsMore }) => needsMore)) {
+    if (sample.length === bytes.length) return undefined
+    if (candidates.every(({ rows }) => rows.length === 0)) {
+      const limit = inMebibytes(MAX_NAMES_BYTES)
+      throw new InvalidLineError(start.line, `it has more than ${limit}, the limit for the first row of a table`)
+    }
+  }
   const best = bestOf(candidates, options.onNote)
   if (best === undefined || given !== undefined || !hasBlanksAfterDelimiters(best)) return best
   options.onNote('the blanks after the delimiters are left out; --delimiter keeps them')

@@ -1,6 +1,5 @@
 import { InvalidArgumentError } from '../../../errors.ts'
 import { asBuffer } from '../encoding.ts'
-import { inMebibytes, MAX_NAMES_BYTES } from '../limits.ts'
 import { atLine, type ParsedRecord, quoted } from '../record.ts'
 import { type JsonMember, jsonMembersOf, RowBuffer } from '../row-buffer.ts'
 import type { CellKind, Row } from '../row.ts'
@@ -142,11 +141,6 @@ class CsvRows implements Row {
     const { hasHeader = true, names: given, onNote } = this.#options
     const [first, ...below] = this.#dialect.rows
     const { count } = this.fields
-    if (hasHeader && row.length > MAX_NAMES_BYTES) {
-      throw new InvalidArgumentError(
-        `the names of the columns have more than ${inMebibytes(MAX_NAMES_BYTES)}, which is the limit`,
-      )
-    }
     const names = hasHeader
       ? this.#names()
       : (given ?? Array.from({ length: count }, (_, column) => String(column + 1)))

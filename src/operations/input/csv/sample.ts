@@ -5,6 +5,7 @@ import { Views } from '../views.ts'
 import { CsvFields, type CsvSyntax, INCOMPLETE } from './fields.ts'
 
 const MAX_ROWS = 100
+const MAX_BLANK_ROWS = 10_000
 /** Of a wide table fewer rows are looked at, but at least so many. */
 const MIN_ROWS = 3
 const MAX_CELLS = 100_000
@@ -36,8 +37,9 @@ export function sampleOf(
   const rows: SampleRow[] = []
   let { position, line } = start
   let followsBlankLine = false
-  for (let cellCount = 0; position < bytes.length;) {
+  for (let cellCount = 0, blankRows = 0; position < bytes.length;) {
     if (rows.length >= (cellCount > MAX_CELLS ? MIN_ROWS : MAX_ROWS)) break
+    if (blankRows > MAX_BLANK_ROWS) return { rows, needsMore: false }
     let next: number
     try {
       next = fields.scan(views, position, isLast)
@@ -64,6 +66,7 @@ export function sampleOf(
       cellCount += all.length
     }
     followsBlankLine = extent === 0
+    if (followsBlankLine) blankRows++
     position = next
     line += fields.lines
   }
