@@ -1,5 +1,5 @@
 import { type ColumnType, typeOfValue, unifiedType } from '../decode/column-type.ts'
-import { partitionNameOf } from '../append/fields.ts'
+import { partitionNameOf } from './partition-name.ts'
 import { isDamage } from '../read/damage.ts'
 import { derivedSource, type RecordSource } from '../read/record-source.ts'
 import type { LogRecord } from '../../records/record.ts'

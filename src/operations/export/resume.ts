@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from '../../errors.ts'
-import { partitionNameOf } from '../append/fields.ts'
+import { partitionNameOf } from './partition-name.ts'
 import { csvHeader, type Delimiter } from './csv.ts'
 import type { ExportFile } from './file.ts'
 

@@ -1,5 +1,5 @@
 import { InvalidArgumentError } from '../../errors.ts'
-import { partitionNameOf } from '../append/fields.ts'
+import { partitionNameOf } from '../export/partition-name.ts'
 import type { Encoding, Encodings } from '../read/record-json.ts'
 import { type ColumnChoice, type Layout, layoutOf } from './columns.ts'
 import { asBuffer, decodeBytes } from './encoding.ts'

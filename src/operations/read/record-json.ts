@@ -38,7 +38,7 @@ export interface PartitionColumns {
   readonly partition: number | string | null
 }
 
-/** The columns from the name of a source. `append/fields.ts` has the reverse. */
+/** The columns from the name of a source. `export/partition-name.ts` has the reverse. */
 export function partitionColumnsOf(name: string): PartitionColumns {
   const { topic, partition } = parsePartitionFolder(name) ?? {}
   const isExact =
