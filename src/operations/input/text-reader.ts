@@ -50,7 +50,7 @@ export async function* recordsIn(chunks: AsyncIterable<Buffer>, reader: TextRead
   /** The bytes at the start of the buffer that the reader has left. */
   let left = buffer
   let leftHasLines = false
-  async function* read(isLast: boolean): RecordGroups {
+  function* read(isLast: boolean): Generator<ReturnType<TextReader['read']>, void, void> {
     yield reader.read(buffer.subarray(0, length), isLast)
     buffer.copyWithin(0, reader.position, length)
     length -= reader.position

@@ -1,6 +1,10 @@
 import { describe, expect, test } from 'vitest'
 import type { TextOptions } from '../../../src/operations/input/formats.ts'
-import { MAX_COLUMNS, MAX_NAMES_BYTES, MAX_ROW_BYTES } from '../../../src/operations/input/limits.ts'
+import {
+  MAX_COLUMNS,
+  MAX_NAMES_BYTES,
+  MAX_ROW_BYTES,
+} from '../../../src/operations/input/limits.ts'
 import { readText } from '../../support/input.ts'
 
 /** The records as `key=value`, and all notes in one text. */
@@ -186,9 +190,14 @@ test.each([
 })
 
 test('a first row and any other have a limit', async () => {
-  const long = (start: string, bytes: number): Buffer => Buffer.alloc(bytes + 100, 'x').fill(start, 0, start.length)
-  await expect(read(long('x', MAX_NAMES_BYTES), { csv: { delimiter: ',' } })).rejects.toThrow('line 1: it has more than 16 MiB')
-  await expect(read(long('value\n1\n2\n"', MAX_ROW_BYTES))).rejects.toThrow('line 4: it has more than 128 MiB')
+  const long = (start: string, bytes: number): Buffer =>
+    Buffer.alloc(bytes + 100, 'x').fill(start, 0, start.length)
+  await expect(read(long('x', MAX_NAMES_BYTES), { csv: { delimiter: ',' } })).rejects.toThrow(
+    'line 1: it has more than 16 MiB',
+  )
+  await expect(read(long('value\n1\n2\n"', MAX_ROW_BYTES))).rejects.toThrow(
+    'line 4: it has more than 128 MiB',
+  )
 })
 
 test('a byte that is not UTF-8 in a text that is names its line', async () => {

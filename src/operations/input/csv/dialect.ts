@@ -92,7 +92,12 @@ export function dialectOf(
         endsAtReturn,
         skipsBlanks: false,
       }
-      const { rows, needsMore } = sampleOf(sample, start, syntax, isLast && sample.length === bytes.length)
+      const { rows, needsMore } = sampleOf(
+        sample,
+        start,
+        syntax,
+        isLast && sample.length === bytes.length,
+      )
       const header = hasTitles ? findHeader(rows, chosen.length > 0 ? chosen : ['key', 'value']) : 0
       return { syntax, rows: rows.slice(header), titles: rows.slice(0, header), start, needsMore }
     },
@@ -101,7 +106,10 @@ export function dialectOf(
     if (sample.length === bytes.length) return undefined
     if (candidates.every(({ rows }) => rows.length === 0)) {
       const limit = inMebibytes(MAX_NAMES_BYTES)
-      throw new InvalidLineError(start.line, `it has more than ${limit}, the limit for the first row of a table`)
+      throw new InvalidLineError(
+        start.line,
+        `it has more than ${limit}, the limit for the first row of a table`,
+      )
     }
   }
   const best = bestOf(candidates, options.onNote)
