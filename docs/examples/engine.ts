@@ -1,12 +1,16 @@
 import { BatchBuilder, Log } from '../../src/index.ts'
 
-const log = Log.open('orders-0')
+// This refuses to open a damaged log if recovery would remove valid records.
+const writer = Log.open('orders-0', { acceptLoss: false })
 const builder = new BatchBuilder({ compressionType: 'zstd' })
-builder.append(BigInt(Date.now()), { key: Buffer.from('ada'), value: Buffer.from('first') })
+builder.append(BigInt(Date.now()), { value: Buffer.from('first') })
 const batch = builder.build()
-if (batch !== undefined) console.log(log.appendAsLeader(batch).firstOffset)
+if (batch !== undefined) console.log(writer.appendAsLeader(batch).firstOffset)
+writer.close()
 
-for (const stored of log.batches()) {
+// This takes no lock and changes nothing.
+const reader = Log.open('orders-0', { readOnly: true })
+for (const stored of reader.batches()) {
   for (const record of stored.records()) console.log(record.offset, record.value?.toString())
 }
-log.close()
+reader.close()

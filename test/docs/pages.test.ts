@@ -50,13 +50,14 @@ test.each([...PAGES, 'README.md', 'docs/library.md'])(
     const shell = [
       // .ci/run runs these.
       'npm ci && node bin/dev.js verify fixtures/broker-4.1.0\nnpm ci && npm test\n',
-      'npm install -g "./$(npm pack --silent)"\n',
+      'npm install --global "./$(npm pack --silent)"\n',
       // The same commands run on fixtures further down the page.
       'kafkats verify /data/orders-0              # what is wrong\nkafkats recover /data/orders-0 --dry-run   # what a broker would do about it\n',
     ]
     const examples = readdirSync(join(ROOT, 'docs/examples')).map((name) =>
       readFileSync(join(ROOT, 'docs/examples', name), 'utf8')
         .replace("'../../src/server/index.ts'", "'kafkats/server'")
+        .replace("'../../src/operations/index.ts'", "'kafkats/operations'")
         .replace("'../../src/index.ts'", "'kafkats'"),
     )
     for (const { language, text } of blocksOf(page)) {
@@ -82,6 +83,17 @@ test.each([
     status: 0,
   })
   expect(stdout).toBe(printed)
+})
+
+it('docs/examples/backup.ts checks a backup and reads from it', async () => {
+  const outfile = await bundledScript('docs/examples/backup.ts')
+  const cwd = exampleFolder('backup').folder
+  const { stdout, stderr, status } = spawnSync(process.execPath, [outfile], {
+    cwd,
+    encoding: 'utf8',
+  })
+  expect({ stderr, status }).toEqual({ stderr: '', status: 0 })
+  expect(stdout).toMatch(/^0n v1\n8n v38\n/)
 })
 
 it('the picture shows what the commands print now', async () => {
