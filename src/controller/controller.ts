@@ -37,6 +37,8 @@ export interface ControllerOptions
   readonly dir: string
   /** Has the defaults of topics, such as `num.partitions`, and the authorizer's configs. */
   readonly config: BrokerConfig
+  /** Resolves when the brokers have applied the metadata. The response to a forwarded request waits for it. */
+  readonly whenApplied?: (() => Promise<void> | undefined) | undefined
   /** Receives a line for each registration, fencing, election and change of an ISR. */
   readonly onLog?: ((text: string) => void) | undefined
 }
@@ -94,7 +96,7 @@ export class Controller implements Controls {
     const handlers: readonly ApiHandler[] = [
       ...admin,
       ...brokerApis(this),
-      envelopeHandler(handlersFor, this.#authorizer),
+      envelopeHandler(handlersFor, this.#authorizer, this.#options.whenApplied),
       apiVersionsHandler(
         () => handlers,
         () => services.metadata,

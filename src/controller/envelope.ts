@@ -23,6 +23,7 @@ import { CONTROLLER_ID } from './metadata-log.ts'
 export function envelopeHandler(
   handlersFor: (nodeId: number) => readonly ApiHandler[],
   authorizer: Authorizer | undefined,
+  beforeResponse?: () => Promise<void> | undefined,
 ): ApiHandler {
   return serveApi({
     api: APIS.Envelope,
@@ -37,6 +38,7 @@ export function envelopeHandler(
       const rights = authorizer?.rightsOf(userOf(requestPrincipal), addressOf(clientHostAddress))
       const inner = { api, apiVersion: header.requestApiVersion, rights: rights ?? ALL_RIGHTS }
       const answer = await handler.handle(reader, { ...context, ...inner }, header.correlationId)
+      await beforeResponse?.()
       return typeof answer === 'string'
         ? { errorCode: ERROR_CODES.INVALID_REQUEST, responseData: null }
         : { errorCode: ERROR_CODES.NONE, responseData: bytesOf(answer) }

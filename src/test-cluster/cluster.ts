@@ -23,6 +23,8 @@ const POLL_MS = 5
 const TIMEOUT_MS = 30_000
 /** How long `close()` lets the replicas of a kept directory catch up. */
 const CLOSING_MS = 2000
+/** How long the response to an admin request waits for the brokers. */
+const APPLYING_MS = 5000
 const INTER_BROKER_LISTENER = 'REPLICATION'
 
 /** A broker of a test cluster, whether it runs or not. */
@@ -97,6 +99,7 @@ export class TestCluster {
         ...{ config, sessionTimeoutMs: setup.sessionTimeoutMs, onTaskFailure: setup.onTaskFailure },
         dir: controllerDirectory(dir),
         isAlive: (id) => cluster !== undefined && cluster.#isAlive(id),
+        whenApplied: () => cluster && cluster.#whenApplied(),
         onLog: (text) => setup.onLog?.(text, 'info'),
       })
       cluster = new TestCluster(setup, dir, controller)
@@ -275,6 +278,8 @@ export class TestCluster {
     // The replicas may be compared afterwards. One that does not catch up in time stays as it is.
     if (isKept) await this.settled({ timeoutMs: CLOSING_MS }).catch(() => undefined)
     this.#isClosed = true
+    // The test may have closed an isolated broker itself, whose controlled shutdown needs the controller.
+    for (const { id } of this.#nodes) this.#network.reconnect(id)
     await Promise.all(this.#nodes.map(({ operations }) => operations))
     const stops = this.#nodes.flatMap(({ broker }) => broker?.halt('clean') ?? [])
     await Promise.allSettled(stops)
@@ -318,6 +323,11 @@ export class TestCluster {
     })
     node.operations = done.catch(() => undefined)
     await done
+  }
+
+  /** Kafka responds to an admin request before the brokers know its outcome. A test that goes on at once would be flaky. */
+  #whenApplied(): Promise<void> {
+    return this.#until(() => undefined, APPLYING_MS).catch(() => undefined)
   }
 
   #untilFenced(id: number, isFenced: boolean): Promise<void> {

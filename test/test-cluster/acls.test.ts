@@ -72,7 +72,7 @@ test.each([
     'CLUSTER_AUTHORIZATION_FAILED',
   )
   await admin.createAcls({ acl: [WRITE_ORDERS, WRITE_ORDERS, CREATE_OWN] })
-  await expect.poll(produce).toBe('NONE')
+  expect(await produce()).toBe('NONE')
   const configEntries = [{ name: 'retention.ms', value: '1' }]
   const resources = [{ type: ConfigResourceTypes.TOPIC, name: 'orders', configEntries }]
   expect([
@@ -91,5 +91,5 @@ test.each([
   const again = await connectedTo(as('admin').admin())
   const { filterResponses } = await again.deleteAcls({ filters: [WRITE_ORDERS] })
   expect(filterResponses[0]?.matchingAcls).toHaveLength(1)
-  await expect.poll(produce).toBe('TOPIC_AUTHORIZATION_FAILED')
+  expect(await produce()).toBe('TOPIC_AUTHORIZATION_FAILED')
 })

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { TestCluster } from '../../src/server/index.ts'
-import { clusterOf, kafkaOf, senderOf, valuesAt } from '../support/kafka/test-cluster.ts'
+import { clusterOf, connectedTo, kafkaOf, senderOf, valuesAt } from '../support/kafka/test-cluster.ts'
 import { callJson, type JsonObject } from '../support/protocol/json-requests.ts'
 import { connected } from '../support/server/served.ts'
 
@@ -116,4 +116,14 @@ test('configs reach the brokers, and one of them allows an unclean election', as
   })
   await set(2, 'orders', 'unclean.leader.election.enable', 'true')
   expect(cluster.partition('orders', 0)).toMatchObject({ leader: 2, isr: [2] })
+})
+
+test('every broker knows a topic when its creation is confirmed', async () => {
+  const cluster = await clusterOf()
+  const admin = await connectedTo(kafkaOf(cluster, { retry: { retries: 0 } }).admin())
+  await admin.createTopics({ topics: [{ topic: 'orders', numPartitions: 3 }] })
+  for (const id of [1, 2, 3]) {
+    const led = cluster.broker(id).services.replicas.partition('orders', id - 1)
+    expect(led).toMatchObject({ leaderEpoch: 0 })
+  }
 })
