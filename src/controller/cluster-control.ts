@@ -70,6 +70,7 @@ export class ClusterControl {
     const known = this.#brokers.get(brokerId)
     if (request.clusterId !== this.#log.clusterId) return 'INCONSISTENT_CLUSTER_ID'
     if (known?.incarnationId === incarnationId) return known.brokerEpoch
+    // Kafka also lets a fenced broker wait until its session is over, which would only slow a test down.
     if (known?.fenced === false && !this.#hasExpired(brokerId)) {
       return 'DUPLICATE_BROKER_REGISTRATION'
     }

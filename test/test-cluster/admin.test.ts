@@ -1,6 +1,12 @@
 import { expect, test } from 'vitest'
 import type { TestCluster } from '../../src/server/index.ts'
-import { clusterOf, connectedTo, kafkaOf, senderOf, valuesAt } from '../support/kafka/test-cluster.ts'
+import {
+  clusterOf,
+  connectedTo,
+  kafkaOf,
+  senderOf,
+  valuesAt,
+} from '../support/kafka/test-cluster.ts'
 import { callJson, type JsonObject } from '../support/protocol/json-requests.ts'
 import { connected } from '../support/server/served.ts'
 

@@ -8,8 +8,12 @@ import { playHistories, RECORDED_HISTORIES } from '../../support/kafka/controlle
 import { embeddedController } from '../../support/kafka/embedded-controller.ts'
 
 test("Kafka's controller and ours have the same leader, epochs and ISR after each step", async () => {
-  // The histories fence their brokers themselves.
-  const settings = ['broker.session.timeout.ms=3600000', 'auto.leader.rebalance.enable=false']
+  // Kafka gives up a heartbeat after half an interval, which a busy machine must not reach.
+  const settings = [
+    'broker.session.timeout.ms=15000',
+    'broker.heartbeat.interval.ms=7000',
+    'auto.leader.rebalance.enable=false',
+  ]
   const kafka = await KafkaCluster.start(temporaryFolder(), { brokers: 0, settings })
   atEndOfTest(() => kafka.kill())
   const theirs = await playHistories(parseHostPort(kafka.controllers[0]?.address ?? ''))

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { randomUuid } from '../../../src/bytes/uuid.ts'
 import { MetadataObserver } from '../../../src/client/metadata-observer.ts'
@@ -58,20 +59,20 @@ export const HISTORIES: Readonly<Record<string, string>> = {
 }
 
 const TIMEOUT_MS = 30_000
+const RETRIED: readonly string[] = ['DUPLICATE_BROKER_REGISTRATION', 'REQUEST_TIMED_OUT']
 const FAR_OFFSET = 2n ** 40n
 
 /** Plays all histories against a controller. @returns for each step its outcome and the partition after it */
 export async function playHistories(address: Address): Promise<Record<string, string[]>> {
-  const played: Record<string, string[]> = {}
-  for (const [i, [name, steps]] of Object.entries(HISTORIES).entries()) {
+  const played = Object.entries(HISTORIES).map(async ([name, steps], i) => {
     const connection = await NodeConnection.open(address, {}, TIMEOUT_MS)
     try {
-      played[name] = await new History(address, connection, i).play(steps.split('; '))
+      return [name, await new History(address, connection, i).play(steps.split('; '))] as const
     } finally {
       await connection.close()
     }
-  }
-  return played
+  })
+  return Object.fromEntries(await Promise.all(played))
 }
 
 /** Stands in for the brokers of one history, which has a topic and node ids of its own. */
@@ -81,6 +82,8 @@ class History {
   readonly #topic: string
   readonly #firstId: number
   readonly #brokers = new Map<number, { readonly epoch: bigint; readonly directory: string }>()
+  /** The brokers whose heartbeats go on. */
+  readonly #running = new Set<string>()
   #clusterId = ''
   #topicId = ''
   #state: PartitionState | undefined
@@ -96,7 +99,7 @@ class History {
   async play(steps: readonly string[]): Promise<string[]> {
     await this.#read()
     for (const id of [1, 2, 3, 4])
-      for (const step of ['crash', 'unfence']) assert.equal(await this.#do(step, String(id)), 0)
+      for (const step of ['crash', 'unfence']) assert.equal(await this.#step(step, String(id)), 0)
     const assignments = [{ partitionIndex: 0, brokerIds: this.#ids('1,2,3') }]
     const topics = [
       { name: this.#topic, numPartitions: -1, replicationFactor: -1, assignments, configs: [] },
@@ -109,7 +112,7 @@ class History {
     const lines = [`create: ${await this.#read()}`]
     for (const step of steps) {
       const [verb = '', argument = ''] = step.split(' ')
-      lines.push(`${step}: ${errorName(await this.#do(verb, argument))}, ${await this.#read()}`)
+      lines.push(`${step}: ${errorName(await this.#step(verb, argument))}, ${await this.#read()}`)
     }
     return lines
   }
@@ -138,6 +141,18 @@ class History {
       `replicas ${list(state.replicas)} +${list(state.addingReplicas)} -${list(state.removingReplicas)}`,
       `ELR ${list(state.eligibleLeaderReplicas)} ${list(state.lastKnownElr)}`,
     ].join(', ')
+  }
+
+  /** Like a real broker, it repeats a registration until the session of the earlier one is over, and keeps the others' sessions. */
+  async #step(verb: string, argument: string): Promise<number> {
+    for (;;) {
+      for (const id of this.#running) await this.#do('unfence', id)
+      const errorCode = await this.#do(verb, argument)
+      if (verb === 'unfence') this.#running.add(argument)
+      if (['fence', 'shutdown', 'unregister'].includes(verb)) this.#running.delete(argument)
+      if (!RETRIED.includes(errorName(errorCode))) return errorCode
+      await sleep(200)
+    }
   }
 
   /** @returns the error code */
