@@ -4,7 +4,7 @@ import type { ApiHandler } from '../network/api-handler.ts'
 import { TRANSACTIONS_TOPIC } from '../transactions/log.ts'
 import type { BrokerServices } from '../services.ts'
 
-/** By api: the topic to which its coordinator appends. */
+/** The topic to which the coordinator appends, for each API that names one group or transactional id. */
 const TOPICS: ReadonlyMap<Api, string> = new Map<Api, string>([
   [APIS.ConsumerGroupHeartbeat, OFFSETS_TOPIC],
   [APIS.JoinGroup, OFFSETS_TOPIC],
@@ -18,7 +18,7 @@ const TOPICS: ReadonlyMap<Api, string> = new Map<Api, string>([
   [APIS.EndTxn, TRANSACTIONS_TOPIC],
   [APIS.InitProducerId, TRANSACTIONS_TOPIC],
 ])
-/** They may end a transaction. */
+/** These APIs may end a transaction. */
 const ENDING: ReadonlySet<Api> = new Set([APIS.EndTxn, APIS.InitProducerId])
 /** About what the records of a request take at most, for each of its bytes. */
 const RECORD_BYTES_PER_BYTE = 8

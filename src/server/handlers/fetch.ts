@@ -86,7 +86,7 @@ function* handleFetch(
   // 2. Authorize each partition, and find its log.
   let fetch = yield* resolveFetch(services, request, session, context)
 
-  // 3. Read. Records from a bucket are waited for, and fetches of a log that is slow to read take turns first.
+  // 3. Read. Wait for records that are in a bucket. If a log has been slow to read, queue behind its other fetches first.
   const remote = currentMounts() && (yield* readRemoteFetch(replicas, fetch))
   if (remote !== undefined)
     return yield* fetchResponse(services, { fetch, session, context }, remote)

@@ -60,7 +60,7 @@ import { writeTxnMarkersHandler } from './write-txn-markers.ts'
  * ApiVersions does not advertise them.
  *
  * @param authentication undefined on a listener without authentication
- * @param others take the place of those for the same apis
+ * @param others handlers that replace the broker's own for the same APIs; they cannot add an API
  */
 export function apiHandlers(
   services: BrokerServices,

@@ -25,7 +25,7 @@ const TOPIC_ID_VERSION = 13
 const ACKS_ALL = -1
 /** The longest time that the batches of one request may spend in the worker thread. */
 const MAX_WORKER_MS = 30_000
-/** While more partitions wait for replicas, those with a lagging follower reject acks=all. That leaves memory for the others. */
+/** While more than this many partitions wait for replicas, those with a lagging follower reject acks=all, to leave memory for the others. */
 const MANY_WAITING = 10_000
 
 const REPLICA_BEHIND: AppendResult = {
@@ -179,7 +179,7 @@ function* appendAll(
     if (part.result === undefined) firstWaiting ??= partition
   }
   if (firstWaiting !== undefined) {
-    // While the writer thread is full, further requests had better wait unread, where they cost nothing.
+    // While the writer thread is full, the lane is paused, so that further requests stay undecoded.
     const room = firstWaiting.log.roomToWrite
     if (room !== undefined) schedule.pauseLaneUntil(room)
     // A few slow logs must not keep other large requests from starting.

@@ -50,9 +50,9 @@ export type CoordinatorQuestion = (
 ) => Soon<ErrorName[]>
 
 /**
- * The question before a transactional batch is appended: is the partition part of the producer's transaction? A producer
- * that follows KIP-890 has it added by that; of others it must have been added before. A log in which the transaction is
- * open already is not asked about.
+ * Checks that a partition belongs to the producer's transaction before a batch is appended. With KIP-890 the check adds
+ * the partition; older producers must have added it already. The check is skipped if the transaction is already open in
+ * that log.
  *
  * Kafka: core/server/ReplicaManager.scala, maybeSendPartitionsToTransactionCoordinator; AddPartitionsToTxnManager.java
  */
