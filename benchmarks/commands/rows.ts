@@ -32,6 +32,13 @@ export interface CommandRow {
 }
 
 const TEMPLATE = '%o %k %s\\n'
+/** By default kcat stops fetching for a second whenever its queue is full, and that wait would count against it. */
+const LARGE_QUEUE = [
+  '-X',
+  'queued.min.messages=10000000',
+  '-X',
+  'queued.max.messages.kbytes=1000000',
+]
 
 function appendLines({ inputs, output }: Workplace): string[] {
   return ['append', join(output, 'orders-0'), inputs.lines, '-K', '\t']
@@ -48,7 +55,7 @@ function kcatReading(name: string, ...format: string[]): NonNullable<CommandRow[
     atMost: 1,
     command: async ({ inputs }, topics) => {
       const range = ['-o', 'beginning', '-c', String(inputs.rows)]
-      return ['kcat', '-C', '-q', ...(await topics.filled()), ...range, ...format]
+      return ['kcat', '-C', '-q', ...(await topics.filled()), ...range, ...LARGE_QUEUE, ...format]
     },
   }
 }
