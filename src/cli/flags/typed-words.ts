@@ -21,6 +21,8 @@ interface CommandShape {
 const LIST_FLAGS = ['bootstrap-server', 'bootstrap-controller', 'files']
 /** No topic has a comma in its name, but a regular expression for topics may have one. */
 const TOPIC_LIST = /^[\w.:-]+ *,[\w.:, -]*$/
+/** The numbers in `orders:0,3` are partitions, and no further topics. */
+const LISTED_TOPIC = /[^,:]+:\d+(?:,\d+)+(?=,|$)|[^,]+/g
 
 /**
  * A command line as oclif's parser needs it, from one as people type it: the flags of other tools become ours, option values get
@@ -77,7 +79,8 @@ function valuesOf(
   // A shell has split "a, b" into two words.
   while (list.endsWith(',') && /^[^-]/.test(rest.at(-1) ?? '')) list += rest.pop() ?? ''
   const items = commaList(list).map(exact)
-  return isTopics ? items : [items.join(',')]
+  const joined = items.join(',')
+  return isTopics ? (joined.match(LISTED_TOPIC) ?? []) : [joined]
 }
 
 function ownFlagName(

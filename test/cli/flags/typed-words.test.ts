@@ -75,6 +75,7 @@ test.each([
   ['read', Read, '-b a:1, b:2 x', '--bootstrap-server=a:1,b:2 x'],
   ['read', Read, "--files 'a.log, b.log'", 'a.log b.log'],
   ['export', Export, '-o beginning', '--output beginning'],
+  ['groups', Groups, '--topic a:0,3,b,c:1', '--topic a:0,3 --topic b --topic c:1'],
   ['mirror', Mirror, "--topic 'a, b' --topic c{1,2}", '--topic a --topic b --topic c{1,2}'],
   ['bench:write', BenchWrite, "--compression 'GZIP, lz4'", '--compression gzip,lz4'],
 ])('%s: line %#  becomes the words that the parser needs', (id, { flags }, typed, words) => {
