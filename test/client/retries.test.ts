@@ -59,6 +59,25 @@ it('export has every record once although the broker is restarted', async () => 
   expect(Array.from(found, ([, number]) => Number(number))).toEqual([...lines.keys()])
 })
 
+it.each(['ListOffsets', 'Fetch'] as const)(
+  'the first SIGINT ends an export that repeats %s, and it can be resumed',
+  async (api) => {
+    const [broker, argv] = await start()
+    await append(argv)
+    let [requests, isDown] = [0, true]
+    broker.intercept(api, () => {
+      if (++requests === 2) process.emit('SIGINT')
+      return isDown ? 'close' : 'pass'
+    })
+    const file = join(temporaryFolder(), 'out.ndjson')
+    const run = await runCommand(Export, [...argv, '-o', file, '--retry-timeout', '3600'])
+    expect(run).toMatchObject({ exitStatus: 1, output: 'Interrupted after 0 records\n' })
+    isDown = false
+    const resumed = await runCommand(Export, [...argv, '-o', file, '--resume'])
+    expect(resumed.output).toMatch(/^3 records/)
+  },
+)
+
 it.each([
   'close',
   'close-after',

@@ -1,3 +1,4 @@
+import { unlessAborted } from '../../concurrency/unless-aborted.ts'
 import { InvalidArgumentError } from '../../errors.ts'
 import { consume } from '../read/consume.ts'
 import { type PartitionColumns, partitionColumnsOf } from '../read/record-json.ts'
@@ -34,7 +35,7 @@ export interface ExportSelection {
   readonly onNote: (text: string, isDamage: boolean) => void
   /** Called with the bytes of the batches that are done. */
   readonly onProgress?: ((doneBytes: number) => void) | undefined
-  /** Ends the export after the batch at hand. */
+  /** Ends the export after the batch at hand, and does not wait for another. */
   readonly signal?: AbortSignal | undefined
   /** Handles signals and streams. */
   readonly yieldToEventLoop: () => Promise<void> | undefined
@@ -169,14 +170,19 @@ class PartitionExport {
   async readAll(selection: SourceSelection): Promise<boolean> {
     const { skipDamaged, onNote, yieldToEventLoop, maxRecords, signal } = this.#options
     if (maxRecords === 0) return true
-    const pass = await openSelected(this.#source, selection)
+    const opening = openSelected(this.#source, selection)
+    const pass = await unlessAborted(opening, signal)
+    if (pass === undefined) {
+      opening.then((late) => late.close()).catch(() => undefined)
+      return false
+    }
     try {
       const take = (selected: SelectedBatch): Promise<boolean> => this.#take(selected)
       const onPassed = (bytes: number): boolean => {
         this.#progressBy(bytes)
         return signal?.aborted !== true
       }
-      const options = { skipDamaged, take, onPassed, onNote, yieldToEventLoop }
+      const options = { skipDamaged, take, onPassed, onNote, signal, yieldToEventLoop }
       const end = await consume(pass, this.#source, options)
       return end !== 'stopped' || this.#records >= maxRecords
     } finally {

@@ -1,3 +1,4 @@
+import { unlessAborted } from '../../concurrency/unless-aborted.ts'
 import type { KafkatsError } from '../../errors.ts'
 import { isDamage } from './damage.ts'
 import type { SelectedBatch, SourcePass } from './record-pass.ts'
@@ -15,6 +16,8 @@ export interface ConsumeOptions {
   readonly onPassed?: ((bytes: number) => boolean) | undefined
   /** Called with what was left out, and for a log that ends inside a batch that is being written. */
   readonly onNote: (text: string, isDamage: boolean) => void | Promise<void>
+  /** Ends the pass even while it waits, as it does for a cluster whose request is being repeated. */
+  readonly signal?: AbortSignal | undefined
   /** Handles signals and streams. */
   readonly yieldToEventLoop: () => Promise<void> | undefined
 }
@@ -23,19 +26,21 @@ export interface ConsumeOptions {
  * Reads a pass to its end. Throws the first damage, and the error of an incomplete end unless a writer is at work; with
  * `skipDamaged` neither.
  *
- * @returns `end` if more may come with `follow`, `done` after the last record of the selection, `stopped` if `take` ended it
+ * @returns `end` if more may come with `follow`, `done` after the last record of the selection, `stopped` if `take` or the signal
+ * ended it
  */
 export async function consume(
   pass: SourcePass,
   source: RecordSource,
   options: ConsumeOptions,
 ): Promise<'end' | 'done' | 'stopped'> {
-  const { skipDamaged, take, onPassed, onNote, yieldToEventLoop } = options
+  const { skipDamaged, take, onPassed, onNote, signal, yieldToEventLoop } = options
   let damage: KafkatsError | undefined
   for (;;) {
     const found = pass.next()
     // A directory is read without waiting.
-    const event = found instanceof Promise ? await found : found
+    const event = found instanceof Promise ? await unlessAborted(found, signal) : found
+    if (signal?.aborted === true) return 'stopped'
     if (event === undefined) return pass.isDone ? 'done' : 'end'
     switch (event.kind) {
       case 'batch':
