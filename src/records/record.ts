@@ -1,5 +1,6 @@
 import { encodeVarint, encodeVarlong, sizeOfVarint, sizeOfVarlong } from '../bytes/varint.ts'
 import { DecompressedTooLargeError, InvalidRecordError, type Place } from '../errors.ts'
+import { RecordSpans } from './record-spans.ts'
 
 /**
  * One record inside a v2 batch.
@@ -372,6 +373,7 @@ export function sizeOfRecordBody(
     typeof timestampDelta === 'number'
       ? sizeOfVarint(timestampDelta)
       : sizeOfVarlong(timestampDelta)
+  if (record instanceof RecordSpans) return size + record.fieldsSize
   size += sizeOfNullable(record.key) + sizeOfNullable(record.value)
   const headers = record.headers ?? NO_HEADERS
   if (headers.length === 0) return size + 1
@@ -409,6 +411,7 @@ export function encodeRecord(
       ? encodeVarint(target, at, timestampDelta)
       : encodeVarlong(target, at, timestampDelta)
   at = encodeVarint(target, at, offsetDelta)
+  if (record instanceof RecordSpans) return record.encodeFields(target, at)
   at = encodeNullable(target, at, record.key)
   at = encodeNullable(target, at, record.value)
   const headers = record.headers ?? NO_HEADERS

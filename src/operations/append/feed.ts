@@ -40,11 +40,13 @@ export function recordFeed(groups: RecordGroups, options: FeedOptions): RecordFe
         // One time for a whole group: asking the clock for each line took longer than checking its batch.
         const arrivedAt = options.now()
         for (const record of group) {
-          const { timestamp, key, value } = record
+          const { timestamp } = record
           if (timestamp !== undefined && !isUnitNoted && timestamp < MAX_SECONDS)
             noteSeconds(timestamp)
           const whole =
-            headers.length === 0 ? record : { key, value, headers: [...record.headers, ...headers] }
+            headers.length === 0
+              ? record
+              : { key: record.key, value: record.value, headers: [...record.headers, ...headers] }
           sink.add(timestamp ?? arrivedAt, whole, record.partition)
         }
         const appended = sink.appendReady()

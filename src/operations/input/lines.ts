@@ -1,4 +1,5 @@
 import { InvalidArgumentError } from '../../errors.ts'
+import { RecordSpans } from '../../records/record-spans.ts'
 import { byteOrderMarkOf, utf16WithoutMark } from '../../text/charset.ts'
 import type { Encodings } from '../read/record-json.ts'
 import { isConsoleOutput } from './console-consumer.ts'
@@ -6,7 +7,6 @@ import { decodeBytes } from './encoding.ts'
 import { MAX_LINE_BYTES } from './limits.ts'
 import { atLine, NO_HEADERS, type ParsedRecord } from './record.ts'
 import { CARRIAGE_RETURN, LINE_FEED, type TextReader } from './text-reader.ts'
-import { Views } from './views.ts'
 
 export interface LineOptions {
   /** Separates key and value; a line without it has a null key. */
@@ -15,6 +15,12 @@ export interface LineOptions {
   /** A carriage return before the line feed is not part of the line. Otherwise every byte is. */
   readonly isText: boolean
   readonly onNote: (text: string) => void
+}
+
+class LineRecord extends RecordSpans implements ParsedRecord {
+  readonly timestamp = undefined
+  readonly headers = NO_HEADERS
+  readonly partition = undefined
 }
 
 /** Makes a record of each line. The last line needs no line feed. */
@@ -31,14 +37,16 @@ export class LineReader implements TextReader {
   }
 
   *read(bytes: Buffer, isLast: boolean): Generator<ParsedRecord, void, void> {
-    const views = new Views(bytes)
-    const { separator, onNote } = this.#options
+    const record = new LineRecord(bytes)
+    const { separator, encodings, onNote } = this.#options
+    const isEncoded = encodings.key !== 'utf8' || encodings.value !== 'utf8'
     for (this.position = 0; this.position < bytes.length; this.line++) {
       const lineFeed = bytes.indexOf(LINE_FEED, this.position)
       if (lineFeed === -1 && !isLast) return
       const end = lineFeed === -1 ? bytes.length : lineFeed
       if (this.line === 1) this.#noteStart(bytes.subarray(0, end + 1))
-      yield this.#record(views, this.position, end)
+      this.#split(record, bytes, end)
+      yield isEncoded ? this.#decoded(record) : record
       this.position = Math.min(end + 1, bytes.length)
     }
     if (isLast && separator !== undefined && !this.#hasKeys && this.line > 1) {
@@ -48,20 +56,29 @@ export class LineReader implements TextReader {
     }
   }
 
-  #record(views: Views, start: number, lineEnd: number): ParsedRecord {
-    const { separator, encodings } = this.#options
-    const hasReturn = lineEnd > start && views.bytes[lineEnd - 1] === CARRIAGE_RETURN
+  /** Moves the record to the line that begins at {@link position}. */
+  #split(record: LineRecord, bytes: Buffer, lineEnd: number): void {
+    const { separator } = this.#options
+    const start = this.position
+    const hasReturn = lineEnd > start && bytes[lineEnd - 1] === CARRIAGE_RETURN
     const end = hasReturn && this.#dropsCarriageReturn() ? lineEnd - 1 : lineEnd
-    const keyEnd = separator === undefined ? -1 : indexIn(views.bytes, start, end, separator)
-    const valueStart = keyEnd === -1 ? start : keyEnd + (separator?.length ?? 0)
+    const keyEnd = separator === undefined ? -1 : indexIn(bytes, start, end, separator)
     this.#hasKeys ||= keyEnd !== -1
+    record.keyStart = start
+    record.keyLength = keyEnd === -1 ? -1 : keyEnd - start
+    record.valueStart = keyEnd === -1 ? start : keyEnd + (separator?.length ?? 0)
+    record.valueLength = end - record.valueStart
+  }
+
+  #decoded({ key, value, timestamp, headers, partition }: LineRecord): ParsedRecord {
+    const { encodings } = this.#options
     try {
       return {
-        timestamp: undefined,
-        key: keyEnd === -1 ? null : decodeBytes(views.of(start, keyEnd), encodings.key, 'the key'),
-        value: decodeBytes(views.of(valueStart, end), encodings.value, 'the value'),
-        headers: NO_HEADERS,
-        partition: undefined,
+        timestamp,
+        key: key === null ? null : decodeBytes(key, encodings.key, 'the key'),
+        value: decodeBytes(value, encodings.value, 'the value'),
+        headers,
+        partition,
       }
     } catch (error) {
       throw atLine(error, this.line)

@@ -1,5 +1,5 @@
 import { grownBuffer } from '../../bytes/grown-buffer.ts'
-import { Views } from './views.ts'
+import { Views } from '../../bytes/views.ts'
 
 const QUOTE = 0x22
 const ZERO = 0x30

@@ -180,9 +180,10 @@ export class BatchAppender {
     this.appendReady()
   }
 
-  #append(batch: Omit<ReadyBatch, 'leaderEpoch'>): void {
-    this.#ready.push({ ...batch, leaderEpoch: this.#options.leaderEpoch })
-    this.#readyBytes += batch.bytes.length
+  #append({ bytes, count, origin = 'client', memory }: Omit<ReadyBatch, 'leaderEpoch'>): void {
+    // The log reads the options of a literal much faster than those of a spread object.
+    this.#ready.push({ bytes, count, origin, memory, leaderEpoch: this.#options.leaderEpoch })
+    this.#readyBytes += bytes.length
     // A caller that acts after every append wants to act before the next one.
     const isEnough = this.#readyBytes >= GATHERED_BYTES || this.#options.afterAppend !== undefined
     if (isEnough) this.appendReady()

@@ -2,7 +2,7 @@ import { InvalidArgumentError } from '../../../errors.ts'
 import { MAX_COLUMNS } from '../limits.ts'
 import type { RowBuffer } from '../row-buffer.ts'
 import { CARRIAGE_RETURN, LINE_FEED } from '../text-reader.ts'
-import { Views } from '../views.ts'
+import { Views } from '../../../bytes/views.ts'
 
 /** How a quote stands inside a quoted field: doubled as in RFC 4180, or after a backslash. With `none` every quote is text. */
 export const QUOTINGS = ['double', 'backslash', 'none'] as const

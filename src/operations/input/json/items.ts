@@ -4,7 +4,7 @@ import { MAX_COLUMNS, MAX_JSON_DEPTH } from '../limits.ts'
 import type { RowBuffer } from '../row-buffer.ts'
 import type { CellKind } from '../row.ts'
 import { LINE_FEED } from '../text-reader.ts'
-import { Views } from '../views.ts'
+import { Views } from '../../../bytes/views.ts'
 
 export const OPEN_OBJECT = 0x7b
 export const OPEN_LIST = 0x5b

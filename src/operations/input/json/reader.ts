@@ -8,7 +8,7 @@ import { RowBuffer } from '../row-buffer.ts'
 import type { CellKind, Row } from '../row.ts'
 import { Table, type TableOptions } from '../table.ts'
 import { LINE_FEED, type TextReader } from '../text-reader.ts'
-import { Views } from '../views.ts'
+import { Views } from '../../../bytes/views.ts'
 import {
   CLOSE_LIST,
   COMMA,
