@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
 import { MAX_INT32 } from '../bytes/limits.ts'
-import { PartitionCopy } from '../client/replica-fetcher/partition-copy.ts'
+import type { PartitionCopy } from '../client/replica-fetcher/partition-copy.ts'
 import { partitionChangeText } from '../internal-topics/metadata/partition-change-text.ts'
 import type { PartitionState } from '../internal-topics/metadata/partition-state.ts'
 import { InvalidArgumentError, KafkatsError, StorageIoError } from '../errors.ts'

@@ -46,7 +46,7 @@ export async function runAnnounced(
   }
   if (command === undefined) {
     options.print(`listening on ${bound}`)
-    await Promise.race(failed === undefined ? [stopped] : [stopped, failed])
+    await Promise.race([stopped, failed].filter((end) => end !== undefined))
     return
   }
   const env = { KAFKA_BOOTSTRAP_SERVERS: advertised, KAFKA_BROKERS: advertised, ...options.env }

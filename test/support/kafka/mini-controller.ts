@@ -58,8 +58,8 @@ const ALTERING = [
 const LEADER = { leaderId: CONTROLLER, leaderEpoch: EPOCH }
 
 /**
- * The controller of a cluster for tests without Kafka: it registers brokers, takes them into service, creates topics, and agrees to
- * every change of in-sync replicas. Its metadata is a log as Kafka's.
+ * A scripted controller for tests of one broker. It holds no elections and agrees to every change of an ISR, so that a test
+ * can write any metadata itself, also about brokers that do not exist. For a controller that decides, use `embeddedController`.
  */
 export class MiniController {
   readonly #log: Buffer[] = []
