@@ -163,6 +163,20 @@ describe('erase', () => {
     expect(filesOf(dir)).toEqual(before)
   })
 
+  it('is undone only after a later erasure in the same segment', async () => {
+    const dir = copyFixture('broker-4.1.0/orders-lz4-0')
+    const before = filesOf(dir)
+    const first = await erase(dir, '--offset', '5')
+    const second = await erase(dir, '--offset', '6-9')
+    const erased = folderState(dir)
+    const early = await runCommand(Restore, [first.backup])
+    expect(early.stderr).toContain('was written to since')
+    expect(folderState(dir)).toEqual(erased)
+    for (const { backup } of [second, first])
+      expect((await runCommand(Restore, [backup])).exitStatus).toBe(0)
+    expect(filesOf(dir)).toEqual(before)
+  })
+
   it('takes a batch whose records cannot be decoded', async () => {
     const dir = await partitionOf(['k:poison'], '--compression', 'gzip')
     const batch = readFileSync(join(dir, FIRST_LOG)).fill(7, 61)

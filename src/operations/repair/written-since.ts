@@ -4,7 +4,7 @@ import { endOfBatches } from './run.ts'
 
 /**
  * The segment of a partition that was written to after a backup was made, so that restoring the backup would destroy
- * records or put older ones after them. Undefined if there is none.
+ * records, put older ones after them, or bring back those that were erased since. Undefined if there is none.
  */
 export function writtenSince(
   fs: FileSystem,
@@ -15,10 +15,15 @@ export function writtenSince(
   const logs = fs.list(dir).filter((name) => name.endsWith(LOG_SUFFIX))
   const sizeOf = (name: string): number | undefined => fs.stat(join(dir, name))?.size
   const newest = logs.at(-1)
-  const { after, files, command } = manifest
+  const { after, sizesAfter = {}, files, command } = manifest
   if (after !== undefined) {
     const size = newest === undefined ? undefined : sizeOf(newest)
-    return newest === after?.file && size === after?.size ? undefined : (newest ?? '')
+    if (newest !== after?.file || size !== after?.size) return newest ?? ''
+    // A command that failed may have left a segment as it was, or under another name.
+    return files.find(({ file, sizeBefore }) => {
+      const expected = [sizesAfter[file], sizeBefore, undefined]
+      return sizesAfter[file] !== undefined && !expected.includes(sizeOf(file))
+    })?.file
   }
   // A manifest of the first release does not say what the command left, so that is derived from what it took away.
   const pieces = files.filter(({ file }) => file.endsWith(LOG_SUFFIX))

@@ -27,6 +27,11 @@ export interface BackupManifest {
    * in the backups of the first release.
    */
   readonly after?: { readonly file: string; readonly size: number } | null
+  /**
+   * The sizes in which the command left the segments that it changed, by their names; null for one that it removed. If one
+   * differs, a later command has changed it. Absent in the backups of the first two releases.
+   */
+  readonly sizesAfter?: Readonly<Record<string, number | null>>
   readonly files: readonly BackupEntry[]
   readonly checkpoints?: CheckpointedOffsets | undefined
 }
@@ -166,6 +171,11 @@ export class BackupFileSystem extends ForwardingFileSystem {
       partition: this.#dir,
       time: isoTime(now),
       after: this.#newestLog(),
+      sizesAfter: Object.fromEntries(
+        [...kept, ...this.#created]
+          .filter(({ file }) => file.endsWith(LOG_SUFFIX))
+          .map(({ file }) => [file, this.#sizeAfter(file)]),
+      ),
       files: [...kept.flatMap(({ entries }) => entries), ...this.#created].sort((a, b) =>
         a.file === b.file ? a.from - b.from : a.file < b.file ? -1 : 1,
       ),
@@ -187,8 +197,13 @@ export class BackupFileSystem extends ForwardingFileSystem {
       .sort()
       .at(-1)
     if (file === undefined) return null
-    const size = this.#sizesAfter.get(file) ?? this.below.stat(join(this.#dir, file))?.size
-    return { file, size: size ?? 0 }
+    return { file, size: this.#sizeAfter(file) ?? 0 }
+  }
+
+  /** Null for a file that is gone after all changes. */
+  #sizeAfter(name: string): number | null {
+    const planned = this.#sizesAfter.get(name)
+    return planned === undefined ? (this.below.stat(join(this.#dir, name))?.size ?? null) : planned
   }
 
   /** The name of a file that counts; undefined for what is not kept. */
