@@ -3,7 +3,7 @@ import https from 'node:https'
 import { text } from 'node:stream/consumers'
 import { Retries } from '../concurrency/retries.ts'
 import { systemAuthorities } from '../platform/system-authorities.ts'
-import { errorCodeOf, isSystemError } from '../platform/system-errors.ts'
+import { errorCodeOf, isSystemError, messageOf } from '../platform/system-errors.ts'
 
 export interface HttpRequest {
   readonly headers: Readonly<Record<string, string>>
@@ -24,6 +24,8 @@ export interface HttpResponse {
 
 const RESPONSE_TIMEOUT_MS = 15_000
 const MAX_REDIRECTS = 5
+/** What OpenSSL makes of a response in plain HTTP. */
+const NO_TLS = /wrong version number|packet length too long/
 
 let authorities: Buffer | undefined
 
@@ -41,7 +43,9 @@ export async function httpRequest(url: URL, request: HttpRequest): Promise<HttpR
       body = await text(response)
     } catch (error) {
       if (isOfNetwork(error) && (await retries.pause())) continue
-      throw error
+      if (!NO_TLS.test(messageOf(error))) throw error
+      const message = 'it does not answer with TLS; the URL of such a server begins with http://'
+      throw new Error(message, { cause: error })
     }
     const { statusCode: status = 0, statusMessage: statusText = '', headers } = response
     const isBusy = status === 408 || status === 429 || status >= 500

@@ -194,6 +194,15 @@ describe('a registry', () => {
     }
   })
 
+  test.each([
+    ['http', 'there is no schema registry at this URL'],
+    ['https', 'does not answer with TLS'],
+  ])('that is some web server is an error with %s', async (scheme, words) => {
+    const { stderr, exitStatus } = await readAt(`${scheme}://${await registry(() => 404)}`)
+    expect(stderr).toContain(words)
+    expect(exitStatus).toBe(1)
+  })
+
   test.each(['a/b+c', 'p@ss#?:', '100%', 'a%2Fb'])(
     'gets the password %s, which no error shows',
     async (password) => {

@@ -44,7 +44,13 @@ export function schemasAt(url: string, retryTimeoutMs = RETRY_TIMEOUT_MS): Schem
       return json as unknown as RegisteredSchema
     const reason = typeof json['message'] === 'string' ? json['message'] : statusText
     const message = `${href} answered ${status}: ${status === 200 ? 'it is not a schema' : reason}`
-    if (NOT_THERE.includes(status)) throw new InvalidArgumentError(message)
+    if (NOT_THERE.includes(status)) {
+      // A registry says in JSON what it does not have. A proxy or a web server does not.
+      if (Object.keys(json).length > 0) throw new InvalidArgumentError(message)
+      throw new SchemaRegistryError(`there is no schema registry at this URL: ${message}`, {
+        hint: 'check the host, the port and the path of --schema-registry',
+      })
+    }
     const isLogin = status === 401 || status === 403
     throw new SchemaRegistryError(
       isLogin ? `the schema registry refuses the login: ${message}` : message,
