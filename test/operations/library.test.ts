@@ -161,6 +161,10 @@ test('an empty list of paths is not sound', async () => {
   await expect(verify([])).rejects.toThrow(InvalidArgumentError)
 })
 
+test('a misspelt failOn does not make damage ok', async () => {
+  await expect(verify(ROOT, { failOn: 'warn' as 'warning' })).rejects.toThrow(InvalidArgumentError)
+})
+
 test('failOn decides what is ok', async () => {
   const path = join(FIXTURES, 'damaged/no-indexes/before/ledger-0')
   expect((await verify(path)).ok).toBe(true)
@@ -225,7 +229,7 @@ describe('readRecords', () => {
     expect(openFiles()).toBeLessThanOrEqual(before)
   })
 
-  test.each([{ offset: 3 as unknown as bigint }, { partition: 0 }, { where: '=' }])(
+  test.each([{ offset: 3 as unknown as bigint }, { partition: 0 }, { where: '=' }, { isolation: 'read-committed' as 'read_committed' }, { encoding: 'latin1' as 'hex' }])(
     'refuses %o',
     async (options) => {
       await expect(all(readRecords(ROOT, options))).rejects.toThrow(InvalidArgumentError)

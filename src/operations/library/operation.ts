@@ -34,6 +34,12 @@ export function pathsOf(path: string | readonly string[]): readonly string[] {
   throw new InvalidArgumentError('name a path, or a list of paths')
 }
 
+/** Throws InvalidArgumentError unless an option is absent or one of its choices. A program without types may pass any text. */
+export function checkChoice(name: string, value: unknown, choices: readonly string[]): void {
+  if (value === undefined || choices.some((choice) => choice === value)) return
+  throw new InvalidArgumentError(`the option ${name} must be one of ${choices.join(', ')}`)
+}
+
 /** Passes on the errors of a summary, or throws the first. */
 export function passErrors(errors: readonly KafkatsError[], { onError }: SummaryOptions): void {
   for (const error of errors) {

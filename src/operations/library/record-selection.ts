@@ -5,7 +5,7 @@ import { parseCondition } from '../read/condition.ts'
 import { RecordFilter } from '../read/filter.ts'
 import type { Encodings } from '../read/record-json.ts'
 import { namesList, type SourceSelection } from '../read/record-source.ts'
-import { type OperationOptions, pathsOf } from './operation.ts'
+import { checkChoice, type OperationOptions, pathsOf } from './operation.ts'
 
 /** Which records are read, and how their bytes become text. The names are those of the flags of `kafkats read`. */
 export interface RecordsOptions extends OperationOptions {
@@ -55,6 +55,8 @@ export function recordRequestOf(
   if (options.partition !== undefined && options.topic === undefined) {
     throw new InvalidArgumentError('the option partition needs the option topic')
   }
+  checkChoice('isolation', options.isolation, ['read_uncommitted', 'read_committed'])
+  checkChoice('encoding', encoding, ['utf8', 'base64', 'hex'])
   const selection = {
     startAt: int64Option(options, 'offset'),
     endOffset: int64Option(options, 'untilOffset'),

@@ -6,7 +6,7 @@ import type { BucketChecks } from '../verify/bucket.ts'
 import { bytesToVerify } from '../verify/plan.ts'
 import { verify as verifyInThisThread, type VerifyTotals } from '../verify/run.ts'
 import { verifyInThreads } from '../verify/threads.ts'
-import { type OperationOptions, pathsOf, walkToEnd } from './operation.ts'
+import { checkChoice, type OperationOptions, pathsOf, walkToEnd } from './operation.ts'
 
 export interface VerifyOptions extends OperationOptions {
   /** Decompress and decode every record too. */
@@ -44,6 +44,7 @@ export async function verify(
 ): Promise<VerifyResult> {
   const paths = pathsOf(path)
   const { deep = false, failOn = 'error', takeFinding, buckets } = options
+  checkChoice('failOn', failOn, ['error', 'warning'])
   const findings: Finding[] = []
   let ok = true
   let taken: Promise<void> | undefined
