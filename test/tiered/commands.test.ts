@@ -185,6 +185,7 @@ it('refuses buckets and archives wherever a command writes', async () => {
     await runCommand(Copy, [archive, `${archive}/copy`]),
     await runCommand(Export, [orders, '--output', 's3://bucket/orders.csv']),
     await runCommand(Serve, ['s3://bucket/data']),
+    await runCommand(Groups, [archive, '--group', 'g', '--reset-offsets', '--execute']),
   ]
   for (const run of runs) {
     expect(run).toMatchObject({
@@ -197,4 +198,14 @@ it('refuses buckets and archives wherever a command writes', async () => {
     stderr: expect.stringContaining('--read-only') as string,
   })
   expect((await runCommand(Read, [orders, '--follow', ...remote])).exitStatus).toBe(2)
+})
+
+it.each(['backup.tar.zst', 'backup.7z'])('says that %s has to be unpacked', async (name) => {
+  const archive = join(temporaryFolder(), name)
+  writeFileSync(archive, '')
+  for (const path of [archive, join(archive, 'orders-0')]) {
+    const { stderr, exitStatus } = await runCommand(Read, [path])
+    expect(stderr).toContain('is a kind of archive that kafkats does not read')
+    expect(exitStatus).toBe(1)
+  }
 })

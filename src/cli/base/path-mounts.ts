@@ -4,6 +4,7 @@ import {
   isInStore,
   isOrdinary,
   parseS3Url,
+  refuseOtherArchive,
   refuseOtherUrl,
   refuseStore,
 } from '../../operations/mount/store-paths.ts'
@@ -36,6 +37,8 @@ interface RemoteFlags {
   readonly 'remote-key'?: string[]
   readonly 's3-endpoint'?: string
   readonly follow?: boolean
+  /** It makes a command write that otherwise only reads. */
+  readonly execute?: boolean
 }
 
 /** That of a command which stops at damage unless it has `--skip-damaged`. */
@@ -78,7 +81,11 @@ export async function mountPaths(
   const paths = line.argv.slice(0, reading.sourceCount).map(String)
   const keyFiles = keyFilesOf(flags['remote-key'])
   checkS3Endpoint(s3Endpoint)
-  for (const path of [...paths, remote ?? '']) refuseOtherUrl(path)
+  for (const path of [...paths, remote ?? '']) {
+    refuseOtherUrl(path)
+    refuseOtherArchive(path)
+  }
+  if (flags.execute === true) for (const path of paths) refuseStore(path)
   if (remote !== undefined && paths.length === 0) {
     throw new InvalidArgumentError(
       '--remote needs a log directory or a partition directory to join the bucket to',

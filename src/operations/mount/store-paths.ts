@@ -1,7 +1,7 @@
 /** What can be told of a path without loading the code for buckets and archives, which ordinary commands do not pay for. */
 import { statSync } from 'node:fs'
 import { basename, resolve } from 'node:path'
-import { InvalidArgumentError } from '../../errors.ts'
+import { InvalidArgumentError, NotAPartitionError } from '../../errors.ts'
 import { ifReadable } from '../../internal-topics/placement/directories.ts'
 import {
   diskFileSystem,
@@ -15,6 +15,7 @@ import { parseObjectName, WATERMARK_NAME } from '../../tiered/object-names.ts'
 const ARCHIVE_SUFFIX = /\.(?:tar|tar\.gz|tgz|zip)(?=$|[/\\])/gi
 /** Joining paths leaves one slash of the two. Hadoop's tools write `s3a`. */
 const S3_URL = /^s3[an]?:\/\/?([^/]*)\/?(.*)$/is
+const OTHER_ARCHIVE = /^.*?\.(?:tar\.(?:xz|zst|bz2|lz4)|txz|tzst|tbz2?|7z|rar)(?=$|[/\\])/is
 const OTHER_URL = /^(gs|az|abfss?|wasbs?|https?):\/\//i
 
 /** Undefined for a path that is no `s3://` URL. */
@@ -78,5 +79,15 @@ export function refuseOtherUrl(path: string): void {
   throw new InvalidArgumentError(`${path} is not a URL that kafkats reads`, {
     file: path,
     hint: 'name s3://BUCKET/PREFIX, with --s3-endpoint URL for any server that speaks S3, or a copy on the disk',
+  })
+}
+
+/** Throws NotAPartitionError for a path that is, or leads into, another kind of archive. */
+export function refuseOtherArchive(path: string): void {
+  const [file] = OTHER_ARCHIVE.exec(path) ?? []
+  if (file === undefined || !isFileOnDisk(file)) return
+  throw new NotAPartitionError(`${file} is a kind of archive that kafkats does not read`, {
+    file,
+    hint: 'unpack it and name its directory; .tar, .tar.gz, .tgz and .zip need no unpacking',
   })
 }
