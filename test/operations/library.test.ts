@@ -229,12 +229,15 @@ describe('readRecords', () => {
     expect(openFiles()).toBeLessThanOrEqual(before)
   })
 
-  test.each([{ offset: 3 as unknown as bigint }, { partition: 0 }, { where: '=' }, { isolation: 'read-committed' as 'read_committed' }, { encoding: 'latin1' as 'hex' }])(
-    'refuses %o',
-    async (options) => {
-      await expect(all(readRecords(ROOT, options))).rejects.toThrow(InvalidArgumentError)
-    },
-  )
+  test.each([
+    { offset: 3 as unknown as bigint },
+    { partition: 0 },
+    { where: '=' },
+    { isolation: 'read-committed' as 'read_committed' },
+    { encoding: 'latin1' as 'hex' },
+  ])('refuses %o', async (options) => {
+    await expect(all(readRecords(ROOT, options))).rejects.toThrow(InvalidArgumentError)
+  })
 })
 
 test('an export that was aborted can be resumed', async () => {

@@ -125,6 +125,7 @@ describe('what is known beforehand', () => {
     expect(JSON.parse(readFileSync(join(backup, 'manifest.json'), 'utf8'))).toEqual({
       version: 1,
       after: { file: '00000000000000000000.log', size: 99_990 },
+      sizesAfter: { '00000000000000000000.log': 99_990 },
       command: 'test',
       partition: dir,
       time: '2026-01-01T00:00:00.000Z',
